@@ -11,7 +11,7 @@ use std::hint::black_box;
 use std::process::{Command, ExitCode, Stdio};
 
 use beegate_engine::{
-    CommandInput, Engine, EngineConfig, Input, Output, RequestId, Response, Tenants,
+    Access, CommandInput, Engine, EngineConfig, Input, Output, RequestId, Response,
 };
 use beegate_model::{CommandKind, Key, Millis, PartitionId, ValueType};
 use beegate_wire::Address;
@@ -212,7 +212,7 @@ impl Bench {
             intent: kind.intent(),
             key,
             operation_reference: None,
-            tenants: Tenants::Default,
+            access: Access::UNRESTRICTED,
             value: record.to_bytes(),
         };
         self.engine.handle(NOW, Input::Command(command), &mut self.out);

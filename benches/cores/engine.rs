@@ -4,7 +4,7 @@ use std::hint::black_box;
 use std::time::{Duration, Instant};
 
 use beegate_engine::{
-    CommandInput, Engine, EngineConfig, Input, Output, RequestId, Response, Tenants,
+    Access, CommandInput, Engine, EngineConfig, Input, Output, RequestId, Response,
 };
 use beegate_model::{CommandKind, Key, Millis, PartitionId};
 use beegate_wire::msgpack::Writer;
@@ -81,7 +81,7 @@ impl Partition {
             intent: kind.intent(),
             key,
             operation_reference: None,
-            tenants: Tenants::All,
+            access: Access::UNRESTRICTED,
             value: record.to_bytes(),
         };
         self.out.clear();

@@ -1,7 +1,7 @@
 //! Validation of a deployment without a broker.
 
 use beegate_engine::{
-    CommandInput, Engine, EngineConfig, Input, Output, RequestId, Response, Tenants,
+    Access, CommandInput, Engine, EngineConfig, Input, Output, RequestId, Response,
 };
 use beegate_model::{CommandKind, Key, Millis, PartitionId};
 use beegate_wire::record::{Binary, DeploymentRecord, DeploymentResource, Record};
@@ -25,7 +25,7 @@ pub fn deploy(now: Millis, resources: Vec<(String, Vec<u8>)>) -> Result<(), Stri
         intent: CommandKind::Deploy.intent(),
         key: Key::NONE,
         operation_reference: None,
-        tenants: Tenants::Default,
+        access: Access::UNRESTRICTED,
         value: record.to_bytes(),
     };
     let mut engine = Engine::new(EngineConfig::new(PartitionId::DEPLOYMENT, 1));

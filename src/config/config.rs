@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::sections::abuse::Abuse;
 use crate::sections::admin::Admin;
-use crate::sections::authentication::Authentication;
-use crate::sections::broker::Broker;
+use crate::sections::authentication::{Authentication, AuthenticationMode};
+use crate::sections::broker::{Broker, BrokerCallers};
 use crate::sections::cluster::Cluster;
 use crate::sections::compatibility::Compatibility;
 use crate::sections::documents::Documents;
@@ -78,6 +78,27 @@ impl Config {
     #[must_use]
     pub fn embedded_broker(&self) -> bool {
         self.broker.enabled && self.cluster.initial_contact_points.is_empty()
+    }
+
+    /// Whether the embedded broker runs and enforces its authorizations.
+    #[must_use]
+    pub fn enforces_authorizations(&self) -> bool {
+        self.broker.authorizations && self.embedded_broker()
+    }
+
+    /// Tells the embedded broker about its callers. If they are its stored users, it verifies their
+    /// passwords as a cluster would, so the mode is `cluster`.
+    pub(crate) fn resolve_broker_callers(&mut self) {
+        use AuthenticationMode::{Auto, Basic, Cluster};
+        let stored_users = self.enforces_authorizations()
+            && matches!(self.authentication.mode, Auto | Basic | Cluster);
+        let mut initial_users = Vec::new();
+        if stored_users {
+            self.authentication.mode = Cluster;
+            initial_users.clone_from(&self.authentication.users);
+        }
+        let multi_tenancy = self.multi_tenancy.enabled;
+        self.broker.callers = BrokerCallers { multi_tenancy, stored_users, initial_users };
     }
 
     /// Routes searches and lookups to the embedded broker unless `rest.reads_from` is set, and lets

@@ -6,6 +6,9 @@ use serde_json::{Map, Value};
 
 use super::release::Release;
 
+/// Name of the tenant that exists without multi-tenancy (command-api §2.6).
+pub const DEFAULT_TENANT: &str = "<default>";
+
 /// The caller, as the claims that brokers from 8.8 on check. They reject an authenticated caller
 /// that has neither a username nor a client id.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +49,53 @@ impl Subject {
     pub fn client(id: &str) -> Self {
         Self { client_id: Some(id.to_owned()), ..Self::default() }
     }
+}
+
+/// The tenants whose data a caller may use.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Tenants {
+    /// The default tenant only.
+    Default,
+    /// The listed tenants. No name has a special meaning.
+    Listed(Vec<String>),
+    /// All tenants.
+    All,
+}
+
+impl Tenants {
+    /// The tenants in a list.
+    #[must_use]
+    pub fn of(listed: Vec<String>) -> Self {
+        if listed == [DEFAULT_TENANT] { Self::Default } else { Self::Listed(listed) }
+    }
+
+    /// Whether `tenant` is one of them.
+    #[must_use]
+    pub fn contains(&self, tenant: &str) -> bool {
+        match self {
+            Self::All => true,
+            Self::Default => tenant == DEFAULT_TENANT,
+            Self::Listed(tenants) => tenants.iter().any(|listed| listed == tenant),
+        }
+    }
+
+    /// The tenants that the caller is assigned to. One that may use all has the default tenant.
+    #[must_use]
+    pub fn assigned(&self) -> Vec<String> {
+        match self {
+            Self::Listed(tenants) => tenants.clone(),
+            Self::Default | Self::All => vec![DEFAULT_TENANT.to_owned()],
+        }
+    }
+}
+
+/// A caller that a gateway has authenticated, as the embedded broker receives it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BrokerCaller {
+    /// Who it is.
+    pub subject: Subject,
+    /// The tenants that the gateway grants it.
+    pub tenants: Tenants,
 }
 
 /// The encoded AuthInfo of a command, for brokers of every release.

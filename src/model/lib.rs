@@ -17,7 +17,7 @@ pub mod release;
 pub mod time;
 
 pub use actor::{ActorSnapshot, ActorState, PHYSICAL_TENANT, RestartCounts};
-pub use authorization::{Authorization, Subject};
+pub use authorization::{Authorization, BrokerCaller, DEFAULT_TENANT, Subject, Tenants};
 pub use class::Class;
 pub use cluster::{
     BrokerView, ChangeStatus, ClusterView, ConfigurationView, MemberState, MemberView,
@@ -33,16 +33,6 @@ pub use protocol::{
 };
 pub use release::Release;
 pub use time::Millis;
-
-/// Name of the tenant that exists without multi-tenancy (command-api §2.6).
-pub const DEFAULT_TENANT: &str = "<default>";
-
-/// Stands for all tenants in the claims that the gateway sends to the embedded broker.
-pub const ANY_TENANT: &str = "*";
-
-/// The header that lists, separated by commas, the tenants that a search of the embedded broker may
-/// read.
-pub const TENANTS_HEADER: &str = "beegate-tenants";
 
 /// Partition group of all brokers before 8.10, and of calls that name no physical tenant.
 pub const DEFAULT_GROUP: &str = "default";

@@ -22,14 +22,16 @@ use crate::handshakes::HttpTls;
 use crate::http::{Listening, Miss};
 use crate::lifecycle::Lifecycle;
 use crate::pages::Pages;
+use crate::proxies::Proxies;
 use beegate_actors::gateway::Gateway;
-use beegate_config::{BasePath, Config, LiveConfig};
+use beegate_config::{BasePath, Config, LiveConfig, ProxyProtocol};
 use beegate_metrics::{Created, Exposition, text};
 
 #[derive(Debug)]
 struct Monitoring {
     gateway: Gateway,
     pages: Pages,
+    proxies: Proxies,
     /// Whether it is served over TLS.
     secure: bool,
     lifecycle: Lifecycle,
@@ -74,6 +76,7 @@ pub fn serve_reloadable(
     let monitoring = Arc::new(Monitoring {
         gateway,
         pages: Pages::new(false, &config.rest.allowed_origins),
+        proxies: Proxies::new(&config, ProxyProtocol::Off),
         secure: tls.is_some(),
         lifecycle,
         management: config.monitoring.management,
@@ -123,7 +126,7 @@ async fn handle(
         Ok(response) => return response,
         Err(payload) => payload,
     };
-    let broker = testing::of(monitoring.broker.as_ref(), &request);
+    let broker = testing::of(monitoring.broker.as_ref(), &request, &monitoring.proxies);
     if let Some(broker) = broker
         && let Some(response) = testing::purge(&request, broker).await
     {

@@ -1,17 +1,20 @@
 //! Control of the embedded broker for process tests, as Camunda Process Test uses it: moving the
-//! clock (`/actuator/clock`) and purging all data (`/actuator/cluster/purge`). Only loopback
-//! clients may use it.
+//! clock (`/actuator/clock`) and purging all data (`/actuator/cluster/purge`). Only clients
+//! on this machine may use it.
 
 use std::fmt;
 use std::future::Future;
+use std::net::IpAddr;
 use std::pin::Pin;
 
 use actix_web::http::Method;
+use actix_web::http::header::HeaderValue;
 use actix_web::{HttpRequest, HttpResponse};
 use serde_json::json;
 
 use super::responses::{ACTUATOR, path};
 use crate::http::Miss;
+use crate::proxies::Proxies;
 use beegate_model::Millis;
 
 /// An operation on the broker's clock.
@@ -44,13 +47,23 @@ impl fmt::Debug for TestBroker {
     }
 }
 
-/// The broker, if the client may control it.
+/// The headers in which a proxy names the client that it acts for.
+const FORWARDING: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
+
+/// The broker, if the client may control it. Behind a proxy on this machine every peer is local, so
+/// a forwarded request counts only if a trusted proxy names a local client.
 pub(super) fn of<'a>(
     broker: Option<&'a TestBroker>,
     request: &HttpRequest,
+    proxies: &Proxies,
 ) -> Option<&'a TestBroker> {
+    let (peer, headers) = (request.peer_addr(), request.headers());
+    let is_local = |address: IpAddr| address.to_canonical().is_loopback();
+    let lines = |name| headers.get_all(name).map(HeaderValue::as_bytes).collect();
+    let is_direct = !FORWARDING.iter().any(|name| headers.contains_key(*name));
     broker
-        .filter(|_| request.peer_addr().is_some_and(|peer| peer.ip().to_canonical().is_loopback()))
+        .filter(|_| peer.is_some_and(|peer| is_local(peer.ip())))
+        .filter(|_| is_direct || proxies.client_of(peer, lines).is_some_and(is_local))
 }
 
 /// Handles a purge request; `None` for any other path.
@@ -68,4 +81,35 @@ pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> Option<
         "expectedTopology": [],
     });
     Some(HttpResponse::Accepted().content_type(ACTUATOR).body(body.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use actix_web::test::TestRequest;
+
+    use super::*;
+    use beegate_config::{Config, ProxyProtocol};
+
+    #[test]
+    fn only_clients_on_this_machine_control_the_broker() {
+        let broker =
+            TestBroker { time: Box::new(|_| Millis(0)), purge: Box::new(|| Box::pin(async { 1 })) };
+        let controls = |trusted: &[&str], peer: &str, header: Option<(&str, &str)>| {
+            let mut config = Config::defaults();
+            config.proxies.trusted = trusted.iter().map(|&it| it.to_owned()).collect();
+            let request = TestRequest::default().peer_addr(peer.parse().expect("an address"));
+            let request = header.into_iter().fold(request, TestRequest::insert_header);
+            let proxies = Proxies::new(&config, ProxyProtocol::Off);
+            of(Some(&broker), &request.to_http_request(), &proxies).is_some()
+        };
+        let (local, proxy) = ("127.0.0.1:1", &["127.0.0.1", "10.0.0.1"]);
+        assert!(controls(&[], local, None) && controls(proxy, local, None));
+        assert!(controls(proxy, local, Some(("x-forwarded-for", "::1"))));
+        for client in ["203.0.113.9", "127.0.0.1, 203.0.113.9", "unknown"] {
+            assert!(!controls(proxy, local, Some(("x-forwarded-for", client))), "{client}");
+        }
+        assert!(!controls(proxy, local, Some(("forwarded", "for=203.0.113.9"))));
+        assert!(!controls(&[], local, Some(("x-real-ip", "203.0.113.9"))));
+        assert!(!controls(proxy, "10.0.0.1:1", Some(("x-forwarded-for", "127.0.0.1"))));
+    }
 }

@@ -10,7 +10,9 @@ use beegate_actors::gateway::EndReason;
 use beegate_auth::{Identity, Lease, Refusal};
 use beegate_config::MultiTenancy;
 use beegate_error::GatewayError;
-use beegate_model::{ANY_TENANT, Authorization, DEFAULT_TENANT, Frontend, Millis, Subject};
+use beegate_model::{
+    Authorization, BrokerCaller, DEFAULT_TENANT, Frontend, Millis, Subject, Tenants,
+};
 use beegate_request_log as request_log;
 use beegate_wire::record::AuthInfo;
 
@@ -23,6 +25,7 @@ pub struct Caller {
     frontend: Frontend,
     multi_tenancy: bool,
     name: Option<Arc<str>>,
+    subject: Arc<Subject>,
     /// `None` without authentication.
     tenants: Option<Arc<[String]>>,
     /// Whether it may use every tenant.
@@ -101,6 +104,7 @@ impl Caller {
             frontend,
             multi_tenancy,
             name,
+            subject,
             tenants,
             any_tenant: false,
             authorization,
@@ -149,7 +153,7 @@ impl Caller {
     /// An unauthenticated caller in front of the embedded broker, who may use every tenant.
     #[must_use]
     fn developer(frontend: Frontend) -> Self {
-        let authorization = AuthInfo::of(&Subject::anonymous(), &[ANY_TENANT]);
+        let authorization = AuthInfo::unrestricted();
         Self { any_tenant: true, authorization, ..Self::anonymous(frontend, true) }
     }
 
@@ -178,12 +182,14 @@ impl Caller {
         granted.iter().map(String::as_str).chain(default)
     }
 
-    /// The tenants that a search must be restricted to, separated by commas; `None` for no
-    /// restriction.
+    /// The caller of a request to the embedded broker's REST API.
     #[must_use]
-    pub fn tenant_filter(&self) -> Option<String> {
-        (self.multi_tenancy && !self.any_tenant)
-            .then(|| self.tenants().collect::<Vec<_>>().join(","))
+    pub fn for_embedded_broker(&self) -> BrokerCaller {
+        let tenants = match self.multi_tenancy && !self.any_tenant {
+            true => Tenants::of(self.tenants().map(str::to_owned).collect()),
+            false => Tenants::All,
+        };
+        BrokerCaller { subject: Subject::clone(&self.subject), tenants }
     }
 
     /// Checks the tenant of a request. `request` names the request in messages.
@@ -429,13 +435,15 @@ mod tests {
             assert!(
                 message(caller.tenant("PublishMessage", None)).contains("no tenant identifier")
             );
-            assert_eq!(caller.tenant_filter(), None);
-            let all = AuthInfo::of(&Subject::anonymous(), &["*"]);
+            assert_eq!(caller.for_embedded_broker().tenants, Tenants::All);
+            let all = AuthInfo::unrestricted();
             assert_eq!((caller.authorization(), caller.job_authorization()), (all.clone(), all));
         }
-        let both = granted(Frontend::Rest, true, &["a", "b"]);
-        assert_eq!(both.tenant_filter().as_deref(), Some("a,b"));
-        assert_eq!(granted(Frontend::Rest, false, &["a"]).tenant_filter(), None);
+        let tenants = |multi_tenancy, granted_tenants: &[&str]| {
+            granted(Frontend::Rest, multi_tenancy, granted_tenants).for_embedded_broker().tenants
+        };
+        assert_eq!(tenants(true, &["x,a", "*"]), Tenants::Listed(vec!["x,a".into(), "*".into()]));
+        assert_eq!(tenants(false, &["a"]), Tenants::All);
     }
 
     #[test]
@@ -448,6 +456,7 @@ mod tests {
         assert_eq!(ignored.authorization(), AuthInfo::of(&demo, &[DEFAULT_TENANT]));
         let unknown = Caller::anonymous(Frontend::Rest, true);
         assert_eq!(unknown.authorization(), AuthInfo::anonymous());
-        assert_eq!(unknown.job_authorization(), AuthInfo::own());
+        let without_tenants = AuthInfo::anonymous().with_legacy(AuthInfo::unknown());
+        assert_eq!(unknown.job_authorization(), without_tenants);
     }
 }

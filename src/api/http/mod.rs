@@ -95,6 +95,11 @@ pub struct Listening {
     pub server: Server,
 }
 
+/// The method and the path pattern of every endpoint, served or forwarded.
+pub fn routes() -> impl Iterator<Item = (&'static str, &'static str)> {
+    v2::ENDPOINTS.iter().chain(forward::ENDPOINTS).map(|row| (row.method.as_str(), row.path))
+}
+
 /// Serves, and starts an authenticator if the configuration needs one.
 ///
 /// # Errors

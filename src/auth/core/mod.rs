@@ -2,6 +2,7 @@
 //! state machines. Time is passed in.
 
 pub mod algorithm;
+pub mod caller_header;
 pub mod credentials;
 pub mod current_user;
 pub mod fair_queue;

@@ -14,7 +14,7 @@ use crate::reply;
 use crate::search::{ActionError, BatchAction, Change, Item, JobChanges, Outcome};
 use beegate_engine::Response;
 use beegate_model::intent::batch_operation_lifecycle_management as intents;
-use beegate_model::{CommandKind, ErrorCode, Key, PartitionId, RejectionType, ValueType};
+use beegate_model::{CommandKind, ErrorCode, Key, PartitionId, RejectionType, Release, ValueType};
 use beegate_net::{RequestError, Responder};
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
@@ -152,7 +152,7 @@ async fn send(
         intent: kind.intent(),
         operation_reference: item.reference.unwrap_or(-1),
         value,
-        authorization: AuthInfo::default_tenant(),
+        authorization: AuthInfo::unrestricted().for_release(Release::NEWEST).clone(),
     };
     let payload = context.execute(partition, &command).await;
     let payload = payload.map_err(|error| {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::authorization::tenants_of;
+use super::authorization::access_of;
 use super::batches;
 use super::cluster_variables;
 use super::context::Context;
@@ -13,8 +13,8 @@ use super::history;
 use crate::limits::Limits;
 use crate::partition::{Partition, Submission};
 use crate::reply;
-use beegate_engine::{CommandInput, RequestId};
-use beegate_model::{ErrorCode, Key, ValueType};
+use beegate_engine::{CommandInput, RequestId, Response, authorize};
+use beegate_model::{CommandKind, ErrorCode, Key, Tenants, ValueType};
 use beegate_net::{Handler, Message, Responder};
 use beegate_runtime::task;
 use beegate_wire::DecodeError;
@@ -80,6 +80,9 @@ impl Handler for CommandApi {
             Err(refusal) => return responder.reply(refusal.to_bytes()),
         };
         let (context, partition) = (Arc::clone(&self.context), self.partition.id());
+        if let Some(refusal) = refusal(&input) {
+            return responder.reply(reply::response(partition, refusal));
+        }
         if let Some(command) = directory::command(input.value_type, input.intent)
             && context.search.is_some()
         {
@@ -117,6 +120,22 @@ impl Handler for CommandApi {
     }
 }
 
+/// Checks a command that no engine executes. Engines check their own.
+fn refusal(input: &CommandInput) -> Option<Response> {
+    let (value_type, intent) = (input.value_type, input.intent);
+    let is_ours = directory::command(value_type, intent).is_some()
+        || cluster_variables::operation(value_type, intent).is_some()
+        || batches::action(value_type, intent).is_some();
+    let is_it = |kind: &&CommandKind| kind.value_type() == value_type && kind.intent() == intent;
+    let kind = is_ours.then(|| CommandKind::ALL.iter().find(is_it))??;
+    let mut input = input.clone();
+    // Without multi-tenancy, tenants and their variables can be prepared by anybody.
+    if input.access.tenants == Tenants::Default {
+        input.access.tenants = Tenants::All;
+    }
+    authorize(*kind, &input)
+}
+
 fn read(message: &Message, limits: &Limits) -> Result<CommandInput, Refusal> {
     if message.payload.len() > limits.command_bytes {
         let message = "Request size is above configured maxMessageSize.".to_owned();
@@ -127,14 +146,14 @@ fn read(message: &Message, limits: &Limits) -> Result<CommandInput, Refusal> {
         return Err(Refusal::template(ExecuteCommandRequest::TEMPLATE, header.template_id));
     }
     let request = ExecuteCommandRequest::decode(&message.payload)?;
-    let tenants = tenants_of(&request.authorization).map_err(Refusal::unreadable)?;
+    let access = access_of(&request.authorization).map_err(Refusal::unreadable)?;
     Ok(CommandInput {
         request: RequestId(0),
         value_type: ValueType::from_wire(request.value_type),
         intent: request.intent,
         key: Key(request.key),
         operation_reference: Some(request.operation_reference).filter(|given| *given != -1),
-        tenants,
+        access,
         // Copied, because the engine may retain parts of it for a long time, and a slice would keep
         // the connection's whole read buffer alive.
         value: Bytes::copy_from_slice(&request.value),

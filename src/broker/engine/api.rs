@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::access::Access;
 use super::cluster_wide::ClusterWide;
 use super::request::RequestId;
 use super::state::PartitionMessage;
@@ -74,29 +75,6 @@ impl EngineConfig {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StreamId(pub u64);
 
-/// The tenants a request may access, from its AuthInfo (command-api §2.4).
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Tenants {
-    /// The default tenant only.
-    Default,
-    /// The listed tenants.
-    Listed(Vec<String>),
-    /// All tenants: for the broker's own commands, and without multi-tenancy.
-    All,
-}
-
-impl Tenants {
-    /// Whether `tenant` may be accessed.
-    #[must_use]
-    pub fn contains(&self, tenant: &str) -> bool {
-        match self {
-            Self::All => true,
-            Self::Default => tenant == beegate_model::DEFAULT_TENANT,
-            Self::Listed(tenants) => tenants.iter().any(|listed| listed == tenant),
-        }
-    }
-}
-
 /// A client's command for this partition.
 #[derive(Clone, Debug)]
 pub struct CommandInput {
@@ -110,8 +88,8 @@ pub struct CommandInput {
     pub key: Key,
     /// The client's operation reference.
     pub operation_reference: Option<i64>,
-    /// The tenants the caller may access.
-    pub tenants: Tenants,
+    /// What the caller may do.
+    pub access: Access,
     /// The MsgPack record.
     pub value: Bytes,
 }
@@ -131,6 +109,8 @@ pub struct JobStream {
     pub fetch_variables: Vec<String>,
     /// Tenants to activate jobs for; empty means the default tenant.
     pub tenants: Vec<String>,
+    /// What the worker may do. It gets only the jobs that it may update.
+    pub access: Access,
     /// Whether each job gets a lease token.
     pub with_lease: bool,
 }

@@ -6,26 +6,28 @@ use std::sync::Arc;
 use super::api::JobStream;
 use super::incident;
 use super::scope;
-use super::state::{Event, IncidentKind, Job, JobState, Name, State, document, entries};
+use super::state::{
+    Definition, Event, IncidentKind, Job, JobState, Name, State, document, entries,
+};
 use super::transaction::Transaction;
 use beegate_model::{Key, Millis};
 use beegate_wire::record::{Document, JobRecord, Property};
 
 /// Pushes a job that just became activatable to a matching stream, or announces it.
 pub fn offer(tx: &mut Transaction<'_>, key: Key) {
-    let Some((job_type, tenant)) = activatable(tx, key) else { return };
-    match tx.streams.next(&job_type, &tenant).cloned() {
+    let Some((job_type, process)) = activatable(tx, key) else { return };
+    match tx.streams.next(&job_type, &process).cloned() {
         Some(stream) => push(tx, key, &stream),
         None => tx.jobs_available(&job_type),
     }
 }
 
-fn activatable(tx: &Transaction<'_>, key: Key) -> Option<(Arc<str>, Arc<str>)> {
+fn activatable(tx: &Transaction<'_>, key: Key) -> Option<(Arc<str>, Arc<Definition>)> {
     let job = tx.state.jobs.get(key).filter(|job| job.state == JobState::Activatable)?;
     if tx.state.suspensions.contains(job.process_instance) {
         return None;
     }
-    Some((job.job_type.clone(), job.definition.tenant.clone()))
+    Some((job.job_type.clone(), job.definition.clone()))
 }
 
 fn push(tx: &mut Transaction<'_>, key: Key, stream: &JobStream) {

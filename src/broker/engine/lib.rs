@@ -13,6 +13,7 @@
 //!
 //! `LIFECYCLE.md` describes the lifecycle of element instances.
 
+mod access;
 mod api;
 mod cluster_variables;
 mod cluster_wide;
@@ -47,13 +48,16 @@ mod transaction;
 mod trigger;
 mod trigger_records;
 
+pub use access::{Access, Grant, GrantScope, Grants, Permission};
 pub use api::{
     CommandInput, EngineConfig, EngineStats, IncidentView, Input, JobStream, Output, Response,
-    StreamId, Tenants, UserTaskView,
+    StreamId, UserTaskView,
 };
+pub use beegate_model::Tenants;
 pub use cluster_variables::ClusterVariables;
 pub use cluster_wide::{ClusterWide, TaskListener};
 pub use codec::{CodecError, Restoration, write as write_history};
+pub use command::authorize;
 pub use engine::Engine;
 pub use explanation::{Cause, FlowChoice, Origin, Read, Trace};
 pub use message::partition_of_correlation_key;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::state::{BroadcastCommand, Event, RemoteCommand, SignalWait};
-
+use super::access::{Access, CREATE_INSTANCE, Permission, UPDATE_INSTANCE};
+use super::state::{BroadcastCommand, Event, RemoteCommand, SignalWait, State};
 use super::transaction::Transaction;
 use beegate_bpmn::ElementIndex;
 use beegate_model::{Key, PartitionId};
@@ -23,13 +23,38 @@ pub fn wait(
 }
 
 /// Sends a signal to all partitions, including this one.
-pub fn broadcast(tx: &mut Transaction<'_>, tenant: &str, name: &str, variables: &Document) {
+pub fn broadcast(
+    tx: &mut Transaction<'_>,
+    tenant: &str,
+    name: &str,
+    variables: &Document,
+    sender: &Access,
+) {
     for partition in (1..=tx.config.partitions).map(PartitionId) {
         let command = BroadcastCommand {
             tenant: tenant.into(),
             name: name.into(),
             variables: variables.clone(),
+            may_start: sender.ids(CREATE_INSTANCE),
+            may_update: sender.ids(UPDATE_INSTANCE),
         };
         tx.send(partition, RemoteCommand::Broadcast(Box::new(command)));
     }
+}
+
+/// The permission that a sender needs to trigger a subscription, and the id of its process.
+pub fn receiver<'a>(state: &'a State, wait: &SignalWait) -> Option<(Permission, &'a str)> {
+    Some(match state.elements.get(wait.owner) {
+        Some(instance) => (UPDATE_INSTANCE, instance.definition.process_id()),
+        None => (CREATE_INSTANCE, state.definitions.of_any_tenant(wait.owner)?.process_id()),
+    })
+}
+
+/// Whether the sender of a signal may trigger a subscription.
+pub fn is_permitted(state: &State, command: &BroadcastCommand, wait: &SignalWait) -> bool {
+    receiver(state, wait).is_none_or(|(permission, process)| {
+        let starts = permission == CREATE_INSTANCE;
+        let ids = if starts { &command.may_start } else { &command.may_update };
+        ids.as_ref().is_none_or(|ids| ids.iter().any(|id| id == process))
+    })
 }

@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use super::access::UPDATE_INSTANCE;
 use super::api::JobStream;
+use super::state::Definition;
 
 /// Registered streams by job type.
 #[derive(Debug, Default)]
@@ -20,22 +22,26 @@ impl Streams {
         }
     }
 
-    /// Picks the next stream for a job of this type and tenant, round robin.
-    pub fn next(&mut self, job_type: &str, tenant: &str) -> Option<&JobStream> {
+    /// Picks the next stream for a job of this type and process, round robin.
+    pub fn next(&mut self, job_type: &str, process: &Definition) -> Option<&JobStream> {
         let (streams, cursor) = self.by_type.get_mut(job_type)?;
         let count = streams.len();
         let start = *cursor;
         let chosen = (0..count)
             .map(|offset| (start + offset) % count)
-            .find(|index| streams.get(*index).is_some_and(|stream| accepts(stream, tenant)))?;
+            .find(|index| streams.get(*index).is_some_and(|stream| accepts(stream, process)))?;
         *cursor = (chosen + 1) % count;
         streams.get(chosen)
     }
 }
 
-fn accepts(stream: &JobStream, tenant: &str) -> bool {
-    match stream.tenants.is_empty() {
+fn accepts(stream: &JobStream, process: &Definition) -> bool {
+    let tenant = &*process.tenant;
+    let is_requested = match stream.tenants.is_empty() {
         true => tenant == beegate_model::DEFAULT_TENANT,
         false => stream.tenants.iter().any(|listed| listed == tenant),
-    }
+    };
+    is_requested
+        && stream.access.tenants.contains(tenant)
+        && stream.access.allows(UPDATE_INSTANCE, process.process_id())
 }

@@ -1,5 +1,6 @@
 //! Triggering of timer, signal and conditional events.
 
+use super::signal::is_permitted;
 use super::state::{
     BroadcastCommand, ConditionWait, Entries, Event, Phase, Repetition, Timer, entries,
 };
@@ -37,7 +38,8 @@ pub fn signal(tx: &mut Transaction<'_>, command: &BroadcastCommand) {
     let Ok(variables) = entries(&command.variables) else { return };
     for wait in tx.state.signals.waiting(&command.tenant, &command.name) {
         // Signals are not buffered for suspended instances.
-        if suspension::of(tx.state, wait.owner).is_some() {
+        if suspension::of(tx.state, wait.owner).is_some() || !is_permitted(tx.state, command, &wait)
+        {
             continue;
         }
         trigger_owner(tx, wait.owner, wait.event, variables.clone());

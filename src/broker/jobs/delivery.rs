@@ -13,7 +13,7 @@ use super::streams::{Change, Consumer, Streams};
 use crate::limits::Limits;
 use crate::partition::Partitions;
 use crate::reply::{self, unknown_sender};
-use beegate_engine::{JobStream, StreamId};
+use beegate_engine::{Access, JobStream, StreamId};
 use beegate_model::{Key, MemberId, MemberState, PartitionId};
 use beegate_net::{Membership, Message, Messenger, Responder};
 use beegate_runtime::task;
@@ -86,7 +86,7 @@ impl Jobs {
     /// All job streams, as the engines see them.
     #[must_use]
     pub fn list_streams(&self) -> Vec<JobStream> {
-        self.streams().list()
+        self.streams().list(|caller| Access::of(caller.tenants.clone()))
     }
 
     /// Handles `stream-add`.

@@ -5,11 +5,13 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use uuid::Uuid;
 
-use beegate_engine::{JobStream, StreamId};
-use beegate_model::{MemberId, StreamErrorCode};
-use beegate_wire::record::{JobStreamMetadata, Leasing, Record};
+use beegate_engine::{Access, JobStream, StreamId};
+use beegate_model::{BrokerCaller, MemberId, StreamErrorCode, Subject, Tenants};
+use beegate_wire::DecodeError;
+use beegate_wire::record::{AuthInfo, CheckedJobStreamMetadata, JobTenants, Leasing, Record};
 use beegate_wire::sbe::stream::{AddStreamRequest, StreamError};
 
 /// The nil id: both halves are the minimum `i64` (cluster-protocol §8.1).
@@ -35,8 +37,18 @@ pub struct Streams {
 
 #[derive(Debug)]
 struct Logical {
-    stream: JobStream,
+    registered: Registered,
     consumers: Vec<Consumer>,
+}
+
+/// What a gateway registers. The caller's access can change later, so it is resolved for each list.
+#[derive(Debug, PartialEq, Eq)]
+struct Registered {
+    /// The stream without id and access.
+    stream: JobStream,
+    caller: BrokerCaller,
+    /// Whether it is for all tenants of the caller, instead of those that it lists.
+    assigned: bool,
 }
 
 /// Whether the set of logical streams changed.
@@ -65,7 +77,7 @@ impl Streams {
         member: &MemberId,
         request: &AddStreamRequest,
     ) -> Result<Change, StreamError> {
-        let stream = read_stream(request)?;
+        let registered = read_stream(request)?;
         let consumer = Consumer { member: member.clone(), id: request.id };
         if self.logical.values().any(|logical| logical.consumers.contains(&consumer)) {
             return Ok(Change::None);
@@ -75,15 +87,14 @@ impl Streams {
             return Err(error(StreamErrorCode::Exhausted, message));
         }
         self.registrations += 1;
-        let same = |logical: &&mut Logical| same_jobs(&logical.stream, &stream);
+        let same = |logical: &&mut Logical| logical.registered == registered;
         if let Some(logical) = self.logical.values_mut().find(same) {
             logical.consumers.push(consumer);
             return Ok(Change::None);
         }
         let id = StreamId(self.next_id);
         self.next_id += 1;
-        let stream = JobStream { id, ..stream };
-        self.logical.insert(id, Logical { stream, consumers: vec![consumer] });
+        self.logical.insert(id, Logical { registered, consumers: vec![consumer] });
         Ok(Change::Set)
     }
 
@@ -113,10 +124,17 @@ impl Streams {
         if self.logical.len() == before { Change::None } else { Change::Set }
     }
 
-    /// The logical streams.
+    /// The logical streams, each with the access that `access_of` gives its caller.
     #[must_use]
-    pub fn list(&self) -> Vec<JobStream> {
-        self.logical.values().map(|logical| logical.stream.clone()).collect()
+    pub fn list(&self, access_of: impl Fn(&BrokerCaller) -> Access) -> Vec<JobStream> {
+        let resolve = |(id, logical): (&StreamId, &Logical)| {
+            let Registered { stream, caller, assigned } = &logical.registered;
+            let access = access_of(caller);
+            let tenants =
+                if *assigned { access.tenants.assigned() } else { stream.tenants.clone() };
+            JobStream { id: *id, tenants, access, ..stream.clone() }
+        };
+        self.logical.iter().map(resolve).collect()
     }
 
     /// The consumers of a logical stream, in order of registration.
@@ -132,30 +150,41 @@ impl Streams {
     }
 }
 
-fn same_jobs(one: &JobStream, other: &JobStream) -> bool {
-    one == &JobStream { id: one.id, ..other.clone() }
-}
-
-fn read_stream(request: &AddStreamRequest) -> Result<JobStream, StreamError> {
+fn read_stream(request: &AddStreamRequest) -> Result<Registered, StreamError> {
     check_id(request.id)?;
     let job_type = std::str::from_utf8(&request.stream_type)
         .map_err(|_| error(StreamErrorCode::Malformed, "the stream type is not UTF-8"))?;
     if job_type.is_empty() {
         return Err(error(StreamErrorCode::Invalid, "the stream type is empty"));
     }
-    let metadata = JobStreamMetadata::from_bytes(&request.metadata).map_err(|cause| {
+    read_metadata(job_type, &request.metadata).map_err(|cause| {
         error(StreamErrorCode::Malformed, format!("cannot read the metadata: {cause}"))
-    })?;
-    let leasing = Leasing::from_bytes(&request.metadata);
-    Ok(JobStream {
+    })
+}
+
+fn read_metadata(job_type: &str, bytes: &Bytes) -> Result<Registered, DecodeError> {
+    let metadata = CheckedJobStreamMetadata::from_bytes(bytes)?;
+    let claims = AuthInfo { claims: metadata.claims, ..AuthInfo::default() };
+    let caller = match (claims.is_empty(), &metadata.tenant_ids[..]) {
+        (false, _) => claims.caller()?,
+        // Gateways before 8.8 name no caller, and check the stream's tenants themselves.
+        (true, []) => BrokerCaller { subject: Subject::default(), tenants: Tenants::Default },
+        (true, ids) => {
+            BrokerCaller { subject: Subject::default(), tenants: Tenants::of(ids.into()) }
+        }
+    };
+    let stream = JobStream {
         id: StreamId(0),
         job_type: job_type.to_owned(),
         worker: metadata.worker,
         timeout_ms: metadata.timeout,
         fetch_variables: metadata.variables,
         tenants: metadata.tenant_ids,
-        with_lease: leasing.is_ok_and(|it| it.with_lease),
-    })
+        access: Access::none(),
+        with_lease: Leasing::from_bytes(bytes).is_ok_and(|it| it.with_lease),
+    };
+    let assigned = &*JobTenants::from_bytes(bytes)?.tenant_filter == "ASSIGNED";
+    Ok(Registered { stream, caller, assigned })
 }
 
 fn check_id(id: Uuid) -> Result<(), StreamError> {
@@ -171,7 +200,7 @@ fn error(code: StreamErrorCode, message: impl Into<String>) -> StreamError {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
+    use beegate_wire::record::JobStreamMetadata;
 
     use super::*;
 
@@ -193,6 +222,7 @@ mod tests {
             timeout_ms: 1000,
             fetch_variables: Vec::new(),
             tenants: vec!["<default>".to_owned()],
+            access: Access::none(),
             with_lease: false,
         };
         AddStreamRequest {
@@ -214,7 +244,7 @@ mod tests {
         assert_eq!(streams.add(&one, &request(1, "pay", "w")).unwrap(), Change::None);
         assert_eq!(streams.add(&two, &request(1, "pay", "w")).unwrap(), Change::None);
         assert_eq!(streams.add(&two, &request(2, "pay", "other")).unwrap(), Change::Set);
-        let list = streams.list();
+        let list = streams.list(|_| Access::none());
         assert_eq!(list.len(), 2);
         assert_eq!((list[0].job_type.as_str(), list[0].worker.as_str()), ("pay", "w"));
         let consumers = streams.consumers(list[0].id);
@@ -224,7 +254,7 @@ mod tests {
         assert_eq!(streams.remove(&one, Uuid::from_u128(1)).unwrap(), Change::None);
         assert_eq!(streams.remove(&one, Uuid::from_u128(9)).unwrap(), Change::None);
         assert_eq!(streams.remove_all(&two), Change::Set);
-        assert_eq!((streams.list().len(), streams.registrations()), (0, 0));
+        assert_eq!((streams.list(|_| Access::none()).len(), streams.registrations()), (0, 0));
         assert_eq!(streams.consumers(list[0].id), []);
     }
 

@@ -21,7 +21,9 @@ use super::caller;
 use super::handle::Search;
 use super::request::{ApiRequest, ApiResponse, BODY_BYTES};
 use crate::time::Time;
-use beegate_model::{Millis, TENANTS_HEADER};
+use beegate_auth::core::caller_header;
+use beegate_engine::Access;
+use beegate_model::Millis;
 use beegate_runtime::{random, task};
 
 /// Serves until the runtime ends, and returns the base URL. `time` dates the changes.
@@ -84,13 +86,16 @@ async fn respond(
         }
     };
     let caller = caller::name(request.headers());
-    let tenants = request.headers().get(TENANTS_HEADER).and_then(|names| names.to_str().ok());
-    let tenants = tenants.map(|names| names.split(',').map(str::to_owned).collect());
+    let named = request.headers().get(caller_header::NAME);
+    let Some(named) = named.and_then(|value| caller_header::decode(value.as_bytes())) else {
+        return problem(401, "UNAUTHORIZED", "The request names no caller");
+    };
+    let access = Access::of(named.tenants);
     let body = match Limited::new(request.into_body(), BODY_BYTES).collect().await {
         Ok(body) => body.to_bytes().to_vec(),
         Err(error) => return problem(400, "INVALID_ARGUMENT", &error.to_string()),
     };
-    match search.query(ApiRequest { is_write, path, query, body, now, caller, tenants }).await {
+    match search.query(ApiRequest { is_write, path, query, body, now, caller, access }).await {
         Some(ApiResponse::Json(json)) => response(200, "application/json", json.to_string()),
         Some(ApiResponse::Created(json)) => response(201, "application/json", json.to_string()),
         Some(ApiResponse::Xml(xml)) => response(200, "text/xml", xml),

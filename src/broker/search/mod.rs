@@ -27,6 +27,7 @@ mod incidents;
 mod job_statistics;
 mod keys;
 mod paging;
+mod permissions;
 mod progress;
 mod query;
 mod records;
@@ -38,9 +39,9 @@ mod schema;
 mod statistics;
 mod tables;
 mod task_listeners;
-mod tenants;
 #[cfg(test)]
 mod tests;
+mod visibility;
 mod waits;
 mod writer;
 

@@ -2,6 +2,7 @@
 
 use serde_json::Value as Json;
 
+use beegate_engine::Access;
 use beegate_model::Millis;
 
 /// Maximum size of a request body.
@@ -22,8 +23,8 @@ pub struct ApiRequest {
     pub now: Millis,
     /// The caller's name, if known.
     pub caller: Option<String>,
-    /// The tenants the caller may access; `None` means all.
-    pub tenants: Option<Vec<String>>,
+    /// What the caller may do.
+    pub access: Access,
 }
 
 /// A response.

@@ -11,19 +11,14 @@ use super::paging::{self, Rows};
 use super::query::{Condition, Failure, QueryResult};
 use super::request::{ApiRequest, ApiResponse};
 use super::tables::{ALL, FORMS, INCIDENTS, SEQUENCE_FLOWS, VARIABLES};
-use super::{batches, cluster_variables, directory, incidents, statistics, tenants, waits};
+use super::{batches, cluster_variables, directory, incidents, statistics, visibility, waits};
 
 /// Collections that the embedded broker does not have. Searches on them are empty.
 const EMPTY: [&str; 4] = ["agent-definitions", "agent-instances", "audit-logs", "resources"];
 
 /// Executes a request.
 pub fn respond(database: &Connection, request: &ApiRequest) -> ApiResponse {
-    let found = match &request.tenants {
-        None => route(database, request),
-        Some(tenants) => tenants::within(database, tenants, || route(database, request))
-            .unwrap_or_else(|error| Err(error.into())),
-    };
-    match found {
+    match visibility::within(database, request, || route(database, request)) {
         Ok(Some(response)) => response,
         Ok(None) => {
             let detail = format!("Nothing was found at /v2/{}", request.path);

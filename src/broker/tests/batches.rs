@@ -22,7 +22,7 @@ async fn post(broker: &BrokerHandle, path: &str, body: Json) -> ApiResponse {
         body,
         now: context.time.now(),
         caller: None,
-        tenants: None,
+        access: beegate_engine::Access::UNRESTRICTED,
     };
     context.search.as_ref().expect("searches").query(api_request).await.expect("a response")
 }

@@ -16,7 +16,7 @@ async fn send_request(broker: &BrokerHandle, path: &str, body: Json) -> ApiRespo
         body: body.to_string().into(),
         now: broker.components.context.time.now(),
         caller: None,
-        tenants: None,
+        access: beegate_engine::Access::UNRESTRICTED,
     };
     broker
         .components

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::authentication::User;
 use crate::value;
 
 /// `[broker]`: the embedded broker.
@@ -20,9 +21,26 @@ pub struct Broker {
     pub finished_size: usize,
     pub export_to: Vec<String>,
     pub seed: String,
+    pub authorizations: bool,
+    pub admin_users: Vec<String>,
+    pub admin_clients: Vec<String>,
+    /// Copied from other sections when the configuration is loaded.
+    #[serde(skip)]
+    pub callers: BrokerCallers,
     pub host: String,
     pub command_port: u16,
     pub internal_port: u16,
+}
+
+/// What the embedded broker must know about the callers of its gateway.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct BrokerCallers {
+    /// `multi_tenancy.enabled`.
+    pub multi_tenancy: bool,
+    /// Whether callers log in as the broker's stored users.
+    pub stored_users: bool,
+    /// The users to create if they do not exist: `authentication.users`.
+    pub initial_users: Vec<User>,
 }
 
 impl Broker {

@@ -64,6 +64,7 @@ impl Layers {
         merge.move_ports()?;
         let mut config = merge.config().expect("every override was checked when it was applied");
         merge.resolve_authentication(&mut config)?;
+        config.resolve_broker_callers();
         merge.check_profiles(&config)?;
         merge.check_extensions(&config)?;
         merge.warnings.extend(config.cautions());

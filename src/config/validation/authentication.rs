@@ -13,6 +13,7 @@ impl Config {
     pub(super) fn validate_authentication(&self, errors: &mut Vec<String>) {
         self.validate_callers(errors);
         self.validate_certificates(errors);
+        self.validate_authorizations(errors);
         let settings = &self.authentication;
         match settings.mode {
             AuthenticationMode::None => return,
@@ -84,7 +85,7 @@ impl Config {
     }
 
     fn validate_mode_cluster(&self, errors: &mut Vec<String>) {
-        if self.rest.reads_from.is_empty() {
+        if self.rest.reads_from.is_empty() && !self.enforces_authorizations() {
             errors.push(
                 "`authentication.mode` is cluster, so `rest.reads_from` must name the cluster's \
                  REST API"
@@ -93,6 +94,33 @@ impl Config {
         }
         if self.authentication.cluster_cache > CLUSTER_CACHE_MAX {
             errors.push("`authentication.cluster_cache` must be at most 1h".to_owned());
+        }
+    }
+
+    /// Checks that the embedded broker can enforce its authorizations.
+    fn validate_authorizations(&self, errors: &mut Vec<String>) {
+        if !self.broker.authorizations {
+            return;
+        }
+        let obstacles = [
+            (!self.embedded_broker(), "the embedded broker does not run"),
+            (
+                self.authentication.mode == AuthenticationMode::None,
+                "`authentication.mode` is none, and anonymous callers have all permissions",
+            ),
+            (
+                !self.broker.has_search(),
+                "users and authorizations need `broker.cluster_size` = 1 and \
+                 `broker.finished_instances` above 0",
+            ),
+            (
+                !self.rest.reads_from.is_empty() && !self.rest.reads_embedded,
+                "`rest.reads_from` names another API than that of the embedded broker",
+            ),
+            (self.compatibility.exact, "`compatibility.exact` hides the API for authorizations"),
+        ];
+        for (_, obstacle) in obstacles.iter().filter(|(applies, _)| *applies) {
+            errors.push(format!("`broker.authorizations` is true, but {obstacle}"));
         }
     }
 
@@ -194,7 +222,7 @@ impl Config {
                 return None;
             }
         };
-        let missing = self.multi_tenancy.enabled && !has_source;
+        let missing = self.multi_tenancy.enabled && !has_source && !self.enforces_authorizations();
         (missing && settings.tenant_mapping.is_empty()).then_some(keys)
     }
 }
@@ -270,6 +298,27 @@ mod tests {
         assert!(error(&format!("{api}{cluster}cluster_cache = \"2h\"")).contains("at most 1h"));
         let path = error("[authentication]\ngroups_claim = \"$[\"");
         assert!(path.starts_with("gate.toml:2:") && path.contains("JSONPath"), "{path}");
+    }
+
+    #[test]
+    fn authorizations_need_the_embedded_broker_and_known_callers() {
+        let on = "[broker]\nauthorizations = true\n";
+        let config = loaded(&format!("{on}[multi_tenancy]\nenabled = true")).expect("valid");
+        assert_eq!(config.authentication.mode, AuthenticationMode::Cluster);
+        assert!(config.broker.callers.stored_users && config.broker.callers.multi_tenancy);
+        let tokens = "[authentication]\nmode = \"oidc\"\nissuer = \"https://idp.example\"\n";
+        let config = loaded(&format!("{on}{tokens}[multi_tenancy]\nenabled = true"));
+        assert!(!config.expect("valid").broker.callers.stored_users);
+        for (keys, obstacle) in [
+            ("[authentication]\nmode = \"none\"", "anonymous callers"),
+            ("finished_instances = 0", "`broker.finished_instances`"),
+            ("[rest]\nreads_from = [\"http://a:8080\"]", "`rest.reads_from`"),
+            ("[cluster]\ninitial_contact_points = [\"a:26502\"]", "does not run"),
+            ("[compatibility]\nexact = true", "`compatibility.exact`"),
+        ] {
+            let message = error(&format!("{on}{keys}"));
+            assert!(message.contains(obstacle), "{keys}: {message}");
+        }
     }
 
     #[test]

@@ -61,12 +61,36 @@ impl Config {
         (!open.is_empty()).then(|| format!("{} {hint}", open.join(" ")))
     }
 
+    /// The warning about settings that `broker.authorizations` needs or replaces.
+    fn unused_with_authorizations(&self) -> Option<String> {
+        let (broker, settings) = (&self.broker, &self.authentication);
+        let (table, keys, reason) = match broker.authorizations {
+            true => (
+                "authentication",
+                [
+                    ("tenants_claim", !settings.tenants_claim.is_empty()),
+                    ("tenant_mapping", !settings.tenant_mapping.is_empty()),
+                ],
+                "with broker.authorizations the stored memberships grant tenants",
+            ),
+            false => (
+                "broker",
+                [
+                    ("admin_users", !broker.admin_users.is_empty()),
+                    ("admin_clients", !broker.admin_clients.is_empty()),
+                ],
+                "broker.authorizations is false",
+            ),
+        };
+        warning(table, keys.iter().filter(|(_, set)| *set).map(|(name, _)| *name), reason)
+    }
+
     /// Warnings about credentials that are unused because their feature is disabled.
     fn unused_credentials(&self) -> Vec<String> {
         let mut unused = Vec::new();
         let settings = &self.authentication;
         let callers = [
-            ("users", !settings.users.is_empty()),
+            ("users", !settings.users.is_empty() && !self.broker.callers.stored_users),
             ("issuer", !settings.issuer.is_empty()),
             ("issuer_backend_url", !settings.issuer_backend_url.is_empty()),
             ("jwks_url", !settings.jwks_url.is_empty()),
@@ -82,6 +106,7 @@ impl Config {
             _ => None,
         };
         unused.extend(mode.and_then(|mode| warning("authentication", set, mode)));
+        unused.extend(self.unused_with_authorizations());
         for (table, tls) in self.server_tls() {
             let requires = tls.client_certificates != ClientCertificates::None;
             let files = [

@@ -19,7 +19,7 @@ use super::property::{Record, Symbol};
 use crate::error::DecodeError;
 use crate::msgpack::json::{JsonDialect, document_from_json, msgpack_to_json};
 use crate::msgpack::list_budget;
-use beegate_model::{Authorization, DEFAULT_TENANT, Release, Subject};
+use beegate_model::{Authorization, BrokerCaller, DEFAULT_TENANT, Release, Subject, Tenants};
 
 record! {
     /// Authorization data of a command.
@@ -35,10 +35,20 @@ record! {
     pub struct TenantsClaim {
         tenants: Vec<String> = "authorized_tenants" or vec![DEFAULT_TENANT.to_owned()];
     }
+
+    /// The caller's name in a MsgPack map of claims.
+    pub struct NameClaims {
+        username: String = "authorized_username" or String::new();
+        client_id: String = "authorized_client_id" or String::new();
+    }
 }
 
 /// `{"alg":"none","typ":"JWT"}` and the dot after it.
 const JWT_HEADER: &str = "eyJhbGciOiJub25lIiwidHlwIjoiSldUIn0.";
+
+/// As the only tenant of an anonymous caller, this stands for all tenants. The embedded broker
+/// reads it; other brokers let anonymous callers use all tenants anyway.
+const ANY_TENANT: &str = "*";
 
 /// The payload of the JWT, in the field order of the JVM gateway.
 #[derive(Serialize)]
@@ -107,10 +117,21 @@ impl AuthInfo {
         Authorization::new(Self::default_tenant(), Bytes::from_static(&BYTES))
     }
 
+    /// The authorization of an unauthenticated caller who may use all tenants.
+    #[must_use]
+    pub fn unrestricted() -> Authorization {
+        static BOTH: LazyLock<Authorization> = LazyLock::new(|| {
+            let subject = Subject::anonymous();
+            let legacy = AuthInfo::jwt(&[ANY_TENANT], Some(&subject));
+            AuthInfo::of(&subject, &[ANY_TENANT]).with_legacy(legacy)
+        });
+        BOTH.clone()
+    }
+
     /// The authorization of commands that the gateway itself issues.
     #[must_use]
     pub fn own() -> Authorization {
-        Self::anonymous().with_legacy(Self::unknown())
+        Self::unrestricted().with_legacy(Self::unknown())
     }
 
     /// Encodes an authorization for another gateway of the fleet, as a JWT with caller and tenants.
@@ -226,12 +247,48 @@ impl AuthInfo {
     /// Caller and tenants, from either encoding.
     fn decode(bytes: &Bytes) -> Result<(Subject, Vec<String>), DecodeError> {
         let auth = Self::parse(bytes)?;
-        let json = match auth.format == Self::UNKNOWN {
-            true => msgpack_to_json(auth.claims.as_msgpack())?.into_bytes(),
-            false => auth.jwt_payload()?,
+        Ok((auth.subject()?, auth.tenants()?))
+    }
+
+    /// Whether it names no caller at all, like [`AuthInfo::unknown`].
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.format == Self::UNKNOWN && self.claims.is_empty()
+    }
+
+    /// The tenants that the gateway grants the caller.
+    ///
+    /// # Errors
+    /// The token or the claims are malformed.
+    pub fn granted_tenants(&self) -> Result<Tenants, DecodeError> {
+        let listed = self.tenants()?;
+        let all = listed == [ANY_TENANT] && self.subject()?.anonymous;
+        Ok(if all { Tenants::All } else { Tenants::of(listed) })
+    }
+
+    /// The client id or user name in MsgPack claims. It costs less than [`AuthInfo::caller`].
+    ///
+    /// # Errors
+    /// The claims are malformed.
+    pub fn name(&self) -> Result<Option<String>, DecodeError> {
+        let NameClaims { username, client_id } = NameClaims::from_bytes(self.claims.as_msgpack())?;
+        Ok([client_id, username].into_iter().find(|name| !name.is_empty()))
+    }
+
+    /// The caller with its tenants.
+    ///
+    /// # Errors
+    /// The token or the claims are malformed.
+    pub fn caller(&self) -> Result<BrokerCaller, DecodeError> {
+        Ok(BrokerCaller { subject: self.subject()?, tenants: self.granted_tenants()? })
+    }
+
+    fn subject(&self) -> Result<Subject, DecodeError> {
+        let json = match self.format == Self::UNKNOWN {
+            true => msgpack_to_json(self.claims.as_msgpack())?.into_bytes(),
+            false => self.jwt_payload()?,
         };
-        let subject = serde_json::from_slice(&json).map_err(|_| invalid("malformed claims"))?;
-        Ok((subject, auth.tenants()?))
+        serde_json::from_slice(&json).map_err(|_| invalid("malformed claims"))
     }
 
     fn jwt_payload(&self) -> Result<Vec<u8>, DecodeError> {
@@ -328,6 +385,20 @@ mod tests {
         }
         assert_eq!(AuthInfo::own().for_release(Release::V8_6), &AuthInfo::unknown());
         assert_eq!(claims(&AuthInfo::own())["authorized_anonymous_user"], true);
+    }
+
+    #[test]
+    fn only_an_anonymous_caller_can_have_all_tenants() {
+        for release in [Release::V8_7, Release::V8_8] {
+            let granted = |authorization: Authorization| {
+                let auth = AuthInfo::parse(authorization.for_release(release)).unwrap();
+                auth.granted_tenants().unwrap()
+            };
+            assert_eq!(granted(AuthInfo::unrestricted()), Tenants::All);
+            assert_eq!(granted(AuthInfo::anonymous()), Tenants::Default);
+            let star = Tenants::Listed(vec!["*".to_owned()]);
+            assert_eq!(granted(AuthInfo::of(&worker(), &["*"])), star);
+        }
     }
 
     #[test]

@@ -41,8 +41,8 @@ pub use expression::{ExpressionRecord, SecretReference};
 pub use identity::{AuthorizationRecord, Permission, UserRecord};
 pub use incident::IncidentRecord;
 pub use job::{
-    JobBatchRecord, JobCompletion, JobPush, JobRecord, JobResult, JobResultCorrections,
-    JobStreamMetadata, JobTenants, Leasing,
+    CheckedJobStreamMetadata, JobBatchRecord, JobCompletion, JobPush, JobRecord, JobResult,
+    JobResultCorrections, JobStreamMetadata, JobTenants, Leasing,
 };
 pub use message::{MessageCorrelationRecord, MessageRecord};
 pub use process_instance::{

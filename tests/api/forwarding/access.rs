@@ -1,6 +1,8 @@
 //! Forwarding through a gateway that has its own authentication.
 
+use beegate::auth::core::caller_header;
 use beegate::config::{AuthenticationMode, Config, User};
+use beegate::model::{BrokerCaller, Subject, Tenants};
 
 use super::{Cluster, FOUND, forwarding_to, prefixes, request, run, search, send, with_gateway};
 
@@ -132,19 +134,24 @@ fn a_browser_session_is_forwarded_even_for_commands() {
 }
 
 #[test]
-fn only_the_embedded_broker_is_sent_the_callers_tenants() {
+fn only_the_embedded_broker_is_sent_the_caller() {
     run(async {
         let cluster = Cluster::start(FOUND).await;
         let mut config = guarded(&cluster);
         config.multi_tenancy.enabled = true;
         config.authentication.users[0].tenants = vec!["t1".to_owned(), "t2".to_owned()];
-        for (embedded, expected) in [(true, Some("beegate-tenants: t1,t2")), (false, None)] {
+        let tenants = Tenants::Listed(config.authentication.users[0].tenants.clone());
+        let demo = BrokerCaller { subject: Subject::user("demo"), tenants };
+        let all = BrokerCaller { subject: Subject::anonymous(), tenants: Tenants::All };
+        for (embedded, expected) in [(true, vec![demo]), (false, vec![])] {
             config.rest.reads_embedded = embedded;
-            let forged =
-                search().header("Authorization", DEMO).header("Beegate-Tenants", "<default>,t3");
+            let forged = search().header("Beegate-Caller", &caller_header::encode(&all));
+            let forged = forged.header("Authorization", DEMO);
             assert_eq!(send(config.clone(), forged).await.status, 200);
             let received = cluster.last();
-            assert_eq!(received.lines().find(|line| line.starts_with("beegate-tenants")), expected);
+            let values = received.lines().filter_map(|line| line.strip_prefix("beegate-caller: "));
+            let callers = values.map(|value| caller_header::decode(value.as_bytes()).unwrap());
+            assert_eq!(callers.collect::<Vec<_>>(), expected);
         }
     });
 }

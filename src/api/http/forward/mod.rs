@@ -37,9 +37,9 @@ use crate::call::Caller;
 use crate::lifecycle::Lifecycle;
 use crate::proxies::Proxies;
 use beegate_actors::gateway::OpenCall;
+use beegate_auth::core::caller_header;
 use beegate_config::Config;
 use beegate_error::GatewayError;
-use beegate_model::TENANTS_HEADER;
 use request::{Outgoing, PublicAddress, UploadError};
 use response::{Relay, Rewriter};
 use route::{RESOURCE_METADATA, Routes};
@@ -63,7 +63,7 @@ pub(super) struct Forwarder {
     tls: bool,
     proxies: Proxies,
     lifecycle: Lifecycle,
-    /// Unlike a cluster, the embedded broker does not know which tenants a caller may read.
+    /// Unlike a cluster, the embedded broker relies on the gateway to name the caller.
     embedded: bool,
 }
 
@@ -231,8 +231,9 @@ impl Forwarder {
         body: Outgoing,
     ) -> http::Result<Prepared> {
         let mut headers = request::headers(request, public)?;
-        if let Some(tenants) = caller.tenant_filter().filter(|_| self.embedded) {
-            headers.insert(TENANTS_HEADER, tenants.try_into()?);
+        if self.embedded {
+            let caller = caller_header::encode(&caller.for_embedded_broker());
+            headers.insert(caller_header::NAME, caller.try_into()?);
         }
         let streamed = matches!(body, Outgoing::Streamed(_));
         if let Some(length) = announced_length(request.headers()).filter(|_| streamed) {

@@ -18,10 +18,10 @@ use super::hop::HopByHop;
 use super::pipe::{Chunks, Sender};
 use super::upstreams::Body;
 use crate::proxies::Proxies;
-use beegate_model::TENANTS_HEADER;
+use beegate_auth::core::caller_header;
 
 /// Headers that the gateway has evaluated or sets itself, besides `x-forwarded-*`.
-const REPLACED: [&str; 5] = ["origin", "forwarded", "x-real-ip", "cookie", TENANTS_HEADER];
+const REPLACED: [&str; 5] = ["origin", "forwarded", "x-real-ip", "cookie", caller_header::NAME];
 
 /// The gateway as the client addressed it. The cluster needs it to build redirects and metadata.
 #[derive(Debug)]

@@ -13,8 +13,7 @@ use beegate_wire::record::{AdHocInstructionRecord, Record};
 pub fn activate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = AdHocInstructionRecord::from_bytes(&command.value)?;
     let key = Key(record.ad_hoc_sub_process_instance_key);
-    let found = tx.state.elements.get(key);
-    if !found.is_some_and(|found| command.tenants.contains(&found.definition.tenant)) {
+    if tx.state.elements.get(key).is_none() {
         let reason = format!(
             "Expected to activate elements of ad-hoc sub-process with key '{key}', but no such \
              element instance was found"

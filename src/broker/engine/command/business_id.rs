@@ -13,9 +13,7 @@ use beegate_wire::record::{BusinessIdRecord, Record};
 pub fn assign(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut record = BusinessIdRecord::from_bytes(&command.value)?;
     let key = command.key;
-    let found = tx.state.elements.get(key).filter(|instance| {
-        instance.scope.is_none() && command.tenants.contains(&instance.definition.tenant)
-    });
+    let found = tx.state.elements.get(key).filter(|instance| instance.scope.is_none());
     if found.is_none() {
         let reason = format!("{}, but no such process was found", expected(key));
         return reject(RejectionType::NotFound, reason);

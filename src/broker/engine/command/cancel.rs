@@ -14,11 +14,11 @@ use beegate_wire::record::{ProcessInstanceRecord, Record};
 pub fn cancel(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     ProcessInstanceRecord::from_bytes(&command.value)?;
     let key = command.key;
-    let instance = tx.state.elements.get(key).filter(|instance| {
-        instance.scope.is_none()
-            && instance.phase != Phase::Terminating
-            && command.tenants.contains(&instance.definition.tenant)
-    });
+    let instance = tx
+        .state
+        .elements
+        .get(key)
+        .filter(|instance| instance.scope.is_none() && instance.phase != Phase::Terminating);
     let Some(instance) = instance else {
         let reason = format!(
             "Expected to cancel a process instance with key '{key}', but no such process was found"

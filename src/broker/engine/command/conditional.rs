@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::outcome::{Processed, check_size, event, reject};
+use super::outcome::{Processed, Refusal, check_size, event, reject};
 use super::variables_scope::CommandScope;
 use crate::api::CommandInput;
 use crate::element;
@@ -19,6 +19,24 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut record = ConditionalEvaluationRecord::from_bytes(&command.value)?;
     let variables = entries(&record.variables)?;
     check_size(tx, &record.variables)?;
+    for (definition, event) in starts(tx, &record)? {
+        let instance = element::start_process_by_event(tx, &definition, event, variables.clone());
+        record.started_process_instances.push(StartedProcessInstance {
+            process_definition_key: definition.key.0,
+            process_instance_key: instance.0,
+        });
+    }
+    let key = tx.new_key();
+    tx.emit(Event::KeyUsed { key });
+    let value_type = ValueType::ConditionalEvaluation;
+    event(key, value_type, conditional_evaluation::EVALUATED, &record)
+}
+
+/// The start events that an evaluation triggers.
+pub fn starts(
+    tx: &Transaction<'_>,
+    record: &ConditionalEvaluationRecord,
+) -> Result<Vec<(Arc<Definition>, ElementIndex)>, Refusal> {
     let (tenant, key) = (&record.tenant_id, record.process_definition_key);
     let definitions: Vec<Arc<Definition>> = match key {
         ..=-1 => tx.state.definitions.all_latest(tenant).cloned().collect(),
@@ -31,25 +49,15 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         );
         return reject(RejectionType::NotFound, reason);
     }
+    let variables = entries(&record.variables)?;
     let command_scope = CommandScope { tx, variables: &variables, scope: Key::NONE };
-    let fulfilled: Vec<_> = definitions
+    Ok(definitions
         .into_iter()
         .flat_map(|definition| {
             let events = fulfilled(&definition, &command_scope);
             events.into_iter().map(move |event| (definition.clone(), event))
         })
-        .collect();
-    for (definition, event) in fulfilled {
-        let instance = element::start_process_by_event(tx, &definition, event, variables.clone());
-        record.started_process_instances.push(StartedProcessInstance {
-            process_definition_key: definition.key.0,
-            process_instance_key: instance.0,
-        });
-    }
-    let key = tx.new_key();
-    tx.emit(Event::KeyUsed { key });
-    let value_type = ValueType::ConditionalEvaluation;
-    event(key, value_type, conditional_evaluation::EVALUATED, &record)
+        .collect())
 }
 
 /// The start events of a process whose condition is true. A failed evaluation counts as false.

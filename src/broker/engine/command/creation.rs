@@ -90,7 +90,8 @@ fn ends_after(
     runtime_instructions.into_iter().map(element).collect()
 }
 
-fn find<'a>(
+/// The definition that a creation names.
+pub fn find<'a>(
     tx: &'a Transaction<'_>,
     record: &ProcessInstanceCreationRecord,
 ) -> Result<&'a Arc<Definition>, Refusal> {

@@ -4,27 +4,20 @@ use super::outcome::{Processed, event, reject};
 use super::variables_scope::CommandScope;
 use crate::api::CommandInput;
 use crate::decision;
-use crate::state::{Event, entries};
+use crate::state::{DeployedDecision, Event, entries};
 use crate::transaction::Transaction;
 use beegate_model::intent::decision_evaluation;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{DecisionEvaluationRecord, Record};
 
-/// DECISION_EVALUATION EVALUATE. An id takes precedence over a key.
+/// DECISION_EVALUATION EVALUATE.
 pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = DecisionEvaluationRecord::from_bytes(&command.value)?;
-    let (id, key) = (&record.decision_id, record.decision_key);
-    let resources = &tx.state.resources;
-    let (found, requested) = match id.is_empty() {
-        false => (resources.decisions(&record.tenant_id, id).next(), ("id", id.clone())),
-        true => {
-            let found = resources.decision(Key(key));
-            let own = found.filter(|found| *found.resource.tenant == *record.tenant_id);
-            (own, ("key", key.to_string()))
-        }
-    };
-    let Some(found) = found.cloned() else {
-        let (by, name) = requested;
+    let Some(found) = find(tx, &record).cloned() else {
+        let (by, name) = match record.decision_id.is_empty() {
+            false => ("id", record.decision_id),
+            true => ("key", record.decision_key.to_string()),
+        };
         let reason = format!(
             "Expected to evaluate decision '{name}', but no decision found for {by} '{name}'"
         );
@@ -40,4 +33,18 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     tx.emit(Event::KeyUsed { key });
     tx.evaluated(key, &evaluation);
     event(key, ValueType::DecisionEvaluation, intent, &evaluation)
+}
+
+/// The decision that an evaluation names. An id takes precedence over a key.
+pub fn find<'a>(
+    tx: &'a Transaction<'_>,
+    record: &DecisionEvaluationRecord,
+) -> Option<&'a DeployedDecision> {
+    let (resources, tenant) = (&tx.state.resources, record.tenant_id.as_str());
+    match record.decision_id.as_str() {
+        "" => {
+            resources.decision(Key(record.decision_key)).filter(|it| *it.resource.tenant == *tenant)
+        }
+        id => resources.decisions(tenant, id).next(),
+    }
 }

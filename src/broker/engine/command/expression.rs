@@ -18,10 +18,7 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut variables = entries(&record.variables)?;
     check_size(tx, &record.variables)?;
     let scope = Key(record.scope_key);
-    let found = tx.state.elements.get(scope);
-    if scope.0 >= 0
-        && !found.is_some_and(|found| command.tenants.contains(&found.definition.tenant))
-    {
+    if scope.0 >= 0 && tx.state.elements.get(scope).is_none() {
         let reason = format!(
             "Expected to evaluate an expression in the scope with key '{scope}', but no such scope \
              was found"

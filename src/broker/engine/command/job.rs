@@ -21,8 +21,7 @@ fn existing<'a>(
     command: &CommandInput,
     action: &str,
 ) -> Result<&'a Job, Refusal> {
-    let job = tx.state.jobs.get(command.key);
-    match job.filter(|job| command.tenants.contains(&job.definition.tenant)) {
+    match tx.state.jobs.get(command.key) {
         Some(job) => Ok(job),
         None => {
             let key = command.key;

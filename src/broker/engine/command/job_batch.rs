@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use super::outcome::{Processed, Refusal, event, reject};
-use crate::api::{CommandInput, Tenants};
+use crate::access::{Access, UPDATE_INSTANCE};
+use crate::api::CommandInput;
 use crate::jobs;
-use crate::state::Event;
+use crate::state::{Event, Job};
 use crate::transaction::Transaction;
 use beegate_model::intent::job_batch;
-use beegate_model::{DEFAULT_TENANT, Key, Millis, RejectionType, ValueType};
+use beegate_model::{DEFAULT_TENANT, Key, Millis, RejectionType, Tenants, ValueType};
 use beegate_wire::record::{JobBatchRecord, JobRecord, JobTenants, Leasing, Property, Record};
 
 /// Bytes reserved for the batch's own properties.
@@ -23,13 +24,10 @@ pub fn activate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let deadline = tx.now + Millis(record.timeout);
     let JobTenants { tenant_filter } = JobTenants::from_bytes(&command.value)?;
     if &*tenant_filter == "ASSIGNED" {
-        record.tenant_ids = match &command.tenants {
-            Tenants::Listed(tenants) => tenants.clone(),
-            Tenants::Default | Tenants::All => Vec::new(),
-        };
+        record.tenant_ids = command.access.tenants.assigned();
     }
     let Leasing { with_lease } = Leasing::from_bytes(&command.value)?;
-    let batch = take(tx, &record, &command.tenants, (deadline, with_lease), command.value.len());
+    let batch = take(tx, &record, &command.access, (deadline, with_lease), command.value.len());
     let Batch { keys, jobs, oversized, truncated } = batch;
     // An empty batch emits no event, so that idle workers do not fill the log. Nothing refers to
     // its key.
@@ -78,16 +76,17 @@ struct Batch {
 fn take(
     tx: &Transaction<'_>,
     requested: &JobBatchRecord,
-    granted: &Tenants,
+    access: &Access,
     (deadline, with_lease): (Millis, bool),
     command_bytes: usize,
 ) -> Batch {
     let max = usize::try_from(requested.max_jobs_to_activate).unwrap_or(0);
     let overhead = BATCH_OVERHEAD_BYTES + command_bytes;
     let mut batch = Batch { keys: Vec::new(), jobs: Vec::new(), oversized: None, truncated: false };
-    let tenants = tenants(requested, granted);
+    let tenants = tenants(requested, &access.tenants);
+    let permitted = |job: &Job| access.allows(UPDATE_INSTANCE, job.definition.process_id());
     let mut bytes = overhead;
-    for key in tx.state.jobs.activatable(&requested.job_type, &tenants, max) {
+    for key in tx.state.jobs.activatable(&requested.job_type, &tenants, max, permitted) {
         let Some(job) = tx.state.jobs.get(key) else { continue };
         let (worker, fetch) = (&requested.worker, &requested.variables);
         let record = jobs::activated_record(tx, job, worker, deadline, fetch, with_lease);

@@ -19,11 +19,11 @@ use beegate_wire::record::{ProcessInstanceMigrationRecord, Record};
 pub fn migrate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = ProcessInstanceMigrationRecord::from_bytes(&command.value)?;
     let key = Key(record.process_instance_key);
-    let found = tx.state.elements.get(key).filter(|instance| {
-        instance.scope.is_none()
-            && instance.phase != Phase::Terminating
-            && command.tenants.contains(&instance.definition.tenant)
-    });
+    let found = tx
+        .state
+        .elements
+        .get(key)
+        .filter(|instance| instance.scope.is_none() && instance.phase != Phase::Terminating);
     let Some(instance) = found else {
         let reason = format!(
             "Expected to migrate process instance but no process instance found with key '{key}'"

@@ -1,9 +1,10 @@
 //! Client commands: one processor per command, selected by value type and intent.
 //!
-//! A processor reads the record and validates it against the state. It then either emits all its
-//! events or returns a [`Refusal`], never part of both.
+//! A command first passes `authorization`. Its processor then reads the record and validates it
+//! against the state. It either emits all its events or returns a [`Refusal`], never part of both.
 
 mod ad_hoc;
+mod authorization;
 mod business_id;
 mod by_element;
 mod cancel;
@@ -30,13 +31,16 @@ mod user_task;
 mod variable;
 mod variables_scope;
 
+use authorization::Denial;
 use outcome::{Outcome, Processed, Refusal, reject};
 
-use super::api::{CommandInput, Response};
+use super::api::{CommandInput, EngineConfig, Response};
 use super::explanation::Cause;
 use super::overload;
+use super::state::State;
+use super::streams::Streams;
 use super::transaction::Transaction;
-use beegate_model::{CommandKind, ErrorCode, RejectionType, ValueType};
+use beegate_model::{CommandKind, ErrorCode, Millis, PartitionId, RejectionType, ValueType};
 
 /// Executes a command and responds to it.
 pub fn execute(tx: &mut Transaction<'_>, command: CommandInput) {
@@ -49,6 +53,32 @@ pub fn execute(tx: &mut Transaction<'_>, command: CommandInput) {
         Err(refusal) => refused(command, refusal),
     };
     tx.reply(request, response);
+}
+
+/// Checks a command that is executed outside the engines and addresses nothing in them. Returns
+/// the response if it is not allowed.
+#[must_use]
+pub fn authorize(kind: CommandKind, command: &CommandInput) -> Option<Response> {
+    let config = EngineConfig::new(PartitionId::DEPLOYMENT, 1);
+    let checked = on_empty_partition(&config, |tx| authorization::check(tx, kind, command));
+    let refusal = match checked.err()? {
+        Denial::Unreadable(error) => Refusal::Unreadable(error),
+        Denial::Rejected(rejection, reason) => Refusal::Rejected(rejection, reason),
+        Denial::NotFound => not_found(),
+    };
+    Some(refused(command.clone(), refusal))
+}
+
+/// Runs `work` on a partition that has no state, and discards its effects.
+fn on_empty_partition<T>(config: &EngineConfig, work: impl FnOnce(&mut Transaction<'_>) -> T) -> T {
+    let (mut state, mut streams) = (State::new(config.partition), Streams::default());
+    let (mut records, mut out) = (Vec::new(), Vec::new());
+    work(&mut Transaction::new(config, &mut state, &mut streams, &mut records, &mut out, Millis(0)))
+}
+
+fn not_found() -> Refusal {
+    let reason = "Expected to process a command, but what it addresses was not found";
+    Refusal::Rejected(RejectionType::NotFound, reason.to_owned())
 }
 
 fn refused(command: CommandInput, refusal: Refusal) -> Response {
@@ -111,7 +141,20 @@ fn dispatch(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     if let Some(refusal) = overload::refuses(tx, *kind) {
         return Ok(Outcome::Done(refusal));
     }
-    tx.cause = Some(Cause { command: *kind, caller: None });
+    tx.cause = Some(Cause { command: *kind, caller: command.access.name.clone() });
+    match authorization::check(tx, *kind, command) {
+        Ok(()) => process(tx, *kind, command),
+        Err(Denial::Rejected(rejection, reason)) => reject(rejection, reason),
+        // The processor words the error. Without any state it can change and reveal nothing, and a
+        // key of another tenant gets the same response as one that never existed.
+        Err(Denial::NotFound | Denial::Unreadable(_)) => {
+            let processed = on_empty_partition(tx.config, |tx| process(tx, *kind, command));
+            Err(processed.err().unwrap_or_else(not_found))
+        }
+    }
+}
+
+fn process(tx: &mut Transaction<'_>, kind: CommandKind, command: &CommandInput) -> Processed {
     match kind {
         CommandKind::Deploy => deployment::create(tx, command),
         CommandKind::FetchResource => resource::fetch(tx, command),

@@ -29,11 +29,11 @@ struct Activation {
 pub fn modify(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut record = ProcessInstanceModificationRecord::from_bytes(&command.value)?;
     let key = Key(record.process_instance_key);
-    let found = tx.state.elements.get(key).filter(|instance| {
-        instance.scope.is_none()
-            && instance.phase == Phase::Active
-            && command.tenants.contains(&instance.definition.tenant)
-    });
+    let found = tx
+        .state
+        .elements
+        .get(key)
+        .filter(|instance| instance.scope.is_none() && instance.phase == Phase::Active);
     let Some(instance) = found else {
         let reason = format!(
             "Expected to modify process instance but no process instance found with key '{key}'"

@@ -17,9 +17,7 @@ const FETCHED: u8 = 3;
 /// RESOURCE FETCH: an RPA script with its metadata.
 pub fn fetch(tx: &Transaction<'_>, command: &CommandInput) -> Processed {
     let key = command.key;
-    let found = tx.state.resources.get(key).filter(|resource| {
-        resource.kind == ResourceKind::Rpa && command.tenants.contains(&resource.tenant)
-    });
+    let found = tx.state.resources.get(key).filter(|resource| resource.kind == ResourceKind::Rpa);
     let Some(resource) = found else {
         let reason = format!("Expected to fetch resource but no resource found with key `{key}`");
         return reject(RejectionType::NotFound, reason);
@@ -42,13 +40,10 @@ pub fn fetch(tx: &Transaction<'_>, command: &CommandInput) -> Processed {
 pub fn delete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut record = ResourceDeletionRecord::from_bytes(&command.value)?;
     let resource = Key(record.resource_key);
-    if let Some(other) = tx.state.resources.get(resource).cloned()
-        && command.tenants.contains(&other.tenant)
-    {
+    if let Some(other) = tx.state.resources.get(resource).cloned() {
         return delete_other(tx, &other, record);
     }
-    let found = tx.state.definitions.of_any_tenant(resource);
-    let Some(definition) = found.filter(|found| command.tenants.contains(&found.tenant)) else {
+    let Some(definition) = tx.state.definitions.of_any_tenant(resource) else {
         let reason =
             format!("Expected to delete resource but no resource found with key `{resource}`");
         return reject(RejectionType::NotFound, reason);

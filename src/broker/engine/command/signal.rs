@@ -16,6 +16,12 @@ pub fn broadcast(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed 
     check_size(tx, &record.variables)?;
     let key = tx.new_key();
     tx.emit(Event::KeyUsed { key });
-    signal::broadcast(tx, &record.tenant_id, &record.signal_name, &record.variables);
+    signal::broadcast(
+        tx,
+        &record.tenant_id,
+        &record.signal_name,
+        &record.variables,
+        &command.access,
+    );
     event(key, ValueType::Signal, intents::BROADCASTED, &record)
 }

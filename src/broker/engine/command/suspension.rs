@@ -45,11 +45,11 @@ fn existing(
 ) -> Result<ProcessInstanceRecord, Refusal> {
     ProcessInstanceRecord::from_bytes(&command.value)?;
     let key = command.key;
-    let found = tx.state.elements.get(key).filter(|instance| {
-        instance.scope.is_none()
-            && instance.phase != Phase::Terminating
-            && command.tenants.contains(&instance.definition.tenant)
-    });
+    let found = tx
+        .state
+        .elements
+        .get(key)
+        .filter(|instance| instance.scope.is_none() && instance.phase != Phase::Terminating);
     match found {
         Some(instance) => Ok(record(instance)),
         None => {

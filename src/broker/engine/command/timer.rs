@@ -13,13 +13,7 @@ use beegate_model::{RejectionType, ValueType};
 /// TIMER TRIGGER. The later due dates of a cycle stay as they are.
 pub fn fire(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let key = command.key;
-    let owner = tx.state.timers.get(key).map(|timer| timer.owner).filter(|owner| {
-        let definition = match tx.state.elements.get(*owner) {
-            Some(instance) => Some(&instance.definition),
-            None => tx.state.definitions.of_any_tenant(*owner),
-        };
-        definition.is_some_and(|definition| command.tenants.contains(&definition.tenant))
-    });
+    let owner = tx.state.timers.get(key).map(|timer| timer.owner);
     let Some(owner) = owner else {
         let reason =
             format!("Expected to trigger a timer with key '{key}', but no such timer was found");

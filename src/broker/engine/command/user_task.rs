@@ -22,8 +22,7 @@ fn existing(
     command: &CommandInput,
     action: &str,
 ) -> Result<UserTask, Refusal> {
-    let task = tx.state.user_tasks.get(command.key);
-    match task.filter(|task| command.tenants.contains(&task.definition.tenant)) {
+    match tx.state.user_tasks.get(command.key) {
         Some(UserTask { key, change: Some(change), .. }) => {
             let state = change.event.name();
             let reason = format!(

@@ -15,8 +15,7 @@ pub fn update(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = VariableDocumentRecord::from_bytes(&command.value)?;
     let variables = entries(&record.variables)?;
     let scope = Key(record.scope_key);
-    let element = tx.state.elements.get(scope);
-    if element.is_none_or(|element| !command.tenants.contains(&element.definition.tenant)) {
+    if tx.state.elements.get(scope).is_none() {
         let reason = format!(
             "Expected to update variables for element with key '{scope}', but no such element was \
              found"

@@ -4,6 +4,7 @@ use super::context::{Context, Failure};
 use super::error::{self, Thrown};
 use super::lifecycle::activated;
 use super::{compensation, expression, job_task};
+use crate::access::Access;
 use crate::signal;
 use crate::state::{Entries, Step, document};
 use crate::transaction::Transaction;
@@ -37,7 +38,13 @@ pub fn begin(tx: &mut Transaction<'_>, context: &Context, throw: &Throw) -> Resu
             let name = expression::string(tx, context.key, name)?;
             let variables = document(tx.state.variables.local(context.key));
             activated(tx, context);
-            signal::broadcast(tx, &context.definition.tenant, &name, &variables);
+            signal::broadcast(
+                tx,
+                &context.definition.tenant,
+                &name,
+                &variables,
+                &Access::UNRESTRICTED,
+            );
             tx.push(Step::Complete { key: context.key });
         }
         Throw::Compensation(activity) => {

@@ -166,13 +166,21 @@ impl Jobs {
         self.by_key.get(&key)
     }
 
-    /// The keys of at most `max` activatable jobs of one type and these tenants, by priority and
-    /// then age.
+    /// The keys of at most `max` activatable, permitted jobs of one type and these tenants, by
+    /// priority and then age.
     #[must_use]
-    pub fn activatable(&self, job_type: &str, tenants: &[&str], max: usize) -> Vec<Key> {
+    pub fn activatable(
+        &self,
+        job_type: &str,
+        tenants: &[&str],
+        max: usize,
+        permitted: impl Fn(&Job) -> bool,
+    ) -> Vec<Key> {
         let Some(by_tenant) = self.activatable.get(job_type) else { return Vec::new() };
         let sets = tenants.iter().filter_map(|tenant| by_tenant.get(*tenant));
-        let mut keys: Vec<_> = sets.flat_map(|keys| keys.iter().take(max)).copied().collect();
+        let permitted = |(_, key): &&(_, Key)| self.get(*key).is_some_and(&permitted);
+        let mut keys: Vec<_> =
+            sets.flat_map(|keys| keys.iter().filter(permitted).take(max)).copied().collect();
         if tenants.len() > 1 {
             keys.sort_unstable();
             keys.dedup();

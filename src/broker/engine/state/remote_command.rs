@@ -111,6 +111,12 @@ pub struct BroadcastCommand {
     pub name: Arc<str>,
     /// The signal's variables.
     pub variables: Document,
+    /// The ids of the processes that the sender may start; `None` for all.
+    #[serde(default)]
+    pub may_start: Option<Vec<String>>,
+    /// The ids of the processes whose instances the sender may update; `None` for all.
+    #[serde(default)]
+    pub may_update: Option<Vec<String>>,
 }
 
 /// Content of [`RemoteCommand::Subscribe`].

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::harness::{Cluster, done, json as to_json, rejected, with_property};
 use super::models::{element, end, flows, gateway, mapped_task, one_task, process, start, task};
-use crate::{CommandInput, Input, RequestId, Response, Tenants};
+use crate::{Access, CommandInput, Input, RequestId, Response, Tenants};
 use beegate_model::{CommandKind, Key, RejectionType};
 use beegate_wire::msgpack::Reader;
 use beegate_wire::record::{JobBatchRecord, JobRecord, Record};
@@ -213,7 +213,7 @@ fn jobs_of_other_tenants_are_not_activated() {
             intent: CommandKind::ActivateJobs.intent(),
             key: Key::NONE,
             operation_reference: None,
-            tenants,
+            access: Access::of(tenants),
             value: batch.to_bytes(),
         };
         cluster.input(1, Input::Command(command));

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::harness::{Cluster, creation, rejected};
 use super::models::{element, end, flows, gateway, on_timer, one_task, process, start, task};
-use crate::{CommandInput, Input, RequestId, Response, Tenants};
+use crate::{Access, CommandInput, Input, RequestId, Response};
 use beegate_model::{CommandKind, ErrorCode, Key, RejectionType, ValueType};
 
 fn raw(cluster: &mut Cluster, value_type: ValueType, intent: u8, value: &'static [u8]) -> Response {
@@ -16,7 +16,7 @@ fn raw(cluster: &mut Cluster, value_type: ValueType, intent: u8, value: &'static
         intent,
         key: Key::NONE,
         operation_reference: None,
-        tenants: Tenants::Default,
+        access: Access::UNRESTRICTED,
         value: Bytes::from_static(value),
     };
     cluster.input(1, Input::Command(command));

@@ -263,7 +263,7 @@ fn the_output_collection_is_recorded_as_a_variable_of_the_body() {
     let (job, _) = cluster.take(1, "work");
     cluster.complete(job, json!({"result": 7}));
     let of_body = |record: crate::Record| match record.change {
-        crate::Change::VariablesSet { scope, entries, are_new } if scope.is_body => {
+        crate::Change::VariablesSet { scope, entries, are_new, .. } if scope.is_body => {
             let document =
                 crate::state::document(entries.iter().map(|(name, value)| (name, value)));
             Some((to_json(&document), are_new[0]))

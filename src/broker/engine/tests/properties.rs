@@ -13,7 +13,7 @@ use super::models::{
     flows, gateway, message, on_error, on_escalation, on_message, on_signal, on_timer, signal,
     start, sub_process, task, throwing_end, when,
 };
-use crate::{CommandInput, Input, RequestId, Tenants};
+use crate::{Access, CommandInput, Input, RequestId};
 use beegate_model::{CommandKind, Key, ValueType};
 use beegate_wire::record::{
     ActivateInstruction, JobRecord, MappingInstruction, MessageCorrelationRecord, MessageRecord,
@@ -349,7 +349,7 @@ impl Client {
             intent,
             key: Key(key),
             operation_reference: None,
-            tenants: Tenants::All,
+            access: Access::UNRESTRICTED,
             value: Bytes::from(value),
         };
         self.cluster.input(1, Input::Command(command));

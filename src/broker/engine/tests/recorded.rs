@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde_json::json;
 
 use super::harness::Cluster;
-use crate::{CommandInput, Input, RequestId, Response, Tenants};
+use crate::{Access, CommandInput, Input, RequestId, Response};
 use beegate_model::{Key, Millis, RejectionType, ValueType};
 use beegate_wire::record::{
     Document, MessageRecord, ProcessInstanceCreationRecord, ProcessInstanceMigrationRecord,
@@ -60,7 +60,7 @@ fn replay_for(cluster: &mut Cluster, name: &str, key: Key, value: Bytes) -> (Res
         intent: request.block[11],
         key,
         operation_reference: None,
-        tenants: Tenants::Default,
+        access: Access::UNRESTRICTED,
         value,
     };
     cluster.input(1, Input::Command(command));

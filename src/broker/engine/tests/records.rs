@@ -75,7 +75,7 @@ fn a_variable_is_new_once() {
     cluster.complete(job, json!({"a": 2, "b": 3}));
     let mut reported = Vec::new();
     for record in cluster.engines[0].take_records() {
-        if let Change::VariablesSet { scope, entries, are_new } = record.change
+        if let Change::VariablesSet { scope, entries, are_new, .. } = record.change
             && scope.key == instance
         {
             reported.extend(entries.into_iter().map(|(name, _)| name.0.into_string()).zip(are_new));

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::harness::{Cluster, json as to_json};
 use super::models::one_task;
-use crate::{Input, JobStream, StreamId};
+use crate::{Access, Input, JobStream, StreamId};
 
 fn stream(id: u64, worker: &str) -> JobStream {
     JobStream {
@@ -14,6 +14,7 @@ fn stream(id: u64, worker: &str) -> JobStream {
         timeout_ms: 10_000,
         fetch_variables: vec!["a".into()],
         tenants: vec!["<default>".into()],
+        access: Access::UNRESTRICTED,
         with_lease: false,
     }
 }

@@ -67,6 +67,7 @@ fn a_stream_gets_its_jobs_on_resumption() {
     cluster.deploy(&waiting_for(&on_timer("timeDuration", "PT1S"), ""));
     let instance = cluster.create(1, "p", json!({}));
     let stream = JobStream {
+        access: crate::Access::UNRESTRICTED,
         id: StreamId(7),
         job_type: "work".to_owned(),
         worker: "w".to_owned(),

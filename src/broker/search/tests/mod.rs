@@ -18,9 +18,9 @@ use super::writer::Task;
 use super::*;
 use crate::tests::process::{PROCESS, document};
 use beegate_engine::{
-    Change, CommandInput, Engine, EngineConfig, Input, Record, RequestId, Tenants,
+    Access, Change, CommandInput, Engine, EngineConfig, Input, Record, RequestId,
 };
-use beegate_model::{CommandKind, DEFAULT_TENANT, Key, Millis, PartitionId};
+use beegate_model::{CommandKind, DEFAULT_TENANT, Key, Millis, PartitionId, Tenants};
 use beegate_wire::record::{
     Binary, DeploymentRecord, DeploymentResource, JobBatchRecord, JobRecord,
     ProcessInstanceCreationRecord, ProcessInstanceRecord, Record as _,
@@ -73,7 +73,7 @@ impl Fixture {
             intent: kind.intent(),
             key,
             operation_reference: None,
-            tenants: Tenants::All,
+            access: Access::UNRESTRICTED,
             value,
         };
         self.engine.handle(Millis(self.now), Input::Command(command), &mut Vec::new());
@@ -122,7 +122,7 @@ impl Fixture {
             query: query.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
             now: Millis(self.now),
             caller: self.caller.clone(),
-            tenants: self.tenants.clone(),
+            access: Access::of(self.tenants.clone().map_or(Tenants::All, Tenants::of)),
             body: if body.is_null() { Vec::new() } else { body.to_string().into() },
         };
         self.search.query(api_request).await.expect("it runs")
@@ -286,7 +286,7 @@ fn every_search_and_filter_produces_valid_sql() {
                 body,
                 now: Millis(0),
                 caller: None,
-                tenants: None,
+                access: Access::UNRESTRICTED,
             };
             let outcome = routes::respond(&database, &api_request);
             assert!(
@@ -322,7 +322,7 @@ async fn a_file_of_an_earlier_release_is_upgraded() {
         body: Vec::new(),
         now: Millis(0),
         caller: None,
-        tenants: None,
+        access: Access::UNRESTRICTED,
     };
     let instances =
         ApiRequest { path: "process-instances/search".to_owned(), ..api_request.clone() };
@@ -376,7 +376,7 @@ fn all_sequence_flows_of_an_instance_are_listed() {
         body: Vec::new(),
         now: Millis(0),
         caller: None,
-        tenants: None,
+        access: Access::UNRESTRICTED,
     };
     let ApiResponse::Json(found) = routes::respond(&database, &api_request) else {
         panic!("no flows")

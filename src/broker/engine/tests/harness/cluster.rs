@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use super::records::{deployment, done, partition_of};
 use crate::{
-    CommandInput, Engine, EngineConfig, EventBatch, Input, Output, PartitionMessage, RequestId,
-    Response, Restoration, StreamId, Tenants, write_history,
+    Access, CommandInput, Engine, EngineConfig, EventBatch, Input, Output, PartitionMessage,
+    RequestId, Response, Restoration, StreamId, write_history,
 };
 use beegate_model::{CommandKind, Key, Millis, PartitionId};
 use beegate_wire::record::{DeploymentRecord, JobRecord, Record};
@@ -177,7 +177,7 @@ impl Cluster {
             intent: kind.intent(),
             key,
             operation_reference: None,
-            tenants: Tenants::Default,
+            access: Access::UNRESTRICTED,
             value,
         };
         self.input(partition, Input::Command(command));
@@ -310,7 +310,7 @@ impl Cluster {
             intent: kind.intent(),
             key: Key::NONE,
             operation_reference: None,
-            tenants: Tenants::Default,
+            access: Access::UNRESTRICTED,
             value: record.to_bytes(),
         };
         self.step(partition, Input::Command(command));

@@ -1,0 +1,402 @@
+//! The check that every command passes before it is executed: the tenant, then the permission.
+//!
+//! Processors check neither. The permissions are those of Camunda 8.10.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+
+use super::{conditional, creation, decision};
+use crate::access::{Access, CREATE_INSTANCE, Permission, UPDATE_INSTANCE};
+use crate::api::CommandInput;
+use crate::state::{Address, Definition, ResourceKind, UserTask};
+use crate::transaction::Transaction;
+use crate::{element, signal};
+use beegate_model::{CommandKind as Kind, DEFAULT_TENANT, Key, RejectionType};
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::Reader;
+use beegate_wire::record::{
+    ConditionalEvaluationRecord, DecisionEvaluationRecord, JobBatchRecord, JobTenants,
+    ProcessInstanceCreationRecord, Record as _,
+};
+
+/// The reason why a command is not executed.
+#[derive(Debug)]
+pub enum Denial {
+    /// It addresses something that does not exist, or belongs to another tenant.
+    NotFound,
+    /// Its record is malformed.
+    Unreadable(DecodeError),
+    /// The caller lacks a tenant or a permission.
+    Rejected(RejectionType, String),
+}
+
+impl From<DecodeError> for Denial {
+    fn from(error: DecodeError) -> Self {
+        Self::Unreadable(error)
+    }
+}
+
+type Checked = Result<(), Denial>;
+
+/// Checks that the caller of a command may execute it.
+pub fn check(tx: &Transaction<'_>, kind: Kind, command: &CommandInput) -> Checked {
+    if command.access.is_unrestricted() {
+        return Ok(());
+    }
+    let CommandInput { access, value, key, .. } = command;
+    let it = Check { tx, access, value, key: *key };
+    let process = Permission::process;
+    match kind {
+        Kind::Deploy => it.creates(Permission::new("RESOURCE", "CREATE"), ""),
+        Kind::FetchResource => it.resource(it.key, |_| "READ"),
+        Kind::DeleteResource => it.resource(it.key_in("resourceKey")?, deletion),
+        Kind::CreateProcessInstance | Kind::CreateProcessInstanceWithResult => it.creation(),
+        Kind::CancelProcessInstance => it.element(it.key, process("CANCEL_PROCESS_INSTANCE")),
+        Kind::SuspendProcessInstance | Kind::ResumeProcessInstance => {
+            it.element(it.key, process("SUSPEND_PROCESS_INSTANCE"))
+        }
+        Kind::ModifyProcessInstance => {
+            it.element(it.key_in("processInstanceKey")?, process("MODIFY_PROCESS_INSTANCE"))
+        }
+        Kind::MigrateProcessInstance => {
+            it.element(it.key_in("processInstanceKey")?, UPDATE_INSTANCE)
+        }
+        Kind::AssignBusinessId => it.element(it.key, UPDATE_INSTANCE),
+        Kind::SetVariables => it.element(it.key_in("scopeKey")?, UPDATE_INSTANCE),
+        Kind::ActivateAdHocActivities => {
+            it.element(it.key_in("adHocSubProcessInstanceKey")?, UPDATE_INSTANCE)
+        }
+        Kind::ResolveIncident => {
+            let incident = tx.state.incidents.get(it.key).ok_or(Denial::NotFound)?;
+            it.element(incident.element_instance, UPDATE_INSTANCE)
+        }
+        Kind::TriggerTimer => it.timer(),
+        Kind::ActivateJobs => it.activation(),
+        Kind::CompleteJob
+        | Kind::FailJob
+        | Kind::ThrowError
+        | Kind::UpdateJobRetries
+        | Kind::UpdateJobTimeout
+        | Kind::UpdateJob => {
+            let job = tx.state.jobs.get(it.key).ok_or(Denial::NotFound)?;
+            it.process(&job.definition, UPDATE_INSTANCE)
+        }
+        Kind::AssignUserTask
+        | Kind::ClaimUserTask
+        | Kind::UpdateUserTask
+        | Kind::CompleteUserTask => it.user_task(kind),
+        Kind::PublishMessage => it.creates(Permission::new("MESSAGE", "CREATE"), it.text("name")?),
+        Kind::CorrelateMessage => it.correlation(),
+        Kind::BroadcastSignal => it.broadcast(),
+        Kind::EvaluateConditional => it.conditional(),
+        Kind::EvaluateDecision => it.decision(),
+        Kind::EvaluateExpression => it.expression(),
+        Kind::PinClock | Kind::ResetClock => it.require(Permission::new("SYSTEM", "UPDATE"), ""),
+        Kind::CancelBatchOperation | Kind::SuspendBatchOperation | Kind::ResumeBatchOperation => {
+            it.require(Permission::new("BATCH", "UPDATE"), "")
+        }
+        Kind::CreateClusterVariable | Kind::UpdateClusterVariable | Kind::DeleteClusterVariable => {
+            it.cluster_variable(kind.intent_name())
+        }
+        other => it.directory(other),
+    }
+}
+
+/// The permission to delete a resource; `None` is a process.
+const fn deletion(kind: Option<ResourceKind>) -> &'static str {
+    match kind {
+        None => "DELETE_PROCESS",
+        Some(ResourceKind::Decisions) => "DELETE_DRD",
+        Some(ResourceKind::Form) => "DELETE_FORM",
+        Some(_) => "DELETE_RESOURCE",
+    }
+}
+
+/// The permission for a command on the directory, and the property that has the entry's id.
+fn directory_permission(kind: Kind) -> Option<(Permission, &'static str)> {
+    let (resource, action, id) = match kind {
+        Kind::DeleteUser => ("USER", "DELETE", "username"),
+        Kind::CreateGroup => ("GROUP", "CREATE", ""),
+        Kind::UpdateGroup | Kind::AddToGroup | Kind::RemoveFromGroup => {
+            ("GROUP", "UPDATE", "groupId")
+        }
+        Kind::DeleteGroup => ("GROUP", "DELETE", "groupId"),
+        Kind::CreateRole => ("ROLE", "CREATE", ""),
+        Kind::UpdateRole | Kind::AddToRole | Kind::RemoveFromRole => ("ROLE", "UPDATE", "roleId"),
+        Kind::DeleteRole => ("ROLE", "DELETE", "roleId"),
+        Kind::CreateTenant => ("TENANT", "CREATE", ""),
+        Kind::UpdateTenant | Kind::AddToTenant | Kind::RemoveFromTenant => {
+            ("TENANT", "UPDATE", "tenantId")
+        }
+        Kind::DeleteTenant => ("TENANT", "DELETE", "tenantId"),
+        Kind::CreateMappingRule => ("MAPPING_RULE", "CREATE", ""),
+        Kind::UpdateMappingRule => ("MAPPING_RULE", "UPDATE", "mappingRuleId"),
+        Kind::DeleteMappingRule => ("MAPPING_RULE", "DELETE", "mappingRuleId"),
+        Kind::CreateAuthorization => ("AUTHORIZATION", "CREATE", ""),
+        Kind::UpdateAuthorization => ("AUTHORIZATION", "UPDATE", ""),
+        Kind::DeleteAuthorization => ("AUTHORIZATION", "DELETE", ""),
+        Kind::CreateGlobalListener => ("GLOBAL_LISTENER", "CREATE_TASK_LISTENER", ""),
+        Kind::UpdateGlobalListener => ("GLOBAL_LISTENER", "UPDATE_TASK_LISTENER", ""),
+        Kind::DeleteGlobalListener => ("GLOBAL_LISTENER", "DELETE_TASK_LISTENER", ""),
+        _ => return None,
+    };
+    Some((Permission::new(resource, action), id))
+}
+
+/// The command that is being checked.
+struct Check<'a> {
+    tx: &'a Transaction<'a>,
+    access: &'a Access,
+    value: &'a Bytes,
+    key: Key,
+}
+
+impl<'a> Check<'a> {
+    /// One property of the record, without decoding the others.
+    fn property<T>(
+        &self,
+        name: &str,
+        read: impl Fn(&mut Reader<'a>) -> Result<T, DecodeError>,
+    ) -> Result<Option<T>, DecodeError> {
+        let (mut record, mut found) = (Reader::new(self.value), None);
+        for _ in 0..record.map()? {
+            match record.str_bytes()? == name.as_bytes() {
+                true => found = Some(read(&mut record)?),
+                false => record.skip()?,
+            }
+        }
+        Ok(found)
+    }
+
+    fn text(&self, name: &str) -> Result<&'a str, DecodeError> {
+        Ok(self.property(name, Reader::str)?.unwrap_or_default())
+    }
+
+    fn key_in(&self, name: &str) -> Result<Key, DecodeError> {
+        Ok(self.property(name, Reader::int)?.map_or(Key::NONE, Key))
+    }
+
+    fn require(&self, permission: Permission, id: &str) -> Checked {
+        match self.access.allows(permission, id) {
+            true => Ok(()),
+            false => Err(Denial::Rejected(RejectionType::Forbidden, permission.missing(id))),
+        }
+    }
+
+    /// The tenant that the record names, which must be the caller's. `permission` describes the
+    /// operation in the rejection.
+    fn tenant(&self, permission: Permission) -> Result<&'a str, Denial> {
+        let tenant = self.property("tenantId", Reader::str)?.unwrap_or(DEFAULT_TENANT);
+        if self.access.tenants.contains(tenant) {
+            return Ok(tenant);
+        }
+        let Permission { resource, action } = permission;
+        let reason = format!(
+            "Expected to perform operation '{action}' on resource '{resource}' for tenant \
+             '{tenant}', but user is not assigned to this tenant"
+        );
+        Err(Denial::Rejected(RejectionType::Forbidden, reason))
+    }
+
+    /// A command that creates something in the tenant that it names.
+    fn creates(&self, permission: Permission, id: &str) -> Checked {
+        self.tenant(permission)?;
+        self.require(permission, id)
+    }
+
+    /// A command on something that exists in a tenant.
+    fn existing(&self, tenant: &str, permission: Permission, id: &str) -> Checked {
+        if !self.access.tenants.contains(tenant) {
+            return Err(Denial::NotFound);
+        }
+        self.require(permission, id)
+    }
+
+    fn process(&self, definition: &Definition, permission: Permission) -> Checked {
+        self.existing(&definition.tenant, permission, definition.process_id())
+    }
+
+    fn element(&self, key: Key, permission: Permission) -> Checked {
+        let instance = self.tx.state.elements.get(key).ok_or(Denial::NotFound)?;
+        self.process(&instance.definition, permission)
+    }
+
+    /// The timer of a start event belongs to the definition.
+    fn timer(&self) -> Checked {
+        let owner = self.tx.state.timers.get(self.key).ok_or(Denial::NotFound)?.owner;
+        match self.tx.state.definitions.of_any_tenant(owner) {
+            Some(definition) => self.process(definition, CREATE_INSTANCE),
+            None => self.element(owner, UPDATE_INSTANCE),
+        }
+    }
+
+    fn resource(&self, key: Key, action: fn(Option<ResourceKind>) -> &'static str) -> Checked {
+        let permission = |kind| Permission::new("RESOURCE", action(kind));
+        if let Some(other) = self.tx.state.resources.get(key) {
+            return self.existing(&other.tenant, permission(Some(other.kind)), &other.id);
+        }
+        let definition = self.tx.state.definitions.of_any_tenant(key).ok_or(Denial::NotFound)?;
+        self.process(definition, permission(None))
+    }
+
+    fn creation(&self) -> Checked {
+        self.tenant(CREATE_INSTANCE)?;
+        if self.access.grants.is_none() {
+            return Ok(());
+        }
+        let record = ProcessInstanceCreationRecord::from_bytes(self.value)?;
+        let definition = creation::find(self.tx, &record).map_err(|_| Denial::NotFound)?;
+        self.process(definition, CREATE_INSTANCE)
+    }
+
+    /// A poll returns only the jobs that the caller may update. If permissions are enforced, it is
+    /// rejected for another tenant.
+    fn activation(&self) -> Checked {
+        if self.access.grants.is_none()
+            || &*JobTenants::from_bytes(self.value)?.tenant_filter == "ASSIGNED"
+        {
+            return Ok(());
+        }
+        let mut requested = JobBatchRecord::from_bytes(self.value)?.tenant_ids;
+        if requested.is_empty() {
+            requested.push(DEFAULT_TENANT.to_owned());
+        }
+        if requested.iter().all(|tenant| self.access.tenants.contains(tenant)) {
+            return Ok(());
+        }
+        let reason = format!(
+            "Expected to activate job batch for tenants '[{}]', but user is not authorized. \
+             Authorized tenants are '[{}]'",
+            requested.join(", "),
+            self.access.tenants.assigned().join(", ")
+        );
+        Err(Denial::Rejected(RejectionType::Unauthorized, reason))
+    }
+
+    /// `UPDATE_USER_TASK` on the process allows every change. Narrower permissions allow one.
+    fn user_task(&self, kind: Kind) -> Checked {
+        let task = self.tx.state.user_tasks.get(self.key).ok_or(Denial::NotFound)?;
+        let denial = match self.process(&task.definition, Permission::process("UPDATE_USER_TASK")) {
+            Err(denial @ Denial::Rejected(..)) => denial,
+            decided => return decided,
+        };
+        let on_process =
+            |action| self.access.allows(Permission::process(action), task.definition.process_id());
+        let allowed = match kind {
+            Kind::CompleteUserTask => {
+                on_process("COMPLETE_USER_TASK") || self.on_task(task, "COMPLETE")
+            }
+            Kind::ClaimUserTask => on_process("CLAIM_USER_TASK") || self.on_task(task, "CLAIM"),
+            // Whoever may claim a task may give it back.
+            Kind::AssignUserTask
+                if self.text("assignee")?.is_empty()
+                    && self.access.username() == Some(task.assignee.as_str()) =>
+            {
+                let claim = Permission::new("USER_TASK", "CLAIM");
+                self.on_task(task, "UPDATE")
+                    || on_process("CLAIM_USER_TASK")
+                    || self.access.allows(claim, &task.key.to_string())
+                    || self.access.allows_by(claim, "assignee")
+            }
+            _ => self.on_task(task, "UPDATE"),
+        };
+        if allowed { Ok(()) } else { Err(denial) }
+    }
+
+    /// Whether the caller has a permission on a task, by its key or by one of its properties.
+    fn on_task(&self, task: &UserTask, action: &'static str) -> bool {
+        let (access, permission) = (self.access, Permission::new("USER_TASK", action));
+        let is_caller = |name: &String| access.username() == Some(name.as_str());
+        let is_member = |group: &String| access.grants.iter().any(|it| it.groups.contains(group));
+        let properties = [
+            ("assignee", is_caller(&task.assignee)),
+            ("candidateUsers", task.candidate_users.iter().any(is_caller)),
+            ("candidateGroups", task.candidate_groups.iter().any(is_member)),
+        ];
+        access.allows(permission, &task.key.to_string())
+            || properties.iter().any(|(name, holds)| *holds && access.allows_by(permission, name))
+    }
+
+    /// A correlation needs a permission on each process that would receive the message.
+    fn correlation(&self) -> Checked {
+        let tenant = self.tenant(UPDATE_INSTANCE)?;
+        if self.access.grants.is_none() {
+            return Ok(());
+        }
+        let address = Address {
+            tenant: tenant.into(),
+            name: self.text("name")?.into(),
+            correlation_key: self.text("correlationKey")?.into(),
+        };
+        for subscription in self.tx.state.messages.free(&address) {
+            self.require(UPDATE_INSTANCE, &subscription.process_id)?;
+        }
+        element::ready_start_subscriptions(self.tx, &address, &BTreeSet::new())
+            .iter()
+            .try_for_each(|start| self.require(CREATE_INSTANCE, &start.process_id))
+    }
+
+    /// This partition's receivers decide whether a signal is accepted. Other partitions skip the
+    /// receivers that the caller may not trigger.
+    fn broadcast(&self) -> Checked {
+        let tenant = self.tenant(UPDATE_INSTANCE)?;
+        for wait in self.tx.state.signals.waiting(tenant, self.text("signalName")?) {
+            if let Some((permission, process)) = signal::receiver(self.tx.state, &wait) {
+                self.require(permission, process)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn conditional(&self) -> Checked {
+        self.tenant(CREATE_INSTANCE)?;
+        if self.access.grants.is_none() {
+            return Ok(());
+        }
+        let record = ConditionalEvaluationRecord::from_bytes(self.value)?;
+        let starts = conditional::starts(self.tx, &record).map_err(|_| Denial::NotFound)?;
+        starts.iter().try_for_each(|(definition, _)| self.process(definition, CREATE_INSTANCE))
+    }
+
+    fn decision(&self) -> Checked {
+        let permission = Permission::new("DECISION_DEFINITION", "CREATE_DECISION_INSTANCE");
+        self.tenant(permission)?;
+        let record = DecisionEvaluationRecord::from_bytes(self.value)?;
+        let found = decision::find(self.tx, &record).ok_or(Denial::NotFound)?;
+        self.require(permission, &found.decision().id)
+    }
+
+    /// Tenant and scope are optional. A scope reveals the variables of an instance.
+    fn expression(&self) -> Checked {
+        let permission = Permission::new("EXPRESSION", "EVALUATE");
+        if !self.text("tenantId")?.is_empty() {
+            self.tenant(permission)?;
+        }
+        self.require(permission, "")?;
+        match self.key_in("scopeKey")? {
+            Key(..0) => Ok(()),
+            scope => self.element(scope, Permission::process("READ_PROCESS_INSTANCE")),
+        }
+    }
+
+    fn cluster_variable(&self, action: &'static str) -> Checked {
+        let permission = Permission::new("CLUSTER_VARIABLE", action);
+        if self.text("scope")? == "TENANT" {
+            self.tenant(permission)?;
+        }
+        self.require(permission, self.text("name")?)
+    }
+
+    /// With permissions, they alone decide who manages a tenant. Without, its own callers do.
+    fn directory(&self, kind: Kind) -> Checked {
+        let Some((permission, id)) = directory_permission(kind) else {
+            let reason = format!("No authorization rule allows the command {kind:?}");
+            return Err(Denial::Rejected(RejectionType::Forbidden, reason));
+        };
+        if permission.resource == "TENANT" && self.access.grants.is_none() {
+            self.tenant(permission)?;
+        }
+        self.require(permission, if id.is_empty() { "" } else { self.text(id)? })
+    }
+}
