@@ -77,9 +77,10 @@ fn engines(config: &config::Broker) -> Engines<Engine> {
     let partitions = config.partitions;
     let keep_history = !config.data.is_empty();
     let keep_records = config.records_events();
+    let release = version::release(config.camunda_version);
     Arc::new(move |id| {
         let config = EngineConfig::new(id, partitions);
-        Engine::new(EngineConfig { keep_history, keep_records, ..config })
+        Engine::new(EngineConfig { keep_history, keep_records, release, ..config })
     })
 }
 

@@ -182,6 +182,7 @@ impl<P: Processor> Server<P> {
             leadership: Leadership::new(config),
             partitions: Partitions::new(partitions),
             command_address: sockets.command_address.clone(),
+            version: crate::version::announced(config.camunda_version),
             membership: candidate.membership(),
             messenger,
             last_change: AtomicI64::default(),

@@ -11,7 +11,7 @@ mod xml;
 
 pub use error::{BpmnError, Findings};
 pub use model::*;
-pub use parse::{load, parse};
+pub use parse::{load, parse, parse_as};
 
 #[cfg(test)]
 mod tests;

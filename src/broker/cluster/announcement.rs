@@ -1,7 +1,5 @@
 //! The broker information that this broker gossips to other members.
 
-use crate::version::VERSION;
-
 use crate::partition::{Leadership, Partitions};
 use beegate_model::{PartitionHealth, PartitionRole};
 use beegate_wire::address::Address;
@@ -13,6 +11,7 @@ pub fn broker_info(
     leadership: &Leadership,
     command_address: &Address,
     partitions: &Partitions,
+    version: &str,
 ) -> BrokerInfo {
     let led = partitions.iter().filter_map(|led| Some((led.id(), led.term()?, led.is_healthy())));
     let led: Vec<_> = led.collect();
@@ -25,7 +24,7 @@ pub fn broker_info(
         addresses: vec![(COMMAND_API.to_owned(), command_address.to_string())],
         roles: led.iter().map(|(id, ..)| (*id, PartitionRole::Leader)).collect(),
         leader_terms: led.iter().map(|(id, term, _)| (*id, *term)).collect(),
-        version: VERSION.to_owned(),
+        version: version.to_owned(),
         health: led.iter().map(|(id, _, healthy)| (*id, health(*healthy))).collect(),
     }
 }

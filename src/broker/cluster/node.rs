@@ -18,6 +18,8 @@ pub struct Node {
     pub partitions: Partitions,
     /// The address of the command API.
     pub command_address: Address,
+    /// The version that this broker announces.
+    pub version: String,
     /// The members of the cluster.
     pub membership: Membership,
     /// Sends messages to members.
@@ -32,7 +34,8 @@ impl Node {
     /// # Errors
     /// There are more partitions than the encoding allows.
     pub fn announcement(&self) -> Result<String, beegate_wire::broker_info::TooMany> {
-        broker_info(&self.leadership, &self.command_address, &self.partitions).to_property()
+        broker_info(&self.leadership, &self.command_address, &self.partitions, &self.version)
+            .to_property()
     }
 
     /// Gossips the current roles and health of the partitions.

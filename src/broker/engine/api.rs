@@ -44,6 +44,9 @@ pub struct EngineConfig {
     pub keep_history: bool,
     /// Whether to collect records for search and exporters; see [`super::Engine::take_records`].
     pub keep_records: bool,
+    /// The Camunda release whose rules apply to deployments and expressions. `None` means the
+    /// newest, with our FEEL and DMN extensions.
+    pub release: Option<beegate_model::Release>,
     /// Cluster variables and global task listeners.
     pub cluster_wide: Arc<ClusterWide>,
 }
@@ -66,6 +69,7 @@ impl EngineConfig {
             resend_after_ms: 5_000,
             keep_history: false,
             keep_records: false,
+            release: None,
             cluster_wide: Arc::default(),
         }
     }

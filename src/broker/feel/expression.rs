@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use beegate_model::Millis;
+use beegate_model::{Millis, Release};
 
 use crate::builtins::Builtins;
 use crate::error::FeelError;
@@ -12,7 +12,7 @@ use crate::model::budget::Budget;
 use crate::model::outcome::Evaluation;
 use crate::model::scope::Scope;
 use crate::model::value::Value;
-use crate::parse::{parser, unary_tests};
+use crate::parse::{camunda, parser, unary_tests};
 
 /// A parsed attribute value: a FEEL expression if it starts with `=`, otherwise a static string.
 #[derive(Clone, Debug)]
@@ -35,6 +35,28 @@ impl Expression {
             Some(source) => Expression::parse_feel(source),
             None => Ok(Expression::fixed(text)),
         }
+    }
+
+    /// Like [`Expression::parse`], but with a release it accepts only Camunda's syntax.
+    ///
+    /// # Errors
+    /// As [`Expression::parse`].
+    pub fn parse_as(text: &str, release: Option<Release>) -> Result<Expression, FeelError> {
+        let expression = Expression::parse(text)?;
+        if release.is_some() && !expression.is_static() {
+            camunda::expression(expression.text())?;
+        }
+        Ok(expression)
+    }
+
+    /// Like [`Expression::parse_feel`], but accepts only Camunda's syntax.
+    ///
+    /// # Errors
+    /// As [`Expression::parse`].
+    pub fn parse_camunda(text: &str) -> Result<Expression, FeelError> {
+        let expression = Expression::parse_feel(text)?;
+        camunda::expression(text)?;
+        Ok(expression)
     }
 
     /// Parses FEEL without a leading `=`, as in a decision.
@@ -140,6 +162,16 @@ impl UnaryTests {
     /// As [`UnaryTests::parse`].
     pub fn parse_strict(text: &str) -> Result<UnaryTests, FeelError> {
         Ok(UnaryTests(Arc::new(unary_tests::parse(text, &Builtins, true)?)))
+    }
+
+    /// Like [`UnaryTests::parse`], but accepts only Camunda's syntax.
+    ///
+    /// # Errors
+    /// As [`UnaryTests::parse`].
+    pub fn parse_camunda(text: &str) -> Result<UnaryTests, FeelError> {
+        let tests = UnaryTests::parse_strict(text)?;
+        camunda::unary_tests(text)?;
+        Ok(tests)
     }
 
     /// Tests that hold for any value.

@@ -27,6 +27,7 @@ pub struct Broker {
     /// Copied from other sections when the configuration is loaded.
     #[serde(skip)]
     pub callers: BrokerCallers,
+    pub camunda_version: CamundaVersion,
     pub host: String,
     pub command_port: u16,
     pub internal_port: u16,
@@ -41,6 +42,25 @@ pub struct BrokerCallers {
     pub stored_users: bool,
     /// The users to create if they do not exist: `authentication.users`.
     pub initial_users: Vec<User>,
+}
+
+/// The Camunda release whose rules the embedded broker follows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[allow(missing_docs, reason = "the names are the versions")]
+pub enum CamundaVersion {
+    /// The newest release, with beegate's extensions.
+    #[serde(rename = "")]
+    Unset,
+    #[serde(rename = "8.6")]
+    V8_6,
+    #[serde(rename = "8.7")]
+    V8_7,
+    #[serde(rename = "8.8")]
+    V8_8,
+    #[serde(rename = "8.9")]
+    V8_9,
+    #[serde(rename = "8.10")]
+    V8_10,
 }
 
 impl Broker {

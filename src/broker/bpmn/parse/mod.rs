@@ -11,6 +11,8 @@ mod listeners;
 mod process;
 mod reader;
 
+use beegate_model::Release;
+
 use crate::error::{BpmnError, Findings};
 use crate::model::Process;
 use crate::validate;
@@ -23,7 +25,16 @@ use reader::{Definitions, Reader};
 /// If the resource is not XML, the model is invalid, or it uses an unsupported feature. The
 /// deployment rejection contains the error's message after `'<resource>': `.
 pub fn parse(xml: &[u8]) -> Result<Vec<Process>, BpmnError> {
-    read(xml, true)
+    parse_as(xml, None)
+}
+
+/// Like [`parse`], with the rules of a Camunda release. `None` means the newest, with our FEEL
+/// extensions.
+///
+/// # Errors
+/// As [`parse`].
+pub fn parse_as(xml: &[u8], release: Option<Release>) -> Result<Vec<Process>, BpmnError> {
+    read(xml, true, release)
 }
 
 /// Parses a resource that was deployed earlier, without the rules that apply only to new
@@ -32,10 +43,10 @@ pub fn parse(xml: &[u8]) -> Result<Vec<Process>, BpmnError> {
 /// # Errors
 /// If the engine cannot run the model.
 pub fn load(xml: &[u8]) -> Result<Vec<Process>, BpmnError> {
-    read(xml, false)
+    read(xml, false, None)
 }
 
-fn read(xml: &[u8], is_new: bool) -> Result<Vec<Process>, BpmnError> {
+fn read(xml: &[u8], is_new: bool, release: Option<Release>) -> Result<Vec<Process>, BpmnError> {
     let text = beegate_xml::decode(xml)?;
     let document = beegate_xml::parse(&text)?;
     validate::document(&document)?;
@@ -57,7 +68,7 @@ fn read(xml: &[u8], is_new: bool) -> Result<Vec<Process>, BpmnError> {
             findings.add(id, "Duplicated process id in the resource");
         }
         ids.push(id);
-        let reader = Reader { definitions: &definitions, findings: &mut findings };
+        let reader = Reader { definitions: &definitions, findings: &mut findings, release };
         let process = reader.process(node);
         validate::process(&process, &mut findings);
         if is_new {

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use beegate_feel::Expression;
+use beegate_model::Release;
 use roxmltree::Node;
 
 use crate::error::Findings;
@@ -47,6 +48,8 @@ pub(super) fn local(reference: &str) -> &str {
 pub(super) struct Reader<'r, 'a, 'input> {
     pub definitions: &'r Definitions<'a, 'input>,
     pub findings: &'r mut Findings,
+    /// The release whose FEEL syntax applies, if one is chosen.
+    pub release: Option<Release>,
 }
 
 /// Lookup tables for resolving references within a process.
@@ -76,7 +79,7 @@ impl Reader<'_, '_, '_> {
 
     /// Parses an attribute value that is an expression or a static string.
     pub fn expression(&mut self, element: &str, text: &str) -> Option<Expression> {
-        match Expression::parse(text) {
+        match Expression::parse_as(text, self.release) {
             Ok(expression) => Some(expression),
             Err(error) => {
                 let excerpt = text.trim().trim_start_matches('=').trim();

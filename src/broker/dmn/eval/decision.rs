@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use beegate_feel::{Budget, Context, Expression, FeelError, Function, Scope, Value};
-use beegate_model::Millis;
+use beegate_model::{Millis, Release};
 
 use super::knowledge;
 use super::types;
@@ -37,6 +37,10 @@ impl Scope for LocalScope<'_> {
 
     fn random(&self) -> u64 {
         self.outer.random()
+    }
+
+    fn release(&self) -> Option<Release> {
+        self.outer.release()
     }
 }
 

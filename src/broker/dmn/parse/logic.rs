@@ -3,7 +3,7 @@
 use beegate_feel::{Expression, FeelError, UnaryTests};
 use roxmltree::Node;
 
-use super::reader::Reader;
+use super::reader::{Reader, Rules};
 use super::xml::{attribute, child, children, text};
 use crate::model::{Aggregation, HitPolicy, Input, Logic, Output, Parameter, Rule, Table};
 
@@ -90,6 +90,8 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         otherwise: impl FnOnce() -> T,
     ) -> T {
         let parsed = match self.names().and_then(|names| names.quote(text)) {
+            // Camunda needs backticks around names with spaces.
+            _ if matches!(self.rules, Rules::Camunda(_)) => parse(text),
             Some((quoted, true)) => parse(&quoted).or_else(|_| parse(text)),
             Some((quoted, false)) => parse(text).or_else(|error| parse(&quoted).map_err(|_| error)),
             None => parse(text),
@@ -108,7 +110,11 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             self.error(format!("The expression '{id}' must not be empty."));
             return Expression::fixed("");
         };
-        self.parsed("FEEL expression", &text, Expression::parse_feel, || Expression::fixed(""))
+        let parse = match self.rules {
+            Rules::Camunda(_) => Expression::parse_camunda,
+            _ => Expression::parse_feel,
+        };
+        self.parsed("FEEL expression", &text, parse, || Expression::fixed(""))
     }
 
     fn context(&mut self, node: Node<'a, 'input>) -> Logic {
@@ -240,7 +246,11 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         for entry in children(node, "inputEntry") {
             self.language(entry);
             let text = text(entry).unwrap_or_default();
-            let parse = if self.is_new { UnaryTests::parse_strict } else { UnaryTests::parse };
+            let parse = match self.rules {
+                Rules::Stored => UnaryTests::parse,
+                Rules::Extended => UnaryTests::parse_strict,
+                Rules::Camunda(_) => UnaryTests::parse_camunda,
+            };
             tests.push(self.parsed("FEEL unary-tests", &text, parse, UnaryTests::any));
         }
         let outputs = children(node, "outputEntry").map(|entry| self.literal(entry)).collect();

@@ -7,12 +7,13 @@ mod names;
 mod reader;
 mod xml;
 
+use beegate_model::Release;
 use roxmltree::{Document, Node};
 
 use crate::error::DmnError;
 use crate::model::DecisionRequirements;
 use files::{Elements, File};
-use reader::Reader;
+use reader::{Reader, Rules};
 use xml::attribute;
 
 /// Maximum number of decisions, business knowledge models and services in a resource and its
@@ -26,7 +27,19 @@ impl DecisionRequirements {
     /// If a file is not XML or the model is invalid. The deployment rejection contains the error's
     /// message after `'<resource>': `.
     pub fn parse(file: &[u8], library: &[&[u8]]) -> Result<DecisionRequirements, DmnError> {
-        Self::read(file, library, true)
+        Self::parse_as(file, library, None)
+    }
+
+    /// Like [`DecisionRequirements::parse`], but with a release it rejects our extensions.
+    ///
+    /// # Errors
+    /// As [`DecisionRequirements::parse`].
+    pub fn parse_as(
+        file: &[u8],
+        library: &[&[u8]],
+        release: Option<Release>,
+    ) -> Result<DecisionRequirements, DmnError> {
+        Self::read(file, library, release.map_or(Rules::Extended, Rules::Camunda))
     }
 
     /// Parses a file that was deployed earlier, without the rules that apply only to new
@@ -35,10 +48,10 @@ impl DecisionRequirements {
     /// # Errors
     /// If its decisions cannot be evaluated.
     pub fn load(file: &[u8], library: &[&[u8]]) -> Result<DecisionRequirements, DmnError> {
-        Self::read(file, library, false)
+        Self::read(file, library, Rules::Stored)
     }
 
-    fn read(file: &[u8], library: &[&[u8]], is_new: bool) -> Result<Self, DmnError> {
+    fn read(file: &[u8], library: &[&[u8]], rules: Rules) -> Result<Self, DmnError> {
         let texts = std::iter::once(&file).chain(library).map(|file| beegate_xml::decode(file));
         let texts = texts.collect::<Result<Vec<_>, _>>()?;
         let documents = texts.iter().map(|text| beegate_xml::parse(text));
@@ -53,7 +66,7 @@ impl DecisionRequirements {
             let message = format!("The model has more than {MAX_ELEMENTS} decisions.");
             return Err(DmnError::Invalid(message));
         }
-        let mut reader = Reader::new(&files, &elements, is_new);
+        let mut reader = Reader::new(&files, &elements, rules);
         let decisions = reader.decisions();
         if !reader.errors.is_empty() {
             return Err(DmnError::Invalid(reader.errors.join("\n")));

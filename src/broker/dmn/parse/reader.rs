@@ -2,12 +2,25 @@
 
 use std::sync::Arc;
 
+use beegate_model::Release;
+
 use super::files::{Elements, File};
 use super::names::Names;
 use crate::model::{Body, Decision, Knowledge};
 
 /// Maximum number of errors reported.
 const MAX_ERRORS: usize = 100;
+
+/// The rules that a file must satisfy.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rules {
+    /// It was deployed earlier, and only has to be executable.
+    Stored,
+    /// It is being deployed, and may use our extensions.
+    Extended,
+    /// It is being deployed, and this release must accept it.
+    Camunda(Release),
+}
 
 /// A parsed element.
 #[derive(Clone)]
@@ -25,18 +38,17 @@ pub(super) struct Reader<'a, 'input> {
     pub parsed: Vec<Option<Parsed>>,
     pub errors: Vec<String>,
     pub nesting: usize,
-    /// Whether the file is being deployed, and not loaded from stored state.
-    pub is_new: bool,
+    pub rules: Rules,
 }
 
 impl<'a, 'input: 'a> Reader<'a, 'input> {
     pub fn new(
         files: &'a [File<'a, 'input>],
         elements: &'a Elements<'a, 'input>,
-        is_new: bool,
+        rules: Rules,
     ) -> Self {
         let parsed = vec![None; elements.all.len()];
-        Reader { files, elements, file: 0, parsed, errors: Vec::new(), nesting: 0, is_new }
+        Reader { files, elements, file: 0, parsed, errors: Vec::new(), nesting: 0, rules }
     }
 
     pub fn error(&mut self, message: impl Into<String>) {

@@ -92,7 +92,7 @@ fn read(
             }
             None => {}
         }
-        match parse(resource).and_then(|found| check_starts(tx, resource, found)) {
+        match parse(tx, resource).and_then(|found| check_starts(tx, resource, found)) {
             Ok(processes) => {
                 for (process, checksum) in processes {
                     check_unique(&candidates, &process, resource, &mut problems);
@@ -114,13 +114,16 @@ fn read(
     reject(RejectionType::InvalidArgument, reason)
 }
 
-fn parse(resource: &DeploymentResource) -> Result<Vec<(Process, [u8; 16])>, String> {
+fn parse(
+    tx: &Transaction<'_>,
+    resource: &DeploymentResource,
+) -> Result<Vec<(Process, [u8; 16])>, String> {
     let name = &resource.resource_name;
     let content: &[u8] = &resource.resource.0;
     if name.ends_with(".bpmn") || name.ends_with(".bpmn20.xml") {
         let checksum: [u8; 16] = Md5::digest(content).into();
-        let processes =
-            beegate_bpmn::parse(content).map_err(|error| format!("\n'{name}': {error}"))?;
+        let processes = beegate_bpmn::parse_as(content, tx.config.release)
+            .map_err(|error| format!("\n'{name}': {error}"))?;
         return Ok(processes.into_iter().map(|process| (process, checksum)).collect());
     }
     Err(format!("\n\n'{name}': unknown resource type"))

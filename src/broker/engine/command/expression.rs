@@ -31,7 +31,7 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         variables.splice(..0, of_tenant.map(|all| (Name(ClusterVariables::NAME.into()), all)));
     }
     let refused = |why: String| reject(RejectionType::InvalidArgument, why);
-    let expression = match Expression::parse(&record.expression) {
+    let expression = match Expression::parse_as(&record.expression, tx.config.release) {
         Ok(expression) => expression,
         Err(error) => {
             let text = &record.expression;

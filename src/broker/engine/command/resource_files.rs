@@ -49,10 +49,12 @@ pub fn read(
     all: &[DeploymentResource],
 ) -> Option<Result<Candidate, String>> {
     let found = if file.resource_name.ends_with(".dmn") {
-        read_decisions(file, library(tx, tenant, file, all))
+        read_decisions(tx, file, library(tx, tenant, file, all))
     } else if file.resource_name.ends_with(".form") {
         read_json(file, ResourceKind::Form)
-    } else if file.resource_name.ends_with(".rpa") {
+    } else if file.resource_name.ends_with(".rpa")
+        && tx.config.release != Some(beegate_model::Release::V8_6)
+    {
         read_json(file, ResourceKind::Rpa)
     } else {
         return None;
@@ -121,9 +123,13 @@ fn library(
     found
 }
 
-fn read_decisions(file: &DeploymentResource, library: Vec<Bytes>) -> Result<Candidate, String> {
+fn read_decisions(
+    tx: &Transaction<'_>,
+    file: &DeploymentResource,
+    library: Vec<Bytes>,
+) -> Result<Candidate, String> {
     let files: Vec<&[u8]> = library.iter().map(|file| &file[..]).collect();
-    let graph = DecisionRequirements::parse(&file.resource.0, &files);
+    let graph = DecisionRequirements::parse_as(&file.resource.0, &files, tx.config.release);
     let graph = graph.map_err(|error| error.to_string())?;
     let decisions = graph.decisions.iter().map(|decision| decision.id.clone()).collect();
     Ok(Candidate { decisions, library, ..candidate(ResourceKind::Decisions, file, &graph.id) })

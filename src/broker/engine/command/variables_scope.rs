@@ -27,4 +27,8 @@ impl Scope for CommandScope<'_> {
     fn random(&self) -> u64 {
         self.tx.random()
     }
+
+    fn release(&self) -> Option<beegate_model::Release> {
+        self.tx.config.release
+    }
 }

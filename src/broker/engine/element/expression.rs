@@ -41,6 +41,10 @@ impl Scope for Visible<'_> {
     fn random(&self) -> u64 {
         self.tx.random()
     }
+
+    fn release(&self) -> Option<beegate_model::Release> {
+        self.tx.config.release
+    }
 }
 
 impl Visible<'_> {

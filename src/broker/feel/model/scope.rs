@@ -1,5 +1,7 @@
 //! The interface through which an expression reads variables.
 
+use beegate_model::Release;
+
 use super::function::Function;
 use super::value::{Context, Value};
 use crate::error::FeelError;
@@ -21,6 +23,12 @@ pub trait Scope {
     /// Random bits for `uuid` and `random number`. The default implementation returns a constant.
     fn random(&self) -> u64 {
         0
+    }
+
+    /// The Camunda release whose functions are available. `None` means the newest, with our
+    /// extensions.
+    fn release(&self) -> Option<Release> {
+        None
     }
 }
 

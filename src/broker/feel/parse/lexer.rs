@@ -72,7 +72,7 @@ pub(crate) fn tokens(text: &str) -> Result<Vec<Spanned>, FeelError> {
 }
 
 /// Whitespace as DMN defines it, which includes a few characters that Unicode does not.
-fn is_blank(c: char) -> bool {
+pub(super) fn is_blank(c: char) -> bool {
     c.is_whitespace() || matches!(c, '\u{180e}' | '\u{200b}' | '\u{feff}')
 }
 

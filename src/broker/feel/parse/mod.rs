@@ -1,5 +1,6 @@
 //! Parsing of expressions and unary tests into a syntax tree.
 
+pub(crate) mod camunda;
 mod lexer;
 mod operands;
 pub(crate) mod parser;
