@@ -1,165 +1,216 @@
-// The diagram: renders a model and marks the state of its instances.
+// The diagram: shows one drawing of a model at a time, and marks the state of its instances.
 
-import './badges.js';
-import './shapes.js';
-import './viewport.js';
+import { STATES, drawBadges } from './badges.js';
+import { ancestors } from './bpmn.js';
 import { make, text } from './dom.js';
 import { count } from './format.js';
-import { ICONS } from './icons.js';
+import { drawFlow, drawLabel, drawShape, isFlowNode, svg } from './shapes.js';
+import { viewport } from './viewport.js';
 
-const SVG = 'http://www.w3.org/2000/svg';
-const MARGIN = 24;
-/** Width of an external label. */
-const LABEL_WIDTH = 96;
-const SHORT = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });
+const ZOOM_STEP = 1.3;
+const PAN_STEP = 60;
+const OPENER = 20;
+const ARROWS = { ArrowRight: [1, 0], ArrowDown: [0, 1], ArrowLeft: [-1, 0], ArrowUp: [0, -1] };
+const KEYS = 'Arrow keys move between elements and Enter selects one. + and - zoom, 0 fits, Shift with an arrow key pans, and Escape leaves a sub-process.';
 
-/** The states that are counted per element, each with its badge symbol. */
-const BADGES = [['incidents', '!'], ['active', '▶'], ['completed', '✓'], ['canceled', '×']];
-
-function svg(name, attributes = {}, ...children) {
-  const element = document.createElementNS(SVG, name);
-  for (const [key, value] of Object.entries(attributes)) if (value !== undefined) element.setAttribute(key, value);
-  element.append(...children);
-  return element;
-}
-
-const path = (d, kind, x = 0, y = 0) => svg('path', { d, class: kind, transform: `translate(${x} ${y})` });
-const box = (shape, radius, inset = 0, kind = 'shape') => svg('rect', {
-  x: inset, y: inset, width: shape.width - 2 * inset, height: shape.height - 2 * inset, rx: radius, class: kind,
-});
-
-/** A label that wraps automatically. */
-const labelBox = (value, x, y, width, height, kind) => svg('foreignObject', { x, y, width, height, class: kind }, make('div', {}, make('span', {}, value)));
-
-const isContainer = (kind) => kind === 'participant' || kind === 'lane';
-const isEvent = (kind) => kind.endsWith('Event');
-const isGateway = (kind) => kind.endsWith('Gateway');
-
+const nameOf = ({ name, id }) => name.replace(/\s+/g, ' ') || id;
 /** "Charge card, service task". */
-const named = ({ name, id, kind }) => `${name || id}, ${kind.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`)}`;
+const described = (element) => `${nameOf(element)}, ${element.kind.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`)}`;
 
-function event(element, { width, height }) {
-  const [x, y] = [width / 2, height / 2];
-  const circle = (radius) => svg('circle', { cx: x, cy: y, r: radius, class: 'shape' });
-  const parts = [circle(x)];
-  if (element.kind === 'intermediateCatchEvent' || element.kind === 'intermediateThrowEvent' || element.kind === 'boundaryEvent') parts.push(circle(x - 3));
-  const throws = element.kind === 'intermediateThrowEvent' || element.kind === 'endEvent';
-  if (element.event in ICONS) parts.push(path(ICONS[element.event], throws ? 'icon solid' : 'icon', x, y));
-  return parts;
+function extent(boxes) {
+  if (boxes.length === 0) return { x: 0, y: 0, width: 1, height: 1 };
+  const edge = (pick, of) => boxes.map(of).reduce((a, b) => pick(a, b));
+  const [x, y] = [edge(Math.min, (box) => box.x), edge(Math.min, (box) => box.y)];
+  return { x, y, width: edge(Math.max, (box) => box.x + box.width) - x || 1, height: edge(Math.max, (box) => box.y + box.height) - y || 1 };
 }
 
-function gateway(element, { width, height }) {
-  const [x, y] = [width / 2, height / 2];
-  return [path(`M${x} 0L${width} ${y}L${x} ${height}L0 ${y}Z`, 'shape'), path(ICONS[element.kind] ?? '', 'icon strong', x, y)];
+/** The stacking order of shapes: pools, lanes, expanded sub-processes, other shapes, boundary events. */
+function depth({ kind, holds }, shape) {
+  return { participant: 0, lane: 1, boundaryEvent: 4 }[kind] ?? (holds && shape.open ? 2 : 3);
 }
 
-function activity(element, shape) {
-  const { width, height } = shape;
-  const parts = [box(shape, 10)];
-  if (element.kind === 'callActivity') parts.push(box(shape, 8, 3, 'inner'));
-  if (element.kind in ICONS) parts.push(path(ICONS[element.kind], 'icon', 15, 15));
-  const open = element.holds && shape.open;
-  const signs = [element.repeats, element.compensates && 'compensate', element.kind === 'adHocSubProcess' && 'adHoc', element.holds && !open && 'closed'].filter(Boolean);
-  signs.forEach((sign, index) => parts.push(path(ICONS[sign], 'icon', width / 2 + (index - (signs.length - 1) / 2) * 20, height - 12)));
-  const above = signs.length > 0 ? 20 : 2;
-  parts.push(open ? labelBox(element.name, 8, 4, width - 16, 24, 'words top') : labelBox(element.name, 4, 2, width - 8, height - above - 2, 'words'));
-  return parts;
+/** The button at the corner of a collapsed sub-process that opens it. */
+function opener(element, shape) {
+  const bounds = { x: shape.x + shape.width - OPENER / 2, y: shape.y + shape.height - OPENER / 2, width: OPENER, height: OPENER };
+  const attributes = { class: 'opener', role: 'button', tabindex: -1, 'data-opens': element.id, transform: `translate(${bounds.x} ${bounds.y})` };
+  const group = svg('g', attributes, svg('title', {}, `Open ${nameOf(element)}`), svg('rect', { width: OPENER, height: OPENER, rx: 4 }), svg('path', { d: 'M6 6L14 14M14 7V14H7' }));
+  return { group, bounds };
 }
 
-/** Pools, lanes, data, notes and whatever else is drawn. */
-function other(element, shape) {
-  const { width, height } = shape;
-  if (element.isEmpty) return [box(shape, 0), labelBox(element.name, 0, 0, width, height, 'words')];
-  if (isContainer(element.kind)) {
-    const title = shape.flat
-      ? svg('text', { transform: `translate(19 ${height / 2}) rotate(-90)`, class: 'pool' }, element.name)
-      : svg('text', { x: width / 2, y: 19, class: 'pool' }, element.name);
-    return [box(shape, 0), title];
+/** Renders one drawing. `stops` are the parts that the arrow keys visit, from left to right. */
+function picture({ shapes, edges }, { elements, drawings, own }) {
+  const rank = (shape) => depth(elements.get(shape.id), shape);
+  const ordered = shapes.toSorted((a, b) => rank(a) - rank(b) || (rank(a) < 3 ? b.width * b.height - a.width * a.height : 0));
+  const drawn = ordered.map((shape) => ({ id: shape.id, bounds: shape, group: drawShape(elements.get(shape.id), shape, elements) }));
+  const flows = edges.map((edge) => (
+    { id: edge.id, bounds: extent(edge.points.map(([x, y]) => ({ x, y, width: 0, height: 0 }))), group: drawFlow(elements.get(edge.id), edge, elements) }));
+  const labels = [...shapes, ...edges].map((part) => drawLabel(elements.get(part.id), part, elements)).filter(Boolean);
+  const openers = shapes.filter(({ id }) => drawings.some(({ of }) => of === id)).map((shape) => opener(elements.get(shape.id), shape));
+  const nodes = drawn.filter(({ id }) => own(id) && isFlowNode(elements.get(id)));
+  for (const { id, group } of nodes) {
+    group.prepend(svg('title'));
+    for (const [name, value] of [['role', 'button'], ['tabindex', -1], ['data-id', id]]) group.setAttribute(name, value);
   }
-  if (element.kind === 'textAnnotation') return [path(`M12 0H0V${height}H12`, 'line'), labelBox(element.name, 6, 2, width - 6, height, 'words note')];
-  if (element.kind === 'group') return [box(shape, 10, 0, 'line dashed')];
-  if (element.kind.startsWith('dataStore')) {
-    const curve = `C0 12 ${width} 12 ${width} 6`;
-    return [path(`M0 6C0-2 ${width}-2 ${width} 6V${height - 6}C${width} ${height} 0 ${height} 0 ${height - 6}ZM0 6${curve}`, 'shape')];
+  const all = [...drawn, ...flows, ...labels, ...openers];
+  const stops = [...nodes, ...openers].sort((a, b) => a.bounds.x - b.bounds.x || a.bounds.y - b.bounds.y);
+  const obstacles = [...labels.map((one) => one.bounds), ...shapes.filter((shape) => rank(shape) >= 3 && isFlowNode(elements.get(shape.id)))];
+  return { all, nodes, flows, stops, obstacles, reserved: openers.map((one) => one.bounds) };
+}
+
+function button(word, label, action) {
+  const made = make('button', { type: 'button', 'aria-label': label, title: label }, word);
+  made.addEventListener('click', action);
+  return made;
+}
+
+class Diagram {
+  #model;
+  #choose;
+  #view;
+  #drawing;
+  #picture;
+  #chosen = null;
+  #counts = new Map();
+  #taken = new Set();
+  #parts = svg('g');
+  #badges = svg('g', { 'aria-hidden': true });
+  #trail = make('div', { class: 'trail' });
+  #percent = make('span', { class: 'muted' }, '100%');
+
+  constructor(container, model, choose) {
+    [this.#model, this.#choose] = [model, choose];
+    const layer = svg('g', {}, this.#parts, this.#badges);
+    const canvas = svg('svg', { role: 'group', 'aria-label': 'Elements', 'aria-description': KEYS }, layer);
+    const frame = make('div', { class: 'canvas' }, canvas);
+    this.#view = viewport(canvas, layer, (scale) => {
+      text(this.#percent, `${Math.round(scale * 100)}%`);
+      this.#drawBadges();
+    });
+    const tools = make('div', { class: 'tools' }, this.#trail, this.#percent,
+      button('−', 'Zoom out', () => this.#view.zoom(1 / ZOOM_STEP)), button('+', 'Zoom in', () => this.#view.zoom(ZOOM_STEP)), button('Fit', 'Fit the diagram', this.#view.fit));
+    // The elements are the tab stop, not their container.
+    container.removeAttribute('tabindex');
+    container.replaceChildren(tools, frame);
+    canvas.addEventListener('click', ({ target }) => this.#activate(target));
+    canvas.addEventListener('keydown', (event) => this.#onKey(event) && event.preventDefault());
+    this.#open(model.drawings[0]);
   }
-  return [path(`M0 0H${width - 12}L${width} 12V${height}H0ZM${width - 12} 0V12H${width}`, 'shape')];
-}
 
-function content(element, shape) {
-  if (isEvent(element.kind)) return event(element, shape);
-  if (isGateway(element.kind)) return gateway(element, shape);
-  const isActivity = element.holds || /(task|activity)$/i.test(element.kind);
-  return isActivity ? activity(element, shape) : other(element, shape);
-}
-
-/**
- * The external label of an event, gateway or data object: at the model's position, or else below.
- */
-function beside(element, shape) {
-  if (!element.name || element.holds || /(task|activity|participant|lane|annotation)$/i.test(element.kind)) return null;
-  const at = shape.label ?? { x: shape.x + shape.width / 2, y: shape.y + shape.height + 4, width: 0, height: 0 };
-  const width = Math.max(at.width, LABEL_WIDTH);
-  return labelBox(element.name, at.x + at.width / 2 - width / 2, at.y, width, Math.max(at.height, 14), 'words beside');
-}
-
-function flow(element, { points, label }) {
-  const line = points.map((point) => point.join(' ')).join('L');
-  const [from, to] = points.slice(-2);
-  const angle = (Math.atan2(to[1] - from[1], to[0] - from[0]) * 180) / Math.PI;
-  const parts = [path(`M${line}`, 'line')];
-  if (element.kind !== 'association') {
-    parts.push(svg('path', { d: 'M0 0L-11-5V5Z', class: 'tip', transform: `translate(${to}) rotate(${angle})` }));
+  #drawingWith(id) {
+    return this.#model.drawings.find(({ shapes, edges }) => [...shapes, ...edges].some((part) => part.id === id));
   }
-  if (element.name) {
-    const middle = points[Math.floor((points.length - 1) / 2)];
-    const next = points[Math.floor((points.length - 1) / 2) + 1];
-    const at = label ?? { x: (middle[0] + next[0]) / 2, y: (middle[1] + next[1]) / 2 - 18, width: 0, height: 14 };
-    const width = Math.max(at.width, LABEL_WIDTH);
-    parts.push(labelBox(element.name, at.x + at.width / 2 - width / 2, at.y, width, at.height, 'words beside'));
+
+  #open(drawing) {
+    this.#drawing = drawing;
+    this.#picture = picture(drawing, this.#model);
+    this.#parts.replaceChildren(...this.#picture.all.map((one) => one.group));
+    this.#picture.stops[0]?.group.setAttribute('tabindex', 0);
+    const { elements, drawings } = this.#model;
+    const path = drawings.filter((one) => one === drawings[0] || one === drawing || ancestors(elements, drawing.of).includes(one.of));
+    const title = (one) => nameOf(elements.get(one === drawings[0] ? ancestors(elements, drawing.of).at(-2) : one.of) ?? { name: 'Process' });
+    const crumbs = path.slice(0, -1).flatMap((one, index) => [button(title(one), null, () => this.#leaveTo(path[index + 1].of)), '›']);
+    this.#trail.replaceChildren(...(path.length > 1 ? [...crumbs, make('strong', { 'aria-current': 'location' }, title(drawing))] : []));
+    this.#view.show(extent(this.#picture.all.map((one) => one.bounds)));
+    this.#paint();
   }
-  return svg('g', { class: `flow ${element.kind}` }, ...parts);
-}
 
-/** The stacking order: pools, containers, flows, other elements, and finally boundary events. */
-function depth(element) {
-  if (isContainer(element.kind)) return 0;
-  if (element.holds || element.kind === 'group') return 1;
-  return element.kind === 'boundaryEvent' ? 4 : 3;
-}
-
-function extent(shapes, edges) {
-  const corners = edges.flatMap((edge) => edge.points);
-  for (const shape of shapes) {
-    corners.push([shape.x, shape.y], [shape.x + shape.width, shape.y + shape.height]);
-    if (shape.label) corners.push([shape.label.x, shape.label.y], [shape.label.x + shape.label.width, shape.label.y + shape.label.height]);
+  /** Opens the drawing that has this collapsed sub-process, and focuses its button. */
+  #leaveTo(id) {
+    this.#open(this.#drawingWith(id));
+    this.#focus(this.#picture.stops.find(({ group }) => group.dataset.opens === id));
   }
-  const side = (index, pick) => corners.reduce((found, corner) => pick(found, corner[index]), corners[0][index]);
-  const [x, y] = [side(0, Math.min) - MARGIN, side(1, Math.min) - MARGIN];
-  // Leave space for labels below elements, which have no bounds.
-  return { x, y, width: side(0, Math.max) - x + MARGIN, height: side(1, Math.max) - y + MARGIN + 16 };
-}
 
-/** Lays out the badges along the top border, from right to left. */
-function badges(shape, states) {
-  const group = svg('g', { class: 'badges' });
-  let right = shape.width + 8;
-  for (const [state, sign] of BADGES) {
-    if (!states[state]) continue;
-    const label = `${sign} ${SHORT.format(states[state])}`;
-    const width = 10 + label.length * 7;
-    right -= width;
-    group.append(svg('g', { class: `badge ${state}`, transform: `translate(${right} -10)` },
-      svg('rect', { width, height: 18, rx: 9 }), svg('text', { x: width / 2, y: 13 }, label)));
-    right -= 3;
+  #focus(stop) {
+    if (!stop) return;
+    for (const { group } of this.#picture.stops) group.setAttribute('tabindex', group === stop.group ? 0 : -1);
+    stop.group.focus({ preventScroll: true });
+    this.#view.reveal(stop.bounds);
   }
-  return group;
-}
 
-/** Scrolls only `container` to centre an element that is out of view. */
-function reveal(container, group) {
-  const [outer, inner] = [container.getBoundingClientRect(), group.getBoundingClientRect()];
-  if (inner.right > outer.right || inner.bottom > outer.bottom) {
-    container.scrollBy(inner.left - outer.left - outer.width / 2, inner.top - outer.top - outer.height / 2);
+  #activate(target) {
+    const { id, opens } = target.closest('[data-id], [data-opens]')?.dataset ?? {};
+    if (opens) {
+      this.#open(this.#model.drawings.find(({ of }) => of === opens));
+      this.#focus(this.#picture.stops[0]);
+    } else if (id) {
+      this.#chosen = this.#chosen === id ? null : id;
+      this.#paint();
+      this.#choose(this.#chosen);
+    }
+  }
+
+  /** Returns whether the key has a meaning here. */
+  #onKey({ key, target, shiftKey, ctrlKey, metaKey, altKey }) {
+    if (ctrlKey || metaKey || altKey) return false;
+    const { stops } = this.#picture;
+    const [right, down] = ARROWS[key] ?? [];
+    if (key in ARROWS && shiftKey) this.#view.pan(-right * PAN_STEP, -down * PAN_STEP);
+    else if (key in ARROWS) this.#focus(stops.at((stops.findIndex(({ group }) => group === target) + right + down) % stops.length));
+    else if (key === 'Enter' || key === ' ') this.#activate(target);
+    else if (key === '+' || key === '=') this.#view.zoom(ZOOM_STEP);
+    else if (key === '-') this.#view.zoom(1 / ZOOM_STEP);
+    else if (key === '0') this.#view.fit();
+    else if (key === 'Escape' && this.#drawing !== this.#model.drawings[0]) this.#leaveTo(this.#drawing.of);
+    else return false;
+    return true;
+  }
+
+  /** The counts of an element. Those of a collapsed sub-process include the incidents inside it. */
+  #countsOf({ id, bounds }) {
+    const own = this.#counts.get(id) ?? {};
+    const { elements } = this.#model;
+    if (!elements.get(id).holds || bounds.open) return own;
+    const inner = [...this.#counts.values()].filter((one) => one.incidents && ancestors(elements, one.elementId).includes(id));
+    return { ...own, incidents: inner.reduce((sum, one) => sum + one.incidents, own.incidents ?? 0) };
+  }
+
+  #paint() {
+    for (const node of this.#picture.nodes) {
+      const { id, group } = node;
+      const counts = this.#countsOf(node);
+      const summary = STATES.filter(([state]) => counts[state]).map(([state]) => `${count(counts[state])} ${state === 'incidents' && counts[state] === 1 ? 'incident' : state}`);
+      text(group.firstChild, [described(this.#model.elements.get(id)), ...summary].join(', '));
+      for (const [state] of STATES) group.classList.toggle(state, Boolean(counts[state]));
+      group.setAttribute('aria-pressed', id === this.#chosen);
+    }
+    for (const { id, group } of this.#picture.flows) group.classList.toggle('taken', this.#taken.has(id));
+    this.#drawBadges();
+  }
+
+  #drawBadges() {
+    const { nodes, reserved, obstacles } = this.#picture;
+    // Badges shrink less than the diagram, to stay readable in an overview.
+    const scale = Math.min(Math.max(0.85 / this.#view.scale(), 1), 2.5);
+    this.#badges.replaceChildren(...drawBadges(nodes.map((node) => ({ shape: node.bounds, counts: this.#countsOf(node) })), scale, reserved, obstacles));
+  }
+
+  /** Marks elements with their instance counts by state, and highlights the flows taken. */
+  mark(states, taken = []) {
+    this.#counts = new Map(states.map((one) => [one.elementId, one]));
+    this.#taken = new Set(taken);
+    this.#paint();
+  }
+
+  /** Brings an element or flow into view, also if it is inside a collapsed sub-process. */
+  reveal(id) {
+    const drawing = this.#drawingWith(id);
+    if (!drawing) return;
+    if (drawing !== this.#drawing) this.#open(drawing);
+    this.#view.reveal(this.#picture.all.find((one) => one.id === id).bounds);
+  }
+
+  /** Reveals an element and shows it as selected, without reporting that. Null selects nothing. */
+  select(id) {
+    this.#chosen = id;
+    this.reveal(id);
+    this.#paint();
+  }
+
+  /** Clears the selection, as if the user had. */
+  leave() {
+    if (this.#chosen === null) return;
+    this.select(null);
+    this.#choose(null);
   }
 }
 
@@ -167,95 +218,4 @@ function reveal(container, group) {
  * Renders a model into `container`. The user can select one element with the mouse, or with the
  * arrow keys and Enter. `choose` receives its id, or null when it is deselected.
  */
-export function draw(container, { elements, drawings, own }, choose) {
-  const nodes = new Map();
-  const flows = new Map();
-  let chosen = null;
-  let isNew = true;
-  const pick = (id) => {
-    nodes.get(chosen)?.group.setAttribute('aria-pressed', 'false');
-    chosen = chosen === id ? null : id;
-    nodes.get(chosen)?.group.setAttribute('aria-pressed', 'true');
-    choose(chosen);
-  };
-
-  const pictures = drawings.map(({ of, shapes, edges }) => {
-    const { x, y, width, height } = extent(shapes, edges);
-    const layers = [[], [], [], [], []];
-    for (const shape of shapes) {
-      const element = elements.get(shape.id);
-      if (!element) continue;
-      const counts = own(shape.id) && !isContainer(element.kind) && element.kind !== 'process';
-      const kinds = ['node', element.kind, !element.interrupts && 'dashed', element.ofEvent && 'dotted'].filter(Boolean).join(' ');
-      const group = svg('g', { transform: `translate(${shape.x} ${shape.y})`, class: kinds }, ...content(element, shape));
-      if (counts) {
-        const title = svg('title', {}, named(element));
-        group.prepend(title);
-        for (const [name, value] of [['role', 'button'], ['tabindex', -1], ['aria-pressed', false], ['data-id', shape.id]]) group.setAttribute(name, value);
-        nodes.set(shape.id, { group, title, shape, element });
-      }
-      const label = beside(element, shape);
-      layers[depth(element)].push(group, ...(label ? [label] : []));
-    }
-    for (const edge of edges) {
-      const element = elements.get(edge.id);
-      if (!element) continue;
-      const group = flow(element, edge);
-      flows.set(edge.id, group);
-      layers[2].push(group);
-    }
-    const picture = svg('svg', { viewBox: [x, y, width, height].join(' '), role: 'group' }, ...layers.flat());
-    picture.style.setProperty('--width', `${Math.round(width)}px`);
-    const inner = of !== drawings[0].of && elements.get(of);
-    picture.setAttribute('aria-label', inner ? `Inside ${inner.name || inner.id}` : 'Diagram');
-    return make('figure', {}, ...(inner ? [make('figcaption', {}, `Inside “${inner.name || inner.id}”`)] : []), picture);
-  });
-  container.replaceChildren(...pictures);
-
-  // The diagram is a single tab stop; the arrow keys move within it.
-  const order = [...nodes.values()].sort((a, b) => a.shape.x - b.shape.x || a.shape.y - b.shape.y).map(({ group }) => group);
-  order[0]?.setAttribute('tabindex', 0);
-  container.onclick = ({ target }) => {
-    const id = target.closest('[data-id]')?.dataset.id;
-    if (id) pick(id);
-  };
-  container.onkeydown = (event) => {
-    const at = order.indexOf(event.target);
-    if (at < 0) return;
-    const step = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 }[event.key];
-    if (event.key === 'Enter' || event.key === ' ') pick(event.target.dataset.id);
-    else if (step) {
-      const next = order.at((at + step) % order.length);
-      order[at].setAttribute('tabindex', -1);
-      next.setAttribute('tabindex', 0);
-      next.focus();
-    } else return;
-    event.preventDefault();
-  };
-
-  return {
-    /** Marks elements with their instance counts by state, and highlights the flows taken. */
-    mark(states, taken = []) {
-      const known = new Map(states.map((one) => [one.elementId, one]));
-      for (const [id, { group, title, shape, element }] of nodes) {
-        const own = known.get(id) ?? {};
-        const summary = BADGES.filter(([state]) => own[state]).map(([state]) => `${count(own[state])} ${state === 'incidents' && own[state] === 1 ? 'incident' : state}`);
-        const name = [named(element), ...summary].join(', ');
-        if (title.textContent === name) continue;
-        text(title, name);
-        for (const [state] of BADGES) group.classList.toggle(state, Boolean(own[state]));
-        group.querySelector('.badges')?.remove();
-        group.append(badges(shape, own));
-      }
-      const busy = states.find((one) => (one.incidents || one.active) && nodes.has(one.elementId));
-      if (isNew && busy) reveal(container, nodes.get(busy.elementId).group);
-      isNew = false;
-      const takenIds = new Set(taken);
-      for (const [id, group] of flows) group.classList.toggle('taken', takenIds.has(id));
-    },
-    /** Clears the selection. */
-    leave() {
-      if (chosen) pick(chosen);
-    },
-  };
-}
+export const draw = (container, model, choose) => new Diagram(container, model, choose);
