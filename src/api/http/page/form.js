@@ -1,150 +1,249 @@
-// Renders the linked form of a task or start event from its form-js schema. Components without a
-// simple HTML control are edited as JSON.
+// A Camunda Form: keeps its data, re-evaluates it after each change, and arranges its views.
 
-import './documents.js';
-import './feel.js';
-import './form-controls.js';
-import './form-data.js';
-import './form-displays.js';
-import './form-validation.js';
-import './form-values.js';
-import './markup.js';
-import './template.js';
-import './user-tasks.js';
-import { make } from './dom.js';
+import { upload } from './documents.js';
+import { make, text } from './dom.js';
+import { FeelUnavailable, forgetResults } from './feel.js';
+import { fieldView, firstLine, hasControl } from './form-controls.js';
+import { initialize, isList, resolve, submitted } from './form-data.js';
+import { displayView } from './form-displays.js';
+import { validate } from './form-validation.js';
+import { at, isField, put } from './form-values.js';
 import { jsonField } from './json.js';
 
-const at = (data, path) => path.reduce((value, name) => value?.[name], data);
+const COLUMNS = 16;
+const UNCOLLAPSED_ITEMS = 5;
+const NO_FEEL = 'This cluster does not evaluate the expressions of this form';
+let forms = 0;
 
-function put(data, path, value) {
-  const last = path.at(-1);
-  const inner = path.slice(0, -1).reduce((object, name) => (object[name] ??= {}), data);
-  inner[last] = value;
+/** Sets the children of an element without moving those that stay, which would lose the focus. */
+function arrange(parent, children) {
+  for (const child of Array.from(parent.children)) if (!children.includes(child)) child.remove();
+  children.forEach((child, index) => {
+    if (parent.children[index] !== child) parent.insertBefore(child, parent.children[index] ?? null);
+  });
 }
 
-/** The options of a component, or null if they come from an expression. */
-function options(part, variables) {
-  const given = part.values ?? (part.valuesKey ? variables[part.valuesKey] : null);
-  if (!Array.isArray(given)) return null;
-  return given.map((one) => (typeof one === 'object' ? one : { label: String(one), value: one }));
+function button(word, action) {
+  const made = make('button', { type: 'button' }, word);
+  made.addEventListener('click', action);
+  return made;
 }
 
-/** Components that hold no value, or only a computed one. */
-const WITHOUT_VALUE = new Set(['button', 'expression', 'html', 'iframe', 'image', 'separator', 'spacer', 'table', 'documentPreview']);
-
-const two = (number) => String(Math.trunc(number)).padStart(2, '0');
-
-/** Serialises a time in the form's format: with the local offset, in UTC, or as entered. */
-function serializeTime(value, kind, format) {
-  if (!value || kind === 'date' || format === 'no_timezone') return value || null;
-  const moment = new Date(kind === 'time' ? `${new Date().toLocaleDateString('sv')}T${value}` : value);
-  if (format === 'utc_normalized') return `${moment.toISOString().slice(kind === 'time' ? 11 : 0, 16)}Z`;
-  const offset = -moment.getTimezoneOffset();
-  return `${value}${offset < 0 ? '-' : '+'}${two(Math.abs(offset) / 60)}:${two(Math.abs(offset) % 60)}`;
-}
-
-/** Converts a serialised time to the value of a date or time input. */
-function inputTime(value, kind) {
-  const text = String(value ?? '');
-  if (kind === 'date') return text.slice(0, 10);
-  if (kind === 'time') return text.slice(0, 5);
-  return text.slice(0, 16);
-}
-
-const INPUT_TYPES = { email: 'email', phone: 'tel' };
-
-/** Creates the control for a component, `{ input, read }`, or null if its type is unsupported. */
-function control(part, value, variables) {
-  const { validate: rules = {} } = part;
-  const common = {
-    required: rules.required && !part.conditional?.hide, disabled: part.disabled, readonly: part.readonly,
-    minlength: rules.minLength, maxlength: rules.maxLength, pattern: rules.pattern, min: rules.min, max: rules.max,
+/** The components of a container, in the rows of its layout. */
+function rowsView(_, form) {
+  const element = make('div', { class: 'rows' });
+  const rows = new Map();
+  const update = (node) => {
+    const shown = node.children.filter(({ part }) => part.type !== 'expression');
+    const byRow = Map.groupBy(shown, ({ part, id }) => part.layout?.row ?? id);
+    for (const [name, children] of byRow) {
+      if (!rows.has(name)) rows.set(name, make('div', { class: 'row' }));
+      arrange(rows.get(name), children.map((child) => form.show(child, componentView)));
+    }
+    arrange(element, [...byRow.keys()].map((name) => rows.get(name)));
   };
-  const simple = (name, attributes, read) => {
-    const input = make(name, { autocomplete: 'off', ...common, ...attributes });
-    if (value !== null && value !== undefined) input.value = value;
-    return { input, read: () => read(input.value) };
+  return { element, update };
+}
+
+function groupView(first, form) {
+  const legend = make('legend');
+  const content = (isList(first.part) ? listView : rowsView)(first, form);
+  const element = make('fieldset', { class: first.part.showOutline === false ? 'plain' : null }, legend, content.element);
+  element.style.setProperty('--align', { center: 'center', end: 'end' }[first.part.verticalAlignment] ?? 'start');
+  const update = (node) => {
+    text(legend, firstLine(node.label));
+    content.update(node);
   };
-  switch (part.type) {
-    case 'textfield':
-      return simple('input', { type: INPUT_TYPES[rules.validationType] ?? 'text' }, (text) => text);
-    case 'textarea':
-      return simple('textarea', { rows: 4 }, (text) => text);
-    case 'number':
-      return simple('input', { type: 'number', step: part.increment ?? 'any' }, (text) => {
-        if (text === '') return null;
-        return part.serializeToString ? text : Number(text);
-      });
-    case 'datetime': {
-      const kind = part.subtype ?? 'date';
-      value = inputTime(value, kind);
-      return simple('input', { type: kind === 'datetime' ? 'datetime-local' : kind }, (text) => serializeTime(text, kind, part.timeSerializingFormat ?? 'utc_offset'));
+  return { element, update };
+}
+
+function listView(first, form) {
+  let node = first;
+  const { allowAddRemove = true, disableCollapse, nonCollapsedItems } = node.part;
+  const limit = disableCollapse ? Infinity : nonCollapsedItems || UNCOLLAPSED_ITEMS;
+  const items = make('div', { class: 'items' });
+  const collapse = (isCollapsed) => {
+    items.classList.toggle('collapsed', isCollapsed);
+    text(toggle, isCollapsed ? 'Expand all' : 'Collapse');
+  };
+  const toggle = button('Collapse', () => collapse(!items.classList.contains('collapsed')));
+  items.addEventListener('expand', () => collapse(false));
+  const add = button('Add new', () => {
+    collapse(false);
+    form.addItem(node);
+  });
+  const itemView = (item) => {
+    const [content, index] = [rowsView(item, form), item.path.at(-1)];
+    const remove = button('Remove', () => {
+      add.focus();
+      form.removeItem(node, index);
+    });
+    remove.ariaLabel = `Remove item ${index + 1}`;
+    const update = (next) => {
+      Object.assign(remove, { hidden: !allowAddRemove, disabled: next.isLocked });
+      content.update(next);
+    };
+    return { element: make('div', { class: index < limit ? 'item' : 'item extra' }, content.element, remove), update };
+  };
+  const update = (next) => {
+    node = next;
+    Object.assign(add, { hidden: !allowAddRemove, disabled: node.isLocked });
+    toggle.hidden = node.children.length <= limit;
+    arrange(items, node.children.map((item) => form.show(item, itemView)));
+  };
+  return { element: make('div', {}, items, make('div', { class: 'bar' }, add, toggle)), update };
+}
+
+function componentView(node, form) {
+  const { part } = node;
+  const isGroup = part.type === 'group' || part.type === 'dynamiclist';
+  const view = (isGroup ? groupView : isField(part) && hasControl(part) ? fieldView : displayView)(node, form);
+  view.element.classList.add('component');
+  if (part.id) view.element.dataset.component = [part.id, ...node.indexes].join('_');
+  if (part.layout?.columns > 0) view.element.style.setProperty('--flex', `0 1 calc(${part.layout.columns / COLUMNS} * (100% + 1rem) - 1rem)`);
+  return view;
+}
+
+class Form {
+  /** The files that the user chose. */
+  files = [];
+  #id = `form${forms += 1}`;
+  #views = new Map();
+  #previousViews;
+  #loading = [];
+  /** The ids of the fields that the user changed. Other fields show their errors only if they have a value. */
+  #touched = new Set();
+  #showsAllErrors = false;
+  #version = 0;
+  #updating = null;
+  #content = make('div');
+  #notes = make('div', { role: 'status' });
+  #schema;
+  #initial;
+  #data;
+  #root;
+  /** The JSON field that replaces the form if its expressions cannot be evaluated. */
+  #fallback = null;
+
+  constructor(schema, variables) {
+    this.#schema = schema;
+    this.#initial = initialize(schema, [], structuredClone(variables));
+    this.element = make('div', { class: 'form' }, this.#notes, this.#content);
+    forgetResults();
+    this.reset();
+  }
+
+  reset = () => {
+    this.#data = structuredClone(this.#initial);
+    this.#touched.clear();
+    this.#views.clear();
+    this.#showsAllErrors = false;
+    this.#changed();
+  };
+
+  change(node, value) {
+    put(this.#data, node.path, value);
+    this.#touched.add(node.id);
+    this.#changed();
+  }
+
+  addItem({ part, path }) {
+    initialize(part, [...path, at(this.#data, path).push({}) - 1], this.#data);
+    this.#changed();
+  }
+
+  removeItem({ id, path }, index) {
+    at(this.#data, path).splice(index, 1);
+    // The later items move up, so their views no longer match.
+    for (const known of this.#views.keys()) if (known.startsWith(`${id}-`)) this.#views.delete(known);
+    this.#changed();
+  }
+
+  /** Updates the view of a node, which `create` makes if there is none, and returns its element. */
+  show(node, create) {
+    const view = this.#previousViews.get(node.id) ?? create(node, this);
+    this.#views.set(node.id, view);
+    this.#loading.push(view.update(node));
+    return view.element;
+  }
+
+  #changed() {
+    this.#version += 1;
+    this.element.ariaBusy = true;
+    this.#updating ??= this.#update().catch((error) => this.#failed(error)).finally(() => {
+      this.#updating = null;
+      this.element.ariaBusy = false;
+    });
+  }
+
+  /** Evaluates and renders until the result is that of the user's latest input. */
+  async #update(isSubmitting = false) {
+    for (let version = -1; version !== this.#version;) {
+      version = this.#version;
+      const { root, data, problems } = await resolve(this.#schema, this.#id, { initial: this.#initial, data: this.#data, isSubmitting });
+      if (version !== this.#version) continue;
+      [this.#root, this.#data, this.#previousViews, this.#views] = [root, data, this.#views, new Map()];
+      arrange(this.#content, [this.show(root, rowsView)]);
+      this.#validate();
+      const notes = [...problems].map(([source, error]) => `The expression “${source}” is invalid: ${error}`);
+      if (problems.unavailable) notes.push(`${NO_FEEL}, so its texts show them unevaluated. ${problems.unavailable.message}`);
+      this.#note(notes);
+      await Promise.all(this.#loading.splice(0));
     }
-    case 'checkbox': {
-      const input = make('input', { type: 'checkbox', disabled: part.disabled, required: common.required });
-      input.checked = value === true;
-      return { input, read: () => input.checked };
+  }
+
+  #note(messages) {
+    if (this.#notes.textContent !== messages.join('')) this.#notes.replaceChildren(...messages.map((message) => make('p', { class: 'warn' }, message)));
+  }
+
+  #failed(error) {
+    if (!(error instanceof FeelUnavailable)) return this.#note([`The form could not be evaluated: ${error.message}`]);
+    const names = Object.keys(initialize(this.#schema, [], {}));
+    this.#fallback = jsonField('The values of the form, as JSON', JSON.stringify(Object.fromEntries(names.map((name) => [name, this.#data[name]])), null, 2));
+    this.#content.replaceChildren(this.#fallback.element);
+    return this.#note([`${NO_FEEL}, so its values are edited as JSON and not validated. ${error.message}`]);
+  }
+
+  /** Shows the errors of the fields, and returns the invalid ones. */
+  #validate() {
+    return submitted(this.#root).map((node) => {
+      const view = this.#views.get(node.id);
+      const problem = view?.problem?.();
+      const errors = problem ? [problem] : validate(node.part, node.rules, node.value);
+      const hasValue = Boolean(node.value) && node.value.length !== 0;
+      view?.showErrors(this.#showsAllErrors || hasValue || this.#touched.has(node.id) ? errors : []);
+      return { node, view, errors };
+    }).filter(({ errors }) => errors.length > 0);
+  }
+
+  async #valueOf({ part, value }) {
+    if (part.type !== 'filepicker' || !Array.isArray(value)) return value;
+    return Promise.all(value.map((one) => (this.files[one?.pendingFile] ? upload(this.files[one.pendingFile]) : one)));
+  }
+
+  /** Validates the form, uploads its files, and returns its values as JSON. Throws if a field is invalid. */
+  async read() {
+    await this.#updating;
+    if (this.#fallback) return this.#fallback.read();
+    forgetResults();
+    this.#showsAllErrors = true;
+    await this.#update(true);
+    const invalid = this.#validate();
+    if (invalid.length > 0) {
+      const [{ node, view, errors }] = invalid;
+      view?.element.dispatchEvent(new Event('expand', { bubbles: true }));
+      view?.focus();
+      const others = invalid.length > 1 ? ` ${invalid.length} fields are invalid.` : '';
+      throw new Error(`${firstLine(node.dateLabel || node.timeLabel || node.label) || node.part.key}: ${errors[0]}${others}`);
     }
-    case 'select':
-    case 'radio':
-    case 'checklist':
-    case 'taglist': {
-      const choices = options(part, variables);
-      if (!choices) return null;
-      const several = part.type === 'checklist' || part.type === 'taglist';
-      const input = make('select', { multiple: several, required: common.required, disabled: part.disabled });
-      if (!several) input.append(make('option', { value: '' }, '–'));
-      const chosen = new Set([value].flat().map((one) => JSON.stringify(one)));
-      choices.forEach(({ label, value: one }, index) => {
-        const option = make('option', { value: index }, label ?? String(one));
-        option.selected = chosen.has(JSON.stringify(one));
-        input.append(option);
-      });
-      const read = () => [...input.selectedOptions].filter((option) => option.value !== '').map((option) => choices[option.value].value);
-      return { input, read: () => (several ? read() : read()[0] ?? null) };
-    }
-    default:
-      return null;
+    const values = {};
+    for (const node of submitted(this.#root)) put(values, node.path, await this.#valueOf(node));
+    return JSON.stringify(values);
   }
 }
 
 /**
- * Creates the fields of a schema, prefilled from variables. `read` returns their values as JSON.
+ * Creates the fields of a form, prefilled from variables: `{ element, read() }`. The `form` element
+ * around them must have `noValidate`.
  */
-export function formFields(schema, variables) {
-  const readers = [];
-  const build = (part, outer) => {
-    if (part.components && part.type !== 'dynamiclist') {
-      const inner = part.path ? [...outer, ...part.path.split('.')] : outer;
-      const group = make('fieldset', {}, ...part.components.map((one) => build(one, inner)));
-      if (part.label) group.prepend(make('legend', {}, part.label));
-      return group;
-    }
-    if (part.type === 'text') return make('p', { class: 'prose' }, part.text ?? '');
-    const key = part.key ?? part.path;
-    if (!key || WITHOUT_VALUE.has(part.type)) return '';
-    const path = [...outer, ...key.split('.')];
-    const value = at(variables, path) ?? part.defaultValue;
-    const label = part.label || part.dateLabel || part.timeLabel || key;
-    const made = control(part, value, variables);
-    if (!made) {
-      const field = jsonField(`${label}, as JSON`, JSON.stringify(value ?? null), false);
-      readers.push((data) => put(data, path, JSON.parse(field.read())));
-      return field.element;
-    }
-    if (!part.disabled) readers.push((data) => put(data, path, made.read()));
-    const notes = [part.description, part.conditional?.hide && `Not needed if ${part.conditional.hide.replace(/^=/, '')}`];
-    const note = notes.filter(Boolean).map((words) => make('span', { class: 'muted' }, words));
-    const words = part.type === 'checkbox' ? [made.input, label] : [label, made.input];
-    return make('label', { class: part.type === 'checkbox' ? 'tick' : 'line' }, ...words, ...note);
-  };
-  const element = make('div', { class: 'fields' }, ...(schema.components ?? []).map((part) => build(part, [])));
-  return {
-    element,
-    read() {
-      const data = {};
-      for (const reader of readers) reader(data);
-      return JSON.stringify(data);
-    },
-  };
-}
+export const formFields = (schema, variables) => new Form(schema, variables);

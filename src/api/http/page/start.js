@@ -1,33 +1,44 @@
 // The dialog that starts a process instance.
 
-import { get, send, withJson } from './api.js';
+import { send, withJson } from './api.js';
+import { extension } from './bpmn.js';
 import { openDialog } from './dialog.js';
+import { $, make } from './dom.js';
 import { formFields } from './form.js';
 import { indented, jsonField } from './json.js';
-import { notice } from './notice.js';
+import { modelOf } from './models.js';
+import { loadForm } from './user-tasks.js';
 
-/** Fetches the schema of a linked form, or null if there is none. */
-export async function formAt(path, signal) {
-  const form = await get(path, signal);
-  if (!form) return null;
-  return typeof form.schema === 'string' ? JSON.parse(form.schema) : form.schema;
+/** Loads the form of the process's plain start event, as `loadForm` does. */
+async function startForm(definition) {
+  const { processDefinitionKey: key, processDefinitionId: id } = definition;
+  const signal = new AbortController().signal;
+  const model = await modelOf(definition, signal);
+  const start = [...model.elements.values()].find((one) => one.kind === 'startEvent' && one.inside === id && !one.event);
+  const form = start && extension(start.xml, 'formDefinition');
+  return loadForm({ model, reference: form?.getAttribute('formKey'), path: form?.hasAttribute('formId') && `process-definitions/${key}/form` }, signal);
 }
 
 /** Prompts for the initial variables, starts an instance and navigates to it. */
 export async function openStartDialog(definition) {
-  const { processDefinitionKey: key, processDefinitionId: id, name } = definition;
+  const { processDefinitionKey: key, processDefinitionId: id, name, tenantId } = definition;
   const storageKey = `beegate-variables ${id}`;
-  let schema = null;
-  try {
-    schema = definition.hasStartForm ? await formAt(`process-definitions/${key}/form`) : null;
-  } catch (error) {
-    notice('bad', `The form of ${name || id} could not be loaded: ${error.message}`);
-  }
+  const { schema, note } = await startForm(definition).catch((error) => ({ note: `The form could not be loaded: ${error.message}` }));
   const fields = schema ? formFields(schema, {}) : jsonField('Variables, as JSON', indented(sessionStorage.getItem(storageKey) ?? '{}'));
-  openDialog(`Start ${name || id}`, 'Start', [fields], async () => {
-    const variables = fields.read();
-    const made = await send('POST', 'process-instances', withJson({ processDefinitionKey: key }, 'variables', variables));
+  $('dialog-form').noValidate = true;
+  $('dialog').addEventListener('close', () => $('dialog-form').removeAttribute('novalidate'), { once: true });
+  let starting = null;
+  const start = async () => {
+    const variables = await fields.read();
+    const made = await send('POST', 'process-instances', withJson({ processDefinitionKey: key, tenantId }, 'variables', variables));
     sessionStorage.setItem(storageKey, variables);
     location.hash = `#instances/${made.processInstanceKey}`;
+  };
+  // A form may have submit buttons of its own, which stay enabled.
+  openDialog(`Start ${name || id}`, 'Start', [make('p', { class: 'warn' }, note ?? ''), fields], () => {
+    starting ??= start().finally(() => {
+      starting = null;
+    });
+    return starting;
   });
 }

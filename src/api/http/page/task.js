@@ -1,56 +1,51 @@
 // The view of one user task and its form.
 
 import { $, make, text, tone } from './dom.js';
-import { get, search, send, withJson } from './api.js';
+import { send } from './api.js';
 import { formFields } from './form.js';
 import { heading } from './heading.js';
 import { jsonField } from './json.js';
 import { buttonAction, notice } from './notice.js';
-import { formAt } from './start.js';
 import { me } from './tasks.js';
 import { when } from './times.js';
+import { completeTask, formOf, getTask, variablesOf } from './user-tasks.js';
 
-const VARIABLES = 1000;
 let task = null;
 let fields = null;
 
-/** The variables visible to the task, by name. Truncated values are omitted. */
-async function visible(key, signal) {
-  const { items } = await search(`user-tasks/${key}/variables`, { page: { limit: VARIABLES } }, signal);
-  return Object.fromEntries(items.filter((one) => !one.isTruncated).map((one) => [one.name, JSON.parse(one.value)]));
-}
-
 /** Renders the form only once, to preserve the user's input. */
 async function form(signal) {
-  const key = task.userTaskKey;
-  const [schema, variables] = await Promise.all([formAt(`user-tasks/${key}/form`, signal), visible(key, signal)]);
+  const [{ schema, note }, variables] = await Promise.all([formOf(task, signal), variablesOf(task, signal)]);
   fields = schema ? formFields(schema, variables) : jsonField('Output variables, as JSON', '{}');
   const seen = make('details', {}, make('summary', {}, 'Variables in scope'), make('pre', { class: 'code pre' }, JSON.stringify(variables, null, 2)));
-  $('task-fields').replaceChildren(fields.element, seen);
+  $('task-fields').replaceChildren(make('p', { class: 'warn' }, note ?? ''), fields.element, seen);
+  $('task-form').hidden = false;
 }
 
 function about() {
-  heading('task-h', task.name || task.elementId);
-  const people = [...task.candidateGroups ?? [], ...task.candidateUsers ?? []];
-  const parts = ['In ', make('a', { href: `#instances/${task.processInstanceKey}` }, `${task.processName || task.processDefinitionId} ${task.processInstanceKey}`), `, created ${when(task.creationDate).text}`];
-  if (people.length > 0) parts.push(`, candidates ${people.join(', ')}`);
+  heading('task-h', task.name);
+  const parts = ['In ', make('a', { href: `#instances/${task.processInstanceKey}` }, `${task.processName} ${task.processInstanceKey}`)];
+  if (task.creationDate) parts.push(`, created ${when(task.creationDate).text}`);
+  if (task.candidates.length > 0) parts.push(`, candidates ${task.candidates.join(', ')}`);
   if (task.dueDate) parts.push(`, due ${when(task.dueDate).text}`);
+  if (task.jobKey) parts.push('. This task runs as a job, so its assignee cannot be changed.');
   $('task-about').replaceChildren(...parts);
 }
 
-async function refresh(key, signal) {
-  const isNew = task?.userTaskKey !== key;
-  task = await get(`user-tasks/${key}`, signal);
+async function refresh(id, signal) {
+  const isNew = task?.id !== id;
+  task = await getTask(id, signal);
   if (isNew) about();
-  const isOpen = !['COMPLETED', 'CANCELED', 'FAILED'].includes(task.state);
+  const { isOpen } = task;
   const owner = task.assignee ? `assigned to ${task.assignee}` : 'unassigned';
-  tone($('task-state'), isOpen ? 'going' : 'idle', isOpen ? owner : task.state.toLowerCase());
-  $('assign-form').hidden = !isOpen;
-  $('task-form').hidden = !isOpen;
+  tone($('task-state'), isOpen ? 'going' : 'idle', isOpen ? owner : task.state.toLowerCase().replace('_', ' '));
+  $('assign-form').hidden = !isOpen || Boolean(task.jobKey);
+  $('task-form').hidden = !isOpen || !fields;
   $('task-claim').hidden = Boolean(task.assignee);
   $('task-release').hidden = !task.assignee;
   if (isOpen && !fields) await form(signal);
-  return isOpen;
+  // A failed job opens again when its incident is resolved.
+  return isOpen || task.state === 'FAILED';
 }
 
 const assign = (assignee, allowOverride) => send('POST', `user-tasks/${task.userTaskKey}/assignment`, { assignee, allowOverride });
@@ -64,13 +59,18 @@ $('assign-form').addEventListener('submit', (event) => {
     $('assignee').value = '';
   })({ currentTarget: event.submitter });
 });
+$('task-form').noValidate = true;
+$('task-form').addEventListener('input', () => text($('task-wrong'), ''));
 $('task-form').addEventListener('submit', async (event) => {
   event.preventDefault();
+  // A form may have submit buttons of its own.
+  if ($('task-do').disabled) return;
+  const completed = task;
   text($('task-wrong'), '');
   $('task-do').disabled = true;
   try {
-    await send('POST', `user-tasks/${task.userTaskKey}/completion`, withJson({}, 'variables', fields.read()));
-    notice('good', `“${task.name || task.elementId}” is completed.`, `#instances/${task.processInstanceKey}`, 'See its instance');
+    await completeTask(completed, await fields.read());
+    notice('good', `“${completed.name}” is completed.`, `#instances/${completed.processInstanceKey}`, 'See its instance');
     location.hash = '#tasks';
   } catch (error) {
     text($('task-wrong'), error.message);
@@ -80,7 +80,9 @@ $('task-form').addEventListener('submit', async (event) => {
 
 export function open(key) {
   [task, fields] = [null, null];
-  $('task-fields').replaceChildren();
+  for (const id of ['task-fields', 'task-about']) $(id).replaceChildren();
+  for (const id of ['assign-form', 'task-form']) $(id).hidden = true;
+  tone($('task-state'), 'idle', 'unknown');
   text($('task-wrong'), '');
   return (signal) => refresh(key, signal);
 }

@@ -1,32 +1,35 @@
 // The view of open user tasks.
 
-import { $, buttons, free, link, num, rows } from './dom.js';
-import { search, send } from './api.js';
+import { $, buttons, free, link, make, num, rows, text } from './dom.js';
+import { send } from './api.js';
 import { heading } from './heading.js';
 import { reload } from './live.js';
 import { buttonAction } from './notice.js';
 import { pager } from './pager.js';
 import { when } from './times.js';
+import { openTasks } from './user-tasks.js';
 
 const STORAGE_KEY = 'beegate-me';
 const pages = pager($('tasks-pager'), 25);
+const note = make('p', { class: 'muted' });
+$('tasks-pager').after(note);
 
 /** The user name entered on the page. */
 export const me = () => $('tasks-me').value.trim() || 'demo';
 
-const WHICH = { open: () => ({}), mine: () => ({ assignee: me() }), free: () => ({ assignee: { $exists: false } }) };
+const claim = (task) => buttonAction(() => send('POST', `user-tasks/${task.id}/assignment`, { assignee: me(), allowOverride: false }));
 
 async function refresh(signal) {
   const which = $('tasks-which').value;
-  const filter = { state: 'CREATED', ...WHICH[which]() };
-  const found = await search('user-tasks', { filter, sort: [{ field: 'creationDate', order: 'DESC' }], page: pages.wanted() }, signal);
+  const found = await openTasks({ mine: me(), free: null }[which], pages.wanted(), signal);
   pages.got(found);
+  text(note, found.note);
   rows($('tasks-rows'), found.items.map((one) => ({
-    key: one.userTaskKey,
+    key: one.id,
     cells: [
-      link(`#tasks/${one.userTaskKey}`, one.name || one.elementId), link(`#instances/${one.processInstanceKey}`, one.processName || one.processDefinitionId),
-      free(one.assignee), free([...one.candidateGroups ?? [], ...one.candidateUsers ?? []].join(', ') || null), when(one.dueDate), num(one.priority), when(one.creationDate),
-      one.assignee ? '–' : buttons(['Claim', buttonAction(() => send('POST', `user-tasks/${one.userTaskKey}/assignment`, { assignee: me(), allowOverride: false }))]),
+      link(`#tasks/${one.id}`, one.name), link(`#instances/${one.processInstanceKey}`, one.processName),
+      free(one.assignee), free(one.candidates.join(', ') || null), when(one.dueDate), num(one.priority), when(one.creationDate),
+      one.assignee || one.jobKey ? '–' : buttons(['Claim', claim(one)]),
     ],
   })), which === 'open' ? 'No open tasks. Tasks come from the user tasks of running instances.' : 'No matching tasks.');
 }
