@@ -3,8 +3,10 @@
 
 use std::process::ExitCode;
 
-use beegate::config::LiveConfig;
+use beegate::config::{LiveConfig, Loaded};
+use beegate::tools::check::{self, CheckArguments};
 use beegate::tools::cli::{Arguments, Task};
+use beegate::tools::output::{escaped, print, warn};
 use beegate::{bootstrap, logging, tools};
 use clap::Parser;
 
@@ -16,63 +18,62 @@ fn main() -> ExitCode {
         Ok(arguments) => arguments,
         Err(error) => return tools::usage(&error),
     };
-    match &arguments.task {
-        Some(Task::Status(status)) => return tools::status::run(status),
-        Some(Task::Verify(verify)) => return tools::verify::run(verify),
-        Some(Task::Deploy(deploy)) => return tools::steps::deploy(deploy),
-        Some(Task::Start(start)) => return tools::steps::start(start),
-        Some(Task::Jobs(jobs)) => return tools::steps::jobs(jobs),
-        Some(Task::Publish(publish)) => return tools::steps::publish(publish),
-        Some(Task::Resolve(resolve)) => return tools::steps::resolve(resolve),
-        Some(Task::Events(events)) => return tools::events::run(events),
-        Some(Task::Convert { file }) => return tools::convert(file),
-        Some(Task::HashPassword) => return tools::hash_password(),
-        Some(Task::Check { files, .. }) if !files.is_empty() => return tools::models::check(files),
-        Some(Task::Check { .. } | Task::Health(_)) | None => {}
+    if let Some(code) = arguments.task.as_ref().and_then(|task| task.run(&arguments.loader())) {
+        return code;
     }
     if arguments.print_defaults {
-        print!("{}", beegate_config::DEFAULTS);
+        print(beegate_config::DEFAULTS);
         return ExitCode::SUCCESS;
     }
-    let loaded = match arguments.loader().load() {
+    let loaded = match load(&arguments) {
         Ok(loaded) => loaded,
-        Err(error) => {
-            eprintln!("beegate: {error}");
+        Err(errors) => {
+            errors.iter().for_each(warn);
             return ExitCode::from(tools::BAD_CONFIGURATION);
         }
     };
-    if let Err(wrong) = loaded.config.validate() {
-        for line in wrong {
-            eprintln!("beegate: {line}");
+    match &arguments.task {
+        _ if arguments.print_config => {
+            print(escaped(&loaded.to_commented_toml()));
+            ExitCode::SUCCESS
         }
-        return ExitCode::from(tools::BAD_CONFIGURATION);
+        Some(Task::Health(health)) => tools::health::run(health, &loaded.config),
+        Some(Task::Check(check)) => check::configuration(check, &loaded),
+        _ if arguments.check_config => check::configuration(&CheckArguments::default(), &loaded),
+        _ => serve(&arguments, loaded),
     }
-    if arguments.print_config {
-        print!("{}", loaded.to_commented_toml());
-        return ExitCode::SUCCESS;
+}
+
+/// Loads and validates the configuration.
+fn load(arguments: &Arguments) -> Result<Loaded, Vec<String>> {
+    let loaded = arguments.loader().load().map_err(|error| vec![error.to_string()])?;
+    if arguments.dev().is_some() {
+        tools::dev::validate(&loaded).map_err(|error| vec![error])?;
     }
-    if let Some(Task::Health(health)) = &arguments.task {
-        return tools::health::run(health, &loaded.config);
-    }
-    if let Some(Task::Check { strict, .. }) = arguments.task {
-        return tools::check(&loaded, strict);
-    }
-    if arguments.check_config {
-        return tools::check(&loaded, false);
-    }
+    loaded.config.validate()?;
+    Ok(loaded)
+}
+
+fn serve(arguments: &Arguments, loaded: Loaded) -> ExitCode {
     if let Err(error) = logging::init(&loaded.config.log, std::env::var("RUST_LOG").ok().as_deref())
     {
-        eprintln!("beegate: {error}");
+        warn(error);
         return ExitCode::from(tools::BAD_CONFIGURATION);
     }
     for warning in &loaded.warnings {
         log::warn!("event=configuration {warning}");
     }
-    match bootstrap::run(&LiveConfig::new(loaded, Some(arguments.loader()))) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            log::error!("event=failed cause=\"{error}\"");
-            ExitCode::FAILURE
-        }
+    let dev = arguments.dev();
+    if dev.is_none() && loaded.config.embedded_broker() {
+        log::info!(
+            "event=development_hint hint=\"for development, run `beegate dev`: it listens on \
+             loopback only and suits the newest clients\""
+        );
     }
+    match bootstrap::run(&LiveConfig::new(loaded, Some(arguments.loader())), dev) {
+        Ok(()) => return ExitCode::SUCCESS,
+        Err(error) if dev.is_some() => warn(error),
+        Err(error) => log::error!("event=failed cause=\"{error}\""),
+    }
+    ExitCode::FAILURE
 }

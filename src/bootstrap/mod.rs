@@ -3,6 +3,7 @@
 //! The main thread waits for signals and reloads the configuration. Clients and operators are
 //! served on the actors' threads; the embedded broker has its own.
 
+mod dev;
 mod reload;
 mod security;
 mod seed;
@@ -33,6 +34,8 @@ use beegate_config::{self as config, Config, LiveConfig};
 use beegate_metrics as metrics;
 use beegate_request_log::RequestLog;
 use beegate_tls::{self as tls, TlsError};
+use beegate_tools::dev::{Addresses, DevArguments};
+use dev::Dev;
 
 /// The time needed to abort the remaining calls and return their jobs.
 const CUT_OFF: Duration = Duration::from_millis(500);
@@ -46,6 +49,9 @@ pub enum RunError {
     /// The seed could not be applied.
     #[error(transparent)]
     Seed(#[from] seed::SeedError),
+    /// `beegate dev` did not start.
+    #[error(transparent)]
+    Dev(#[from] dev::DevError),
     /// The actors did not start.
     #[error("gateway: {0}")]
     Gateway(#[from] StartError),
@@ -92,15 +98,16 @@ fn join(errors: &[TlsError]) -> String {
     errors.iter().map(TlsError::to_string).collect::<Vec<_>>().join("; ")
 }
 
-/// Runs until a signal or a fatal failure.
+/// Runs until a signal or a fatal failure; as `beegate dev` if its arguments are given.
 ///
 /// # Errors
 /// [`RunError`]. Everything that was started is stopped again.
-pub fn run(live: &LiveConfig) -> Result<(), RunError> {
+pub fn run(live: &LiveConfig, dev: Option<&DevArguments>) -> Result<(), RunError> {
     let started = Instant::now();
     let mut config = Config::clone(&live.config());
     tls::check(&config).map_err(RunError::Tls)?;
     let seed = seed::Seed::read(&config)?;
+    let dev = dev.map(Dev::new).transpose()?;
     let broker = match config.embedded_broker() {
         true => Some(broker::start(&config.broker, &config.cluster)?),
         false => None,
@@ -109,7 +116,7 @@ pub fn run(live: &LiveConfig) -> Result<(), RunError> {
         config.use_embedded_broker(reads);
     }
     let result =
-        actix_rt::System::new().block_on(serve(&config, live, broker.as_ref(), seed, started));
+        actix_rt::System::new().block_on(serve(&config, live, broker.as_ref(), seed, dev, started));
     if let Some(broker) = broker {
         broker.stop();
     }
@@ -131,6 +138,7 @@ async fn serve(
     live: &LiveConfig,
     broker: Option<&BrokerHandle>,
     seed: Option<seed::Seed>,
+    mut dev: Option<Dev<'_>>,
     started: Instant,
 ) -> Result<(), RunError> {
     let mut signals = Signals::new().map_err(RunError::Signals)?;
@@ -145,33 +153,33 @@ async fn serve(
     let options = member(config, broker)?;
     let (gateway, shutdown) =
         Gateway::start(config.clone(), options, metrics::Registry::default(), fatal).await?;
-    // Before any client can connect.
-    if let Some(seed) = seed
-        && let Err(error) = seed.apply(&gateway).await
-    {
-        shutdown.stop(Duration::ZERO).await;
-        return Err(error.into());
-    }
-    let recorders = match Recorders::start(config, &gateway) {
-        Ok(recorders) => recorders,
-        Err(error) => {
-            shutdown.stop(Duration::ZERO).await;
-            return Err(error);
+    let start = async {
+        // Before any client can connect.
+        if let Some(seed) = seed {
+            seed.apply(&gateway).await?;
         }
+        if let Some(dev) = &mut dev {
+            dev.prepare(config, &gateway).await?;
+        }
+        let recorders = Recorders::start(config, &gateway)?;
+        Ok((recorders, Frontends::start(config, live, &gateway, broker)?))
     };
-    let frontends = match Frontends::start(config, live, &gateway, broker) {
-        Ok(frontends) => frontends,
+    let (recorders, frontends) = match start.await {
+        Ok(started) => started,
         Err(error) => {
             shutdown.stop(Duration::ZERO).await;
             return Err(error);
         }
     };
     let took_ms = started.elapsed().as_millis();
-    log::info!("event=started took_ms={took_ms} {}", frontends.addresses());
+    log::info!("event=started took_ms={took_ms} {}", log_fields(frontends.addresses()));
     if let Some(warning) = config.open_to_the_network() {
         log::warn!("event=open_to_the_network {warning}");
     }
     notify_systemd(NotifyState::Ready);
+    if let Some(dev) = dev {
+        dev.start(config, frontends.addresses(), &gateway, broker, frontends.lifecycle.clone());
+    }
     let authenticator = frontends.authenticator.clone();
     let reloading = reload::start(hangup, live.clone(), gateway, authenticator);
     let lifecycle = frontends.lifecycle.clone();
@@ -198,6 +206,13 @@ async fn serve(
     reloading.abort();
     recorders.stop();
     outcome
+}
+
+fn log_fields(addresses: Addresses) -> String {
+    let Addresses { grpc, rest, monitoring, admin } = addresses;
+    let [rest, monitoring, admin] = [rest, monitoring, admin]
+        .map(|address| address.map_or("off".to_owned(), |a| a.to_string()));
+    format!("grpc={grpc} rest={rest} monitoring={monitoring} admin={admin}")
 }
 
 /// Notifies the service manager, if there is one (`Type=notify`).
@@ -375,17 +390,13 @@ impl Frontends {
         Ok(Self { lifecycle, fleet, grpc, grpc_shutdown, authenticator, rest, monitoring, admin })
     }
 
-    fn addresses(&self) -> String {
-        let address = |http: Option<&Http>| {
-            http.and_then(|http| http.address).map_or("off".to_owned(), |a| a.to_string())
-        };
-        format!(
-            "grpc={} rest={} monitoring={} admin={}",
-            self.grpc.address(),
-            address(self.rest.as_ref()),
-            address(Some(&self.monitoring)),
-            address(self.admin.as_ref()),
-        )
+    fn addresses(&self) -> Addresses {
+        Addresses {
+            grpc: self.grpc.address(),
+            rest: self.rest.as_ref().and_then(|rest| rest.address),
+            monitoring: self.monitoring.address,
+            admin: self.admin.as_ref().and_then(|admin| admin.address),
+        }
     }
 
     async fn close_ports(&self) {

@@ -12,6 +12,7 @@ use beegate_error::GatewayError;
 use beegate_model::{
     Command, CommandKind, DEFAULT_TENANT, Frontend, Key, PartitionId, RejectionType, Reply, Route,
 };
+use beegate_tools::models::{self, Deployed, Model, ModelError};
 use beegate_wire::msgpack::json::{JsonDialect, document_from_json};
 use beegate_wire::record::{
     AuthInfo, Binary, DeploymentRecord, DeploymentResource, ProcessInstanceCreationRecord,
@@ -20,8 +21,6 @@ use beegate_wire::record::{
 
 /// The name of the manifest in a seed directory.
 const MANIFEST: &str = "seed.json";
-/// The extensions of the files that are deployed from a directory.
-const EXTENSIONS: [&str; 4] = ["bpmn", "dmn", "form", "rpa"];
 /// How long to wait for the broker's partitions.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -64,7 +63,7 @@ const fn once() -> u32 {
 /// A validated seed.
 #[derive(Debug)]
 pub struct Seed {
-    files: Vec<DeploymentResource>,
+    files: Vec<Model>,
     start: Vec<Start>,
 }
 
@@ -102,11 +101,17 @@ impl Seed {
                 serde_json::from_slice(&text).map_err(|error| seed_error(file.display(), error))?
             }
         };
-        let directory = file.parent().unwrap_or(Path::new(""));
-        let mut files = Vec::new();
-        for path in manifest.deploy.unwrap_or_else(|| vec![PathBuf::new()]) {
-            collect(&directory.join(path), &mut files)?;
-        }
+        let directory = file.parent().filter(|parent| *parent != Path::new(""));
+        let directory = directory.unwrap_or(Path::new("."));
+        let paths = manifest.deploy.unwrap_or_else(|| vec![PathBuf::new()]);
+        let paths: Vec<PathBuf> = paths.iter().map(|path| directory.join(path)).collect();
+        let files = match models::load(&paths) {
+            Ok(files) => files,
+            Err(ModelError::Empty) => Vec::new(),
+            Err(ModelError::Unreadable { path, cause }) => {
+                return Err(seed_error(path.display(), cause));
+            }
+        };
         Ok(Some(Self { files, start: manifest.start }))
     }
 
@@ -115,27 +120,17 @@ impl Seed {
     /// # Errors
     /// The broker rejects one.
     pub async fn apply(self, gateway: &Gateway) -> Result<(), SeedError> {
-        let info = SessionInfo { frontend: Frontend::Grpc, peer: None, principal: None };
-        let session =
-            gateway.open_session(info).map_err(|error| seed_error("the gateway", error))?;
+        let session = open_session(gateway).map_err(|error| seed_error("the gateway", error))?;
         let (files, instances) =
             (self.files.len(), self.start.iter().map(|it| it.times).sum::<u32>());
-        let mut processes = Vec::new();
+        let mut deployed = Vec::new();
         if !self.files.is_empty() {
-            let record = DeploymentRecord {
-                resources: self.files,
-                tenant_id: DEFAULT_TENANT.to_owned(),
-                ..DeploymentRecord::default()
-            };
-            let route = Route::Partition(PartitionId::DEPLOYMENT);
-            let deploy = command(CommandKind::Deploy, route, record.to_bytes());
-            let deployed = execute(&session, deploy).await;
-            let deployed = deployed.map_err(|error| seed_error("a deployment", error))?;
-            let deployed = DeploymentRecord::from_bytes(&deployed.value);
-            processes = deployed.map_err(|e| seed_error("a deployment", e))?.processes_metadata;
+            deployed = deploy(&session, &self.files).await.map_err(|error| {
+                seed_error("a deployment", models::locate(&error.to_string(), &self.files))
+            })?;
         }
         for Start { process, variables, times } in self.start {
-            if processes.iter().all(|known| known.bpmn_process_id != process) {
+            if deployed.iter().all(|known| known.kind != "process" || known.id != process) {
                 return Err(seed_error(&process, "none of the files has this process"));
             }
             let text = serde_json::Value::Object(variables).to_string();
@@ -160,23 +155,38 @@ impl Seed {
     }
 }
 
-/// Adds a file, or the models in a directory.
-fn collect(path: &Path, files: &mut Vec<DeploymentResource>) -> Result<(), SeedError> {
-    let failed = |error| seed_error(path.display(), error);
-    if !fs::metadata(path).map_err(failed)?.is_dir() {
-        let content = fs::read(path).map_err(failed)?;
-        let resource_name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        files.push(DeploymentResource { resource_name, resource: Binary(content.into()) });
-        return Ok(());
-    }
-    let entries = fs::read_dir(path).map_err(failed)?.collect::<Result<Vec<_>, _>>();
-    let mut found: Vec<PathBuf> = entries.map_err(failed)?.iter().map(|it| it.path()).collect();
-    found.retain(|file| {
-        let kind = file.extension().and_then(|kind| kind.to_str());
-        kind.is_some_and(|kind| EXTENSIONS.contains(&kind)) && file.is_file()
+/// Opens a session for the process's own commands.
+pub(super) fn open_session(gateway: &Gateway) -> Result<SessionHandle, GatewayError> {
+    gateway.open_session(SessionInfo { frontend: Frontend::Grpc, peer: None, principal: None })
+}
+
+/// Deploys models for the default tenant.
+pub(super) async fn deploy(
+    session: &SessionHandle,
+    models: &[Model],
+) -> Result<Vec<Deployed>, GatewayError> {
+    let resource = |model: &Model| DeploymentResource {
+        resource_name: model.name.clone(),
+        resource: Binary(model.content.clone()),
+    };
+    let record = DeploymentRecord {
+        resources: models.iter().map(resource).collect(),
+        tenant_id: DEFAULT_TENANT.to_owned(),
+        ..DeploymentRecord::default()
+    };
+    let route = Route::Partition(PartitionId::DEPLOYMENT);
+    let reply = execute(session, command(CommandKind::Deploy, route, record.to_bytes())).await?;
+    let record = DeploymentRecord::from_bytes(&reply.value);
+    let record = record.map_err(|error| GatewayError::Internal(error.to_string()))?;
+    let processes = record.processes_metadata.iter().map(|it| {
+        Deployed::new("process", &it.bpmn_process_id, it.version, it.process_definition_key)
     });
-    found.sort();
-    found.iter().try_for_each(|file| collect(file, files))
+    let decisions = record.decisions_metadata.iter();
+    let decisions =
+        decisions.map(|it| Deployed::new("decision", &it.decision_id, it.version, it.decision_key));
+    let forms = record.form_metadata.iter();
+    let forms = forms.map(|it| Deployed::new("form", &it.form_id, it.version, it.form_key));
+    Ok(processes.chain(decisions).chain(forms).collect())
 }
 
 fn command(kind: CommandKind, route: Route, value: bytes::Bytes) -> Command {
@@ -229,8 +239,7 @@ mod tests {
         for name in ["b.bpmn", "a.dmn", "notes.txt"] {
             fs::write(at(name), name).expect("written");
         }
-        let names =
-            |seed: Seed| seed.files.into_iter().map(|file| file.resource_name).collect::<Vec<_>>();
+        let names = |seed: Seed| seed.files.into_iter().map(|file| file.name).collect::<Vec<_>>();
         let found = read(folder.path(), |_| ()).expect("usable").expect("there");
         assert_eq!((found.start.len(), names(found)), (0, vec!["a.dmn".into(), "b.bpmn".into()]));
 

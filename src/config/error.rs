@@ -7,6 +7,8 @@ use std::fmt;
 pub enum Source {
     /// The compiled-in `defaults.toml`.
     Default,
+    /// The preset of `beegate dev`.
+    Preset,
     /// A configuration file.
     File {
         /// Its name as given.
@@ -26,6 +28,7 @@ impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Default => f.write_str("default"),
+            Self::Preset => f.write_str("beegate dev"),
             Self::File { name, line } => write!(f, "{name}:{line}"),
             Self::Environment(name) => write!(f, "environment variable {name}"),
             Self::CommandLine => f.write_str("--set"),

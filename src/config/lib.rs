@@ -58,7 +58,7 @@ pub use sections::threads::Threads;
 pub use sections::tls::{ClientCertificates, ClusterTls, ServerTls};
 pub use sections::tracing::Tracing;
 pub use sources::encoding::decode;
-pub use sources::layers::{Layers, Loaded};
+pub use sources::layers::{Layers, Loaded, Preset};
 pub use sources::loader::Loader;
 pub use sources::ports::bind_error;
 pub use value::duration::parse as parse_duration;

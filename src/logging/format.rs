@@ -6,6 +6,7 @@ use log::{Level, Record};
 
 use beegate_config::LogFormat;
 use beegate_model::Millis;
+use beegate_model::text::controls_terminal;
 use beegate_request_log::{iso_time, json_string};
 
 /// Key of a record's count of earlier lines that the rate limit dropped.
@@ -35,7 +36,7 @@ fn text_line(now: Millis, level: Level, target: &str, message: &str, suppressed:
     let mut line = format!("[{} {level:<5} {target}] ", iso_time(now));
     for char in message.chars() {
         // Untrusted input must not be able to forge a log line.
-        if char.is_control() { line.extend(char.escape_default()) } else { line.push(char) }
+        if controls_terminal(char) { line.extend(char.escape_default()) } else { line.push(char) }
     }
     if suppressed > 0 {
         line.push_str(&format!(" suppressed={suppressed}"));
@@ -78,6 +79,14 @@ mod tests {
         assert_eq!(module_of(module_path!()), "beegate::logging::format::tests");
         assert_eq!(module_of("beegate::slow"), "beegate::slow");
         assert_eq!(module_of("actix_server::worker"), "actix_server::worker");
+    }
+
+    #[test]
+    fn a_message_cannot_control_the_terminal() {
+        for line in [text_line, json_line] {
+            let line = line(Millis(0), Level::Warn, "beegate", "a\u{1b}[2J\u{9b}\u{202e}", 0);
+            assert!(line.is_ascii() && !line.contains('\u{1b}'), "{line:?}");
+        }
     }
 
     #[test]

@@ -14,6 +14,7 @@ pub mod management;
 pub mod principal;
 pub mod protocol;
 pub mod release;
+pub mod text;
 pub mod time;
 
 pub use actor::{ActorSnapshot, ActorState, PHYSICAL_TENANT, RestartCounts};

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use super::entry::Entry;
+use beegate_model::text::controls_terminal;
 use beegate_model::{Frontend, Millis};
 
 /// The value of a field.
@@ -36,7 +37,7 @@ pub fn json_string(out: &mut String, text: &str) {
             '\r' => out.push_str("\\r"),
             '\t' => out.push_str("\\t"),
             // Also escape JavaScript's line terminators and terminal control characters.
-            c if c.is_control() || matches!(c, '\u{2028}' | '\u{2029}') => {
+            c if controls_terminal(c) => {
                 // Writing to a String cannot fail; all of these are below U+10000.
                 let _ = write!(out, "\\u{:04x}", u32::from(c));
             }
@@ -48,7 +49,8 @@ pub fn json_string(out: &mut String, text: &str) {
 
 /// Appends the value of a `key=value` pair, quoted unless it is a plain word.
 pub fn plain_text(out: &mut String, text: &str) {
-    let plain = |c: char| !c.is_whitespace() && !c.is_control() && !matches!(c, '"' | '=' | '\\');
+    let plain =
+        |c: char| !c.is_whitespace() && !controls_terminal(c) && !matches!(c, '"' | '=' | '\\');
     if !text.is_empty() && text.chars().all(plain) {
         out.push_str(text);
     } else {

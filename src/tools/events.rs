@@ -4,76 +4,77 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use http::{Request, StatusCode, header};
-use http_body_util::{BodyExt as _, Full};
+use clap::Args;
+use http::StatusCode;
+use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use serde_json::Value;
 
-use super::cli::EventsArguments;
-use super::client::block_on;
-use super::credentials::bearer;
+use super::connection::{AdminClient, AdminOptions};
 use super::error::{CallError, root_cause};
-use super::output::printable;
+use super::output::{json_line, printable};
+use beegate_model::PartitionId;
 
 const PATH: &str = "/broker/events";
-/// Timeout for the response headers.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The server sends an empty line at least every ten seconds.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The longest record, in bytes.
+const RECORD_MAX: usize = 64 << 20;
+/// The value types that every partition records for a deployment.
+const DEFINITIONS: [&str; 5] = ["PROCESS", "DECISION", "DECISION_REQUIREMENTS", "FORM", "RESOURCE"];
 
-/// Prints events until standard output is closed.
-#[must_use]
-pub fn run(arguments: &EventsArguments) -> ExitCode {
-    match block_on(follow(arguments)) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => error.report(),
-    }
+/// Arguments of `beegate events`.
+#[derive(Args, Debug, Default)]
+pub struct EventsArguments {
+    /// Only events of this process id. Each filter can be repeated.
+    #[arg(long, value_name = "ID")]
+    process: Vec<String>,
+
+    /// Only events of this process instance.
+    #[arg(long, value_name = "KEY")]
+    instance: Vec<i64>,
+
+    /// Only this value type: job, incident, variable, user-task, process-instance and so on.
+    #[arg(long, value_name = "TYPE")]
+    about: Vec<String>,
+
+    #[command(flatten)]
+    pub(super) admin: AdminOptions,
 }
 
-async fn follow(arguments: &EventsArguments) -> Result<(), CallError> {
-    let address = &arguments.address;
-    let lost = |cause: String| CallError::Unreachable { address: address.clone(), cause };
-    let mut body = open(arguments).await?;
+/// Prints events until standard output is closed.
+pub(super) async fn run(
+    arguments: &EventsArguments,
+    client: &AdminClient,
+) -> Result<ExitCode, CallError> {
+    let address = client.address();
+    let ended = |cause: &str| CallError::Failed(format!("the events of {address} ended: {cause}"));
+    let mut body = open(client).await?;
     let mut buffer = Vec::new();
     loop {
         let frame = tokio::time::timeout(IDLE_TIMEOUT, body.frame()).await;
-        let frame = frame.map_err(|_| lost(format!("nothing received for {IDLE_TIMEOUT:?}")))?;
-        let Some(frame) = frame else {
-            return Err(CallError::Failed(format!("{address} closed the event stream")));
-        };
-        let frame = frame.map_err(|error| lost(root_cause(&error)))?;
+        let frame = frame.map_err(|_| ended(&format!("nothing received for {IDLE_TIMEOUT:?}")))?;
+        let frame = frame.ok_or_else(|| ended("the gateway closed the stream"))?;
+        let frame = frame.map_err(|error| ended(&root_cause(&error)))?;
         buffer.extend_from_slice(frame.data_ref().map_or(&[], |data| &data[..]));
         while let Some(end) = buffer.iter().position(|byte| *byte == b'\n') {
             let line: Vec<u8> = buffer.drain(..=end).collect();
-            let output = render(arguments, line.trim_ascii()).map_err(|error| {
-                CallError::Failed(format!("{address} sent an invalid event: {error}"))
-            })?;
-            let mut out = io::stdout().lock();
-            if let Some(output) = output
-                && writeln!(out, "{output}").and_then(|()| out.flush()).is_err()
-            {
+            let output = render(arguments, client.json, line.trim_ascii());
+            let output = output.map_err(|error| ended(&format!("an invalid event: {error}")))?;
+            if output.is_some_and(|output| writeln!(io::stdout(), "{output}").is_err()) {
                 // The reader has closed the pipe.
-                return Ok(());
+                return Ok(ExitCode::SUCCESS);
             }
+        }
+        if buffer.len() > RECORD_MAX {
+            return Err(ended("an event is too large"));
         }
     }
 }
 
 /// Opens the event stream.
-async fn open(arguments: &EventsArguments) -> Result<Incoming, CallError> {
-    let address = &arguments.address;
-    let mut request = Request::get(format!("http://{address}{PATH}"));
-    if let Some(file) = &arguments.token_file {
-        request = request.header(header::AUTHORIZATION, bearer(file)?);
-    }
-    let request = request.body(Full::default());
-    let request = request.map_err(|_| CallError::Address(address.clone()))?;
-    let unreachable = |cause: String| CallError::Unreachable { address: address.clone(), cause };
-    let client = beegate_tls::HttpClient::new(super::http::tls_config(None)?, RESPONSE_TIMEOUT);
-    let response = tokio::time::timeout(RESPONSE_TIMEOUT, client.request(request)).await;
-    let response =
-        response.map_err(|_| unreachable(format!("no response within {RESPONSE_TIMEOUT:?}")))?;
-    let response = response.map_err(|error| unreachable(root_cause(&error)))?;
+async fn open(client: &AdminClient) -> Result<Incoming, CallError> {
+    let (address, response) = (client.address(), client.stream(PATH).await?);
     match response.status() {
         StatusCode::OK => Ok(response.into_body()),
         StatusCode::NOT_FOUND => Err(CallError::Failed(format!(
@@ -85,18 +86,41 @@ async fn open(arguments: &EventsArguments) -> Result<Incoming, CallError> {
 }
 
 /// The output for a line of the stream, if any.
-fn render(arguments: &EventsArguments, line: &[u8]) -> serde_json::Result<Option<String>> {
+fn render(
+    arguments: &EventsArguments,
+    json: bool,
+    line: &[u8],
+) -> serde_json::Result<Option<String>> {
     if line.is_empty() {
         return Ok(None);
     }
     let record: Value = serde_json::from_slice(line)?;
-    Ok(if !matches_filters(arguments, &record) {
+    Ok(if is_distributed_copy(&record) || !matches_filters(arguments, &record) {
         None
-    } else if arguments.json {
-        Some(record.to_string())
+    } else if json {
+        Some(json_line(&record))
     } else {
         describe(&record).map(|words| printable(&words))
     })
+}
+
+/// Describes a record in the exporters' format if it is a new incident.
+#[must_use]
+pub fn describe_incident(record: &str) -> Option<String> {
+    // Most records are not, and need no parsing.
+    if !record.contains("\"INCIDENT\"") {
+        return None;
+    }
+    let record: Value = serde_json::from_str(record).ok()?;
+    let is_new = record["valueType"] == "INCIDENT" && record["intent"] == "CREATED";
+    describe(&record).filter(|_| is_new).map(|words| printable(&words))
+}
+
+/// Whether another partition repeats what the deployment partition has recorded.
+fn is_distributed_copy(record: &Value) -> bool {
+    let partition = record["partitionId"].as_u64();
+    DEFINITIONS.contains(&string(record, "valueType"))
+        && partition.is_some_and(|id| id != u64::from(PartitionId::DEPLOYMENT.0))
 }
 
 fn string<'a>(value: &'a Value, name: &str) -> &'a str {
@@ -148,10 +172,15 @@ fn describe(record: &Value) -> Option<String> {
 fn describe_event(kind: &str, intent: &str, key: &Value, value: &Value) -> Option<String> {
     let of = |name: &str| string(value, name);
     let element = of("elementId");
+    let definition = |kind: &str, id: &str| {
+        let step =
+            [("CREATED", ""), ("DELETED", " is deleted")].into_iter().find(|it| it.0 == intent);
+        Some(format!("{kind} {}, version {}{}", of(id), value["version"], step?.1))
+    };
     Some(match (kind, intent) {
-        ("PROCESS", _) => format!("process {}, version {}", of("bpmnProcessId"), value["version"]),
-        ("DECISION", _) => format!("decision {}, version {}", of("decisionId"), value["version"]),
-        ("FORM", _) => format!("form {}, version {}", of("formId"), value["version"]),
+        ("PROCESS", _) => definition("process", "bpmnProcessId")?,
+        ("DECISION", _) => definition("decision", "decisionId")?,
+        ("FORM", _) => definition("form", "formId")?,
         ("PROCESS_INSTANCE", intent) => {
             let is_instance = of("bpmnElementType") == "PROCESS";
             let element = if is_instance { "the instance" } else { element };
@@ -225,7 +254,7 @@ mod tests {
         let record = json!({
             "key": 7, "timestamp": 1_000, "valueType": kind, "intent": intent, "value": value,
         });
-        render(&EventsArguments::default(), record.to_string().as_bytes()).expect("a record")
+        render(&EventsArguments::default(), false, record.to_string().as_bytes()).expect("a record")
     }
 
     #[test]
@@ -259,9 +288,9 @@ mod tests {
         let record =
             br#"{"valueType":"USER_TASK","value":{"processInstanceKey":5,"bpmnProcessId":"p"}}"#;
         let wanted = |change: fn(&mut EventsArguments)| {
-            let mut arguments = EventsArguments { json: true, ..EventsArguments::default() };
+            let mut arguments = EventsArguments::default();
             change(&mut arguments);
-            render(&arguments, record).expect("a record").is_some()
+            render(&arguments, true, record).expect("a record").is_some()
         };
         assert!(wanted(|it| it.about = vec!["job".to_owned(), "user-task".to_owned()]));
         assert!(!wanted(|it| it.about = vec!["job".to_owned()]));

@@ -5,10 +5,9 @@ use std::process::ExitCode;
 
 use serde::Serialize;
 
-use super::cli::{GatewayArguments, StatusArguments};
-use super::client::{call, connect};
+use super::connection::Client;
 use super::error::CallError;
-use super::output::{json, listed, table};
+use super::output::{json, listed, print, table};
 use beegate_proto::fleet::fleet_client::FleetClient;
 use beegate_proto::fleet::{self as pb, GatewaysRequest, GatewaysResponse};
 
@@ -60,23 +59,15 @@ struct Mapping {
 }
 
 /// Requests the fleet and prints it.
-pub(super) fn run(arguments: &StatusArguments) -> ExitCode {
-    match call(&arguments.gateway, gateways(&arguments.gateway)) {
-        Ok(response) => {
-            let fleet = Fleet::new(&arguments.gateway.address, response);
-            print!("{}", if arguments.json { fleet.json() } else { fleet.tables() });
-            let all = fleet.gateways.iter().all(|one| !one.draining);
-            if all && !fleet.gateways.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-        }
-        Err(error) => error.report(),
-    }
-}
-
-async fn gateways(arguments: &GatewayArguments) -> Result<GatewaysResponse, CallError> {
+pub(super) async fn run(client: &Client) -> Result<ExitCode, CallError> {
     let request =
         GatewaysRequest { client: OPERATOR.to_owned(), strangers: true, ..Default::default() };
-    let mut client = FleetClient::new(connect(arguments).await?);
-    Ok(client.gateways(request).await?.into_inner())
+    let response =
+        client.call(FleetClient::new(client.transport().await?).gateways(request)).await?;
+    let fleet = Fleet::new(&client.grpc_address().await?.0, response);
+    print(if client.json { fleet.json() } else { fleet.tables() });
+    let all = fleet.gateways.iter().all(|one| !one.draining);
+    Ok(if all && !fleet.gateways.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 impl Fleet {

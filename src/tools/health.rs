@@ -6,11 +6,28 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs 
 use std::process::ExitCode;
 use std::time::Duration;
 
-use super::cli::HealthArguments;
-use beegate_config::Config;
+use clap::Args;
+
+use super::output::warn;
+use beegate_config::{Config, parse_duration};
 
 /// How much of the response is read, in bytes. Only the status line matters.
 const RESPONSE_MAX: u64 = 64 << 10;
+
+/// Arguments of `beegate health`.
+#[derive(Args, Debug)]
+#[command(
+    after_help = "Exit codes: 0 if the status is 200 (with monitoring.tls: if the port is open), otherwise 1."
+)]
+pub struct HealthArguments {
+    /// The path to request on the monitoring port.
+    #[arg(long, default_value = "/actuator/health/readiness")]
+    path: String,
+
+    /// Timeout for connecting, and again for the response.
+    #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = parse_duration)]
+    timeout: Duration,
+}
 
 /// Requests the path and prints the status unless it is 200.
 #[must_use]
@@ -18,13 +35,13 @@ pub fn run(arguments: &HealthArguments, config: &Config) -> ExitCode {
     match probe(arguments, config) {
         Ok(Some(200)) => ExitCode::SUCCESS,
         Ok(Some(status)) => {
-            eprintln!("beegate: {} returned {status}", arguments.path);
+            warn(format!("{} returned {status}", arguments.path));
             ExitCode::FAILURE
         }
         // Without the certificate's authority, only the open port can be checked.
         Ok(None) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("beegate: monitoring port {}: {error}", config.monitoring.port);
+            warn(format!("monitoring port {}: {error}", config.monitoring.port));
             ExitCode::FAILURE
         }
     }

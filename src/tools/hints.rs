@@ -1,14 +1,35 @@
-//! Hints for unknown arguments.
+//! Argument errors, with hints for unknown arguments.
+
+use std::process::ExitCode;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
+use super::output::{printable, warn};
 use beegate_config::Config;
 
 /// The maximum number of alternative keys that a hint lists.
 const ALTERNATIVES_MAX: usize = 4;
 
+/// Prints the help, the version, or an argument error with a hint.
+#[must_use]
+pub fn usage(error: &clap::Error) -> ExitCode {
+    let arguments = std::env::args_os().map(|one| one.to_string_lossy().into_owned());
+    let arguments: Vec<String> = arguments.collect();
+    // The error quotes arguments, which may be file names that a shell has expanded.
+    if error.use_stderr() && arguments.iter().any(|one| printable(one) != *one) {
+        warn(error.render());
+    } else {
+        // There is nowhere to report a closed terminal.
+        let _closed = error.print();
+    }
+    if let Some(hint) = hint(error, &arguments) {
+        eprintln!("\n  tip: {}", printable(&hint));
+    }
+    u8::try_from(error.exit_code()).map_or(ExitCode::FAILURE, ExitCode::from)
+}
+
 /// Suggests the option that the user probably meant.
-pub(super) fn hint(error: &clap::Error, arguments: &[String]) -> Option<String> {
+fn hint(error: &clap::Error, arguments: &[String]) -> Option<String> {
     let (kind, context) = match error.kind() {
         ErrorKind::UnknownArgument => (ContextKind::InvalidArg, error),
         ErrorKind::InvalidSubcommand => (ContextKind::InvalidSubcommand, error),

@@ -1,14 +1,87 @@
-//! Terminal output: tables and JSON.
+//! Terminal output: text, tables and JSON.
+//!
+//! Commands print only through this module. Models, variables and servers supply much of the text,
+//! and none of it may control the terminal.
+
+use std::fmt::{Display, Write as _};
+use std::io::{self, Write as _};
 
 use serde::Serialize;
+use serde_json::Value;
 
-/// Replaces control and bidirectional characters, so that a server cannot manipulate the terminal.
+use beegate_model::text::controls_terminal;
+
+/// Prints lines to standard output. Pass values through [`printable`] if they must stay on one line.
+pub fn print(text: impl Display) {
+    let text = text.to_string();
+    let lines: String = text.lines().flat_map(|line| [printable(line), "\n".to_owned()]).collect();
+    match io::stdout().write_all(lines.as_bytes()) {
+        // A reader such as `head` may leave early, and the command must still finish its work.
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            warn(format!("standard output: {error}"));
+            std::process::exit(1);
+        }
+        _ => {}
+    }
+}
+
+/// Prints an error or a note to standard error. Further lines are indented, so that they cannot pass
+/// for other messages.
+pub fn warn(message: impl Display) {
+    let message = message.to_string();
+    let lines: Vec<String> = message.trim_end().lines().map(printable).collect();
+    // There is nowhere to report a closed terminal.
+    let _closed = writeln!(io::stderr(), "beegate: {}", lines.join("\n  "));
+}
+
+/// Prints a JSON document.
+pub(super) fn print_json(value: &impl Serialize) {
+    print(json(value));
+}
+
+/// Replaces the characters that would control the terminal, including line breaks.
 pub(super) fn printable(string: &str) -> String {
-    let is_unsafe = |c: char| {
-        let bidi = matches!(c, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-        c.is_control() || bidi || matches!(c, '\u{2028}' | '\u{2029}')
+    let replace = |c| match c {
+        '\t' => ' ',
+        c if controls_terminal(c) => '?',
+        c => c,
     };
-    string.chars().map(|c| if is_unsafe(c) { '?' } else { c }).collect()
+    string.chars().map(replace).collect()
+}
+
+/// Makes JSON or TOML printable without changing its values: both have `\uXXXX` in strings.
+#[must_use]
+pub fn escaped(document: &str) -> String {
+    let mut out = String::with_capacity(document.len());
+    for c in document.chars() {
+        if controls_terminal(c) && !matches!(c, '\n' | '\t') {
+            // Writing to a string cannot fail. All of these are below U+10000.
+            let _ = write!(out, "\\u{:04x}", u32::from(c));
+        } else {
+            out.push(c);
+        }
+    }
+    out
+}
+
+/// Pretty-printed JSON.
+pub(super) fn json(value: &impl Serialize) -> String {
+    escaped(&serde_json::to_string_pretty(value).expect("plain data is JSON")) + "\n"
+}
+
+/// JSON on one line.
+pub(super) fn json_line(value: &Value) -> String {
+    escaped(&value.to_string())
+}
+
+/// A field of a JSON object as printable text; `-` if it is missing or empty.
+pub(super) fn field(object: &Value, name: &str) -> String {
+    match &object[name] {
+        Value::Null => "-".to_owned(),
+        Value::String(text) if text.is_empty() => "-".to_owned(),
+        Value::String(text) => printable(&text.replace('\n', " ")),
+        other => json_line(other),
+    }
 }
 
 /// Joins numbers with commas.
@@ -36,15 +109,38 @@ pub(super) fn table<const N: usize>(
     }
     out.push('\n');
     for row in &rows {
-        let cells = row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}"));
-        let line = cells.collect::<Vec<_>>().join("  ");
+        // `format!` cannot pad to the width of a large variable.
+        let pad = |(cell, width): (&String, usize)| {
+            cell.clone() + &" ".repeat(width - cell.chars().count())
+        };
+        let line = row.iter().zip(widths).map(pad).collect::<Vec<_>>().join("  ");
         out.push_str(line.trim_end());
         out.push('\n');
     }
 }
 
-/// Pretty-printed JSON.
-pub(super) fn json(value: &impl Serialize) -> String {
-    let json = serde_json::to_string_pretty(value).expect("plain data is JSON");
-    json.lines().flat_map(|line| [printable(line), "\n".to_owned()]).collect()
+/// Appends a table of JSON objects, unless there are none. A column is a header and a field.
+pub(super) fn field_table<const N: usize>(
+    out: &mut String,
+    columns: [(&str, &str); N],
+    items: &[Value],
+) {
+    if !items.is_empty() {
+        let rows = items.iter().map(|item| columns.map(|(_, name)| field(item, name)));
+        table(out, columns.map(|(header, _)| header), rows);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_is_escaped_without_losing_characters() {
+        let value = serde_json::json!({"a\u{9b}": "ü\u{1b}[2J\u{202e}\u{7f}\n"});
+        for text in [json(&value), json_line(&value)] {
+            assert!(!text.contains(['\u{9b}', '\u{1b}', '\u{202e}', '\u{7f}']), "{text:?}");
+            assert_eq!(serde_json::from_str::<Value>(&text).expect("JSON"), value);
+        }
+    }
 }

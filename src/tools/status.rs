@@ -3,16 +3,30 @@
 use std::fmt::Write as _;
 use std::process::ExitCode;
 
+use clap::Args;
 use serde::Serialize;
 
-use super::cli::{GatewayArguments, StatusArguments};
-use super::client::{call, connect};
+use super::connection::{Client, GatewayOptions};
 use super::error::CallError;
 use super::fleet;
-use super::output::{json, listed, printable, table};
-use beegate_proto::gateway::gateway_client::GatewayClient;
+use super::output::{json, listed, print, printable, table};
 use beegate_proto::gateway::partition::{PartitionBrokerHealth as Health, PartitionBrokerRole};
 use beegate_proto::gateway::{BrokerInfo, TopologyRequest, TopologyResponse};
+
+/// Arguments of `beegate status`.
+#[derive(Args, Debug)]
+#[command(
+    after_help = "Exit codes: 0 if every partition has a healthy leader (--fleet: no gateway is draining), 1 if not,\n\
+                  2 if the call failed."
+)]
+pub struct StatusArguments {
+    /// Shows the gateways of the fleet and the best one for each partition, instead of brokers.
+    #[arg(long)]
+    fleet: bool,
+
+    #[command(flatten)]
+    pub(super) gateway: GatewayOptions,
+}
 
 /// A cluster as a gateway sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -47,24 +61,17 @@ struct Partition {
 }
 
 /// Requests the topology and prints it.
-#[must_use]
-pub fn run(arguments: &StatusArguments) -> ExitCode {
+pub(super) async fn run(
+    arguments: &StatusArguments,
+    client: &Client,
+) -> Result<ExitCode, CallError> {
     if arguments.fleet {
-        return fleet::run(arguments);
+        return fleet::run(client).await;
     }
-    match call(&arguments.gateway, topology(&arguments.gateway)) {
-        Ok(topology) => {
-            let status = Status::new(&arguments.gateway.address, &topology);
-            print!("{}", if arguments.json { status.json() } else { status.tables() });
-            if status.is_healthy() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-        }
-        Err(error) => error.report(),
-    }
-}
-
-async fn topology(arguments: &GatewayArguments) -> Result<TopologyResponse, CallError> {
-    let mut client = GatewayClient::new(connect(arguments).await?);
-    Ok(client.topology(TopologyRequest {}).await?.into_inner())
+    let topology = client.call(client.gateway().await?.topology(TopologyRequest {})).await?;
+    let status = Status::new(&client.grpc_address().await?.0, &topology);
+    print(if client.json { status.json() } else { status.tables() });
+    Ok(if status.is_healthy() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 impl Status {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::process::{Process, address, beegate, run};
 
 /// The hash of the password `right`, with few rounds.
-const RIGHT_HASH: &str =
+pub const RIGHT_HASH: &str =
     "$pbkdf2-sha256$i=10000$Zm9yd2FyZGluZyB0ZXN0cw$rVhBYZIXMJmWXsiHuL+Bi0ZXs3zhVgZ9KX19T3oy5Mk";
 
 /// The exit code and the JSON output of one run.

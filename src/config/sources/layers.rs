@@ -1,5 +1,6 @@
 //! The order in which sources apply: defaults, the JVM gateway's files, the configuration file, JVM
-//! variables, `OTEL_*`, `BEEGATE_*`, the command line. Later sources win.
+//! variables, `OTEL_*`, `BEEGATE_*`, the command line. Later sources win. A [`Preset`] adds a layer
+//! after the defaults and one before the command line.
 
 use std::collections::BTreeMap;
 
@@ -27,6 +28,17 @@ impl Loaded {
     }
 }
 
+/// The settings that `beegate dev` brings along, as keys and values.
+#[derive(Clone, Debug, Default)]
+pub struct Preset {
+    /// These replace the defaults. Every source overrides them.
+    pub defaults: Vec<(&'static str, String)>,
+    /// Only the command line overrides these.
+    pub fixed: Vec<(&'static str, String)>,
+    /// Whether `config.toml` in the working directory is ignored unless it is named.
+    pub ignores_default_file: bool,
+}
+
 /// The layers before they are merged.
 #[derive(Clone, Debug, Default)]
 pub struct Layers {
@@ -38,6 +50,8 @@ pub struct Layers {
     pub environment: Vec<(String, String)>,
     /// `--set key=value`.
     pub command_line: Vec<(String, String)>,
+    /// The preset; empty except for `beegate dev`.
+    pub preset: Preset,
 }
 
 impl Layers {
@@ -47,6 +61,9 @@ impl Layers {
     /// The first [`ConfigError`], lowest layer first.
     pub fn load(&self) -> Result<Loaded, ConfigError> {
         let mut merge = Merge::new();
+        for (key, text) in &self.preset.defaults {
+            merge.text(key, text, Source::Preset)?;
+        }
         for (name, text) in &self.jvm_files {
             for (at, name, text) in jvm::files::settings(name, text, &self.environment)? {
                 merge.jvm(at, &name, &text)?;
@@ -58,6 +75,9 @@ impl Layers {
         merge.jvm_environment(&self.environment)?;
         merge.otel_environment(&self.environment)?;
         merge.beegate_environment(&self.environment)?;
+        for (key, text) in &self.preset.fixed {
+            merge.text(key, text, Source::Preset)?;
+        }
         for (key, text) in &self.command_line {
             merge.text(key, text, Source::CommandLine)?;
         }

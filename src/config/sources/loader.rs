@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::encoding;
-use super::layers::{Layers, Loaded};
+use super::layers::{Layers, Loaded, Preset};
 use crate::error::ConfigError;
 use crate::jvm;
 
@@ -17,6 +17,8 @@ pub struct Loader {
     pub file: Option<PathBuf>,
     /// Keys and values from the command line.
     pub overrides: Vec<(String, String)>,
+    /// The preset; empty except for `beegate dev`.
+    pub preset: Preset,
 }
 
 impl Loader {
@@ -30,12 +32,15 @@ impl Loader {
             .map(|(name, value)| (name, value.to_string_lossy().into_owned()))
             .collect();
         let jvm_files = jvm_files(&environment)?;
-        let (file, unreadable) = match read(&self.path(), self.file.is_none()) {
+        let ignored = self.file.is_none() && self.preset.ignores_default_file;
+        let file = if ignored { Ok(None) } else { read(&self.path(), self.file.is_none()) };
+        let (file, unreadable) = match file {
             // The user may not know that the working directory has such a file.
             Err(error) if self.file.is_none() => (None, Some(error)),
             file => (file?, None),
         };
-        let layers = Layers { jvm_files, file, environment, command_line: self.overrides.clone() };
+        let (command_line, preset) = (self.overrides.clone(), self.preset.clone());
+        let layers = Layers { jvm_files, file, environment, command_line, preset };
         let mut loaded = layers.load()?;
         if let Some(error) = unreadable {
             let warning = "the file is skipped because it was not named with --config";
@@ -78,7 +83,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a directory");
         let named = folder.path().join("gate.toml");
         std::fs::create_dir(&named).expect("a directory in place of the file");
-        let loader = Loader { file: Some(named.clone()), overrides: Vec::new() };
+        let loader = Loader { file: Some(named.clone()), ..Loader::default() };
         let error = loader.load().expect_err("unreadable").to_string();
         assert!(error.contains("gate.toml"), "{error}");
         assert!(matches!(read(&named, true), Err(ConfigError::Unreadable { .. })));

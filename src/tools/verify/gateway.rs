@@ -9,11 +9,10 @@ use serde_json::Value;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
+use super::arguments::VerifyArguments;
 use super::report::{Finding, fail};
-use crate::cli::VerifyArguments;
-use crate::client::{Metadata, Transport};
+use crate::connection::{Client, HttpClient, Metadata, Transport};
 use crate::error::CallError;
-use crate::http::HttpClient;
 use beegate_proto::gateway::gateway_client::GatewayClient;
 
 const CREDENTIALS: &str = "pass valid credentials with --user, --token-file or --client-id; a token \
@@ -23,6 +22,8 @@ const PERMISSIONS: &str = "grant the caller the permission or tenant that the me
 const LOGS: &str = "look for the cause in the logs of the gateway and the brokers";
 
 pub(super) struct Gateway {
+    /// The gRPC address.
+    pub(super) address: String,
     channel: Channel,
     http: HttpClient,
     authorization: Option<HeaderValue>,
@@ -33,33 +34,28 @@ pub(super) struct Gateway {
 }
 
 impl Gateway {
-    pub(super) fn new(
+    pub(super) async fn connect(
         arguments: &VerifyArguments,
-        channel: Channel,
+        client: &Client,
         authorization: Option<HeaderValue>,
     ) -> Result<Self, CallError> {
-        let gateway = &arguments.gateway;
-        let scheme = if gateway.tls { "https" } else { "http" };
-        let mut rest_base = match &arguments.rest_address {
-            Some(url) if url.contains("://") => {
-                url.trim_end_matches('/').trim_end_matches("/v2").to_owned()
-            }
-            Some(address) => format!("{scheme}://{address}"),
-            None => {
-                let host = gateway.address.rsplit_once(':').map_or("", |(host, _)| host);
-                format!("{scheme}://{host}:8080")
-            }
+        let channel = client.channel().await?;
+        let mut rest_base = match client.rest_url().await {
+            // The gateway rejects the credentials, which the topology check reports.
+            Err(CallError::Rejected { .. }) => String::new(),
+            url => url?,
         };
         let tenant = arguments.physical_tenant.as_deref();
         rest_base.extend(tenant.map(|tenant| format!("/physical-tenants/{tenant}")));
         let invalid = |_| CallError::Failed("--physical-tenant is not a valid id".to_owned());
         Ok(Self {
+            address: client.grpc_address().await?.0,
             channel,
-            http: HttpClient::new(gateway.ca_file.as_deref(), gateway.timeout)?,
+            http: client.http().await?.clone(),
             authorization,
             physical_tenant: tenant.map(str::parse).transpose().map_err(invalid)?,
             rest_base,
-            timeout: gateway.timeout,
+            timeout: client.timeout,
         })
     }
 

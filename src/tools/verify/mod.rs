@@ -2,19 +2,20 @@
 //!
 //! It uses only the public gRPC and REST APIs, so it works against the JVM gateway too.
 
+mod arguments;
 mod document;
 mod gateway;
 mod process;
 mod read_only;
 mod report;
 
-use std::error::Error as _;
 use std::process::ExitCode;
 
-use super::cli::VerifyArguments;
-use super::client::{block_on, channel, explain, within_timeout};
-use super::credentials::authorization;
-use super::error::{CALL_FAILED, CallError, root_cause};
+use tonic::Status;
+
+use super::connection::Client;
+use super::error::{CALL_FAILED, CallError};
+pub use arguments::VerifyArguments;
 use beegate_proto::gateway::{TopologyRequest, TopologyResponse};
 use gateway::{Gateway, grpc_failure};
 use process::Run;
@@ -23,13 +24,9 @@ use report::{Finding, Report, fail, pass};
 const READ_ONLY: [&str; 6] = ["topology", "version", "rest", "authentication", "identity", "reads"];
 
 /// Runs the checks and prints the results.
-#[must_use]
-pub fn run(arguments: &VerifyArguments) -> ExitCode {
-    let mut report = Report::new(arguments.json);
-    let reached = match block_on(async { Ok(verify(arguments, &mut report).await) }) {
-        Ok(reached) => reached,
-        Err(error) => return error.report(),
-    };
+pub(super) async fn run(arguments: &VerifyArguments, client: &Client) -> ExitCode {
+    let mut report = Report::new(client.json);
+    let reached = verify(arguments, client, &mut report).await;
     report.skip_remaining(&READ_ONLY);
     if arguments.run_process {
         report.skip_remaining(&process::CHECKS);
@@ -44,15 +41,15 @@ pub fn run(arguments: &VerifyArguments) -> ExitCode {
 }
 
 /// Returns whether the gateway was reached.
-async fn verify(arguments: &VerifyArguments, report: &mut Report) -> bool {
-    let (gateway, topology) = match connect(arguments).await {
+async fn verify(arguments: &VerifyArguments, client: &Client, report: &mut Report) -> bool {
+    let (gateway, topology) = match connect(arguments, client).await {
         Ok(connected) => connected,
         Err((name, failure)) => {
             report.record(name, Err(failure));
             return false;
         }
     };
-    report.record("connection", Ok(pass(format!("gRPC at {}", arguments.gateway.address))));
+    report.record("connection", Ok(pass(format!("gRPC at {}", gateway.address))));
     let topology = match topology {
         Ok(topology) => topology,
         Err(failure) => {
@@ -88,38 +85,36 @@ async fn verify(arguments: &VerifyArguments, report: &mut Report) -> bool {
     true
 }
 
+async fn topology(client: &Client, gateway: &Gateway) -> Result<TopologyResponse, CallError> {
+    client.call(gateway.grpc().topology(TopologyRequest {})).await
+}
+
 /// Obtains credentials, connects and requests the topology. The outer error is the failed check
 /// if no gateway responded; the inner one is the gateway's rejection.
 async fn connect(
     arguments: &VerifyArguments,
+    client: &Client,
 ) -> Result<(Gateway, Result<TopologyResponse, Finding>), (&'static str, Finding)> {
-    let options = &arguments.gateway;
-    let authorization = authorization(&options.credentials, options.timeout).await.map_err(|error| {
+    let authorization = client.authorization().await.map_err(|error| {
         let cure = "check the secret's file or variable; for OAuth also --client-id, --token-url and \
                     --token-ca-file";
         ("credentials", fail(error.to_string(), cure))
     })?;
-    let connected = within_timeout(options, async {
-        let gateway = Gateway::new(arguments, channel(options).await?, authorization)?;
-        let topology = gateway.grpc().topology(TopologyRequest {}).await;
-        // Only a transport error has a source.
-        if let Some(cause) = topology.as_ref().err().and_then(|status| status.source()) {
-            let (address, cause) = (options.address.clone(), root_cause(cause));
-            return Err(CallError::Unreachable { address, cause });
-        }
-        Ok((gateway, topology))
-    });
-    let error = match connected.await {
-        Ok((gateway, Ok(topology))) => return Ok((gateway, Ok(topology.into_inner()))),
-        Ok((gateway, Err(status))) => match explain(options, status.clone().into()) {
-            error @ CallError::Http(_) => error,
-            _ => return Ok((gateway, Err(grpc_failure("Topology", &status)))),
+    let error = match Gateway::connect(arguments, client, authorization).await {
+        Ok(gateway) => match topology(client, &gateway).await {
+            Ok(topology) => return Ok((gateway, Ok(topology))),
+            Err(CallError::Rejected { code, message }) => {
+                return Ok((gateway, Err(grpc_failure("Topology", &Status::new(code, message)))));
+            }
+            Err(error) => error,
         },
-        Err(error) => explain(options, error),
+        Err(error) => error,
     };
-    let cure = match options.tls {
-        true => "check --address, that the port uses TLS, and that --ca-file holds its authority",
-        false => "pass the gateway's gRPC port with --address, and --tls if it uses TLS",
+    let cure = match client.grpc_address().await {
+        Ok((_, true)) => {
+            "check --address, that the port uses TLS, and that --ca-file holds its authority"
+        }
+        _ => "pass the gateway's gRPC port with --address, and --tls if it uses TLS",
     };
     Err(("connection", fail(error.to_string(), cure)))
 }

@@ -9,10 +9,10 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Code, Status};
 
+use super::arguments::VerifyArguments;
 use super::gateway::{Gateway, grpc_failure};
 use super::read_only::oldest_leader;
 use super::report::{Finding, Outcome, Report, fail, pass, skip};
-use crate::cli::VerifyArguments;
 use crate::output::listed;
 use beegate_model::Key;
 use beegate_proto::gateway::deployment::Metadata;
@@ -92,7 +92,7 @@ impl<'a> Run<'a> {
         let content = MODEL.replace("PROCESS_ID", self.id).into_bytes().into();
         let request = pb::DeployResourceRequest {
             resources: vec![pb::Resource { name: format!("{}.bpmn", self.id), content }],
-            tenant_id: self.arguments.tenant.clone(),
+            tenant_id: self.arguments.tenant.id(),
         };
         let response = self.gateway.call(self.gateway.grpc().deploy_resource(request)).await;
         let response = response.map_err(|status| grpc_failure("DeployResource", &status))?;
@@ -116,7 +116,7 @@ impl<'a> Run<'a> {
             let request = pb::CreateProcessInstanceRequest {
                 process_definition_key: self.definition.unwrap_or_default(),
                 variables: format!(r#"{{"correlationKey":"{}"}}"#, self.instances.len()),
-                tenant_id: self.arguments.tenant.clone(),
+                tenant_id: self.arguments.tenant.id(),
                 ..Default::default()
             };
             match self.gateway.call(self.gateway.grpc().create_process_instance(request)).await {
@@ -168,7 +168,7 @@ impl<'a> Run<'a> {
                 correlation_key: index.to_string(),
                 // The subscription may not be open yet.
                 time_to_live: whole_millis(self.arguments.wait),
-                tenant_id: self.arguments.tenant.clone(),
+                tenant_id: self.arguments.tenant.id(),
                 ..Default::default()
             };
             let response = self.gateway.call(self.gateway.grpc().publish_message(request)).await;
@@ -354,7 +354,7 @@ impl<'a> Run<'a> {
     }
 
     fn tenants(&self) -> Vec<String> {
-        Some(self.arguments.tenant.clone()).into_iter().filter(|id| !id.is_empty()).collect()
+        self.arguments.tenant.named().into_iter().collect()
     }
 }
 

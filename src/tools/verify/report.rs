@@ -1,10 +1,8 @@
 //! The results of checks, and their output as lines or JSON.
 
-use std::io::Write as _;
-
 use serde::Serialize;
 
-use crate::output::{json, printable};
+use crate::output::{print, print_json, printable};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -74,7 +72,7 @@ impl Report {
             let label = format!("{status:?}").to_uppercase();
             let cure = finding.cure.as_ref().map(|cure| format!(" -> {cure}")).unwrap_or_default();
             let line = format!("{label}  {name:<14}  {}{cure}", finding.detail);
-            print(&(printable(&line.replace('\n', " ")) + "\n"));
+            print(printable(&line.replace('\n', " ")));
         }
         self.ok &= status != Verdict::Fail;
         self.checks.push(Check { name, finding });
@@ -93,16 +91,11 @@ impl Report {
     /// Prints the JSON document or the summary line.
     pub(super) fn finish(&self) {
         if self.json {
-            return print(&json(self));
+            return print_json(self);
         }
         let count = |status| self.checks.iter().filter(|one| one.finding.status == status).count();
         let [passed, warned, failed, skipped] =
             [Verdict::Pass, Verdict::Warn, Verdict::Fail, Verdict::Skip].map(count);
-        print(&format!("\n{passed} passed, {warned} warned, {failed} failed, {skipped} skipped\n"));
+        print(format!("\n{passed} passed, {warned} warned, {failed} failed, {skipped} skipped\n"));
     }
-}
-
-fn print(output: &str) {
-    // A closed pipe must not stop the run before it has cleaned up.
-    let _closed = std::io::stdout().write_all(output.as_bytes());
 }

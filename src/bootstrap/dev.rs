@@ -1,0 +1,120 @@
+//! What `beegate dev` adds to serving: it announces its addresses once every partition is usable,
+//! deploys watched models, prints incidents, and with `--ephemeral` exits with its parent.
+
+use std::io;
+use std::time::{Duration, Instant};
+
+use futures::StreamExt as _;
+use futures::stream::BoxStream;
+
+use super::seed;
+use beegate_actors::gateway::{Gateway, SessionHandle};
+use beegate_api::admin::Lifecycle;
+use beegate_broker::BrokerHandle;
+use beegate_config::Config;
+use beegate_error::GatewayError;
+use beegate_model::PartitionId;
+use beegate_tools::dev::{Addresses, DevArguments};
+use beegate_tools::events::describe_incident;
+use beegate_tools::models::{Deployed, Model, ModelError};
+use beegate_tools::output::{print, warn};
+use beegate_tools::watch::{DeployError, Watcher};
+
+/// How long the gateway may take to find the broker's partitions.
+const LEADERS_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Why `beegate dev` cannot start.
+#[derive(Debug, thiserror::Error)]
+pub enum DevError {
+    /// A watched folder cannot be read.
+    #[error("--watch: {0}")]
+    Watch(#[from] ModelError),
+    /// The gateway refused a session.
+    #[error("gateway: {0}")]
+    Session(#[from] GatewayError),
+    /// The broker's partitions did not appear.
+    #[error("the embedded broker's partitions have no leader after {LEADERS_TIMEOUT:?}")]
+    NoLeaders,
+}
+
+/// A running `beegate dev`.
+pub(super) struct Dev<'a> {
+    arguments: &'a DevArguments,
+    watcher: Option<Watcher>,
+    /// The session that deploys watched models. It bypasses authentication and TLS.
+    session: Option<SessionHandle>,
+}
+
+impl<'a> Dev<'a> {
+    pub(super) fn new(arguments: &'a DevArguments) -> Result<Self, DevError> {
+        let watch = &arguments.watch;
+        let watcher = (!watch.is_empty()).then(|| Watcher::new(watch)).transpose()?;
+        Ok(Self { arguments, watcher, session: None })
+    }
+
+    /// Waits for the leaders and deploys the watched models, before any client can connect.
+    pub(super) async fn prepare(
+        &mut self,
+        config: &Config,
+        gateway: &Gateway,
+    ) -> Result<(), DevError> {
+        let started = Instant::now();
+        let has_leaders =
+            || (1..=config.broker.partitions).all(|id| gateway.view().has_leader(PartitionId(id)));
+        // The other brokers of an embedded cluster may start much later.
+        while config.broker.cluster_size == 1 && !has_leaders() {
+            if started.elapsed() > LEADERS_TIMEOUT {
+                return Err(DevError::NoLeaders);
+            }
+            tokio::time::sleep(Duration::from_millis(2)).await;
+        }
+        if let Some(watcher) = &mut self.watcher {
+            let session = self.session.insert(seed::open_session(gateway)?);
+            watcher.poll(&async |models: &[Model]| deploy(session, models).await).await;
+        }
+        Ok(())
+    }
+
+    /// Announces the addresses and starts the background work, which ends with the runtime.
+    pub(super) fn start(
+        self,
+        config: &Config,
+        addresses: Addresses,
+        gateway: &Gateway,
+        broker: Option<&BrokerHandle>,
+        lifecycle: Lifecycle,
+    ) {
+        // A test may never read standard error, and a full pipe would block the broker.
+        if let Some(broker) = broker.filter(|_| !self.arguments.ephemeral) {
+            actix_rt::spawn(print_incidents(broker.events()()));
+        }
+        if let Some((watcher, session)) = self.watcher.zip(self.session) {
+            actix_rt::spawn(watcher.run(async move |models| deploy(&session, models).await));
+        }
+        let view = gateway.view();
+        let version = view.oldest_leader().map_or("8", |(_, broker)| &broker.version);
+        print(self.arguments.announcement(config, addresses, version));
+        if self.arguments.ephemeral {
+            std::thread::spawn(move || {
+                // An error, such as a closed descriptor, also means that the parent is gone.
+                let _ended = io::copy(&mut io::stdin(), &mut io::sink());
+                lifecycle.request_shutdown("the end of standard input");
+            });
+        }
+    }
+}
+
+async fn deploy(session: &SessionHandle, models: &[Model]) -> Result<(), DeployError> {
+    let deployed = seed::deploy(session, models).await.map_err(|error| match error {
+        GatewayError::Rejected { reason, .. } => DeployError::Rejected(reason),
+        other => DeployError::Unavailable(other.to_string()),
+    })?;
+    deployed.iter().for_each(|one: &Deployed| warn(format!("deployed {one}")));
+    Ok(())
+}
+
+async fn print_incidents(mut records: BoxStream<'static, String>) {
+    while let Some(records) = records.next().await {
+        records.lines().filter_map(describe_incident).for_each(warn);
+    }
+}

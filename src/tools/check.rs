@@ -1,0 +1,76 @@
+//! `beegate check`: validates the configuration, or reports why the embedded broker would reject
+//! models.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Args;
+use serde_json::json;
+
+use super::error::BAD_CONFIGURATION;
+use super::hints::file_hint;
+use super::models::{self, Model};
+use super::output::{print, print_json, warn};
+use beegate_broker::dry_run;
+use beegate_config::Loaded;
+use beegate_runtime::clock::Clock;
+use beegate_tls as tls;
+
+/// Arguments of `beegate check`.
+#[derive(Args, Debug, Default)]
+pub struct CheckArguments {
+    /// Processes, decisions and forms, or folders that contain them.
+    pub(super) files: Vec<PathBuf>,
+
+    /// Fails on warnings too.
+    #[arg(long)]
+    strict: bool,
+
+    /// Prints JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// Prints warnings and certificate errors, or confirms that the configuration is valid. The caller
+/// has already checked the rules between keys.
+#[must_use]
+pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
+    for warning in &loaded.warnings {
+        warn(format!("warning: {warning}"));
+    }
+    if let Err(errors) = tls::check(&loaded.config) {
+        errors.iter().for_each(warn);
+        return ExitCode::from(BAD_CONFIGURATION);
+    }
+    let ok = !arguments.strict || loaded.warnings.is_empty();
+    match loaded.warnings.len() {
+        _ if arguments.json => print_json(&json!({"ok": ok, "warnings": loaded.warnings})),
+        0 => print("configuration is valid"),
+        1 => print("configuration is valid, with 1 warning"),
+        count => print(format!("configuration is valid, with {count} warnings")),
+    }
+    if ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Prints the rejection, if any, with the line number of each element.
+pub(super) fn models(arguments: &CheckArguments) -> ExitCode {
+    let hint = arguments.files.iter().find_map(|file| file_hint(&file.display().to_string()));
+    let read = || models::load(&arguments.files).map_err(|error| error.to_string());
+    let models = match hint.map_or_else(read, Err) {
+        Ok(models) => models,
+        Err(error) => {
+            warn(error);
+            return ExitCode::FAILURE;
+        }
+    };
+    let resources = models.iter().map(|model| (model.name.clone(), model.content.to_vec()));
+    let rejection = dry_run(Clock::system().now(), resources.collect()).err();
+    let rejection = rejection.map(|reason| models::locate(&reason, &models));
+    if arguments.json {
+        let files: Vec<String> = models.iter().map(Model::file).collect();
+        print_json(&json!({"ok": rejection.is_none(), "files": files, "error": rejection}));
+    } else {
+        print(rejection.as_deref().unwrap_or("can be deployed"));
+    }
+    if rejection.is_none() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}

@@ -1,0 +1,89 @@
+//! The gRPC channel to a gateway.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
+use hyper_util::rt::TokioIo;
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tonic::metadata::MetadataMap;
+use tonic::service::Interceptor;
+use tonic::service::interceptor::InterceptedService;
+use tonic::transport::{self, Channel, Uri};
+use tonic::{Request, Status};
+use tower::service_fn;
+
+use super::target::Endpoint;
+use crate::error::{CallError, root_cause};
+
+/// How long a server may take to reveal that it speaks HTTP/1.1.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A channel that adds the same metadata to every call.
+pub(crate) type Transport = InterceptedService<Channel, Metadata>;
+
+/// The metadata of every call.
+#[derive(Clone, Debug)]
+pub(crate) struct Metadata(pub(crate) HeaderMap);
+
+impl Metadata {
+    pub(crate) fn new(authorization: Option<HeaderValue>) -> Self {
+        Self(authorization.into_iter().map(|value| (AUTHORIZATION, value)).collect())
+    }
+}
+
+impl Interceptor for Metadata {
+    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        let mut headers = std::mem::take(request.metadata_mut()).into_headers();
+        headers.extend(self.0.clone());
+        *request.metadata_mut() = MetadataMap::from_headers(headers);
+        Ok(request)
+    }
+}
+
+/// Connects, with TLS if `tls` is given.
+pub(super) async fn connect(
+    to: &Endpoint,
+    tls: Option<ClientConfig>,
+) -> Result<Channel, CallError> {
+    let address = to.to_string();
+    let invalid = || CallError::Address(address.clone());
+    let origin: Uri = to.sibling(to.port).url().parse().map_err(|_| invalid())?;
+    let endpoint = transport::Endpoint::from_shared(format!("http://{address}"));
+    let endpoint = endpoint.map_err(|_| invalid())?.origin(origin);
+    let connected = if let Some(mut config) = tls {
+        config.alpn_protocols = vec![b"h2".to_vec()];
+        let tls = TlsConnector::from(Arc::new(config));
+        let host = to.host.trim_matches(['[', ']']).to_owned();
+        let name = ServerName::try_from(host).map_err(|_| invalid())?;
+        let to = address.clone();
+        let connector = service_fn(move |_| {
+            let (tls, name, to) = (tls.clone(), name.clone(), to.clone());
+            async move {
+                let stream = TcpStream::connect(to).await?;
+                Ok::<_, io::Error>(TokioIo::new(tls.connect(name, stream).await?))
+            }
+        });
+        endpoint.connect_with_connector(connector).await
+    } else {
+        endpoint.connect().await
+    };
+    connected.map_err(|error| CallError::Unreachable { address, cause: root_cause(&error) })
+}
+
+/// Whether the address responds to HTTP/1.1, which no gRPC port does.
+pub(super) async fn speaks_http(endpoint: &Endpoint) -> bool {
+    let probe = async {
+        let mut stream = TcpStream::connect(endpoint.to_string()).await?;
+        stream.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").await?;
+        let mut start = [0; 7];
+        stream.read_exact(&mut start).await?;
+        Ok::<_, io::Error>(start == *b"HTTP/1.")
+    };
+    !endpoint.tls && matches!(tokio::time::timeout(PROBE_TIMEOUT, probe).await, Ok(Ok(true)))
+}

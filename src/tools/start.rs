@@ -1,0 +1,110 @@
+//! `beegate start`: starts a process instance, and optionally waits for its result.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Args;
+use serde_json::json;
+use tonic::Code;
+
+use super::connection::{Client, GatewayOptions, TenantOption};
+use super::error::CallError;
+use super::output::{escaped, print, print_json, printable};
+use super::variables;
+use beegate_proto::gateway::{
+    CreateProcessInstanceRequest, CreateProcessInstanceWithResultRequest,
+};
+use beegate_runtime::clock::whole_millis;
+
+/// How much longer than the gateway the client waits, so that the gateway reports the timeout.
+const GRACE: Duration = Duration::from_secs(5);
+
+/// Arguments of `beegate start`.
+#[derive(Args, Debug)]
+pub struct StartArguments {
+    /// The process id.
+    process: String,
+
+    /// A JSON object, or @FILE to read it from a file.
+    #[arg(long, value_name = "JSON", default_value = "{}")]
+    variables: String,
+
+    /// The process version [default: the latest].
+    #[arg(long = "process-version", value_name = "NUMBER")]
+    version: Option<i32>,
+
+    /// Waits up to --timeout for the instance to complete, and prints its variables.
+    #[arg(long)]
+    wait: bool,
+
+    #[command(flatten)]
+    tenant: TenantOption,
+
+    #[command(flatten)]
+    pub(super) gateway: GatewayOptions,
+}
+
+pub(super) async fn run(
+    arguments: &StartArguments,
+    client: &Client,
+) -> Result<ExitCode, CallError> {
+    let creation = CreateProcessInstanceRequest {
+        bpmn_process_id: arguments.process.clone(),
+        version: arguments.version.unwrap_or(-1),
+        variables: variables::read(&arguments.variables)?,
+        tenant_id: arguments.tenant.id(),
+        ..CreateProcessInstanceRequest::default()
+    };
+    if arguments.wait {
+        return await_result(client, creation).await;
+    }
+    let created = client.call(client.gateway().await?.create_process_instance(creation)).await?;
+    if client.json {
+        print_json(&json!({
+            "processInstanceKey": created.process_instance_key.to_string(),
+            "processDefinitionKey": created.process_definition_key.to_string(),
+            "processDefinitionId": created.bpmn_process_id,
+            "processDefinitionVersion": created.version,
+            "tenantId": created.tenant_id,
+        }));
+    } else {
+        print(created.process_instance_key);
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn await_result(
+    client: &Client,
+    creation: CreateProcessInstanceRequest,
+) -> Result<ExitCode, CallError> {
+    let (process, timeout) = (printable(&creation.bpmn_process_id), client.timeout);
+    let request = CreateProcessInstanceWithResultRequest {
+        request: Some(creation),
+        request_timeout: whole_millis(timeout),
+        fetch_variables: Vec::new(),
+    };
+    let mut gateway = client.gateway().await?;
+    let call = gateway.create_process_instance_with_result(request);
+    let result = match client.call_within(timeout.saturating_add(GRACE), call).await {
+        Err(CallError::Rejected { code: Code::DeadlineExceeded, .. }) => {
+            return Err(CallError::Failed(format!(
+                "the instance did not complete within {timeout:?} (--timeout) and is still \
+                 running; `beegate instances list --process {process}` shows it"
+            )));
+        }
+        other => other?,
+    };
+    if client.json {
+        print_json(&json!({
+            "processInstanceKey": result.process_instance_key.to_string(),
+            "processDefinitionKey": result.process_definition_key.to_string(),
+            "processDefinitionId": result.bpmn_process_id,
+            "processDefinitionVersion": result.version,
+            "tenantId": result.tenant_id,
+            "variables": variables::parse(&result.variables),
+        }));
+    } else {
+        print(escaped(&result.variables));
+    }
+    Ok(ExitCode::SUCCESS)
+}

@@ -1,0 +1,124 @@
+//! `beegate dev`, with and without `--ephemeral`.
+
+use std::net::TcpStream;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::dev_process::{Dev, Folder, Running, failing, script, service};
+use crate::process::{beegate, run};
+
+/// A command whose ports the operating system chooses.
+fn on_free_ports() -> Command {
+    let mut command = beegate();
+    for key in ["GRPC", "REST", "MONITORING", "ADMIN", "BROKER_COMMAND", "BROKER_INTERNAL"] {
+        command.env(format!("BEEGATE_{key}_PORT"), "0");
+    }
+    command
+}
+
+async fn post(dev: &Dev, path: &str, body: Value) -> Value {
+    let request = reqwest::Client::new().post(format!("{}{path}", dev.address("rest")));
+    request.json(&body).send().await.expect("a response").json().await.expect("JSON")
+}
+
+#[tokio::test]
+async fn the_first_requests_get_string_keys_and_the_newest_version() {
+    let folder = Folder::new();
+    folder.write("a.bpmn", &service("a"));
+    let dev = Dev::start(&["--watch", folder.path()]);
+    let topology = reqwest::get(format!("{}/v2/topology", dev.address("rest"))).await;
+    let topology: Value = topology.expect("a response").json().await.expect("JSON");
+    assert_eq!(topology["gatewayVersion"], "8.10.0");
+    for _partition in 0..3 {
+        let created =
+            post(&dev, "/v2/process-instances", json!({"processDefinitionId": "a"})).await;
+        assert!(created["processInstanceKey"].is_string(), "{created}");
+    }
+}
+
+#[tokio::test]
+async fn ephemeral_brokers_are_isolated_and_end_with_their_input() {
+    let folder = Folder::new();
+    folder.write("config.toml", "[another_program]");
+    let start = || {
+        let mut command = beegate();
+        command.env("BEEGATE_GRPC_PORT", "1").env("BEEGATE_BROKER_DATA", folder.path());
+        Dev::of(command.current_dir(folder.path()).args(["dev", "--ephemeral"]))
+    };
+    let (mut first, second) = (start(), start());
+    first.ok(&format!("deploy {}", folder.write("a.bpmn", &service("a"))));
+    first.ok("start a");
+    assert_eq!(second.json("instances"), json!([]));
+
+    drop(first.process.child.stdin.take());
+    assert_eq!(first.process.ended().await, Some(0));
+    assert_eq!(first.process.out.rest(), "", "the addresses are the only output");
+    assert!(TcpStream::connect(first.address("grpc")).is_err());
+    second.ok("status");
+}
+
+#[test]
+fn the_banner_is_followed_only_by_what_needs_attention() {
+    let folder = Folder::new();
+    folder.write("a.bpmn", &failing("a"));
+    let mut dev = Running::start(on_free_ports().args(["dev", "--seed", folder.path()]));
+    let banner = dev.out.until("Ctrl-C");
+    assert!(banner.starts_with("beegate dev is ready, with the API of Camunda 8.10"), "{banner}");
+    assert!(banner.contains("  Page        http://127.0.0.1:"), "{banner}");
+    let grpc = banner.lines().find_map(|line| line.strip_prefix("  gRPC")).expect("an address");
+    // Only `--ephemeral` reads standard input.
+    drop(dev.child.stdin.take());
+    assert_eq!(
+        run(beegate().args(["start", "a", "--timeout", "90s", "--address", grpc.trim()])).0,
+        0
+    );
+    let log = dev.err.until(" a: incident ");
+    assert!(log.lines().all(|line| !line.contains(" INFO ") || line.contains("=seeded")), "{log}");
+}
+
+#[test]
+fn only_the_command_line_moves_dev_off_loopback() {
+    let folder = Folder::new();
+    folder.write("config.toml", "grpc.host = '0.0.0.0'\nlog.level = 'debug'");
+    let config = |arguments: &str| {
+        let mut command = beegate();
+        let (_, out, err) = run(command.current_dir(folder.path()).args(arguments.split(' ')));
+        let values = out.lines().map(|line| line.split(" # ").next().unwrap_or(line));
+        values.collect::<Vec<_>>().join("\n") + &err
+    };
+    let dev = config("--print-config dev --port-offset 2 --data here");
+    assert_eq!(dev.matches("\nhost = \"127.0.0.1\"").count(), 5, "{dev}");
+    for line in ["level = \"debug\"", "port = 26520", "port = 8100", "data = \"here\""] {
+        assert!(dev.contains(line), "{line} in {dev}");
+    }
+    let open = config("--print-config dev --ip 0.0.0.0");
+    assert_eq!(open.matches("\nhost = \"127.0.0.1\"").count(), 2, "admin and broker: {open}");
+    let cluster = config("dev --set cluster.initial_contact_points=127.0.0.1:1");
+    assert!(cluster.contains("names a cluster, but `beegate dev` runs"), "{cluster}");
+    let missing = config("dev --ephemeral --watch missing");
+    assert!(missing.starts_with("beegate: --watch: missing: No such file"), "{missing}");
+}
+
+#[test]
+fn plain_beegate_mentions_dev_first() {
+    let mut command = on_free_ports();
+    for table in ["GRPC", "REST", "MONITORING"] {
+        command.env(format!("BEEGATE_{table}_HOST"), "127.0.0.1");
+    }
+    assert!(Running::start(&mut command).err.until("").contains("run `beegate dev`"));
+}
+
+#[test]
+fn watched_models_are_deployed_when_they_appear_or_change() {
+    let folder = Folder::new();
+    let dev = Dev::start(&["--watch", folder.path()]);
+    let log = &dev.process.err;
+    let file = folder.write("billing/A.BPMN", &script("a", "1"));
+    log.until("deployed process a, version 1");
+    folder.write("billing/A.BPMN", &script("a", "(("));
+    log.until(&format!("'{file}': - Element: step"));
+    folder.write("billing/A.BPMN", &script("a", "20 + 2"));
+    log.until("deployed process a, version 2");
+    assert_eq!(dev.json("start a --wait")["variables"]["result"], 22);
+}

@@ -1,0 +1,180 @@
+//! Runs `beegate dev` and other long-running commands as child processes.
+
+use std::io::{BufRead as _, BufReader, Read};
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{self, Receiver};
+
+use harness::{Retry, TEST_TIMEOUT};
+use serde_json::Value;
+
+use crate::process::{beegate, run};
+
+/// The lines of a child's output.
+pub struct Lines(Receiver<String>);
+
+impl Lines {
+    fn of(pipe: impl Read + Send + 'static) -> Self {
+        let (sender, lines) = mpsc::channel();
+        let read = BufReader::new(pipe).lines().map_while(Result::ok);
+        std::thread::spawn(move || {
+            read.inspect(|line| eprintln!("{line}")).try_for_each(|line| sender.send(line))
+        });
+        Self(lines)
+    }
+
+    /// The lines up to and including the first that contains `text`.
+    #[track_caller]
+    pub fn until(&self, text: &str) -> String {
+        let mut read = String::new();
+        loop {
+            let Ok(line) = self.0.recv_timeout(TEST_TIMEOUT) else { panic!("no {text}: {read}") };
+            read += &format!("{line}\n");
+            if line.contains(text) {
+                return read;
+            }
+        }
+    }
+
+    /// Whether a line has arrived. It is dropped.
+    pub fn has_more(&self) -> bool {
+        self.0.try_recv().is_ok()
+    }
+
+    /// The remaining lines of a child that has exited.
+    pub fn rest(&self) -> String {
+        self.0.iter().map(|line| line + "\n").collect()
+    }
+}
+
+/// A child process, killed when it is dropped.
+pub struct Running {
+    pub child: Child,
+    pub out: Lines,
+    pub err: Lines,
+}
+
+impl Running {
+    pub fn start(command: &mut Command) -> Self {
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = command.spawn().expect("starts");
+        let out = Lines::of(child.stdout.take().expect("a pipe"));
+        let err = Lines::of(child.stderr.take().expect("a pipe"));
+        Self { child, out, err }
+    }
+
+    /// Waits for the exit code.
+    pub async fn ended(&mut self) -> Option<i32> {
+        let mut retry = Retry::default();
+        loop {
+            if let Some(status) = self.child.try_wait().expect("a child") {
+                return status.code();
+            }
+            retry.pause("the process has not exited").await;
+        }
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        drop(self.child.kill());
+        drop(self.child.wait());
+    }
+}
+
+/// `beegate dev --ephemeral`.
+pub struct Dev {
+    pub process: Running,
+    addresses: Value,
+}
+
+impl Dev {
+    pub fn start(arguments: &[&str]) -> Self {
+        Self::of(beegate().args(["dev", "--ephemeral"]).args(arguments))
+    }
+
+    pub fn of(command: &mut Command) -> Self {
+        let process = Running::start(command);
+        let addresses = serde_json::from_str(&process.out.until("")).expect("a line of JSON");
+        Self { process, addresses }
+    }
+
+    /// The address of `grpc`, `rest`, `monitoring` or `admin`.
+    pub fn address(&self, name: &str) -> &str {
+        self.addresses[name].as_str().expect("an address")
+    }
+
+    /// A command that knows only the gRPC address. Its arguments are separated by spaces.
+    pub fn command(&self, arguments: &str) -> Command {
+        let mut command = beegate();
+        command.env("ZEEBE_ADDRESS", self.address("grpc")).args(arguments.split(' '));
+        if !arguments.contains("--timeout") {
+            command.args(["--timeout", "90s"]);
+        }
+        command
+    }
+
+    /// The output of a command that must succeed.
+    #[track_caller]
+    pub fn ok(&self, arguments: &str) -> String {
+        let (code, out, err) = run(&mut self.command(arguments));
+        assert_eq!(code, 0, "{arguments}: {out}{err}");
+        out
+    }
+
+    /// The same with `--json`.
+    #[track_caller]
+    pub fn json(&self, arguments: &str) -> Value {
+        serde_json::from_str(&self.ok(&format!("{arguments} --json"))).expect("JSON")
+    }
+}
+
+/// A folder for models.
+pub struct Folder(tempfile::TempDir);
+
+impl Folder {
+    pub fn new() -> Self {
+        Self(tempfile::tempdir().expect("a folder"))
+    }
+
+    pub fn path(&self) -> &str {
+        self.0.path().to_str().expect("UTF-8")
+    }
+
+    /// Writes a file atomically, so that a watcher never sees a part of it. Returns its path.
+    pub fn write(&self, name: &str, content: &str) -> String {
+        let (new, path) = (self.0.path().join(".new"), self.0.path().join(name));
+        std::fs::create_dir_all(path.parent().expect("a folder")).expect("created");
+        std::fs::write(&new, content).expect("written");
+        std::fs::rename(new, &path).expect("renamed");
+        path.display().to_string()
+    }
+}
+
+/// A process with one step, whose id is `step` and which is on line 5.
+pub fn model(id: &str, element: &str, extension: &str) -> String {
+    format!(
+        r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="t">
+  <process id="{id}" isExecutable="true"><startEvent id="start"/>
+    <sequenceFlow id="to-step" sourceRef="start" targetRef="step"/>
+    <{element} id="step"><extensionElements>{extension}</extensionElements></{element}>
+    <sequenceFlow id="to-end" sourceRef="step" targetRef="end"/><endEvent id="end"/></process>
+</definitions>"#
+    )
+}
+
+/// A process with one job, whose type is the process id.
+pub fn service(id: &str) -> String {
+    model(id, "serviceTask", &format!(r#"<zeebe:taskDefinition type="{id}"/>"#))
+}
+
+/// A process that stores the value of an expression in `result`.
+pub fn script(id: &str, expression: &str) -> String {
+    let script = format!(r#"<zeebe:script expression="={expression}" resultVariable="result"/>"#);
+    model(id, "scriptTask", &script)
+}
+
+/// A process that gets an incident, because its job type is not a string.
+pub fn failing(id: &str) -> String {
+    model(id, "serviceTask", r#"<zeebe:taskDefinition type="=missing"/>"#)
+}
