@@ -14,6 +14,10 @@ const PAGE: Page = Page(files!(
     "diagram.css", "badges.js", "shapes.js", "viewport.js", "form.css", "documents.js", "feel.js",
     "form-controls.js", "form-data.js", "form-displays.js", "form-validation.js", "form-values.js",
     "markup.js", "template.js", "user-tasks.js",
+    // Finding instances, and explanations.
+    "address.js", "find.js", "instances.js", "instance-list.js", "selection.js", "triggers.js",
+    "events.js", "embedded.js", "why.js", "blocks.js", "gateways.js", "decision.js", "decisions.js",
+    "messages.js", "expression.js",
     // The views.
     "processes.css", "main.js", "api.js", "bpmn.js", "changes.js", "deploy.js",
     "diagram.js", "dialog.js", "form.js", "heading.js", "history.js", "icons.js", "incidents.js",

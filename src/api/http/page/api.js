@@ -30,6 +30,9 @@ async function call(method, path, { body, signal, accept = 'application/json' } 
   return response.status === 204 ? null : response.json();
 }
 
+/** The `tenantId` of a command about an entity. Without multi-tenancy there must be none. */
+export const tenantOf = ({ tenantId }) => (tenantId === '<default>' ? {} : { tenantId });
+
 /** Fetches a resource. Returns null for an empty response. */
 export const get = (path, signal) => call('GET', path, { signal });
 
@@ -77,7 +80,7 @@ export function getXml(path, signal) {
     request.onerror = () => reject(new TypeError('no response'));
     request.ontimeout = () => reject(new DOMException('the request timed out', 'TimeoutError'));
     request.onabort = () => reject(new DOMException('the request was aborted', 'AbortError'));
-    signal.addEventListener('abort', () => request.abort());
+    signal?.addEventListener('abort', () => request.abort());
     request.send();
   });
 }

@@ -1,10 +1,9 @@
 // User actions on a process instance. Most open a dialog for their input first.
 
-import { get, send, withJson } from './api.js';
+import { get, send, tenantOf, withJson } from './api.js';
 import { openDialog, field } from './dialog.js';
 import { make } from './dom.js';
 import { indented, jsonField } from './json.js';
-import { buttonAction } from './notice.js';
 
 const VARIABLES_LABEL = 'Variables, as JSON';
 
@@ -24,17 +23,18 @@ export function fail({ jobKey, type }) {
     : send('POST', `jobs/${jobKey}/failure`, { retries: 0, errorMessage: message.read() })));
 }
 
-export function publish({ messageName: name, correlationKey }) {
+export function publish(subscription) {
+  const { messageName: name, correlationKey } = subscription;
   const variables = jsonField(VARIABLES_LABEL, '{}');
   openDialog(`Publish the message “${name}”`, 'Publish', [variables], () => (
-    send('POST', 'messages/publication', withJson({ name, correlationKey }, 'variables', variables.read()))));
+    send('POST', 'messages/publication', withJson({ name, correlationKey, ...tenantOf(subscription) }, 'variables', variables.read()))));
 }
 
 /** Resolves an incident. If it belongs to a job, that job first gets one retry. */
-export const resolve = ({ incidentKey, jobKey }) => buttonAction(async () => {
+export async function resolveIncident({ incidentKey, jobKey }) {
   if (jobKey) await send('PATCH', `jobs/${jobKey}`, { changeset: { retries: 1 } });
   await send('POST', `incidents/${incidentKey}/resolution`);
-});
+}
 
 export async function change({ variableKey, name, value, isTruncated, scopeKey }) {
   const fullValue = isTruncated ? (await get(`variables/${variableKey}`)).value : value;

@@ -7,14 +7,18 @@ let onSubmit = null;
 
 /**
  * Opens the dialog. `fields` are DOM elements or fields from `json.js` and `form.js`. `submit`
- * performs the action; if it fails, the dialog stays open and shows the error.
+ * performs the action; if it fails, the dialog stays open and shows the error. It may open the dialog
+ * again for a next step. Without an action, the dialog only informs.
  */
 export function openDialog(title, action, fields, submit) {
   text($('dialog-title'), title);
   text($('dialog-do'), action);
+  $('dialog-do').hidden = !action;
   text($('dialog-wrong'), '');
   $('dialog-fields').replaceChildren(...fields.map((field) => field.element ?? field));
   onSubmit = submit;
+  // Reopening moves the focus to the new fields.
+  $('dialog').close();
   $('dialog').showModal();
 }
 
@@ -31,8 +35,9 @@ export function wireDialog() {
     event.preventDefault();
     $('dialog-do').disabled = true;
     try {
-      await onSubmit();
-      dialog.close();
+      const submit = onSubmit;
+      await submit();
+      if (onSubmit === submit) dialog.close();
       reload();
     } catch (error) {
       text($('dialog-wrong'), error.message);

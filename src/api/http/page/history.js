@@ -10,7 +10,7 @@ const pages = pager($('history-pager'), 25);
 
 export const resetHistory = () => pages.reset();
 
-/** Renders the history, and returns the element names by element instance key. */
+/** Renders the history, and returns its element instances. */
 export async function drawHistory(instance, element, signal) {
   const filter = { processInstanceKey: instance, ...(element && { elementId: element }) };
   const order = ['startDate', 'elementInstanceKey'].map((field) => ({ field, order: 'DESC' }));
@@ -22,6 +22,6 @@ export async function drawHistory(instance, element, signal) {
       one.elementName || one.elementId, one.type.toLowerCase().replaceAll('_', ' '), stateCell(one), when(one.startDate),
       num(took(one)),
     ],
-  })), 'The instance has not reached this element.');
-  return new Map(found.items.map((one) => [one.elementInstanceKey, one.elementName || one.elementId]));
+  })), element ? 'The instance has not reached this element.' : 'The instance has not reached any element.');
+  return found.items;
 }

@@ -2,7 +2,8 @@
 
 import { $, buttons, link, num, rows } from './dom.js';
 import { search } from './api.js';
-import { resolve } from './changes.js';
+import { resolveIncident } from './changes.js';
+import { buttonAction } from './notice.js';
 import { pager } from './pager.js';
 import { since } from './times.js';
 
@@ -22,7 +23,7 @@ export async function drawIncidents(instance, model, signal) {
       cells: [
         one.processInstanceKey === instance ? name : link(`#instances/${one.processInstanceKey}`, `${name} in ${one.processDefinitionId}`),
         { text: one.errorMessage, class: 'pre' }, { text: one.errorType.toLowerCase().replaceAll('_', ' ') }, num(since(one.creationTime)),
-        buttons([one.jobKey ? 'Retry' : 'Resolve', resolve(one)]),
+        buttons([one.jobKey ? 'Retry' : 'Resolve', buttonAction(() => resolveIncident(one))]),
       ],
     };
   }));

@@ -1,9 +1,12 @@
 // The view of one process instance.
 
 import { $, link, make, rows, text, tone } from './dom.js';
+import { filterValue, setFilter } from './address.js';
 import { get, search } from './api.js';
 import { cancel, setVariables } from './changes.js';
 import { draw } from './diagram.js';
+import { hasExplanations } from './embedded.js';
+import { offerScopes, resetExpression } from './expression.js';
 import { heading } from './heading.js';
 import { drawHistory, resetHistory } from './history.js';
 import { drawIncidents, resetIncidents } from './incidents.js';
@@ -14,18 +17,17 @@ import { stateTone, stateCell } from './states.js';
 import { when } from './times.js';
 import { drawVariables, resetVariables } from './variables.js';
 import { drawWaits } from './waits.js';
+import { drawWhy, resetWhy } from './why.js';
 
 const called = pager($('called-pager'), 10);
-let currentKey = null;
+let current = null;
 let diagram = null;
-let element = null;
 
-/** Filters the history by an element; null removes the filter. */
-function narrow(model, id) {
-  element = id;
-  $('history-element').hidden = id === null;
-  if (id) text($('history-element'), `Only ${model.elements.get(id).name || id} ×`);
+/** Filters the history and the explanations by an element; null removes the filter. */
+function narrow(element) {
+  setFilter({ element });
   resetHistory();
+  resetWhy();
   reload();
 }
 
@@ -37,7 +39,9 @@ function about(instance) {
   if (instance.businessId) parts.push(`, business id ${instance.businessId}`);
   if (instance.tags?.length) parts.push(`, tags ${instance.tags.join(', ')}`);
   if (parent) parts.push(', called by ', make('a', { href: `#instances/${parent}` }, parent));
-  $('instance-about').replaceChildren(...parts);
+  // Replacing an unchanged link would lose the focus.
+  const next = make('span', {}, ...parts);
+  if (!next.isEqualNode($('instance-about').firstChild)) $('instance-about').replaceChildren(next);
 }
 
 async function drawCalled(key, signal) {
@@ -55,31 +59,45 @@ async function drawCalled(key, signal) {
 }
 
 async function refresh(key, signal) {
-  const instance = await get(`process-instances/${key}`, signal);
+  const [instance, explains] = await Promise.all([get(`process-instances/${key}`, signal), hasExplanations(signal)]);
   const model = await modelOf(instance, signal);
   const isRunning = !instance.endDate;
-  if (currentKey !== key) about(instance);
-  currentKey = key;
+  const element = filterValue('element');
+  about(instance);
   tone($('instance-state'), ...stateTone(instance));
-  for (const id of ['instance-cancel', 'variables-set']) $(id).hidden = !isRunning;
-  diagram ??= draw($('instance-diagram'), model, (id) => narrow(model, id));
-  const [statistics, flows, scopes] = await Promise.all([
+  $('variables-set').hidden = !isRunning;
+  $('instance-cancel').hidden = !isRunning || Boolean(instance.parentProcessInstanceKey);
+  $('history-element').hidden = !element;
+  text($('history-element'), `Only ${model.elements.get(element)?.name || element} ×`);
+  // A migration changes the model.
+  if (current?.processDefinitionKey !== instance.processDefinitionKey) {
+    diagram = draw($('instance-diagram'), model, narrow);
+    if (model.elements.has(element)) diagram.select(element);
+  }
+  current = instance;
+  const [{ items: statistics }, flows, reached] = await Promise.all([
     get(`process-instances/${key}/statistics/element-instances`, signal), get(`process-instances/${key}/sequence-flows`, signal),
-    drawHistory(key, element, signal), drawWaits(key, model, signal), drawIncidents(key, model, signal), drawCalled(key, signal),
+    drawHistory(key, element, signal), drawIncidents(key, model, signal), drawCalled(key, signal),
   ]);
-  diagram.mark(statistics.items, flows.items.map((flow) => flow.elementId));
-  await drawVariables(key, { isRunning, scopes }, signal);
+  const taken = flows.items.map((flow) => flow.elementId);
+  diagram.mark(statistics, taken);
+  const facts = { explains, element, reached, statistics, taken };
+  offerScopes(instance, facts);
+  await Promise.all([drawWaits(instance, model, facts, signal), drawVariables(instance, model, facts, signal), drawWhy(key, facts, signal)]);
   return isRunning;
 }
 
-$('instance-cancel').addEventListener('click', () => cancel(currentKey));
-$('variables-set').addEventListener('click', () => setVariables(currentKey));
-$('history-element').addEventListener('click', () => diagram.leave());
+$('instance-cancel').addEventListener('click', () => cancel(current.processInstanceKey));
+$('variables-set').addEventListener('click', () => setVariables(current.processInstanceKey));
+$('history-element').addEventListener('click', () => {
+  diagram.select(null);
+  narrow(null);
+});
 
 export function open(key) {
-  [currentKey, diagram, element] = [null, null, null];
-  $('history-element').hidden = true;
-  $('instance-diagram').replaceChildren();
-  for (const first of [called.reset, resetHistory, resetIncidents, resetVariables]) first();
+  [current, diagram] = [null, null];
+  $('missed').hidden = true;
+  for (const id of ['instance-diagram', 'gateways', 'decided']) $(id).replaceChildren();
+  for (const reset of [called.reset, resetHistory, resetIncidents, resetVariables, resetWhy, resetExpression]) reset();
   return (signal) => refresh(key, signal);
 }

@@ -6,16 +6,19 @@ import { isLoginVisible, login } from './token.js';
 const INTERVAL = 3000;
 
 let view = null;
+let section = null;
 let running = null;
 let timer = 0;
 let paused = false;
 
 /**
  * Switches to a view: a function that fetches and renders, given an abort signal. It returns false
- * when nothing can change any more.
+ * when nothing can change any more. `item` is the section of a view that shows one item. It may
+ * still hold the previous item's content and actions, so these stay hidden until the view has loaded.
  */
-export function show(next) {
-  view = next;
+export function show(next, item) {
+  [view, section] = [next, item];
+  section?.setAttribute('data-state', 'loading');
   tone($('link'), 'idle', 'loading');
   return reload();
 }
@@ -36,15 +39,26 @@ export async function reload() {
     problem = error;
   }
   if (signal.aborted) return;
+  showItem(problem);
   showStatus(problem);
   // Poll a slow gateway less often.
   const took = performance.now() - began;
   if (changes && !paused && !isLoginVisible()) timer = setTimeout(reload, Math.max(INTERVAL, took * 5));
 }
 
+function showItem(problem) {
+  if (!section) return;
+  if (!problem) section.removeAttribute('data-state');
+  else if (problem.status === 404 || section.hasAttribute('data-state')) {
+    section.setAttribute('data-state', 'missing');
+    text(section.querySelector('h2'), [400, 404].includes(problem.status) ? 'Not found' : 'Not loaded');
+    document.title = 'beegate';
+  }
+}
+
 function describe({ status, message }) {
   if (!status) return `The gateway is not responding (${message}).`;
-  return status === 404 ? 'Not found. On a cluster, recent changes can take a moment to appear.' : `The gateway returned an error: ${message}`;
+  return status === 404 ? 'There is nothing with this key. It may have been deleted; on a cluster, recent changes can take a moment to appear.' : `The gateway returned an error: ${message}`;
 }
 
 function showStatus(problem) {

@@ -1,11 +1,13 @@
 // The view of the deployed processes and their instance counts.
 
 import { $, buttons, code, free, link, num, rows } from './dom.js';
+import { filterValue, wireFilter } from './address.js';
+import { MATCHES_MAX, latestProcesses, named } from './find.js';
 import { heading } from './heading.js';
 import { reload } from './live.js';
 import { search, total } from './api.js';
 import { all, pager } from './pager.js';
-import { openStartDialog } from './start.js';
+import { startAction } from './triggers.js';
 
 const pages = pager($('processes-pager'), 20);
 /** The last counts of each process, shown until there are newer ones. */
@@ -30,32 +32,33 @@ function draw(items, empty) {
       cells: [
         link(`#processes/${one.processDefinitionKey}`, one.name || one.processDefinitionId), code(one.processDefinitionId), num(one.version), num(running),
         /^[0…]/.test(incidents) ? num(incidents) : { text: incidents, tone: 'bad', class: 'num' },
-        free(one.resourceName), buttons(['Start…', () => openStartDialog(one)]),
+        free(one.resourceName), buttons(['Start…', startAction(() => one)]),
       ],
     };
   }), empty);
 }
 
 async function refresh(signal) {
-  const wanted = $('processes-find').value.trim();
-  const filter = { isLatestVersion: true, ...(wanted && { processDefinitionId: { $like: `*${wanted}*` } }) };
+  const wanted = filterValue('q').trim();
+  const ids = wanted && named(await latestProcesses(signal), wanted).map((one) => one.processDefinitionId).slice(0, MATCHES_MAX);
+  const filter = { isLatestVersion: true, ...(wanted && { processDefinitionId: { $in: [wanted, ...ids] } }) };
   const request = { filter, sort: [{ field: 'processDefinitionId' }], page: pages.wanted() };
   const [found, incidents] = await Promise.all([search('process-definitions', request, signal), total('incidents', { state: 'ACTIVE' }, signal)]);
   const items = found.items.filter((one) => one.state !== 'DELETED');
-  const empty = wanted ? 'No process matches this id.' : 'Nothing is deployed yet. Drop a BPMN file on this page, or choose Deploy files.';
+  const empty = wanted ? 'No process has this name or id.' : 'Nothing is deployed yet. Drop a BPMN file on this page, or choose Deploy files.';
   pages.got(found);
   draw(items, empty);
   await Promise.all(items.map((one) => recount(one, incidents.totalItems > 0, signal)));
   draw(items, empty);
 }
 
-$('processes-form').addEventListener('submit', (event) => event.preventDefault());
-$('processes-find').addEventListener('input', () => {
+wireFilter($('processes-form'), () => {
   pages.reset();
   reload();
 });
 
 export function open() {
   heading('processes-h', 'Processes');
+  pages.reset();
   return refresh;
 }

@@ -1,6 +1,6 @@
 // Formatting of timestamps in the browser's locale and time zone.
 
-import { NONE, span } from './format.js';
+import { NONE, span, time } from './format.js';
 
 const TODAY = new Intl.DateTimeFormat(undefined, { timeStyle: 'medium' });
 const EVER = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
@@ -11,6 +11,19 @@ export function when(moment) {
   const date = new Date(moment);
   const today = date.toDateString() === new Date().toDateString();
   return { text: (today ? TODAY : EVER).format(date), title: moment };
+}
+
+/** A time with milliseconds, and with the date unless it is today. */
+export function exactly(moment) {
+  if (!moment) return NONE;
+  const isToday = new Date(moment).toDateString() === new Date().toDateString();
+  return (isToday ? '' : `${new Date(moment).toLocaleDateString()} `) + time(moment);
+}
+
+/** "12:00:00 (in 5 min 3 s)". The broker's clock may have been moved, so a past time says no more. */
+export function due(moment) {
+  const seconds = Math.round((new Date(moment) - Date.now()) / 1000);
+  return when(moment).text + (seconds > 0 ? ` (in ${span(seconds * 1000)})` : '');
 }
 
 /** The duration of something that has ended, or a dash while it is running. */

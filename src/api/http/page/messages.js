@@ -1,0 +1,48 @@
+// The view of published messages, with the reason why one reached nobody.
+
+import { $, code, free, link, rows } from './dom.js';
+import { filterValue, timeRange, wireFilter } from './address.js';
+import { search } from './api.js';
+import { hasExplanations } from './embedded.js';
+import { heading } from './heading.js';
+import { reload } from './live.js';
+import { pager } from './pager.js';
+import { when } from './times.js';
+
+const WHICH = { missed: { reachedInstanceKey: { $exists: false } }, buffered: { isBuffered: true } };
+export const NEWEST_FIRST = ['publishDate', 'messageKey'].map((field) => ({ field, order: 'DESC' }));
+
+const pages = pager($('messages-pager'), 25);
+
+export const messageRow = (one) => ({
+  key: one.messageKey,
+  cells: [
+    one.messageName, code(one.correlationKey || null), when(one.publishDate), one.isBuffered ? when(one.expiryDate) : '–',
+    one.reason ? { text: one.explanation, tone: one.reason === 'BUFFERED' ? 'idle' : 'warn', class: 'wrap' } : link(`#instances/${one.reachedInstanceKey}`, `Reached instance ${one.reachedInstanceKey}`),
+    free(one.variables),
+  ],
+});
+
+async function refresh(signal) {
+  const explains = await hasExplanations(signal);
+  [$('messages-list').hidden, $('messages-unknown').hidden] = [!explains, explains];
+  if (!explains) return false;
+  const wanted = filterValue('name').trim();
+  const either = wanted && { $or: [{ messageName: wanted }, { correlationKey: wanted }] };
+  const filter = { ...WHICH[filterValue('state')], ...either, publishDate: timeRange() };
+  const found = await search('published-messages', { filter, sort: NEWEST_FIRST, page: pages.wanted() }, signal);
+  pages.got(found);
+  rows($('messages-rows'), found.items.map(messageRow), 'No matching messages.');
+  return true;
+}
+
+wireFilter($('messages-form'), () => {
+  pages.reset();
+  reload();
+});
+
+export function open() {
+  heading('messages-h', 'Messages');
+  pages.reset();
+  return refresh;
+}

@@ -1,0 +1,104 @@
+// The selection in a list of instances, and the actions on all selected ones.
+
+import { $, make, text } from './dom.js';
+import { search, send } from './api.js';
+import { resolveIncident } from './changes.js';
+import { openDialog } from './dialog.js';
+import { buttonAction, notice } from './notice.js';
+
+/** Maximum number of incidents that one retry resolves in each instance. */
+const INCIDENTS_MAX = 1000;
+/** Maximum number of failures that a notice lists. */
+const LISTED_MAX = 3;
+
+/** The selected instances by key, also those on other pages of the list. */
+const selected = new Map();
+/** The checkbox of each listed instance that is still running. */
+let listed = new Map();
+
+const instances = (count) => `${count} ${count === 1 ? 'instance' : 'instances'}`;
+
+function update() {
+  const all = $('select-all');
+  const checked = [...listed.keys()].filter((key) => selected.has(key)).length;
+  for (const [key, { box }] of listed) box.checked = selected.has(key);
+  all.disabled = listed.size === 0;
+  all.checked = checked > 0 && checked === listed.size;
+  all.indeterminate = checked > 0 && !all.checked;
+  text($('selection-count'), selected.size > 0 ? `${instances(selected.size)} selected` : '');
+  $('selection-retry').disabled = ![...selected.values()].some((one) => one.hasIncident);
+  $('selection-cancel').disabled = selected.size === 0;
+}
+
+function choose(key, isChosen) {
+  if (isChosen) selected.set(key, listed.get(key).instance);
+  else selected.delete(key);
+}
+
+function checkbox(key) {
+  const box = make('input', { type: 'checkbox', 'aria-label': `Select instance ${key}` });
+  box.addEventListener('change', () => {
+    choose(key, box.checked);
+    update();
+  });
+  return box;
+}
+
+/** Takes the instances of the current page, and returns the selection cell of each by key. */
+export function selectable(items) {
+  const before = listed;
+  listed = new Map();
+  for (const instance of items) {
+    const key = instance.processInstanceKey;
+    if (instance.endDate) selected.delete(key);
+    else listed.set(key, { instance, box: before.get(key)?.box ?? checkbox(key) });
+    if (selected.has(key)) selected.set(key, instance);
+  }
+  update();
+  return (key) => listed.get(key)?.box ?? '';
+}
+
+export function clearSelection() {
+  selected.clear();
+  update();
+}
+
+/** Applies an action to each instance, and reports the result. Those that failed stay selected. */
+async function apply(chosen, action, done) {
+  const failures = [];
+  for (const { processInstanceKey: key } of chosen) {
+    try {
+      await action(key);
+      selected.delete(key);
+    } catch (error) {
+      failures.push(`${key}: ${error.message}`);
+    }
+  }
+  update();
+  const summary = `${done} ${instances(chosen.length - failures.length)}.`;
+  if (failures.length === 0) notice('good', summary);
+  else notice('bad', [`${summary} ${failures.length} failed:`, ...failures.slice(0, LISTED_MAX)].join('\n'));
+}
+
+async function retry(key) {
+  const { items } = await search(`process-instances/${key}/incidents`, { filter: { state: 'ACTIVE' }, page: { limit: INCIDENTS_MAX } });
+  for (const incident of items) await resolveIncident(incident);
+}
+
+function cancel() {
+  const chosen = [...selected.values()];
+  // Only a root can be canceled, and that terminates the instances that it called.
+  const roots = chosen.filter((one) => ![one.parentProcessInstanceKey, one.rootProcessInstanceKey].some((key) => key !== one.processInstanceKey && selected.has(key)));
+  const note = make('p', {}, 'All their active elements are terminated. This cannot be undone.');
+  openDialog(`Cancel ${instances(chosen.length)}?`, `Cancel ${instances(chosen.length)}`, [note], () => {
+    for (const one of chosen) if (!roots.includes(one)) selected.delete(one.processInstanceKey);
+    return apply(roots, (key) => send('POST', `process-instances/${key}/cancellation`), 'Canceled');
+  });
+}
+
+$('select-all').addEventListener('change', ({ target }) => {
+  for (const key of listed.keys()) choose(key, target.checked);
+  update();
+});
+$('selection-retry').addEventListener('click', buttonAction(() => apply([...selected.values()].filter((one) => one.hasIncident), retry, 'Retried')));
+$('selection-cancel').addEventListener('click', cancel);

@@ -1,0 +1,85 @@
+// Starting a process by any of its start events.
+
+import { search, send, tenantOf, withJson } from './api.js';
+import { field, openDialog } from './dialog.js';
+import { make } from './dom.js';
+import { hasExplanations } from './embedded.js';
+import { startEvents, triggerName, triggerText } from './events.js';
+import { jsonField } from './json.js';
+import { modelOf } from './models.js';
+import { buttonAction, notice } from './notice.js';
+import { openStartDialog } from './start.js';
+
+const variablesField = () => jsonField('Variables, as JSON', '{}');
+const note = (sentence) => make('p', { class: 'muted' }, sentence);
+
+/** A field for the name of a message or signal. An expression must be replaced with its result. */
+const nameField = (label, name) => field(label, name.startsWith('=') ? { placeholder: name, required: true } : { value: name, required: true });
+
+function byMessage(definition, name) {
+  const [message, key, variables] = [nameField('Message name', name), field('Correlation key, optional'), variablesField()];
+  const fields = [message, key, variables, note('The message starts the latest version, and also reaches anything else that waits for it.')];
+  openDialog(`Start with the message “${name}”`, 'Publish', fields, async () => {
+    const request = { name: message.read(), correlationKey: key.read(), ...tenantOf(definition) };
+    const reached = await send('POST', 'messages/correlation', withJson(request, 'variables', variables.read()));
+    location.hash = `#instances/${reached.processInstanceKey}`;
+  });
+}
+
+/** Prompts for the variables of a signal, broadcasts it and calls `done`. */
+export function broadcast(owner, name, done) {
+  const [signal, variables] = [nameField('Signal name', name), variablesField()];
+  openDialog(`Broadcast the signal “${name}”`, 'Broadcast', [signal, variables, note('A signal reaches everything that waits for it, in every process.')], async () => {
+    await send('POST', 'signals/broadcast', withJson({ signalName: signal.read(), ...tenantOf(owner) }, 'variables', variables.read()));
+    done?.();
+  });
+}
+
+function byCondition(definition, condition) {
+  const variables = variablesField();
+  openDialog('Start by a condition', 'Evaluate', [note(`An instance starts if the variables satisfy ${condition}`), variables], async () => {
+    const request = { processDefinitionKey: definition.processDefinitionKey, ...tenantOf(definition) };
+    const { processInstances: [started] } = await send('POST', 'conditionals/evaluation', withJson(request, 'variables', variables.read()));
+    if (!started) throw new Error('These variables satisfy no condition.');
+    location.hash = `#instances/${started.processInstanceKey}`;
+  });
+}
+
+function showInstances({ processDefinitionKey }, sentence) {
+  notice('good', sentence);
+  location.hash = `#processes/${processDefinitionKey}?state=all`;
+}
+
+async function byTimer(definition, event) {
+  if (!await hasExplanations()) throw new Error('This process starts by a timer. Only the embedded broker can fire one early.');
+  const filter = { processDefinitionKey: definition.processDefinitionKey, elementId: event.id };
+  const { items: [timer] } = await search('timers', { filter, page: { limit: 1 } });
+  if (!timer) throw new Error('The timer of this version is not pending: it has fired, or there is a newer version.');
+  openDialog('Fire the start timer?', 'Fire now', [note(`It is due at ${new Date(timer.dueDate).toLocaleString()}.`)], async () => {
+    await send('POST', `timers/${timer.timerKey}/trigger`);
+    showInstances(definition, 'The timer has fired.');
+  });
+}
+
+/** A description of a start event, and the function that starts an instance by it. */
+function starter(definition, model, event) {
+  const name = triggerName(model, event);
+  const all = {
+    message: [`Message “${name}”`, () => byMessage(definition, name)],
+    signal: [`Signal “${name}”`, () => broadcast(definition, name, () => showInstances(definition, 'The signal was broadcast.'))],
+    conditional: [`Condition ${triggerText(event)}`, () => byCondition(definition, triggerText(event))],
+    timer: [`Timer ${triggerText(event)}`, () => byTimer(definition, event)],
+  };
+  return all[event.event] ?? ['Plain start', () => openStartDialog(definition)];
+}
+
+/** The click handler that starts an instance. With several start events the user chooses one first. */
+export const startAction = (definitionOf) => buttonAction(async () => {
+  const definition = definitionOf();
+  const model = await modelOf(definition);
+  const starters = startEvents(model, definition.processDefinitionId).map((event) => starter(definition, model, event));
+  if (starters.length <= 1) return starters.length === 1 ? starters[0][1]() : openStartDialog(definition);
+  const select = make('select', {}, ...starters.map(([label]) => make('option', {}, label)));
+  return openDialog(`Start ${definition.name || definition.processDefinitionId}`, 'Continue', [make('label', { class: 'line' }, 'Start event', select)], () => (
+    starters[select.selectedIndex][1]()));
+});
