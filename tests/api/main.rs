@@ -4,6 +4,7 @@ mod admin;
 mod bad_input;
 mod base_path;
 mod deliveries;
+mod explanations;
 mod fields;
 mod fixture;
 mod fleet;

@@ -1,4 +1,4 @@
-//! Tests the web pages in Chromium with `page_tour.py` and `processes_tour.py` from
+//! Tests the web pages in Chromium with the tours in
 //! `tests/interop/python`.
 
 use std::path::PathBuf;
@@ -36,9 +36,11 @@ pub fn run_tour() -> Result<()> {
         .env("BEEGATE_PAGE_TOKEN", TOKEN)
         .env("BEEGATE_ARTIFACTS", &artifacts);
     run(&mut tour)?;
-    let mut tour = script(&python, "processes_tour.py");
-    point(&mut tour, &Target::beegate(&guarded));
-    run(tour.env("BEEGATE_ARTIFACTS", &artifacts))?;
+    for name in ["processes_tour.py", "explanations_tour.py"] {
+        let mut tour = script(&python, name);
+        point(&mut tour, &Target::beegate(&guarded));
+        run(tour.env("BEEGATE_ARTIFACTS", &artifacts))?;
+    }
     guarded.stop()?;
     open.stop()?;
     Ok(())

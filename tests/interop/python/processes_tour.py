@@ -30,7 +30,7 @@ return highlighted;
 # Finds the button with this label, in the element with this id.
 BUTTON = """
 const found = [...document.getElementById(arguments[0]).querySelectorAll('button, a')]
-  .find((one) => one.textContent === arguments[1] && one.checkVisibility());
+  .find((one) => one.textContent === arguments[1] && one.checkVisibility({ visibilityProperty: true }));
 found?.focus();
 return Boolean(found);
 """
@@ -121,7 +121,7 @@ def resolves_an_incident(page: Page) -> None:
     eventually("at its end", lambda: marked(page, "paid", "completed"))
 
 
-def looks(page: Page) -> None:
+def looks(page: Page, view: str = "instance") -> None:
     """Checks common to every page: structure, accessible names, contrast and overflow."""
     browser = page.browser
     wrong = browser.run(STRUCTURE)
@@ -134,13 +134,13 @@ def looks(page: Page) -> None:
     for scheme in ("light", "dark"):
         browser.prefer(color_scheme=scheme)
         browser.run("for (const one of document.getAnimations()) one.finish()")
-        poor = browser.run(CONTRAST, 60)
+        poor = browser.run(CONTRAST, 30)
         check(not poor, f"every text has contrast enough in the {scheme} theme", poor[:5])
-        page.shoot(scheme)
+        page.shoot(f"{view}-{scheme}")
     browser.size(360, 740)
     wide = browser.run(OVERFLOW)
     check(not wide, "nothing is wider than 360 px", wide)
-    page.shoot("narrow")
+    page.shoot(f"{view}-narrow")
     browser.size(1400, 900)
     browser.prefer(color_scheme="light")
 

@@ -1,0 +1,247 @@
+"""Tests finding instances, and the explanations on the processes page, in headless Chromium.
+
+BEEGATE_TOUR_REST is the address of a gateway with an embedded broker that has not run this tour.
+Screenshots go to BEEGATE_ARTIFACTS.
+"""
+
+import json
+import sys
+import urllib.request
+
+import pages
+from browser import Browser
+from pages import ARTIFACTS, HOSTILE, Page, check, eventually
+from processes_tour import DROP, MODELS, REST, looks, press, write
+
+# Responds to the embedded broker's own paths as a cluster would.
+AS_CLUSTER = """
+const send = window.fetch;
+const own = /timers|published-messages|missed-messages|gateway-evaluations|variable-changes|visible-variables/;
+window.fetch = (url, request) => (own.test(url) ? Promise.resolve(new Response('{}', { status: 404 })) : send(url, request));
+"""
+
+# The buttons of the current view that are outside the window's width.
+OUT_OF_VIEW = """
+return [...document.querySelectorAll('main button')].filter((one) => one.checkVisibility())
+  .filter((one) => one.getBoundingClientRect().right > innerWidth).map((one) => one.textContent);
+"""
+
+VISIBLE_BUTTONS = """
+return [...document.querySelectorAll('main button')]
+  .filter((one) => one.checkVisibility({ visibilityProperty: true })).map((one) => one.textContent);
+"""
+
+
+def post(path: str, body: dict) -> dict:
+    headers = {"Content-Type": "application/json"}
+    request = urllib.request.Request(f"{REST}/v2/{path}", json.dumps(body).encode(), headers)
+    with urllib.request.urlopen(request, timeout=60) as response:
+        return json.loads(response.read() or "{}")
+
+
+def start_loan(variables: dict, **fields: str) -> str:
+    request = {"processDefinitionId": "loan", "variables": {"amount": 200, **variables}, **fields}
+    return str(post("process-instances", request)["processInstanceKey"])
+
+
+def job_of(instance: str) -> str:
+    return post("jobs/search", {"filter": {"processInstanceKey": instance}})["items"][0]["jobKey"]
+
+
+def go(page: Page, fragment: str) -> None:
+    page.browser.run("location.hash = arguments[0]", fragment)
+
+
+def has(page: Page, what: str, where: str, *texts: str) -> None:
+    eventually(what, lambda: all(text in page.text(where) for text in texts))
+
+
+def find(page: Page, text: str) -> None:
+    page.browser.run("document.activeElement.blur()")
+    page.browser.press("/")
+    page.browser.write(text)
+    page.browser.press("ENTER")
+
+
+def listed(page: Page) -> list[str]:
+    return page.browser.run("return [...document.querySelectorAll('#instances-rows tr[data-key]')].map((row) => row.dataset.key)")
+
+
+def choose(page: Page, id: str, value: str) -> None:
+    script = """
+    const control = document.getElementById(arguments[0]);
+    control.value = arguments[1];
+    control.dispatchEvent(new Event('change', { bubbles: true }));
+    return control.value === arguments[1];
+    """
+    eventually(f"{id} offers {value}", lambda: page.browser.run(script, id, value))
+
+
+def deploys(page: Page) -> None:
+    page.live()
+    page.browser.run(DROP, [[name, (MODELS / name).read_text()] for name in ("loan.bpmn", "risk.dmn")])
+    has(page, "the loan process is deployed", "processes-rows", "Loan Request")
+
+
+def finds(page: Page) -> None:
+    first = start_loan({"loanId": "f-1", "customer": "Ada L."}, businessId="Loan-Ab7")
+    second = start_loan({"loanId": "f-2", "amount": 201})
+    for text, expected in [
+        ("lOAN-aB7", [first]), ("amount=201", [second]), ("customer = Ada L.", [first]), ("n requEST", [second, first]),
+    ]:
+        find(page, text)
+        eventually(f"'{text}' is found", lambda: text in page.text("instances-h") and sorted(listed(page)) == sorted(expected))
+    has(page, "with a link to the process", "found-processes", "Loan Request")
+    looks(page, "found")
+    find(page, HOSTILE)
+    has(page, "other text finds nothing", "instances", f"Results for “{HOSTILE}”", "No matching instances")
+    find(page, job_of(second))
+    has(page, "the key of a job leads to its instance", "instance-h", second)
+
+    go(page, "#instances")
+    choose(page, "instances-process", "loan")
+    choose(page, "instances-version", "1")
+    choose(page, "instances-after", "2020-01-01T00:00")
+    eventually("the list is filtered", lambda: sorted(listed(page)) == sorted([first, second]))
+    choose(page, "instances-before", "2020-01-02T00:00")
+    eventually("also by time", lambda: listed(page) == [])
+    page.browser.run("location.reload()")
+    values = "return [...document.getElementById('instances-form').elements].filter((one) => one.name).map((one) => one.value)"
+    wanted = ["running", "loan", "1", "2020-01-01T00:00", "2020-01-02T00:00"]
+    eventually("the URL keeps the filter", lambda: page.browser.run(values) == wanted)
+
+
+def acts_on_a_selection(page: Page) -> None:
+    go(page, "#instances?process=loan")
+    eventually("two instances run", lambda: len(listed(page)) == 2)
+    for instance in listed(page):
+        post(f"jobs/{job_of(instance)}/failure", {"retries": 0})
+    choose(page, "instances-state", "incident")
+    eventually("both have an incident", lambda: page.text("instances-rows").count("incident") == 2)
+    page.focus("#select-all")
+    page.browser.press("SPACE")
+    press(page, "instance-list", "Retry")
+    has(page, "they are retried together", "notice", "Retried 2 instances.")
+    eventually("which resolves the incidents", lambda: listed(page) == [])
+    choose(page, "instances-state", "running")
+    eventually("both run again", lambda: len(listed(page)) == 2)
+    kept, canceled = listed(page)
+    page.focus(f"#instances-rows [data-key='{canceled}'] input")
+    page.browser.press("SPACE")
+    press(page, "instance-list", "Cancel…")
+    press(page, "dialog", "Cancel 1 instance")
+    eventually("only the selected one is canceled", lambda: listed(page) == [kept])
+
+
+def starts_by_events(page: Page) -> None:
+    go(page, "#processes?q=AUDIT")
+    eventually("processes are filtered in any case", lambda: page.rows("processes-rows") == 1)
+    press(page, "processes-rows", "Start…")
+    press(page, "dialog", "Continue")
+    press(page, "dialog", "Publish")
+    has(page, "a message starts an instance", "waits-rows", "Inspect the books")
+    press(page, "instance-about", "Audit, version 1")
+    eventually("which is listed", lambda: len(listed(page)) == 1)
+    press(page, "process", "Start…")
+    eventually("there is a choice", lambda: "Signal “year-ended”" in page.text("dialog"))
+    page.browser.run("document.querySelector('#dialog select').selectedIndex = 1")
+    press(page, "dialog", "Continue")
+    press(page, "dialog", "Broadcast")
+    eventually("a signal starts another", lambda: len(listed(page)) == 2)
+
+
+def evaluate(page: Page, expression: str) -> None:
+    write(page, "#expression-text", expression)
+    page.browser.press("ENTER")
+
+
+def explains(page: Page) -> None:
+    instance = start_loan({"loanId": "e-1"})
+    post(f"jobs/{job_of(instance)}/completion", {})
+    post("messages/publication", {"name": "offer-accepted", "correlationKey": HOSTILE, "timeToLive": 3600000})
+    go(page, f"#instances/{instance}")
+    waits = ["“offer-accepted” with the key “e-1”", "“Two hours”, due", "the signal “rates-changed”", "the message “withdrawn”"]
+    has(page, "every event of the gateway and the event sub-process is listed", "waits-rows", *waits)
+    conditions = ["amuont > 100", "Did you mean “amount”?", 'risk = "low"', "amount = 200", "an earlier condition is true"]
+    has(page, "the gateway shows its conditions", "gateways", *conditions)
+    has(page, "the decision shows its table", "decided", "When Amount", "200", "> 1000", "2, matched", "1 of 2 rules")
+    has(page, "a message with another key is explained", "missed-rows", HOSTILE, "other keys", "'e-1'")
+    looks(page, "explained")
+    page.browser.size(390, 800)
+    check(page.browser.run(OUT_OF_VIEW) == [], "all actions are in view at 390 px", page.browser.run(OUT_OF_VIEW))
+    page.browser.size(1400, 900)
+
+    press(page, "variables-rows", "History…")
+    has(page, "a variable has its history", "dialog", "250", "Send the offer (complete job)", "200", "create process instance")
+    page.shoot("history")
+    press(page, "dialog", "Close")
+    evaluate(page, "amount * 2")
+    has(page, "an expression sees the current variables", "expression-result", "Result: 500")
+    go(page, f"#instances/{instance}?element=route")
+    eventually("an element narrows the view", lambda: page.rows("history-rows") == 1 and "What next?" in page.text("expression"))
+    evaluate(page, "[amount, nothing]")
+    has(page, "and an ended element those of its time", "expression-result", "[200,null]", "'nothing'")
+    press(page, "waits-rows", "Fire now")
+    has(page, "the timer fires alone", "waits-rows", "the instance has completed")
+
+    go(page, "#messages?state=buffered")
+    has(page, "buffered messages are listed", "messages-rows", "offer-accepted", HOSTILE)
+    looks(page, "messages")
+    go(page, "#decisions")
+    has(page, "decisions are listed", "decisions-list", "Risk of a loan", "2, matched")
+    looks(page, "decisions")
+    check(page.browser.run("return window.pwned === undefined"), "no text became markup")
+
+
+def never_misleads(page: Page) -> None:
+    blocked = start_loan({})
+    go(page, f"#instances/{blocked}")
+    has(page, "an incident of the process is what it waits for", "waits-rows", "The process", "its incident to be resolved")
+    check("Cancel…" in page.browser.run(VISIBLE_BUTTONS), "a running instance can be canceled")
+    for view, heading in [("instances", "instance-h"), ("processes", "process-h"), ("tasks", "task-h")]:
+        go(page, f"#{view}/2251799813685249")
+        has(page, f"an unknown key under {view} is not found", heading, "Not found")
+        check(page.browser.run(VISIBLE_BUTTONS) == [], "and has no actions")
+    page.browser.console()  # 404 is an error to the console.
+
+
+def leaves_out_what_a_cluster_lacks(page: Page) -> None:
+    instance = start_loan({"loanId": "c-1"})
+    post(f"jobs/{job_of(instance)}/completion", {})
+    page.browser.devtools("Page.addScriptToEvaluateOnNewDocument", source=AS_CLUSTER)
+    go(page, f"#instances/{instance}")
+    page.browser.run("location.reload()")
+    has(page, "a cluster's limits are stated", "instance", "does not report when timers are due", "not the conditions of gateways")
+    has(page, "the timer comes from the model", "waits-rows", "“Two hours” (PT2H)")
+    has(page, "decisions are still explained", "decided", "2, matched")
+    check(not {"Fire now", "History…"} & set(page.browser.run(VISIBLE_BUTTONS)), "its missing actions are not offered")
+    go(page, "#messages")
+    has(page, "nor are its messages listed", "messages", "A cluster does not list")
+
+
+def main() -> None:
+    ARTIFACTS.mkdir(parents=True, exist_ok=True)
+    with Browser(ARTIFACTS / "chromedriver.log") as browser:
+        page = Page(browser, "explanations")
+        browser.size(1400, 900)
+        browser.open(f"{REST}/")
+        try:
+            for step in (
+                deploys, finds, acts_on_a_selection, starts_by_events, explains, never_misleads,
+                leaves_out_what_a_cluster_lacks,
+            ):
+                step(page)
+                page.quiet("after this step")
+        except Exception:
+            browser.screenshot(ARTIFACTS / "explanations-failed.png")
+            print(json.dumps(browser.console(), indent=1), flush=True)
+            raise
+    print(f"the page passed {pages.passed} checks; screenshots are in {ARTIFACTS}")
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except AssertionError as error:
+        print(f"FAILED: {error}", flush=True)
+        sys.exit(1)
