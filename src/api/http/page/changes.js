@@ -1,7 +1,7 @@
 // User actions on a process instance. Most open a dialog for their input first.
 
 import { get, send, tenantOf, withJson } from './api.js';
-import { openDialog, field } from './dialog.js';
+import { openDialog, field, nameField, note } from './dialog.js';
 import { make } from './dom.js';
 import { indented, jsonField } from './json.js';
 
@@ -30,6 +30,15 @@ export function publish(subscription) {
     send('POST', 'messages/publication', withJson({ name, correlationKey, ...tenantOf(subscription) }, 'variables', variables.read()))));
 }
 
+/** Broadcasts a signal in the tenant of `owner`, then calls `done`. */
+export function broadcast(owner, name, done) {
+  const [signal, variables] = [nameField('Signal name', name), jsonField(VARIABLES_LABEL, '{}')];
+  openDialog(`Broadcast the signal “${name}”`, 'Broadcast', [signal, variables, note('A signal reaches everything that waits for it, in every process.')], async () => {
+    await send('POST', 'signals/broadcast', withJson({ signalName: signal.read(), ...tenantOf(owner) }, 'variables', variables.read()));
+    done?.();
+  });
+}
+
 /** Resolves an incident. If it belongs to a job, that job first gets one retry. */
 export async function resolveIncident({ incidentKey, jobKey }) {
   if (jobKey) await send('PATCH', `jobs/${jobKey}`, { changeset: { retries: 1 } });
@@ -55,8 +64,8 @@ const SPANS = [['minutes', 60000], ['hours', 3600000], ['days', 86400000]];
 export function advanceClock({ startDate }) {
   const amount = field('Time since the element started', { type: 'number', min: 0, step: 'any', value: 1, required: true });
   const unit = make('select', { 'aria-label': 'Unit' }, ...SPANS.map(([name, ms]) => make('option', { value: ms }, name)));
-  const note = make('p', { class: 'muted' }, 'All timers that are due by then fire, in every instance. On a cluster, this requires a controllable clock.');
-  openDialog('Advance the clock', 'Advance', [amount, make('p', {}, unit), note], async () => {
+  const remark = note('All timers that are due by then fire, in every instance. On a cluster, this requires a controllable clock.');
+  openDialog('Advance the clock', 'Advance', [amount, make('p', {}, unit), remark], async () => {
     // Add a second, because a timer starts slightly after its element.
     const timestamp = new Date(startDate).getTime() + Math.ceil(Number(amount.read()) * Number(unit.value)) + 1000;
     await send('PUT', 'clock', { timestamp });
@@ -65,8 +74,8 @@ export function advanceClock({ startDate }) {
 }
 
 export function cancel(instance) {
-  const note = make('p', {}, 'All its active elements are terminated. This cannot be undone.');
-  openDialog('Cancel this instance?', 'Cancel the instance', [note], () => send('POST', `process-instances/${instance}/cancellation`));
+  const warning = make('p', {}, 'All its active elements are terminated. This cannot be undone.');
+  openDialog('Cancel this instance?', 'Cancel the instance', [warning], () => send('POST', `process-instances/${instance}/cancellation`));
 }
 
 /** Terminates an element and activates another instead. */

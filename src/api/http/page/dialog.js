@@ -28,6 +28,12 @@ export function field(label, attributes = {}) {
   return { element: make('label', { class: 'line' }, label, input), read: () => input.value.trim() };
 }
 
+/** A field for the name of a message or signal. An expression must be replaced with its result. */
+export const nameField = (label, name) => field(label, { [name.startsWith('=') ? 'placeholder' : 'value']: name, required: true });
+
+/** A remark among the fields. */
+export const note = (sentence) => make('p', { class: 'muted' }, sentence);
+
 export function wireDialog() {
   const dialog = $('dialog');
   $('dialog-close').addEventListener('click', () => dialog.close());

@@ -48,11 +48,11 @@ export async function drawList(scope, whenNoneRuns, signal) {
   const request = { filter: { ...scope, ...STATES[state], startDate }, sort: NEWEST_FIRST, page: pages.wanted() };
   const found = scope ? await search('process-instances', request, signal) : NOTHING;
   pages.got(found);
-  const selector = selectable(found.items);
-  rows($('instances-rows'), found.items.map((one) => ({
+  const firstCells = selectable(found.items);
+  rows($('instances-rows'), found.items.map((one, index) => ({
     key: one.processInstanceKey,
     cells: [
-      selector(one.processInstanceKey), link(`#instances/${one.processInstanceKey}`, one.processInstanceKey, 'code'), stateCell(one),
+      firstCells[index], stateCell(one),
       link(`#processes/${one.processDefinitionKey}`, one.processDefinitionName || one.processDefinitionId), num(one.processDefinitionVersion),
       when(one.startDate), num(took(one)), free(one.businessId),
       one.parentProcessInstanceKey ? link(`#instances/${one.parentProcessInstanceKey}`, one.parentProcessInstanceKey, 'code') : '–',

@@ -13,17 +13,18 @@ const LISTED_MAX = 3;
 
 /** The selected instances by key, also those on other pages of the list. */
 const selected = new Map();
-/** The checkbox of each listed instance that is still running. */
+/** The instances of the current page by key, each with its checkbox. */
 let listed = new Map();
 
 const instances = (count) => `${count} ${count === 1 ? 'instance' : 'instances'}`;
 
 function update() {
   const all = $('select-all');
-  const checked = [...listed.keys()].filter((key) => selected.has(key)).length;
-  for (const [key, { box }] of listed) box.checked = selected.has(key);
-  all.disabled = listed.size === 0;
-  all.checked = checked > 0 && checked === listed.size;
+  for (const [key, { box, instance }] of listed) [box.checked, box.disabled] = [selected.has(key), Boolean(instance.endDate)];
+  const boxes = [...listed.values()].map(({ box }) => box).filter((box) => !box.disabled);
+  const checked = boxes.filter((box) => box.checked).length;
+  all.disabled = boxes.length === 0;
+  all.checked = checked > 0 && checked === boxes.length;
   all.indeterminate = checked > 0 && !all.checked;
   text($('selection-count'), selected.size > 0 ? `${instances(selected.size)} selected` : '');
   $('selection-retry').disabled = ![...selected.values()].some((one) => one.hasIncident);
@@ -31,31 +32,31 @@ function update() {
 }
 
 function choose(key, isChosen) {
-  if (isChosen) selected.set(key, listed.get(key).instance);
+  const { instance } = listed.get(key);
+  if (isChosen && !instance.endDate) selected.set(key, instance);
   else selected.delete(key);
 }
 
-function checkbox(key) {
+/** The first cell of a row: a checkbox and the link to the instance. */
+function entry(key) {
   const box = make('input', { type: 'checkbox', 'aria-label': `Select instance ${key}` });
   box.addEventListener('change', () => {
     choose(key, box.checked);
     update();
   });
-  return box;
+  return { box, cell: make('span', { class: 'code' }, box, make('a', { href: `#instances/${key}` }, key)) };
 }
 
-/** Takes the instances of the current page, and returns the selection cell of each by key. */
+/** Takes the instances of the current page, and returns the first cell of each. */
 export function selectable(items) {
   const before = listed;
-  listed = new Map();
-  for (const instance of items) {
+  listed = new Map(items.map((instance) => {
     const key = instance.processInstanceKey;
-    if (instance.endDate) selected.delete(key);
-    else listed.set(key, { instance, box: before.get(key)?.box ?? checkbox(key) });
-    if (selected.has(key)) selected.set(key, instance);
-  }
+    return [key, { ...before.get(key) ?? entry(key), instance }];
+  }));
+  for (const key of listed.keys()) choose(key, selected.has(key));
   update();
-  return (key) => listed.get(key)?.box ?? '';
+  return [...listed.values()].map(({ cell }) => cell);
 }
 
 export function clearSelection() {

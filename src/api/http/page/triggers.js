@@ -1,7 +1,8 @@
 // Starting a process by any of its start events.
 
 import { search, send, tenantOf, withJson } from './api.js';
-import { field, openDialog } from './dialog.js';
+import { broadcast } from './changes.js';
+import { field, nameField, note, openDialog } from './dialog.js';
 import { make } from './dom.js';
 import { hasExplanations } from './embedded.js';
 import { startEvents, triggerName, triggerText } from './events.js';
@@ -11,10 +12,6 @@ import { buttonAction, notice } from './notice.js';
 import { openStartDialog } from './start.js';
 
 const variablesField = () => jsonField('Variables, as JSON', '{}');
-const note = (sentence) => make('p', { class: 'muted' }, sentence);
-
-/** A field for the name of a message or signal. An expression must be replaced with its result. */
-const nameField = (label, name) => field(label, name.startsWith('=') ? { placeholder: name, required: true } : { value: name, required: true });
 
 function byMessage(definition, name) {
   const [message, key, variables] = [nameField('Message name', name), field('Correlation key, optional'), variablesField()];
@@ -23,15 +20,6 @@ function byMessage(definition, name) {
     const request = { name: message.read(), correlationKey: key.read(), ...tenantOf(definition) };
     const reached = await send('POST', 'messages/correlation', withJson(request, 'variables', variables.read()));
     location.hash = `#instances/${reached.processInstanceKey}`;
-  });
-}
-
-/** Prompts for the variables of a signal, broadcasts it and calls `done`. */
-export function broadcast(owner, name, done) {
-  const [signal, variables] = [nameField('Signal name', name), variablesField()];
-  openDialog(`Broadcast the signal “${name}”`, 'Broadcast', [signal, variables, note('A signal reaches everything that waits for it, in every process.')], async () => {
-    await send('POST', 'signals/broadcast', withJson({ signalName: signal.read(), ...tenantOf(owner) }, 'variables', variables.read()));
-    done?.();
   });
 }
 

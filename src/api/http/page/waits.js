@@ -2,12 +2,11 @@
 
 import { $, buttons, num, rows, text } from './dom.js';
 import { search, send } from './api.js';
-import { complete, fail, move, advanceClock, publish, resolveIncident } from './changes.js';
+import { broadcast, complete, fail, move, advanceClock, publish, resolveIncident } from './changes.js';
 import { listenedTo, triggerName, triggerText } from './events.js';
 import { count } from './format.js';
 import { buttonAction } from './notice.js';
 import { due, since } from './times.js';
-import { broadcast } from './triggers.js';
 
 const LIMIT = 50;
 /** States of jobs that are not done yet. */
