@@ -15,7 +15,7 @@ struct Loans(Fixture);
 impl Loans {
     /// One partition, so that subscriptions open in the transaction of their instance.
     async fn start() -> Self {
-        let fixture = Fixture::start(|config| config.broker.partitions = 1).await;
+        let fixture = Fixture::with_searches(|config| config.broker.partitions = 1).await;
         let resource = |(name, content): (&str, &'static str)| pb::Resource {
             name: name.into(),
             content: content.into(),

@@ -32,10 +32,22 @@ pub struct Fixture {
 
 impl Fixture {
     pub async fn start(change: impl FnOnce(&mut Config)) -> Self {
+        Self::open(change, false).await
+    }
+
+    /// Like [`Self::start`], with searches forwarded to the embedded broker.
+    pub async fn with_searches(change: impl FnOnce(&mut Config)) -> Self {
+        Self::open(change, true).await
+    }
+
+    async fn open(change: impl FnOnce(&mut Config), has_searches: bool) -> Self {
         let mut config = setup::config();
         config.drain.timeout = Duration::from_secs(2);
         change(&mut config);
         let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
+        if has_searches {
+            config.use_embedded_broker(broker.reads().expect("a search API"));
+        }
         // A restarted broker reuses these ports.
         config.broker.command_port = broker.command_address().port;
         config.broker.internal_port = broker.internal_address().port;

@@ -3,9 +3,10 @@
 import { make } from './dom.js';
 
 /** A scrollable table. `head` has the column names, and `body` the rows. */
-export function table(caption, head, body) {
+export function table(caption, head, body, kind) {
+  for (const { cells } of body) head.forEach((name, index) => cells[index]?.setAttribute('data-label', name));
   const columns = make('tr', {}, ...head.map((name) => make('th', { scope: 'col' }, name)));
-  const grid = make('table', {}, make('caption', {}, caption), make('thead', {}, columns), make('tbody', {}, ...body));
+  const grid = make('table', { class: kind }, make('caption', {}, caption), make('thead', {}, columns), make('tbody', {}, ...body));
   return make('div', { class: 'scroll', role: 'region', 'aria-label': caption, tabindex: 0 }, grid);
 }
 

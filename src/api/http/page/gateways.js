@@ -30,7 +30,7 @@ function conditions({ flows }) {
     flow.isTaken && 'matched', target(flow), flow.condition === null ? (flow.isDefault ? 'default flow' : 'none') : literal(flow.condition),
     [...flow.variables.map(variable), ...flow.warnings.map((warning) => make('div', { class: 'muted' }, warning))],
     flow.result === null ? '–' : literal(flow.result), outcome(flow, isAnyTaken),
-  )))];
+  )), 'stacks')];
 }
 
 function summary(gateway) {

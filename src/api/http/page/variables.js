@@ -25,7 +25,7 @@ async function showHistory({ variableKey, name }, model) {
   const { items } = await search('variable-changes', { filter: { variableKey }, sort: [{ field: 'revision', order: 'DESC' }] });
   const dropped = items.at(-1)?.revision > 1 ? '; earlier ones are no longer stored' : '';
   const body = items.map((one) => row(null, String(one.revision), literal(one.value + (one.isTruncated ? '…' : '')), exactly(one.setDate), make('span', { class: 'pre' }, origin(one, model))));
-  openDialog(`History of “${name}”`, null, [table(`Values, newest first${dropped}`, ['No.', 'Value', 'Time', 'Set by'], body)]);
+  openDialog(`History of “${name}”`, null, [table(`Values, newest first${dropped}`, ['No.', 'Value', 'Time', 'Set by'], body, 'stacks')]);
 }
 
 /** `reached` are element instances, whose names label the scopes. */
