@@ -1,6 +1,7 @@
 //! Real clients against the real binary, with its embedded broker or several behind it.
 
 mod cluster;
+mod examples;
 mod fleet;
 mod libraries;
 mod licences;
@@ -28,6 +29,7 @@ pub fn run(arguments: &[&str]) -> Result<()> {
     match arguments {
         ["--embedded"] => embedded(),
         ["--newest"] => newest::check(&Libraries::prepare()?, &gateway::build()?),
+        ["--examples"] => examples::check(&gateway::build()?),
         ["--proxies"] => proxies::alone(),
         ["--opensearch"] => opensearch::alone(),
         ["--recorded"] => recorded::alone(),
@@ -37,7 +39,7 @@ pub fn run(arguments: &[&str]) -> Result<()> {
         ["--fleet", brokers @ ..] => fleet::alone(brokers),
         other => {
             bail!(
-                "`interop` needs --embedded, --cluster, --newest, --opensearch, --proxies, --recorded, --rolling HOST:PORT, --xds or \
+                "`interop` needs --embedded, --cluster, --examples, --newest, --opensearch, --proxies, --recorded, --rolling HOST:PORT, --xds or \
                  --fleet, not {other:?}"
             )
         }
