@@ -36,6 +36,7 @@ pub struct JobsArguments {
 
     /// The job timeout: how long other workers cannot activate the jobs.
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_duration)]
+    #[arg(requires = "job_type")]
     hold: Duration,
 
     #[command(flatten)]

@@ -315,6 +315,18 @@ async fn bearer_tokens_come_from_a_file_or_the_client_credentials_grant() {
         "--client-id",
     );
 
+    // The variables of Camunda's clients, without any option.
+    let mut command = beegate();
+    command.envs([
+        ("ZEEBE_ADDRESS", gateway.grpc.as_str()),
+        ("CAMUNDA_CLIENT_ID", "worker"),
+        ("CAMUNDA_CLIENT_SECRET", "right"),
+        ("CAMUNDA_OAUTH_URL", &format!("{provider}/token")),
+        ("CAMUNDA_TOKEN_AUDIENCE", "zeebe-api"),
+    ]);
+    let (code, out, err) = run(command.args(["instances", "--json", "--timeout", "60s"]));
+    assert_eq!((code, out.as_str()), (0, "[]\n"), "{err}");
+
     let file = folder.path().join("token");
     std::fs::write(&file, token + "\n").expect("writes");
     let target = target.replace(&oauth, &format!("--token-file {}", file.display()));
