@@ -127,12 +127,21 @@ fn string<'a>(value: &'a Value, name: &str) -> &'a str {
     value[name].as_str().unwrap_or_default()
 }
 
+/// The value type, key and value of what a record is about. An exported batch has one job.
+fn subject(record: &Value) -> (&str, &Value, &Value) {
+    let value = &record["value"];
+    match string(record, "valueType") {
+        "JOB_BATCH" => ("JOB", &value["jobKeys"][0], &value["jobs"][0]),
+        kind => (kind, &record["key"], value),
+    }
+}
+
 fn matches_filters(arguments: &EventsArguments, record: &Value) -> bool {
     if record.get("lost").is_some() {
         return true;
     }
-    let value = &record["value"];
-    let kind = string(record, "valueType").to_lowercase().replace('_', "-");
+    let (kind, _, value) = subject(record);
+    let kind = kind.to_lowercase().replace('_', "-");
     let is = |wanted: &[String], given: &str| {
         wanted.is_empty() || wanted.iter().any(|wanted| wanted == given)
     };
@@ -148,13 +157,8 @@ fn describe(record: &Value) -> Option<String> {
     if let Some(count) = record.get("lost") {
         return Some(format!("(too slow: {count} events are missing here)"));
     }
-    let value = &record["value"];
-    let what = describe_event(
-        string(record, "valueType"),
-        string(record, "intent"),
-        &record["key"],
-        value,
-    )?;
+    let (kind, key, value) = subject(record);
+    let what = describe_event(kind, string(record, "intent"), key, value)?;
     let at = jiff::Timestamp::from_millisecond(record["timestamp"].as_i64()?).ok()?;
     let at = at.strftime("%H:%M:%S%.3f");
     Some(match value["processInstanceKey"].as_i64() {
@@ -195,12 +199,13 @@ fn describe_event(kind: &str, intent: &str, key: &Value, value: &Value) -> Optio
             };
             format!("{element} {step}")
         }
+        ("VARIABLE" | "INCIDENT", "MIGRATED") => return None,
         ("VARIABLE", _) => format!("{} = {}", of("name"), of("value")),
         ("JOB", intent) => {
             let step = match intent {
                 "CREATED" => "waits for a worker".to_owned(),
-                "UPDATED" => format!("is taken by '{}'", of("worker")),
-                "TIMED_OUT" => "can be taken again".to_owned(),
+                "ACTIVATED" | "UPDATED" => format!("is taken by '{}'", of("worker")),
+                "TIMED_OUT" | "RECURRED_AFTER_BACKOFF" => "can be taken again".to_owned(),
                 "RETRIES_UPDATED" => format!("has {} retries", value["retries"]),
                 "FAILED" => {
                     format!("has failed, {} retries left: {}", value["retries"], of("errorMessage"))

@@ -1,6 +1,7 @@
 //! Subscriptions of conditional events. A condition is re-evaluated when one of its variables
 //! changes.
 
+use super::references::paths;
 use super::state::{ConditionWait, Event, Name, Step};
 
 use super::transaction::Transaction;
@@ -26,7 +27,9 @@ pub fn affected<'a>(
         let Some(condition) = model(tx, wait) else { return false };
         let changes = |(name, exists): (&Name, bool)| {
             let wanted = if exists { condition.on_update } else { condition.on_create };
-            wanted && mentions(condition.expression.text(), &name.0)
+            wanted
+                && paths(condition.expression.text())
+                    .any(|path| path.split('.').next() == Some(&*name.0))
         };
         names.clone().any(changes)
             && state.elements.enclosing(wait.scope).any(|scope| scope == changed)
@@ -42,16 +45,6 @@ pub fn check(tx: &mut Transaction<'_>, mut waits: Vec<ConditionWait>) {
     for wait in waits {
         tx.push(Step::CheckCondition { wait: Box::new(wait) });
     }
-}
-
-/// Whether `name` occurs in an expression as a whole word.
-fn mentions(expression: &str, name: &str) -> bool {
-    let in_name = |c: Option<char>| c.is_some_and(|c| c.is_alphanumeric() || c == '_');
-    expression.match_indices(name).any(|(at, _)| {
-        let (before, after) = (expression.get(..at), expression.get(at + name.len()..));
-        !in_name(before.and_then(|text| text.chars().next_back()))
-            && !in_name(after.and_then(|text| text.chars().next()))
-    })
 }
 
 /// The model of the condition that a subscription waits for.

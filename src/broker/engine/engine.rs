@@ -1,7 +1,8 @@
 //! The engine: runs each input in a transaction and exposes the results.
 
 use super::api::{EngineConfig, EngineStats, IncidentView, Input, Output, UserTaskView};
-use super::records::{self, Record};
+use super::change::Record;
+use super::records;
 use super::state::{Event, EventBatch, Incident, State, UserTask};
 use super::streams::Streams;
 use super::transaction::Transaction;

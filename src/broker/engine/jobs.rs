@@ -16,7 +16,8 @@ use beegate_wire::record::{Document, JobRecord, Property};
 /// Pushes a job that just became activatable to a matching stream, or announces it.
 pub fn offer(tx: &mut Transaction<'_>, key: Key) {
     let Some((job_type, process)) = activatable(tx, key) else { return };
-    match tx.streams.next(&job_type, &process).cloned() {
+    let needs_lease = tx.state.jobs.get(key).is_some_and(Job::needs_lease);
+    match tx.streams.next(&job_type, &process, needs_lease).cloned() {
         Some(stream) => push(tx, key, &stream),
         None => tx.jobs_available(&job_type),
     }

@@ -15,6 +15,7 @@
 
 mod access;
 mod api;
+mod change;
 mod cluster_variables;
 mod cluster_wide;
 mod codec;
@@ -28,10 +29,12 @@ mod engine;
 mod executor;
 mod explanation;
 mod incident;
+mod job_records;
 mod jobs;
 mod message;
 mod overload;
 mod records;
+mod references;
 mod remote;
 mod request;
 mod scope;
@@ -54,6 +57,7 @@ pub use api::{
     StreamId, UserTaskView,
 };
 pub use beegate_model::Tenants;
+pub use change::{Awaited, Change, Deployment, ElementRef, JobStep, Record, derived_key};
 pub use cluster_variables::ClusterVariables;
 pub use cluster_wide::{ClusterWide, TaskListener};
 pub use codec::{CodecError, Restoration, write as write_history};
@@ -61,12 +65,11 @@ pub use command::authorize;
 pub use engine::Engine;
 pub use explanation::{Cause, FlowChoice, Origin, Read, Trace};
 pub use message::partition_of_correlation_key;
-pub use records::{Awaited, Change, ElementRef, JobStep, Record};
 pub use request::RequestId;
 pub use state::{
     Definition, Entries, Event, EventBatch, Incident, Job, JobState, ListenerEvent, Message,
-    MessageWait, Name, PartitionMessage, RemoteCommand, Resource, ResourceKind, Subscription,
-    UserTask,
+    MessageWait, Name, Owner, PartitionMessage, RemoteCommand, Resource, ResourceKind,
+    Subscription, UserTask,
 };
 pub use task_records::TaskStep;
-pub use trigger_records::TriggerStep;
+pub use trigger_records::{StartStep, TriggerStep};

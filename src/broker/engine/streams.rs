@@ -23,13 +23,20 @@ impl Streams {
     }
 
     /// Picks the next stream for a job of this type and process, round robin.
-    pub fn next(&mut self, job_type: &str, process: &Definition) -> Option<&JobStream> {
+    pub fn next(
+        &mut self,
+        job_type: &str,
+        process: &Definition,
+        needs_lease: bool,
+    ) -> Option<&JobStream> {
         let (streams, cursor) = self.by_type.get_mut(job_type)?;
         let count = streams.len();
         let start = *cursor;
+        let takes =
+            |stream: &JobStream| accepts(stream, process) && (stream.with_lease || !needs_lease);
         let chosen = (0..count)
             .map(|offset| (start + offset) % count)
-            .find(|index| streams.get(*index).is_some_and(|stream| accepts(stream, process)))?;
+            .find(|index| streams.get(*index).is_some_and(takes))?;
         *cursor = (chosen + 1) % count;
         streams.get(chosen)
     }

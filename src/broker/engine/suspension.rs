@@ -33,6 +33,7 @@ fn advanced_instance(state: &State, step: &Step) -> Option<Key> {
         | Step::Complete { key }
         | Step::Finish { key }
         | Step::Iterate { key }
+        | Step::CompleteWith { key, .. }
         | Step::Return { key, .. } => Some(*key),
         Step::CheckScope { key } => {
             let scope = state.elements.get(*key)?;

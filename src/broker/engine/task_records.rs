@@ -1,6 +1,6 @@
 //! The records of user tasks: which lifecycle step an event stands for.
 
-use super::state::{Event, State, UserTask};
+use super::state::{Event, Owner, State, UserTask};
 use beegate_bpmn::TaskEvent;
 use beegate_model::Key;
 use beegate_wire::record::UserTaskRecord;
@@ -16,8 +16,8 @@ pub struct TaskStep {
     pub task: UserTask,
     /// The task with the change that the step belongs to, as it is exported.
     pub record: UserTaskRecord,
-    /// The tags of its process instance.
-    pub tags: Vec<String>,
+    /// Its process instance.
+    pub owner: Owner,
     /// For a denial: the listener's job and the worker's reason.
     pub denial: Option<(Key, String)>,
 }
@@ -36,7 +36,7 @@ impl TaskStep {
             state: pending.map_or("CREATED", TaskEvent::name),
             task: visible,
             record: record(task),
-            tags: state.labels(task.process_instance).map(|it| it.tags.clone()).unwrap_or_default(),
+            owner: state.owner(task.process_instance),
             denial: None,
         }
     }

@@ -4,8 +4,9 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, VecDeque};
 
 use super::api::{EngineConfig, Output, Response, StreamId};
+use super::change::{Change, Record};
 use super::explanation::Cause;
-use super::records::{self, Change, Record};
+use super::records;
 use super::request::RequestId;
 use super::state::{Event, EventBatch, PartitionMessage, RemoteCommand, State, Step};
 use super::streams::Streams;
@@ -149,13 +150,19 @@ impl<'a> Transaction<'a> {
 
     /// The next step, unless the budget is used up.
     pub fn next_step(&mut self) -> Option<Step> {
-        let left = self.left.get().checked_sub(1)?;
-        self.left.set(left);
+        if !self.take_step() {
+            return None;
+        }
         if self.resumed == self.resuming {
             return self.steps.pop_front();
         }
         self.resumed += 1;
         self.state.postponed.get(self.resumed - 1).cloned()
+    }
+
+    /// Charges one step to the budget. Returns false if it is used up.
+    pub fn take_step(&self) -> bool {
+        self.left.replace(self.left.get().saturating_sub(1)) > 0
     }
 
     /// Charges an expression evaluation to the step budget.

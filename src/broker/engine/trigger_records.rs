@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::state::{Definition, Event, Message, State, Timer};
+use super::state::{Definition, Event, Message, StartSubscription, State, Timer};
 use beegate_bpmn::ElementIndex;
 use beegate_model::Key;
 
@@ -27,6 +27,8 @@ pub enum TriggerStep {
         /// The message.
         message: Message,
     },
+    /// A message start event was subscribed or unsubscribed.
+    StartSubscription(StartStep),
     /// A message started a process instance.
     Start {
         /// The message.
@@ -40,9 +42,38 @@ pub enum TriggerStep {
     },
 }
 
+/// A step in the lifecycle of the subscription of a message start event.
+#[derive(Clone, Debug)]
+pub struct StartStep {
+    /// The name of the intent.
+    pub intent: &'static str,
+    /// The process.
+    pub definition: Arc<Definition>,
+    /// The start event.
+    pub event: ElementIndex,
+    /// The message's name.
+    pub name: Arc<str>,
+}
+
 impl TriggerStep {
-    /// The step that an event stands for. `state` is the state before the event.
-    pub(crate) fn of(state: &State, event: &Event) -> Option<Self> {
+    /// Passes the steps that an event stands for to `push`. `state` is the state before the event.
+    pub(crate) fn all_of(state: &State, event: &Event, push: impl FnMut(Self)) {
+        match event {
+            Event::StartSubscriptionsClosed { definition } => {
+                let closed = state.starts.of_definition(*definition);
+                closed.filter_map(|it| Self::subscription(state, it, "DELETED")).for_each(push);
+            }
+            other => Self::of(state, other).into_iter().for_each(push),
+        }
+    }
+
+    fn subscription(state: &State, it: &StartSubscription, intent: &'static str) -> Option<Self> {
+        let definition = state.definitions.of_any_tenant(it.definition)?.clone();
+        let (event, name) = (it.event, it.name.clone());
+        Some(Self::StartSubscription(StartStep { intent, definition, event, name }))
+    }
+
+    fn of(state: &State, event: &Event) -> Option<Self> {
         match event {
             Event::TimerCreated { timer } => Self::timer(state, timer, "CREATED"),
             Event::TimerFired { key } => Self::timer(state, state.timers.get(*key)?, "TRIGGERED"),
@@ -54,6 +85,9 @@ impl TriggerStep {
                 intent: "EXPIRED",
                 message: state.messages.get(*key)?.clone(),
             }),
+            Event::StartSubscriptionOpened { subscription } => {
+                Self::subscription(state, subscription, "CREATED")
+            }
             Event::MessageStartedInstance { message, process_instance, event } => {
                 Some(Self::Start {
                     message: state.messages.get(*message)?.clone(),
@@ -66,14 +100,16 @@ impl TriggerStep {
         }
     }
 
-    /// The steps that created the pending timers and the buffered messages.
+    /// The steps that created the pending timers, the start subscriptions and the buffered messages.
     pub(crate) fn pending(state: &State) -> impl Iterator<Item = Self> {
         let timers = state.timers.iter().filter_map(|timer| Self::timer(state, timer, "CREATED"));
         let published = |it: &Message| Self::Message { intent: "PUBLISHED", message: it.clone() };
-        timers.chain(state.messages.iter().map(published))
+        let starts =
+            state.starts.subscriptions().filter_map(|it| Self::subscription(state, it, "CREATED"));
+        timers.chain(starts).chain(state.messages.iter().map(published))
     }
 
-    fn timer(state: &State, timer: &Timer, intent: &'static str) -> Option<Self> {
+    pub(crate) fn timer(state: &State, timer: &Timer, intent: &'static str) -> Option<Self> {
         let (definition, process_instance) = match state.elements.get(timer.owner) {
             Some(owner) => (&owner.definition, Some(owner.process_instance)),
             None => (state.definitions.of_any_tenant(timer.owner)?, None),

@@ -2,17 +2,15 @@
 
 use serde_json::{Value, json};
 
+use super::deployed::{self, Content};
 use crate::version::VERSION;
 use beegate_engine::{
-    Change, ElementRef, Incident, Job, JobStep, Name, Record, Resource, ResourceKind, Subscription,
-    TaskStep, TriggerStep,
+    Change, ElementRef, Incident, Job, JobStep, Name, Owner, Record, StartStep, Subscription,
+    TaskStep, TriggerStep, derived_key,
 };
 use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::msgpack::json::msgpack_to_json;
 use beegate_wire::record::{DecisionEvaluationRecord, Document, EvaluatedDecision};
-
-/// The value type, intent, key and value of an exported record.
-type Content = (&'static str, &'static str, Key, Value);
 
 /// Converts a record, without positions. Some changes produce no record, and variables produce
 /// several.
@@ -35,27 +33,14 @@ pub fn records(partition: PartitionId, record: &Record) -> Vec<Value> {
             "value": value,
         })
     };
-    content(partition, record.at, &record.change).into_iter().map(envelope).collect()
+    content(record.at, &record.change).into_iter().map(envelope).collect()
 }
 
-fn content(partition: PartitionId, at: Millis, change: &Change) -> Vec<Content> {
+fn content(at: Millis, change: &Change) -> Vec<Content> {
     vec![match change {
-        Change::ProcessDeployed(it) => {
-            let value = json!({
-                "bpmnProcessId": it.process_id(),
-                "version": it.version,
-                "versionTag": it.process.version_tag.as_deref().unwrap_or_default(),
-                "processDefinitionKey": it.key.0,
-                "resourceName": it.resource_name,
-                "resource": base64(&it.resource),
-                "checksum": base64(&it.checksum),
-                "duplicate": false,
-                "deploymentKey": it.deployment_key.0,
-                "tenantId": &*it.tenant,
-            });
-            ("PROCESS", "CREATED", it.key, value)
-        }
-        Change::ResourceDeployed(it) => return resource(it),
+        Change::ProcessDeployed(it) => deployed::process(it),
+        Change::Deployed(it) => deployed::deployment(it),
+        Change::ResourceDeployed(it) => return deployed::resource(it),
         Change::ElementBegan(element_ref) => element(element_ref, "ELEMENT_ACTIVATING"),
         Change::ElementStepped { element_ref, intent } => element(element_ref, intent),
         Change::ElementEnded { element_ref, completed: true } => {
@@ -78,35 +63,32 @@ fn content(partition: PartitionId, at: Millis, change: &Change) -> Vec<Content> 
         Change::Suspended { element_ref, resumed } => {
             element(element_ref, if *resumed { "RESUMED" } else { "SUSPENDED" })
         }
-        Change::FlowTaken { scope, flow } => {
-            let (value_type, intent, key, mut value) = element(scope, "SEQUENCE_FLOW_TAKEN");
+        Change::FlowTaken { scope, flow, key } => {
+            let (value_type, intent, _, mut value) = element(scope, "SEQUENCE_FLOW_TAKEN");
             value["elementId"] = (&*scope.definition.process.flow(*flow).id).into();
             value["bpmnElementType"] = "SEQUENCE_FLOW".into();
             value["bpmnEventType"] = "UNSPECIFIED".into();
             value["flowScopeKey"] = scope.key.0.into();
-            (value_type, intent, key, value)
+            (value_type, intent, *key, value)
         }
         Change::VariablesSet { scope, entries, are_new, .. } => {
-            let variable = |((name, value), is_new): (&(Name, bytes::Bytes), &bool)| {
-                let key = variable_key(partition, scope.key, name);
-                let value = json!({
-                    "name": &*name.0,
-                    "value": json_string(value),
-                    "scopeKey": scope.key.0,
-                    "processInstanceKey": scope.process_instance.0,
-                    "processDefinitionKey": scope.definition.key.0,
-                    "bpmnProcessId": scope.definition.process_id(),
-                    "tenantId": &*scope.definition.tenant,
-                });
-                ("VARIABLE", if *is_new { "CREATED" } else { "UPDATED" }, key, value)
+            let set = |((name, value), is_new): (&(Name, bytes::Bytes), &bool)| {
+                let intent = if *is_new { "CREATED" } else { "UPDATED" };
+                variable(scope, intent, name, &json_string(value))
             };
-            return entries.iter().zip(are_new).map(variable).collect();
+            return entries.iter().zip(are_new).map(set).collect();
         }
-        Change::Job { job, step, tags } => job_record(job, *step, tags),
+        Change::VariablesMigrated { scope, names } => {
+            return names.iter().map(|name| variable(scope, "MIGRATED", name, "null")).collect();
+        }
+        Change::Job { job, step, owner } => return Vec::from_iter(job_record(job, *step, owner)),
         Change::Trigger(step) => trigger(at, step),
         Change::UserTask(step) => user_task(step),
         Change::Incident { incident, element_ref, resolved } => {
-            incident_record(incident, element_ref, *resolved)
+            incident_record(incident, element_ref, if *resolved { "RESOLVED" } else { "CREATED" })
+        }
+        Change::IncidentMigrated { incident, element_ref } => {
+            incident_record(incident, element_ref, "MIGRATED")
         }
         Change::Subscription { subscription, state, message } => {
             subscription_record(subscription, state, *message)
@@ -116,6 +98,7 @@ fn content(partition: PartitionId, at: Millis, change: &Change) -> Vec<Content> 
         | Change::ResourceDeleted(_)
         | Change::GatewayEvaluated { .. }
         | Change::MessageRejected(_)
+        | Change::ItemCollected { .. }
         | Change::MessageAwaited { .. }
         | Change::Awaited { .. } => {
             return Vec::new();
@@ -123,22 +106,18 @@ fn content(partition: PartitionId, at: Millis, change: &Change) -> Vec<Content> 
     }]
 }
 
-/// Derives a stable key for a variable. The engine assigns none, but consumers identify variables
-/// by it.
-fn variable_key(partition: PartitionId, scope: Key, name: &Name) -> Key {
-    const COUNTER_BITS: u32 = 51;
-    // FNV-1a, which is stable across releases.
-    let bytes = scope.0.to_le_bytes().into_iter().chain(name.0.bytes());
-    let hash = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+fn variable(scope: &ElementRef, intent: &'static str, name: &Name, value: &str) -> Content {
+    let value = json!({
+        "name": &*name.0,
+        "value": value,
+        "scopeKey": scope.key.0,
+        "processInstanceKey": scope.process_instance.0,
+        "rootProcessInstanceKey": scope.root.0,
+        "processDefinitionKey": scope.definition.key.0,
+        "bpmnProcessId": scope.definition.process_id(),
+        "tenantId": &*scope.definition.tenant,
     });
-    let counter = i64::try_from(hash >> (u64::BITS - COUNTER_BITS)).unwrap_or_default();
-    Key(i64::from(partition.0) << COUNTER_BITS | counter)
-}
-
-fn base64(bytes: &[u8]) -> String {
-    use base64::Engine as _;
-    base64::engine::general_purpose::STANDARD.encode(bytes)
+    ("VARIABLE", intent, derived_key(scope.key, &name.0), value)
 }
 
 /// Converts a value to a JSON string.
@@ -168,18 +147,25 @@ fn element(element_ref: &ElementRef, intent: &'static str) -> Content {
         "elementInstancePath": [],
         "processDefinitionPath": [],
         "callingElementPath": [],
+        "rootProcessInstanceKey": element_ref.root.0,
+        "businessId": element_ref.names.as_ref().map_or("", |names| &names.business_id),
         "tags": element_ref.names.as_ref().map_or(&[][..], |names| &names.tags),
     });
     ("PROCESS_INSTANCE", intent, element_ref.key, value)
 }
 
-fn job_record(job: &Job, step: JobStep, tags: &[String]) -> Content {
+fn job_record(job: &Job, step: JobStep, owner: &Owner) -> Option<Content> {
     let it = job.to_record(Document::empty());
     let intent = match step {
         JobStep::Created => "CREATED",
-        JobStep::Activated => "UPDATED",
-        JobStep::Activatable => "TIMED_OUT",
-        JobStep::Updated => "RETRIES_UPDATED",
+        JobStep::Activated => "ACTIVATED",
+        JobStep::TimedOut => "TIMED_OUT",
+        JobStep::Recurred => "RECURRED_AFTER_BACKOFF",
+        JobStep::RetriesUpdated => "RETRIES_UPDATED",
+        JobStep::TimeoutUpdated => "TIMEOUT_UPDATED",
+        JobStep::PriorityUpdated => "PRIORITY_UPDATED",
+        JobStep::Migrated => "MIGRATED",
+        JobStep::Caught => return None,
         JobStep::Failed => "FAILED",
         JobStep::ErrorThrown => "ERROR_THROWN",
         JobStep::Completed => "COMPLETED",
@@ -206,10 +192,27 @@ fn job_record(job: &Job, step: JobStep, tags: &[String]) -> Content {
         "jobKind": &*it.job_kind,
         "jobListenerEventType": &*it.job_listener_event_type,
         "changedAttributes": [],
-        "tags": tags,
+        "priority": it.priority,
+        "tags": owner.tags,
+        "businessId": owner.business_id,
+        "rootProcessInstanceKey": owner.root.0,
         "tenantId": it.tenant_id,
     });
-    ("JOB", intent, job.key, value)
+    if step != JobStep::Activated {
+        return Some(("JOB", intent, job.key, value));
+    }
+    // Zeebe has no record of a job's activation but that of its batch.
+    let batch = json!({
+        "type": it.job_type,
+        "worker": it.worker,
+        "timeout": -1,
+        "maxJobsToActivate": 1,
+        "jobKeys": [job.key.0],
+        "jobs": [value],
+        "truncated": false,
+        "tenantIds": [it.tenant_id],
+    });
+    Some(("JOB_BATCH", intent, derived_key(job.key, &it.deadline.to_string()), batch))
 }
 
 fn user_task(step: &TaskStep) -> Content {
@@ -225,7 +228,9 @@ fn user_task(step: &TaskStep) -> Content {
         "externalFormReference": it.external_form_reference,
         "changedAttributes": it.changed_attributes,
         "action": it.action,
-        "tags": step.tags,
+        "tags": step.owner.tags,
+        "businessId": step.owner.business_id,
+        "rootProcessInstanceKey": step.owner.root.0,
         "customHeaders": object(&it.custom_headers.0),
         "creationTimestamp": it.creation_timestamp,
         "elementId": it.element_id,
@@ -272,31 +277,46 @@ fn trigger(at: Millis, step: &TriggerStep) -> Content {
             });
             ("MESSAGE", intent, message.key, value)
         }
+        TriggerStep::StartSubscription(step) => start_subscription(step),
         TriggerStep::Start { message, definition, process_instance, event } => {
-            let value = json!({
-                "processDefinitionKey": definition.key.0,
-                "bpmnProcessId": definition.process_id(),
-                "startEventId": definition.process.element(*event).id,
-                "processInstanceKey": process_instance.0,
-                "messageName": &*message.address.name,
-                "correlationKey": &*message.address.correlation_key,
-                "messageKey": message.key.0,
-                "variables": object(message.variables.as_msgpack()),
-                "tenantId": &*definition.tenant,
-            });
-            ("MESSAGE_START_EVENT_SUBSCRIPTION", "CORRELATED", definition.key, value)
+            let (definition, name) = (definition.clone(), message.address.name.clone());
+            let step = StartStep { intent: "CORRELATED", definition, event: *event, name };
+            let (value_type, intent, key, mut value) = start_subscription(&step);
+            value["processInstanceKey"] = process_instance.0.into();
+            value["correlationKey"] = (&*message.address.correlation_key).into();
+            value["messageKey"] = message.key.0.into();
+            value["variables"] = object(message.variables.as_msgpack());
+            (value_type, intent, key, value)
         }
     }
 }
 
-fn incident_record(incident: &Incident, element_ref: &ElementRef, resolved: bool) -> Content {
+fn start_subscription(step: &StartStep) -> Content {
+    let StartStep { intent, definition, event, name } = step;
+    let event = &definition.process.element(*event).id;
+    let value = json!({
+        "processDefinitionKey": definition.key.0,
+        "bpmnProcessId": definition.process_id(),
+        "startEventId": event,
+        "processInstanceKey": -1,
+        "messageName": &**name,
+        "correlationKey": "",
+        "messageKey": -1,
+        "variables": {},
+        "tenantId": &*definition.tenant,
+    });
+    ("MESSAGE_START_EVENT_SUBSCRIPTION", intent, derived_key(definition.key, event), value)
+}
+
+fn incident_record(incident: &Incident, element_ref: &ElementRef, intent: &'static str) -> Content {
     let value = json!({
         "errorType": incident.kind.name(),
         "errorMessage": incident.message,
         "bpmnProcessId": element_ref.definition.process_id(),
         "processDefinitionKey": element_ref.definition.key.0,
         "processInstanceKey": element_ref.process_instance.0,
-        "elementId": element_ref.definition.process.element(element_ref.element).id,
+        "rootProcessInstanceKey": element_ref.root.0,
+        "elementId": element_ref.element_id(),
         "elementInstanceKey": element_ref.key.0,
         "jobKey": incident.job.map_or(-1, |job| job.0),
         "variableScopeKey": incident.variable_scope.0,
@@ -305,7 +325,7 @@ fn incident_record(incident: &Incident, element_ref: &ElementRef, resolved: bool
         "callingElementPath": [],
         "tenantId": &*element_ref.definition.tenant,
     });
-    ("INCIDENT", if resolved { "RESOLVED" } else { "CREATED" }, incident.key, value)
+    ("INCIDENT", intent, incident.key, value)
 }
 
 fn subscription_record(it: &Subscription, state: &'static str, message: Option<Key>) -> Content {
@@ -321,67 +341,6 @@ fn subscription_record(it: &Subscription, state: &'static str, message: Option<K
         "tenantId": &*it.address.tenant,
     });
     ("MESSAGE_SUBSCRIPTION", state, it.key, value)
-}
-
-fn resource(it: &Resource) -> Vec<Content> {
-    if it.kind == ResourceKind::Rpa {
-        let value = json!({
-            "resourceId": it.id,
-            "version": it.version,
-            "versionTag": it.version_tag.as_deref().unwrap_or_default(),
-            "resourceKey": it.key.0,
-            "resourceName": it.resource_name,
-            "resourceProp": String::from_utf8_lossy(&it.content),
-            "checksum": base64(&it.checksum),
-            "duplicate": false,
-            "deploymentKey": it.deployment_key.0,
-            "tenantId": &*it.tenant,
-        });
-        return vec![("RESOURCE", "CREATED", it.key, value)];
-    }
-    let Some(graph) = it.graph() else {
-        let value = json!({
-            "formId": it.id,
-            "version": it.version,
-            "versionTag": it.version_tag.as_deref().unwrap_or_default(),
-            "formKey": it.key.0,
-            "resourceName": it.resource_name,
-            "resource": base64(&it.content),
-            "checksum": base64(&it.checksum),
-            "duplicate": false,
-            "deploymentKey": it.deployment_key.0,
-            "tenantId": &*it.tenant,
-        });
-        return vec![("FORM", "CREATED", it.key, value)];
-    };
-    let file = json!({
-        "decisionRequirementsId": it.id,
-        "decisionRequirementsName": graph.name,
-        "decisionRequirementsVersion": it.version,
-        "decisionRequirementsKey": it.key.0,
-        "namespace": graph.namespace,
-        "resourceName": it.resource_name,
-        "resource": base64(&it.content),
-        "checksum": base64(&it.checksum),
-        "duplicate": false,
-        "tenantId": &*it.tenant,
-    });
-    let decisions = graph.decisions.iter().zip(&it.decisions).map(|(decision, (key, version))| {
-        let value = json!({
-            "decisionId": decision.id,
-            "decisionName": decision.name,
-            "version": version,
-            "versionTag": decision.version_tag.as_deref().unwrap_or_default(),
-            "decisionKey": key.0,
-            "decisionRequirementsId": it.id,
-            "decisionRequirementsKey": it.key.0,
-            "duplicate": false,
-            "deploymentKey": it.deployment_key.0,
-            "tenantId": &*it.tenant,
-        });
-        ("DECISION", "CREATED", *key, value)
-    });
-    std::iter::once(("DECISION_REQUIREMENTS", "CREATED", it.key, file)).chain(decisions).collect()
 }
 
 fn decision(key: Key, it: &DecisionEvaluationRecord) -> Content {

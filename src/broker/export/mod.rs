@@ -4,8 +4,9 @@
 //! the same lines in requests, and `opensearch:http://…` bulk requests with the index names of
 //! Zeebe's own exporter. Each target has a thread. Delivery is in order and at least once.
 
+mod deployed;
 mod file;
-mod json;
+pub(crate) mod json;
 mod mode;
 mod opensearch;
 mod progress;

@@ -15,8 +15,10 @@ mod batches;
 mod caller;
 mod change;
 mod cluster_variables;
+mod collections;
 mod columns;
 mod constants;
+mod deployments;
 mod directory;
 mod directory_tables;
 mod explain;
@@ -54,4 +56,6 @@ pub use progress::{ActionError, BatchAction, Item, Outcome};
 #[cfg(test)]
 pub use request::{ApiRequest, ApiResponse};
 pub use task_listeners::complete as complete_task_listener;
+#[cfg(test)]
+pub use tests::index::Index;
 pub use writer::Retention;

@@ -2,28 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use rusqlite::{Connection, OptionalExtension as _, params};
+use rusqlite::{Connection, params};
 
 use beegate_bpmn::ElementKind;
 
 use super::explain::{gateways, messages, timers, variables};
 use super::row::Row;
 use super::tables::{
-    CORRELATED_MESSAGES, DECISION_DEFINITIONS, DECISION_INSTANCES, DECISION_REQUIREMENTS,
-    ELEMENT_INSTANCES, FORMS, INCIDENTS, JOBS, MESSAGE_SUBSCRIPTIONS, PROCESS_DEFINITIONS,
-    PROCESS_INSTANCES, SEQUENCE_FLOWS, USER_TASKS,
+    CORRELATED_MESSAGES, DECISION_INSTANCES, ELEMENT_INSTANCES, INCIDENTS, JOBS,
+    MESSAGE_SUBSCRIPTIONS, PROCESS_DEFINITIONS, PROCESS_INSTANCES, SEQUENCE_FLOWS, USER_TASKS,
 };
-use super::waits;
+use super::{collections, deployments, waits};
 use beegate_engine::{
-    Change, Definition, ElementRef, Incident, Job, JobState, JobStep, MessageWait, Record,
-    Resource, ResourceKind, Subscription, TaskStep, TriggerStep,
+    Change, ElementRef, Incident, Job, JobStep, MessageWait, Record, Subscription, TaskStep,
+    TriggerStep, derived_key,
 };
 use beegate_feel::{Value, parse_due_date};
 use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::msgpack::json::msgpack_to_json;
 use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord};
-
-const BPMN: &str = "http://www.omg.org/spec/BPMN/20100524/MODEL";
 
 type Written = rusqlite::Result<()>;
 
@@ -87,7 +84,8 @@ pub fn write(database: &Connection, partition: PartitionId, records: &[Record]) 
         }
     }
     ends.retain(|_, (_, state)| !state.is_empty());
-    records.iter().try_for_each(|record| write_one(database, partition, record, &ends))
+    records.iter().try_for_each(|record| write_one(database, partition, record, &ends))?;
+    collections::write(database, records)
 }
 
 fn write_one(
@@ -98,12 +96,16 @@ fn write_one(
 ) -> Written {
     let at = record.at;
     match &record.change {
-        Change::ProcessDeployed(definition) => process(database, definition),
+        Change::ProcessDeployed(definition) => deployments::process(database, definition),
         Change::ProcessDeleted(key) => {
             Row::new(&PROCESS_DEFINITIONS, *key).set("state", "DELETED").change(database)
         }
-        Change::ResourceDeployed(it) => resource(database, it),
-        Change::ResourceDeleted(_) => Ok(()),
+        Change::ResourceDeployed(it) => deployments::resource(database, it),
+        Change::ResourceDeleted(key) => deployments::resource_deleted(database, *key),
+        Change::Deployed(_)
+        | Change::ItemCollected { .. }
+        | Change::VariablesMigrated { .. }
+        | Change::IncidentMigrated { .. } => Ok(()),
         Change::ElementStepped { element_ref, intent } => match element_ref.element().kind {
             ElementKind::IntermediateCatchEvent(_) if *intent != "ELEMENT_ACTIVATED" => {
                 waits::remove(database, element_ref.key)
@@ -128,7 +130,7 @@ fn write_one(
         Change::Suspended { element_ref, resumed } => {
             suspended(database, at, element_ref.key, *resumed)
         }
-        Change::FlowTaken { scope, flow } => {
+        Change::FlowTaken { scope, flow, .. } => {
             let id = &scope.definition.process.flow(*flow).id;
             Row::new(&SEQUENCE_FLOWS, format!("{}_{id}", scope.process_instance))
                 .at(scope)
@@ -146,7 +148,7 @@ fn write_one(
         Change::Trigger(step) => {
             timers::write(database, step)?;
             messages::write(database, at, step)?;
-            started_by_message(database, partition, at, step)
+            start_event(database, partition, at, step)
         }
         Change::UserTask(step) => user_task(database, at, step),
         Change::Incident { incident, element_ref, resolved } => {
@@ -164,69 +166,6 @@ fn write_one(
         }
         Change::DecisionEvaluated { key, record } => evaluated(database, *key, at, record),
     }
-}
-
-fn process(database: &Connection, it: &Definition) -> Written {
-    let start_form = start_form(it);
-    Row::new(&PROCESS_DEFINITIONS, it.key)
-        .set("processDefinitionId", it.process_id())
-        .set("name", it.process.name.as_deref())
-        .set("resourceName", &*it.resource_name)
-        .set("version", it.version)
-        .set("versionTag", it.process.version_tag.as_deref())
-        .set("tenantId", &*it.tenant)
-        .set("hasStartForm", start_form.is_some())
-        .set("startForm", start_form)
-        .set("state", "ACTIVE")
-        .set("xml", String::from_utf8_lossy(&it.resource).into_owned())
-        .put(database)
-}
-
-/// The id of a process's start form.
-pub fn start_form(it: &Definition) -> Option<String> {
-    let text = beegate_xml::decode(&it.resource).ok()?;
-    let document = beegate_xml::parse(&text).ok()?;
-    let process = document.descendants().find(|node| {
-        node.has_tag_name((BPMN, "process")) && node.attribute("id") == Some(it.process_id())
-    })?;
-    let starts = process.children().filter(|node| node.has_tag_name((BPMN, "startEvent")));
-    let mut parts = starts.flat_map(|start| start.descendants());
-    let form = parts.find(|node| node.tag_name().name() == "formDefinition")?;
-    form.attribute("formId").map(str::to_owned)
-}
-
-fn resource(database: &Connection, it: &Resource) -> Written {
-    let content = String::from_utf8_lossy(&it.content).into_owned();
-    if it.kind == ResourceKind::Form {
-        return Row::new(&FORMS, it.key)
-            .set("formId", &*it.id)
-            .set("version", it.version)
-            .set("schema", content)
-            .set("tenantId", &*it.tenant)
-            .put(database);
-    }
-    let Some(graph) = it.graph() else { return Ok(()) };
-    Row::new(&DECISION_REQUIREMENTS, it.key)
-        .set("decisionRequirementsId", &*it.id)
-        .set("decisionRequirementsName", &*graph.name)
-        .set("version", it.version)
-        .set("resourceName", &*it.resource_name)
-        .set("tenantId", &*it.tenant)
-        .set("xml", content)
-        .put(database)?;
-    for (decision, (key, version)) in graph.decisions.iter().zip(&it.decisions) {
-        Row::new(&DECISION_DEFINITIONS, *key)
-            .set("decisionDefinitionId", &*decision.id)
-            .set("name", &*decision.name)
-            .set("version", *version)
-            .set("decisionRequirementsId", &*it.id)
-            .set("decisionRequirementsKey", it.key)
-            .set("decisionRequirementsName", &*graph.name)
-            .set("decisionRequirementsVersion", it.version)
-            .set("tenantId", &*it.tenant)
-            .put(database)?;
-    }
-    Ok(())
 }
 
 fn element_began(
@@ -249,7 +188,7 @@ fn element_began(
             .put(database);
     }
     let parent = element_ref.caller.map(|(_, parent)| parent);
-    let root = parent.map(|parent| root(database, parent)).transpose()?;
+
     let (tags, business_id) = match element_ref.names.as_deref() {
         Some(names) => (list(&names.tags), some(&names.business_id)),
         None => (list(&[]), None),
@@ -261,7 +200,7 @@ fn element_began(
         .set("state", end.map_or("ACTIVE", |(_, state)| state))
         .set("parentProcessInstanceKey", parent)
         .set("parentElementInstanceKey", element_ref.caller.map(|(element, _)| element))
-        .set("rootProcessInstanceKey", root.unwrap_or(element_ref.key))
+        .set("rootProcessInstanceKey", element_ref.root)
         .set("tags", tags)
         .put(database)
 }
@@ -276,51 +215,15 @@ fn with_definition(element_ref: &ElementRef) -> Row {
         .set("processDefinitionVersionTag", process.version_tag.as_deref())
 }
 
-fn root(database: &Connection, process_instance: Key) -> rusqlite::Result<Key> {
-    let sql =
-        "SELECT rootProcessInstanceKey FROM \"process-instances\" WHERE processInstanceKey = ?";
-    let mut select = database.prepare_cached(sql)?;
-    let found = select.query_row(params![process_instance.0], |row| row.get(0)).optional()?;
-    Ok(found.map_or(process_instance, Key))
-}
-
-/// The updates of what a migrated element instance waits for. Ended jobs and resolved incidents keep
-/// their definition.
-const MIGRATIONS: [&str; 5] = [
-    "UPDATE jobs SET processDefinitionId = :id, processDefinitionKey = :definition, \
-     elementId = :element WHERE processInstanceKey = :instance AND elementInstanceKey = :key \
-     AND endTime IS NULL",
-    "UPDATE incidents SET processDefinitionId = :id, processDefinitionKey = :definition, \
-     elementId = :element WHERE processInstanceKey = :instance AND elementInstanceKey = :key \
-     AND state = 'ACTIVE'",
-    "UPDATE \"user-tasks\" SET processDefinitionId = :id, processDefinitionKey = :definition, \
-     processDefinitionVersion = :version, processName = :process, elementId = :element, \
-     name = :name WHERE processInstanceKey = :instance AND elementInstanceKey = :key",
-    "UPDATE \"message-subscriptions\" SET processDefinitionId = :id \
-     WHERE processInstanceKey = :instance AND elementInstanceKey = :key",
-    "UPDATE waits SET processDefinitionKey = :definition WHERE elementInstanceKey = :key",
-];
-
+/// Updates the open incidents and message waits of a migrated element instance.
 fn migrate_dependents(database: &Connection, element_ref: &ElementRef) -> Written {
-    let definition = &element_ref.definition;
-    let (id, element) = (definition.process_id(), element_ref.element_id());
-    let values: [(&str, &dyn rusqlite::ToSql); 8] = [
-        (":id", &id),
-        (":definition", &definition.key.0),
-        (":version", &definition.version),
-        (":process", &definition.process.name),
-        (":element", &element),
-        (":name", &element_ref.element().name),
-        (":instance", &element_ref.process_instance.0),
-        (":key", &element_ref.key.0),
-    ];
-    for sql in MIGRATIONS {
-        // SQLite rejects a parameter that the statement does not have.
-        let used: Vec<(&str, &dyn rusqlite::ToSql)> =
-            values.iter().copied().filter(|(name, _)| sql.contains(*name)).collect();
-        database.prepare_cached(sql)?.execute(used.as_slice())?;
-    }
-    Ok(())
+    let (definition, key) = (&element_ref.definition, element_ref.key.0);
+    let incidents = "UPDATE incidents SET processDefinitionId = ?, processDefinitionKey = ?, \
+        elementId = ? WHERE elementInstanceKey = ? AND state = 'ACTIVE'";
+    let values = params![definition.process_id(), definition.key.0, element_ref.element_id(), key];
+    database.prepare_cached(incidents)?.execute(values)?;
+    let waits = "UPDATE waits SET processDefinitionKey = ? WHERE elementInstanceKey = ?";
+    database.prepare_cached(waits)?.execute(params![definition.key.0, key]).map(drop)
 }
 
 fn migrated(database: &Connection, element_ref: &ElementRef) -> Written {
@@ -347,15 +250,18 @@ fn job_changed(database: &Connection, at: Millis, job: &Job, step: JobStep) -> W
     let it = job.to_record(Document::empty());
     let state = match step {
         JobStep::Created => Some("CREATED"),
-        JobStep::Activatable if job.state == JobState::Activated => Some("TIMED_OUT"),
-        JobStep::Activated | JobStep::Activatable => None,
-        JobStep::Updated => Some("RETRIES_UPDATED"),
+        JobStep::TimedOut => Some("TIMED_OUT"),
+        JobStep::Activated | JobStep::Recurred | JobStep::Caught => None,
+        JobStep::RetriesUpdated => Some("RETRIES_UPDATED"),
+        JobStep::TimeoutUpdated => Some("TIMEOUT_UPDATED"),
+        JobStep::PriorityUpdated => Some("PRIORITY_UPDATED"),
+        JobStep::Migrated => Some("MIGRATED"),
         JobStep::Failed => Some("FAILED"),
         JobStep::ErrorThrown => Some("ERROR_THROWN"),
         JobStep::Completed => Some("COMPLETED"),
         JobStep::Canceled => Some("CANCELED"),
     };
-    let ended = matches!(step, JobStep::Completed | JobStep::Canceled);
+    let ended = matches!(step, JobStep::Completed | JobStep::Canceled | JobStep::Caught);
     let mut row = Row::new(&JOBS, job.key)
         .of(&job.definition)
         .set("processInstanceKey", job.process_instance)
@@ -376,9 +282,7 @@ fn job_changed(database: &Connection, at: Millis, job: &Job, step: JobStep) -> W
     if let Some(state) = state {
         row = row.set("state", state);
     }
-    // The removal of a job after its error is not a second failure.
-    let throws = step == JobStep::ErrorThrown && job.state != JobState::ErrorThrown;
-    if throws || step == JobStep::Failed {
+    if matches!(step, JobStep::Failed | JobStep::ErrorThrown) {
         job_failed(database, at, job, &it)?;
     }
     if step == JobStep::Created {
@@ -396,7 +300,7 @@ fn job_failed(database: &Connection, at: Millis, job: &Job, it: &JobRecord) -> W
 }
 
 fn user_task(database: &Connection, at: Millis, step: &TaskStep) -> Written {
-    let TaskStep { task, state, tags, denial, .. } = step;
+    let TaskStep { task, state, owner, denial, .. } = step;
     if let Some((job, reason)) = denial {
         Row::new(&JOBS, *job)
             .set("isDenied", true)
@@ -425,7 +329,7 @@ fn user_task(database: &Connection, at: Millis, step: &TaskStep) -> Written {
         .set("formKey", task.form)
         .set("customHeaders", json(&task.headers))
         .set("priority", task.priority)
-        .set("tags", list(tags))
+        .set("tags", list(&owner.tags))
         .put(database)
 }
 
@@ -448,7 +352,7 @@ fn incident_changed(
         .set("elementId", element_ref.element_id())
         .set("elementInstanceKey", element_ref.key)
         .set("jobKey", incident.job)
-        .set("root", root(database, element_ref.process_instance)?)
+        .set("root", element_ref.root)
         .put(database)
 }
 
@@ -477,6 +381,9 @@ fn subscribed(
         .set("messageName", &*it.address.name)
         .set("correlationKey", &*it.address.correlation_key)
         .set("tenantId", &*it.address.tenant);
+    if state == "MIGRATED" {
+        return row.change(database);
+    }
     // A correlated subscription stays `CORRELATED` when it is closed.
     if state != "DELETED" || it.correlating.is_some() {
         row = row.set("messageSubscriptionState", state);
@@ -508,14 +415,17 @@ fn correlated(
         .put(database)
 }
 
-/// Indexes the correlation to a start event. Its subscription has no key, so the definition's stands
-/// in. It has no element instance either, so `waits` lists it under the negated instance key.
-fn started_by_message(
+/// Indexes the subscription of a start event, or a correlation to it. That has no element instance,
+/// so `waits` lists it under the negated instance key.
+fn start_event(
     database: &Connection,
     partition: PartitionId,
     at: Millis,
     step: &TriggerStep,
 ) -> Written {
+    if let TriggerStep::StartSubscription(step) = step {
+        return deployments::start_subscription(database, at, step);
+    }
     let TriggerStep::Start { message, definition, process_instance, event } = step else {
         return Ok(());
     };
@@ -531,7 +441,7 @@ fn started_by_message(
         .set("partitionId", i32::from(partition.0))
         .set("processDefinitionId", definition.process_id())
         .set("processInstanceKey", *process_instance)
-        .set("subscriptionKey", definition.key)
+        .set("subscriptionKey", derived_key(definition.key, event))
         .set("tenantId", &*address.tenant)
         .put(database)
 }

@@ -14,7 +14,7 @@ use super::tables::{ALL, FORMS, INCIDENTS, SEQUENCE_FLOWS, VARIABLES};
 use super::{batches, cluster_variables, directory, incidents, statistics, visibility, waits};
 
 /// Collections that the embedded broker does not have. Searches on them are empty.
-const EMPTY: [&str; 4] = ["agent-definitions", "agent-instances", "audit-logs", "resources"];
+const EMPTY: [&str; 2] = ["agent-instances", "audit-logs"];
 
 /// Executes a request.
 pub fn respond(database: &Connection, request: &ApiRequest) -> ApiResponse {

@@ -163,7 +163,7 @@ fn by_subscriptions(filter: &Map<String, Json>) -> Result<Rows<'static>, Invalid
         "SELECT t.processDefinitionId, t.tenantId, {} AS processDefinitionKey, \
          count(DISTINCT t.processInstanceKey) AS processInstancesWithActiveSubscriptions, \
          count(*) AS activeSubscriptions FROM \"message-subscriptions\" t \
-         WHERE t.messageSubscriptionState = 'CREATED' AND {} GROUP BY 3",
+         WHERE t.messageSubscriptionState = 'CREATED' AND t.startEventId IS NULL AND {} GROUP BY 3",
         definition.unwrap_or_default(),
         requested.sql
     );

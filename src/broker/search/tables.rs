@@ -22,16 +22,44 @@ const BUSINESS_ID: Column = text("businessId").computed(
     "SELECT p.businessId FROM \"process-instances\" p WHERE p.processInstanceKey = t.processInstanceKey",
 );
 
-/// The catch event of a subscription and its definition. They come from another partition than the
-/// rest of the row. A start event is listed under the negated key of the instance that it started.
-const AWAITED_BY: Column = text("elementId").computed(
-    "SELECT w.elementId FROM waits w WHERE w.messageName = t.messageName AND \
-     w.elementInstanceKey = coalesce(t.elementInstanceKey, -t.processInstanceKey)",
-);
-const AWAITED_IN: Column = key("processDefinitionKey").computed(
-    "SELECT w.processDefinitionKey FROM waits w WHERE w.messageName = t.messageName AND \
-     w.elementInstanceKey = coalesce(t.elementInstanceKey, -t.processInstanceKey)",
-);
+/// SQL for a column of the wait that belongs to a subscription. It comes from another partition
+/// than the rest of the row. A start event is listed under the negated key of the instance that it
+/// started.
+macro_rules! of_wait {
+    ($column:literal) => {
+        concat!(
+            "(SELECT w.",
+            $column,
+            " FROM waits w WHERE w.messageName = t.messageName AND \
+             w.elementInstanceKey = coalesce(t.elementInstanceKey, -t.processInstanceKey))"
+        )
+    };
+}
+
+/// SQL that selects from the definition `d` of a message subscription, and further tables.
+macro_rules! of_definition {
+    ($select:literal, $join:literal, $($condition:expr),*) => {
+        concat!(
+            "SELECT ", $select, " FROM \"process-definitions\" d", $join,
+            " WHERE d.processDefinitionKey = coalesce(t.startDefinitionKey, ",
+            of_wait!("processDefinitionKey"), ")", $($condition),*
+        )
+    };
+}
+
+/// SQL that selects from the `zeebe:properties` `p` of a message subscription's element.
+macro_rules! of_properties {
+    ($select:literal, $condition:literal) => {
+        of_definition!(
+            $select,
+            ", json_each(d.elementProperties) e, json_each(e.value) p",
+            " AND e.key = coalesce(t.startEventId, ",
+            of_wait!("elementId"),
+            ") AND ",
+            $condition
+        )
+    };
+}
 
 /// Processes.
 pub static PROCESS_DEFINITIONS: Table = Table {
@@ -48,6 +76,7 @@ pub static PROCESS_DEFINITIONS: Table = Table {
         flag("hasStartForm"),
         constant("state", constants::DEFINITION_STATE),
         text("startForm").visibility(Visibility::Never),
+        text("elementProperties").visibility(Visibility::Never),
         text("xml").visibility(Visibility::Never),
     ],
     indices: &["processDefinitionId"],
@@ -235,10 +264,18 @@ pub static MESSAGE_SUBSCRIPTIONS: Table = Table {
     columns: &[
         key("messageSubscriptionKey"),
         text("processDefinitionId"),
-        AWAITED_IN,
+        key("processDefinitionKey").computed(concat!(
+            "coalesce(t.startDefinitionKey, ",
+            of_wait!("processDefinitionKey"),
+            ")"
+        )),
         key("processInstanceKey"),
         ROOT,
-        AWAITED_BY,
+        text("elementId").computed(concat!(
+            "coalesce(t.startEventId, ",
+            of_wait!("elementId"),
+            ")"
+        )),
         key("elementInstanceKey"),
         constant("messageSubscriptionState", constants::SUBSCRIPTION_STATE),
         date("lastUpdatedDate"),
@@ -246,20 +283,18 @@ pub static MESSAGE_SUBSCRIPTIONS: Table = Table {
         text("correlationKey"),
         BUSINESS_ID,
         constant("messageSubscriptionType", constants::SUBSCRIPTION_TYPE)
-            .computed("'PROCESS_EVENT'"),
-        text("processDefinitionName").computed(
-            "SELECT p.processDefinitionName FROM \"process-instances\" p \
-             WHERE p.processInstanceKey = t.processInstanceKey",
-        ),
-        number("processDefinitionVersion").computed(
-            "SELECT p.processDefinitionVersion FROM \"process-instances\" p \
-             WHERE p.processInstanceKey = t.processInstanceKey",
-        ),
-        // Connectors do not run here.
+            .computed("iif(t.startEventId IS NULL, 'PROCESS_EVENT', 'START_EVENT')"),
+        text("processDefinitionName").computed(of_definition!("d.name", "",)),
+        number("processDefinitionVersion").computed(of_definition!("d.version", "",)),
         json("extensionProperties").computed("'{}'"),
-        json("toolProperties").computed("'{}'"),
-        text("toolName").computed("NULL"),
-        text("inboundConnectorType").computed("NULL"),
+        json("toolProperties").computed(of_properties!(
+            "json_group_object(p.key, p.value)",
+            "p.key <> 'inbound.type'"
+        )),
+        text("toolName").computed(of_properties!("p.value", "p.key = 'io.camunda.tool:name'")),
+        text("inboundConnectorType").computed(of_properties!("p.value", "p.key = 'inbound.type'")),
+        key("startDefinitionKey").visibility(Visibility::Never),
+        text("startEventId").visibility(Visibility::Never),
         text("tenantId"),
     ],
     indices: &["processInstanceKey", "elementInstanceKey", "messageName, correlationKey"],
@@ -273,13 +308,13 @@ pub static CORRELATED_MESSAGES: Table = Table {
         text("place").visibility(Visibility::Never),
         text("correlationKey"),
         date("correlationTime"),
-        AWAITED_BY,
+        text("elementId").computed(of_wait!("elementId")),
         key("elementInstanceKey"),
         key("messageKey"),
         text("messageName"),
         number("partitionId"),
         text("processDefinitionId"),
-        AWAITED_IN,
+        key("processDefinitionKey").computed(of_wait!("processDefinitionKey")),
         key("processInstanceKey"),
         ROOT,
         key("subscriptionKey"),
@@ -361,6 +396,40 @@ pub static FORMS: Table = Table {
     indices: &["formId"],
 };
 
+/// RPA scripts and other files.
+pub static RESOURCES: Table = Table {
+    name: "resources",
+    key: "resourceKey",
+    columns: &[
+        key("resourceKey"),
+        text("resourceId"),
+        text("resourceName"),
+        number("version"),
+        text("versionTag"),
+        key("deploymentKey").visibility(Visibility::SortAndFilter),
+        text("tenantId"),
+    ],
+    indices: &[],
+};
+
+/// The elements with a `zeebe:agentDefinition`.
+pub static AGENT_DEFINITIONS: Table = Table {
+    name: "agent-definitions",
+    key: "agentDefinitionKey",
+    columns: &[
+        key("agentDefinitionKey"),
+        text("agentType"),
+        text("name"),
+        text("elementId"),
+        text("processDefinitionId"),
+        key("processDefinitionKey"),
+        number("processDefinitionVersion"),
+        text("processDefinitionVersionTag"),
+        text("tenantId"),
+    ],
+    indices: &[],
+};
+
 /// Flows that were taken.
 pub static SEQUENCE_FLOWS: Table = Table {
     name: "sequence-flows",
@@ -428,7 +497,7 @@ pub static BATCH_OPERATION_ITEMS: Table = Table {
 };
 
 /// All collections.
-pub static ALL: [&Table; 28] = [
+pub static ALL: [&Table; 30] = [
     &PROCESS_DEFINITIONS,
     &PROCESS_INSTANCES,
     &ELEMENT_INSTANCES,
@@ -442,6 +511,8 @@ pub static ALL: [&Table; 28] = [
     &DECISION_DEFINITIONS,
     &DECISION_INSTANCES,
     &FORMS,
+    &RESOURCES,
+    &AGENT_DEFINITIONS,
     &SEQUENCE_FLOWS,
     &BATCH_OPERATIONS,
     &BATCH_OPERATION_ITEMS,

@@ -35,6 +35,10 @@ INTENDED_DIFFERENCES: dict = {
         "the embedded broker times a job out at its deadline, not at the next full second",
         {"code": "FAILED_PRECONDITION"},
     ),
+    "grpc/02-deploy/unknown extension": ("any file can be deployed, as in 8.10", {"code": "OK"}),
+    "rest/02-deployments/unknown extension": (
+        "any file can be deployed, as in 8.10", {"status": 200}
+    ),
     "rest/01-get/status (8.8)": ("served, as in 8.8", {"status": 204, "body_text": ""}),
     "rest/01-get/authentication/me (8.8)": ("served, as in 8.8", {"status": 200}),
     "rest/01-get/topology with vendor accept string keys": (

@@ -10,7 +10,7 @@ import { due, since } from './times.js';
 
 const LIMIT = 50;
 /** States of jobs that are not done yet. */
-export const OPEN = { $in: ['CREATED', 'TIMED_OUT', 'RETRIES_UPDATED', 'FAILED'] };
+export const OPEN = { $in: ['CREATED', 'TIMED_OUT', 'RETRIES_UPDATED', 'TIMEOUT_UPDATED', 'PRIORITY_UPDATED', 'MIGRATED', 'FAILED'] };
 /** The job type of user tasks that are implemented by job workers. */
 export const USER_TASK_TYPE = 'io.camunda.zeebe:userTask';
 

@@ -42,14 +42,15 @@ pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     // The resources of one deployment are versioned together: if one changed, all get a new
     // version.
     let same = candidates.iter().all(|candidate| candidate.duplicate_of.is_some());
-    if same && others.iter().all(|candidate| candidate.duplicate_of.is_some()) {
+    let is_duplicate = same && others.iter().all(|candidate| candidate.duplicate_of.is_some());
+    let tenant = Arc::from(record.tenant_id.as_str());
+    if is_duplicate {
         let duplicates = candidates.iter().filter_map(|c| c.duplicate_of.as_deref());
         record.processes_metadata = duplicates.map(|known| metadata(known, true)).collect();
         for known in others.iter().filter_map(|candidate| candidate.duplicate_of.as_deref()) {
             resource_files::describe(tx, &mut record, known, true);
         }
     } else {
-        let tenant = Arc::from(record.tenant_id.as_str());
         let added = add(tx, candidates, deployment_key, &tenant);
         record.processes_metadata = added.iter().map(|added| metadata(added, false)).collect();
         let resources = resource_files::add(tx, others, deployment_key, &tenant);
@@ -64,7 +65,19 @@ pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
             distribute(tx, &RemoteCommand::AddDefinitions(added));
         }
     }
+    let resources = keys(&record);
+    tx.emit(Event::Deployed { key: deployment_key, tenant, resources, is_duplicate });
     event(deployment_key, ValueType::Deployment, deployment::CREATED, &record)
+}
+
+/// The keys of the processes and other resources in a response.
+fn keys(record: &DeploymentRecord) -> Vec<Key> {
+    let processes = record.processes_metadata.iter().map(|it| it.process_definition_key);
+    let graphs =
+        record.decision_requirements_metadata.iter().map(|it| it.decision_requirements_key);
+    let forms = record.form_metadata.iter().map(|it| it.form_key);
+    let others = record.resource_metadata.iter().map(|it| it.resource_key);
+    processes.chain(graphs).chain(forms).chain(others).map(Key).collect()
 }
 
 /// Parses all resources and reports all their errors at once.
@@ -120,7 +133,7 @@ fn parse(
 ) -> Result<Vec<(Process, [u8; 16])>, String> {
     let name = &resource.resource_name;
     let content: &[u8] = &resource.resource.0;
-    if name.ends_with(".bpmn") || name.ends_with(".bpmn20.xml") {
+    if resource_files::is_bpmn(resource) {
         let checksum: [u8; 16] = Md5::digest(content).into();
         let processes = beegate_bpmn::parse_as(content, tx.config.release)
             .map_err(|error| format!("\n'{name}': {error}"))?;
@@ -161,7 +174,11 @@ fn links(element: &Element) -> Vec<Link<'_>> {
         }
         ElementKind::JobTask(task) => {
             let linked = task.linked_resources.iter();
-            linked.map(|link| (Some(ResourceKind::Rpa), &link.id, &link.binding)).collect()
+            linked
+                .map(|link| {
+                    (Some(ResourceKind::linked_as(&link.resource_type)), &link.id, &link.binding)
+                })
+                .collect()
         }
         _ => Vec::new(),
     }
@@ -181,7 +198,7 @@ fn check_bindings(processes: &[Candidate], others: &[OtherCandidate], problems: 
                         let what = match kind {
                             ResourceKind::Decisions => "decision",
                             ResourceKind::Form => "form",
-                            ResourceKind::Rpa => "resource",
+                            ResourceKind::Generic => "resource",
                         };
                         (what, others.iter().any(|other| other.provides(kind, id)))
                     }

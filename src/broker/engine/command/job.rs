@@ -100,7 +100,7 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         let plan = element::plan_ad_hoc(tx, scope, &result.activate_elements, done, cancel_rest)
             .or_else(|problem| result_refused(&job, &problem))?;
         removed(tx, &job, named);
-        scope::set_local(tx, scope, variables);
+        scope::propagate(tx, scope, variables);
         element::execute_ad_hoc_plan(tx, scope, plan);
         return job_event(&job, record.variables, intents::COMPLETED);
     }
@@ -227,6 +227,19 @@ fn uncaught(tx: &mut Transaction<'_>, job: &Job) {
     incident::raise(tx, job.element_instance, kind, message, Some(job.key));
 }
 
+/// The job of an update. Operators update jobs without a lease token, but a given one must be current.
+fn updatable<'a>(
+    tx: &'a Transaction<'_>,
+    command: &CommandInput,
+    record: &JobRecord,
+) -> Result<&'a Job, Refusal> {
+    let job = existing(tx, command, "update")?;
+    if !record.job_lease_token.is_empty() && !job.lease.is_empty() {
+        check_lease(job, &record.job_lease_token)?;
+    }
+    Ok(job)
+}
+
 fn check_retries(key: Key, retries: i32) -> Result<(), Refusal> {
     if retries > 0 {
         return Ok(());
@@ -252,7 +265,7 @@ fn check_active(job: &Job) -> Result<(), Refusal> {
 /// JOB UPDATE_RETRIES.
 pub fn update_retries(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = JobRecord::from_bytes(&command.value)?;
-    let key = existing(tx, command, "update")?.key;
+    let key = updatable(tx, command, &record)?.key;
     check_retries(key, record.retries)?;
     let changes = Changes { retries: Some(record.retries), ..Changes::default() };
     updated(tx, key, changes, intents::RETRIES_UPDATED)
@@ -261,7 +274,7 @@ pub fn update_retries(tx: &mut Transaction<'_>, command: &CommandInput) -> Proce
 /// JOB UPDATE_TIMEOUT.
 pub fn update_timeout(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = JobRecord::from_bytes(&command.value)?;
-    let job = existing(tx, command, "update")?;
+    let job = updatable(tx, command, &record)?;
     check_active(job)?;
     let changes = Changes { timeout: Some(record.timeout), ..Changes::default() };
     updated(tx, job.key, changes, intents::TIMEOUT_UPDATED)
@@ -270,7 +283,7 @@ pub fn update_timeout(tx: &mut Transaction<'_>, command: &CommandInput) -> Proce
 /// JOB UPDATE: those of retries, timeout and priority that the changed attributes list.
 pub fn update(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = JobRecord::from_bytes(&command.value)?;
-    let job = existing(tx, command, "update")?;
+    let job = updatable(tx, command, &record)?;
     let changes = |name: &str| record.changed_attributes.iter().any(|changed| changed == name);
     let (retries, timeout) = (changes("retries"), changes("timeout"));
     if retries {

@@ -84,7 +84,10 @@ fn take(
     let overhead = BATCH_OVERHEAD_BYTES + command_bytes;
     let mut batch = Batch { keys: Vec::new(), jobs: Vec::new(), oversized: None, truncated: false };
     let tenants = tenants(requested, &access.tenants);
-    let permitted = |job: &Job| access.allows(UPDATE_INSTANCE, job.definition.process_id());
+    let permitted = |job: &Job| {
+        access.allows(UPDATE_INSTANCE, job.definition.process_id())
+            && (with_lease || !job.needs_lease())
+    };
     let mut bytes = overhead;
     for key in tx.state.jobs.activatable(&requested.job_type, &tenants, max, permitted) {
         let Some(job) = tx.state.jobs.get(key) else { continue };

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::outcome::{Outcome, Processed, check_size, event, reject};
 use crate::api::CommandInput;
+use crate::change::Change;
 use crate::correlation;
 use crate::element;
-use crate::records::Change;
 use crate::state::{Address, Event, Message, entries};
 use crate::transaction::Transaction;
 use beegate_model::intent::message;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::element;
-use crate::state::{Definition, ElementInstance, MigrationPlan, Phase, State, Step};
+use crate::state::{Definition, ElementInstance, MigrationPlan, Part, Phase, State, Step};
 use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex};
 use beegate_model::RejectionType::{self, InvalidArgument, InvalidState};
 
@@ -25,6 +25,7 @@ impl Rules<'_> {
     /// Checks that an element instance can be migrated, with its catch events and waiting tokens.
     pub fn check(&self, instance: &ElementInstance) -> Checked {
         let source = instance.definition.process.element(instance.element);
+        is_supported(instance, source).map_err(|problem| (InvalidState, problem))?;
         let Some(index) = self.plan.elements.get(&instance.element).copied() else {
             let problem = format!(
                 "no mapping instruction defined for active element with id '{}'. Elements cannot \
@@ -161,6 +162,27 @@ impl Rules<'_> {
         };
         Err((InvalidArgument, problem))
     }
+}
+
+/// Not every type of element can be migrated while it is active.
+fn is_supported(instance: &ElementInstance, element: &Element) -> Result<(), String> {
+    let is_unsupported = matches!(
+        element.kind,
+        ElementKind::StartEvent(_)
+            | ElementKind::EndEvent(_)
+            | ElementKind::IntermediateThrowEvent(_)
+            | ElementKind::BoundaryEvent(_)
+            | ElementKind::PassTask(_)
+    );
+    if !is_unsupported || instance.part == Part::Body {
+        return Ok(());
+    }
+    Err(format!(
+        "active element with id '{}' has an unsupported type. The migration of a {} is not \
+         supported.",
+        element.id,
+        element.bpmn_element_type()
+    ))
 }
 
 fn same_type(source: &Element, target: &Element) -> Result<(), String> {

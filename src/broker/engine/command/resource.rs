@@ -14,10 +14,11 @@ use beegate_wire::record::{
 /// The intent of the response to RESOURCE FETCH.
 const FETCHED: u8 = 3;
 
-/// RESOURCE FETCH: an RPA script with its metadata.
+/// RESOURCE FETCH: an RPA script or a generic file, with its metadata.
 pub fn fetch(tx: &Transaction<'_>, command: &CommandInput) -> Processed {
     let key = command.key;
-    let found = tx.state.resources.get(key).filter(|resource| resource.kind == ResourceKind::Rpa);
+    let found =
+        tx.state.resources.get(key).filter(|resource| resource.kind == ResourceKind::Generic);
     let Some(resource) = found else {
         let reason = format!("Expected to fetch resource but no resource found with key `{key}`");
         return reject(RejectionType::NotFound, reason);

@@ -1,4 +1,4 @@
-//! The resources of a deployment other than BPMN: decisions, forms and RPA scripts.
+//! The resources of a deployment other than BPMN: decisions, forms, RPA scripts and other files.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use md5::{Digest, Md5};
 use crate::state::{Event, Resource, ResourceKind};
 use crate::transaction::Transaction;
 use beegate_dmn::DecisionRequirements;
-use beegate_model::Key;
+use beegate_model::{Key, Release};
 use beegate_wire::record::{
     Binary, DecisionMetadata, DecisionRequirementsMetadata, DeploymentRecord, DeploymentResource,
     FormMetadata, ResourceMetadata,
@@ -35,13 +35,22 @@ impl Candidate {
         self.kind == kind
             && match kind {
                 ResourceKind::Decisions => self.decisions.iter().any(|decision| decision == id),
-                ResourceKind::Form | ResourceKind::Rpa => self.id == id,
+                ResourceKind::Form | ResourceKind::Generic => self.id == id,
             }
     }
 }
 
-/// Parses a DMN file, a form or a script; `None` for any other file name. `all` are the
-/// deployment's files.
+/// Whether a file is deployed as BPMN. An `.xml` file is if it names the namespace.
+pub fn is_bpmn(file: &DeploymentResource) -> bool {
+    const NAMESPACE: &str = "http://www.omg.org/spec/BPMN/20100524/MODEL";
+    let name = &file.resource_name;
+    name.ends_with(".bpmn")
+        || name.ends_with(".bpmn20.xml")
+        || (name.ends_with(".xml") && String::from_utf8_lossy(&file.resource.0).contains(NAMESPACE))
+}
+
+/// Reads a DMN file, a form, a script or, from 8.10 on, any other file, whose name is then its id.
+/// `None` for BPMN and for what the release does not accept. `all` are the deployment's files.
 pub fn read(
     tx: &Transaction<'_>,
     tenant: &str,
@@ -52,10 +61,13 @@ pub fn read(
         read_decisions(tx, file, library(tx, tenant, file, all))
     } else if file.resource_name.ends_with(".form") {
         read_json(file, ResourceKind::Form)
-    } else if file.resource_name.ends_with(".rpa")
-        && tx.config.release != Some(beegate_model::Release::V8_6)
+    } else if file.resource_name.ends_with(".rpa") && tx.config.release != Some(Release::V8_6) {
+        read_json(file, ResourceKind::Generic)
+    } else if !is_bpmn(file)
+        && !file.resource_name.is_empty()
+        && tx.config.release.is_none_or(|release| release >= Release::V8_10)
     {
-        read_json(file, ResourceKind::Rpa)
+        Ok(candidate(ResourceKind::Generic, file, &file.resource_name))
     } else {
         return None;
     };
@@ -63,7 +75,8 @@ pub fn read(
         let latest = tx.state.resources.latest(found.kind, tenant, &found.id);
         let same = |latest: &&Arc<Resource>| {
             latest.checksum == found.checksum
-                && latest.resource_name == file.resource_name
+                && (found.kind == ResourceKind::Generic
+                    || latest.resource_name == file.resource_name)
                 && latest.library == found.library
         };
         Candidate { duplicate_of: latest.filter(same).cloned(), ..found }
@@ -140,7 +153,7 @@ fn name(kind: ResourceKind) -> &'static str {
     match kind {
         ResourceKind::Decisions => "decision requirements",
         ResourceKind::Form => "form",
-        ResourceKind::Rpa => "resource",
+        ResourceKind::Generic => "resource",
     }
 }
 
@@ -217,7 +230,7 @@ pub fn describe(
 ) {
     let checksum = Binary(Bytes::copy_from_slice(&resource.checksum));
     let tenant_id = resource.tenant.to_string();
-    if resource.kind == ResourceKind::Rpa {
+    if resource.kind == ResourceKind::Generic {
         return record.resource_metadata.push(ResourceMetadata {
             resource_id: resource.id.clone(),
             version: resource.version,

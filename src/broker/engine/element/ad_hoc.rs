@@ -32,7 +32,6 @@ pub fn is_ad_hoc(state: &State, key: Key) -> bool {
 
 /// Enters the sub-process and activates the elements of its active elements collection.
 pub fn begin(tx: &mut Transaction<'_>, context: &Context, model: &AdHoc) -> Result<(), Failure> {
-    describe_elements(tx, context.key, model);
     let elements = elements(tx, context, model)?;
     let job = new_job(tx, context, model)?;
     subscriptions::subscribe(tx, context)?;
@@ -134,7 +133,7 @@ fn replace_job(tx: &mut Transaction<'_>, sub_process: Key, job: Job) {
         return;
     }
     if let Some(key) = container.job {
-        tx.emit(Event::JobRemoved { key, element_instance: sub_process });
+        tx.emit(Event::JobCanceled { key, element_instance: sub_process });
     }
     job_task::create(tx, job);
 }
@@ -157,7 +156,7 @@ pub fn child_completed(tx: &mut Transaction<'_>, child: &Context) -> Result<(), 
     let done = match &model.completion_condition {
         Some(condition) if is_open => {
             let collected = output.as_ref().and_then(|value| collection_with(tx.state, key, value));
-            expression::boolean_after(tx, child.key, collected.as_slice(), condition)?
+            expression::boolean_after(tx, key, collected.as_slice(), condition)?
         }
         _ => false,
     };

@@ -51,6 +51,9 @@ pub fn trigger(
                 lifecycle::activate(tx, event, scope, Vec::new(), Some(variables));
             }
         }
-        _ => lifecycle::terminate(tx, element_instance, Some(occurrence)),
+        ElementKind::BoundaryEvent(_) => {
+            lifecycle::terminate(tx, element_instance, Some(occurrence))
+        }
+        _ => lifecycle::leave_gateway(tx, element_instance, occurrence),
     }
 }

@@ -14,10 +14,9 @@ use beegate_model::Key;
 pub fn register(tx: &mut Transaction<'_>, context: &Context) {
     let Some(scope) = context.scope else { return };
     let process = &context.definition.process;
-    let is_sub_process = matches!(
-        context.element().kind,
-        ElementKind::SubProcess | ElementKind::EventSubProcess | ElementKind::AdHocSubProcess(_)
-    );
+    // What an event sub-process did cannot be compensated once it has ended.
+    let is_sub_process =
+        matches!(context.element().kind, ElementKind::SubProcess | ElementKind::AdHocSubProcess(_));
     if is_sub_process && !tx.state.compensations.of_scope(context.key).is_empty() {
         tx.emit(Event::CompensationsMoved {
             from: context.key,
@@ -64,10 +63,32 @@ pub fn begin(tx: &mut Transaction<'_>, context: &Context, activity: Option<Eleme
         return tx.push(Step::Complete { key: context.key });
     }
     for handler in handlers {
+        pass_boundary_event(tx, context, handler);
         let Some(event) = tx.state.elements.get(context.key) else { return };
         let instance = ElementInstance::inside(event, handler);
         lifecycle::begin(tx, Box::new(instance), Vec::new(), Vec::new());
     }
+}
+
+/// Activates and completes the boundary event that leads to a handler. It has no behaviour.
+fn pass_boundary_event(tx: &mut Transaction<'_>, context: &Context, handler: ElementIndex) {
+    let process = &context.definition.process;
+    let leads_there = |event: &ElementIndex| match &process.element(*event).kind {
+        ElementKind::BoundaryEvent(boundary) => {
+            matches!(boundary.trigger, Trigger::Compensation(target) if target == handler)
+        }
+        _ => false,
+    };
+    let key = tx.new_key();
+    let throw_event = tx.state.elements.get(context.key);
+    let Some((throw_event, event)) = throw_event.zip(process.indices().find(leads_there)) else {
+        return;
+    };
+    let instance = Box::new(ElementInstance { key, ..ElementInstance::inside(throw_event, event) });
+    tx.emit(Event::ElementActivating { instance, consumed: Vec::new() });
+    tx.emit(Event::ElementActivated { key });
+    tx.emit(Event::ElementCompleting { key });
+    tx.emit(Event::ElementCompleted { key });
 }
 
 /// The scopes to compensate: that of the event and, for an event sub-process, the enclosing one

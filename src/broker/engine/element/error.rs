@@ -39,6 +39,8 @@ pub struct Catcher {
     watched: Key,
     /// A boundary event, or the start event of an event sub-process.
     event: ElementIndex,
+    /// Whether the event terminates what runs there.
+    pub interrupts: bool,
 }
 
 /// The event nearest to `thrower` that catches this.
@@ -65,7 +67,12 @@ pub fn find_catcher(tx: &Transaction<'_>, thrower: Key, thrown: Thrown<'_>) -> O
         };
         let found = nearest(inside).or_else(|| nearest(instance.part.boundary_events(element)));
         if let Some(event) = found.filter(|_| instance.phase == Phase::Active) {
-            return Some(Catcher { watched: instance.key, event });
+            let interrupts = match &process.element(event).kind {
+                ElementKind::BoundaryEvent(boundary) => boundary.interrupting,
+                ElementKind::StartEvent(start) => start.interrupting,
+                _ => true,
+            };
+            return Some(Catcher { watched: instance.key, event, interrupts });
         }
         current = elements.get(instance.container()?);
     }

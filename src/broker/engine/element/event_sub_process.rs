@@ -25,7 +25,7 @@ pub fn trigger(tx: &mut Transaction<'_>, scope: Key, occurrence: Occurrence) {
     tx.emit(Event::ScopeInterrupted { key: scope, interruption: occurrence });
     if let Some(key) = job {
         // An interrupted ad-hoc sub-process needs no more decisions from its worker.
-        tx.emit(Event::JobRemoved { key, element_instance: scope });
+        tx.emit(Event::JobCanceled { key, element_instance: scope });
     }
     // The scope's boundary events stay subscribed.
     subscriptions::stop_waiting(tx, scope, |event: ElementIndex| starts.contains(&event));

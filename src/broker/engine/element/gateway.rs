@@ -2,8 +2,8 @@
 
 use super::context::{Context, Failure};
 use super::trace;
+use crate::change::Change;
 use crate::explanation::FlowChoice;
-use crate::records::Change;
 use crate::state::{ElementInstance, IncidentKind};
 use crate::transaction::Transaction;
 use beegate_bpmn::{Branching, Element, ElementKind, FlowIndex};

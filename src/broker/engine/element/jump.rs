@@ -191,14 +191,22 @@ fn enter(
     let context = Context::of(&instance);
     tx.emit(Event::ElementActivating { instance, consumed: Vec::new() });
     scope::set_local(tx, key, variables);
-    let subscribed = subscriptions::subscribe(tx, &context);
+    subscribe_entered(tx, key);
     tx.emit(Event::ElementActivated { key });
     if let ElementKind::AdHocSubProcess(model) = &context.element().kind {
         ad_hoc::describe_elements(tx, key, model);
         ad_hoc::open(tx, key, model);
     }
-    if let Err(Failure { kind, message }) = subscribed {
+    Some(key)
+}
+
+/// Subscribes a sub-process that was entered directly. A failure raises an incident.
+pub fn subscribe_entered(tx: &mut Transaction<'_>, key: Key) {
+    let Some(context) = tx.state.elements.get(key).map(Context::of) else { return };
+    // The other active elements with such an incident are user tasks, which are subscribed.
+    if !matches!(context.element().kind, ElementKind::UserTask(_))
+        && let Err(Failure { kind, message }) = subscriptions::subscribe(tx, &context)
+    {
         incident::raise(tx, key, kind, message, None);
     }
-    Some(key)
 }

@@ -55,9 +55,10 @@ pub fn begin(
     key
 }
 
-/// The context of an instance, if it is in this phase.
+/// The context of an instance, if it is in this phase and not about to be terminated with its scope.
 fn context(tx: &Transaction<'_>, key: Key, phase: Phase) -> Option<Context> {
-    tx.state.elements.get(key).filter(|instance| instance.phase == phase).map(Context::of)
+    let instance = tx.state.elements.get(key).filter(|instance| instance.phase == phase)?;
+    (!instance.scope.is_some_and(|scope| tx.state.is_ending(scope))).then(|| Context::of(instance))
 }
 
 /// Prepares an activating element. A failure raises an incident.
@@ -81,6 +82,9 @@ fn try_prepare(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failur
         process::enter(tx, context);
         return Ok(());
     }
+    if let ElementKind::AdHocSubProcess(model) = &context.element().kind {
+        ad_hoc::describe_elements(tx, context.key, model);
+    }
     if !listener::has_started(tx, context) {
         mapping::apply_inputs(tx, context)?;
     }
@@ -96,32 +100,32 @@ fn start_behaviour(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Fa
         ElementKind::JobTask(task) => {
             let job = job_task::new_job(tx, context, task)?;
             subscriptions::subscribe(tx, context)?;
-            activated(tx, context);
             job_task::create(tx, job);
+            activated(tx, context);
         }
         ElementKind::UserTask(task) if task.native => {
             let task = user_task::new_task(tx, context, task)?;
             subscriptions::subscribe(tx, context)?;
-            activated(tx, context);
             user_task::create(tx, task);
+            activated(tx, context);
         }
         ElementKind::UserTask(task) => {
             let job = job_task::new_user_task_job(tx, context, task)?;
             subscriptions::subscribe(tx, context)?;
-            activated(tx, context);
             job_task::create(tx, job);
+            activated(tx, context);
         }
         ElementKind::DecisionTask(task) => {
-            let result = decision_task::run(tx, context, task)?;
+            let variables = decision_task::run(tx, context, task)?;
             subscriptions::subscribe(tx, context)?;
             activated(tx, context);
-            complete(tx, context.key, result);
+            tx.push(Step::CompleteWith { key: context.key, variables });
         }
         ElementKind::ScriptTask(task) => {
-            let result = script::run(tx, context, task)?;
+            let variables = script::run(tx, context, task)?;
             subscriptions::subscribe(tx, context)?;
             activated(tx, context);
-            complete(tx, context.key, result);
+            tx.push(Step::CompleteWith { key: context.key, variables });
         }
         ElementKind::IntermediateCatchEvent(Trigger::Link) => {
             activated(tx, context);
@@ -179,13 +183,28 @@ pub fn activated(tx: &mut Transaction<'_>, context: &Context) {
 /// Completes an active element with these result variables.
 pub fn complete(tx: &mut Transaction<'_>, key: Key, variables: Entries) {
     let Some(context) = context(tx, key, Phase::Active) else { return };
-    if !matches!(context.part, Part::Body | Part::Flow(_)) {
-        mapping::store_results(tx, &context, variables);
-    }
     tx.emit(Event::ElementCompleting { key });
     // A completing element cannot be interrupted, so its subscriptions are closed.
     subscriptions::unsubscribe(tx, key);
+    if !matches!(context.part, Part::Body | Part::Flow(_)) {
+        mapping::store_results(tx, &context, variables);
+    }
     finish(tx, key);
+}
+
+/// Completes an event-based gateway and activates the event that was triggered. The flow between
+/// them is not taken.
+pub fn leave_gateway(tx: &mut Transaction<'_>, key: Key, occurrence: Occurrence) {
+    let Some(context) = context(tx, key, Phase::Active) else { return };
+    let Some(scope) = context.scope else { return };
+    tx.emit(Event::ElementCompleting { key });
+    subscriptions::unsubscribe(tx, key);
+    tx.emit(Event::ElementCompleted { key });
+    if process::ends_after(tx, context.process_instance, context.index) {
+        return terminate(tx, context.process_instance, None);
+    }
+    activate(tx, occurrence.event, scope, Vec::new(), Some(occurrence.variables));
+    check_scope(tx, scope);
 }
 
 /// Finishes a completing element: applies its outputs and takes its flows. A failure raises an
@@ -257,9 +276,8 @@ fn take(tx: &mut Transaction<'_>, context: &Context, scope: Key, flow: FlowIndex
     }
     let process = &context.definition.process;
     let element = process.flow(flow).target;
-    // Zeebe assigns a key to each taken flow. Skip one too, so that later keys match.
-    tx.new_key();
-    tx.emit(Event::FlowTaken { scope, flow });
+    let key = Some(tx.new_key());
+    tx.emit(Event::FlowTaken { scope, flow, key });
     let target = process.element(element);
     if inclusive_join::is_inclusive_join(target) {
         return tx.push(Step::Join { element, scope });

@@ -25,7 +25,13 @@ pub fn resources(
     links: &[LinkedResource],
 ) -> Result<String, Failure> {
     let entry = |link: &LinkedResource| {
-        let key = resolve(tx, context, ResourceKind::Rpa, &link.id, &link.binding)?;
+        let key = resolve(
+            tx,
+            context,
+            ResourceKind::linked_as(&link.resource_type),
+            &link.id,
+            &link.binding,
+        )?;
         Ok(serde_json::json!({
             "resourceKey": key.to_string(),
             "resourceType": link.resource_type,
@@ -37,7 +43,8 @@ pub fn resources(
     let is_unresolvable = |link: &LinkedResource| {
         let is_missing = |id| {
             let resources = &tx.state.resources;
-            resources.bound(ResourceKind::Rpa, id, &link.binding, &context.definition).is_none()
+            let kind = ResourceKind::linked_as(&link.resource_type);
+            resources.bound(kind, id, &link.binding, &context.definition).is_none()
         };
         matches!(link.binding, Binding::Deployment) && link.id.static_text().is_some_and(is_missing)
     };

@@ -2,11 +2,12 @@
 
 use super::context::{Context, Failure};
 use super::expression;
-use crate::scope;
+use crate::cluster_variables::ClusterVariables;
 use crate::state::{Entries, IncidentKind, Name, Part};
 use crate::transaction::Transaction;
+use crate::{references, scope};
 use beegate_bpmn::Mapping;
-use beegate_feel::{Context as FeelContext, Expression, Value};
+use beegate_feel::{Context as FeelContext, Value};
 use beegate_model::Key;
 use beegate_wire::msgpack::Reader;
 
@@ -17,7 +18,8 @@ pub fn apply_inputs(tx: &mut Transaction<'_>, context: &Context) -> Result<(), F
     if inputs.is_empty() {
         return Ok(());
     }
-    let entries = evaluate(tx, context.key, inputs, |_, _| None)?;
+    check_secrets(tx, context.key, inputs)?;
+    let entries = evaluate(tx, context.key, inputs, Direction::Input)?;
     scope::set_local(tx, context.key, entries);
     Ok(())
 }
@@ -32,12 +34,7 @@ pub fn apply_outputs(tx: &mut Transaction<'_>, context: &Context) -> Result<(), 
         Part::Whole | Part::Body | Part::Flow(_) => context.scope,
     };
     let Some(target) = target.filter(|_| !outputs.is_empty()) else { return Ok(()) };
-    // A nested target updates part of the existing variable.
-    let existing = |tx: &Transaction<'_>, name: &str| {
-        let bytes = scope::lookup(tx.state, context.key, &Name(name.into()))?;
-        Value::from_msgpack(&mut Reader::new(&bytes)).ok()
-    };
-    let entries = evaluate(tx, context.key, outputs, existing)?;
+    let entries = evaluate(tx, context.key, outputs, Direction::Output)?;
     scope::propagate_from(tx, context.key, target, entries);
     Ok(())
 }
@@ -60,91 +57,93 @@ pub fn store_results(tx: &mut Transaction<'_>, context: &Context, variables: Ent
     scope::propagate(tx, context.key, variables);
 }
 
-/// The source of a variable or of one of its parts.
-enum Target<'a> {
-    Whole(&'a Expression),
-    Parts(Targets<'a>),
-}
-
-/// Targets by name, in the order of their first mapping.
-type Targets<'a> = Vec<(&'a str, Target<'a>)>;
-
-/// Adds a mapping. It replaces an earlier one with the same target.
-fn add<'a>(targets: &mut Targets<'a>, path: &'a [String], source: &'a Expression) {
-    let Some((name, rest)) = path.split_first() else { return };
-    let index = match targets.iter().position(|(known, _)| known == name) {
-        Some(index) => index,
-        None => {
-            targets.push((name, Target::Parts(Vec::new())));
-            targets.len() - 1
-        }
+/// Fails if an input mapping refers to a secret, because there is no secret store. A variable named
+/// `camunda` can stand in for one.
+fn check_secrets(tx: &Transaction<'_>, scope: Key, inputs: &[Mapping]) -> Result<(), Failure> {
+    const PREFIX: &str = "camunda.secrets.";
+    let sources = inputs.iter().map(|input| &input.source).filter(|source| !source.is_static());
+    let candidates = sources.map(|source| source.text()).filter(|text| text.contains(PREFIX));
+    let mut paths = candidates.flat_map(references::paths);
+    let Some(secret) = paths.find_map(|path| path.strip_prefix(PREFIX).map(str::to_owned)) else {
+        return Ok(());
     };
-    let (_, target) = &mut targets[index];
-    if rest.is_empty() {
-        *target = Target::Whole(source);
-        return;
+    if scope::lookup(tx.state, scope, &Name(ClusterVariables::NAME.into())).is_some() {
+        return Ok(());
     }
-    if matches!(target, Target::Whole(_)) {
-        *target = Target::Parts(Vec::new());
-    }
-    if let Target::Parts(parts) = target {
-        add(parts, rest, source);
-    }
+    let message = format!(
+        "Failed to resolve secret '{secret}': the embedded broker has no secret store. Set the \
+         variable 'camunda' to {{\"secrets\": {{\"{secret}\": ...}}}}, then resolve the incident."
+    );
+    Err(Failure::new(IncidentKind::SecretResolution, message))
 }
 
-/// Evaluates mappings in order; each sees the variables that earlier ones produced. Mappings into
-/// parts of one variable produce a single variable, and see its previous value.
+/// What a mapping to a nested target does with the other fields of an existing variable.
+#[derive(Clone, Copy, PartialEq)]
+enum Direction {
+    /// They are not part of the new local variable.
+    Input,
+    /// They stay.
+    Output,
+}
+
+/// Evaluates mappings in order. Each sees the results of the earlier ones.
 fn evaluate(
     tx: &Transaction<'_>,
     scope: Key,
     mappings: &[Mapping],
-    existing: impl Fn(&Transaction<'_>, &str) -> Option<Value>,
+    direction: Direction,
 ) -> Result<Entries, Failure> {
-    let mut targets = Targets::new();
-    for mapping in mappings {
-        add(&mut targets, &mapping.target, &mapping.source);
-    }
-    let mut produced: Vec<(String, Value)> = Vec::new();
-    for (name, target) in &targets {
-        let before = match target {
-            Target::Whole(_) => None,
-            Target::Parts(_) => existing(tx, name),
+    let mut results: Vec<(String, Value)> = Vec::new();
+    // Unlike `results`, these include the other fields of a variable that an input maps into.
+    let mut visible: Vec<(String, Value)> = Vec::new();
+    for (at, Mapping { source, target }) in mappings.iter().enumerate() {
+        // A later mapping into a part of this target replaces this one.
+        let is_part =
+            |later: &Mapping| later.target.len() > target.len() && later.target.starts_with(target);
+        if mappings[at + 1..].iter().any(is_part) {
+            continue;
+        }
+        let Some((name, path)) = target.split_first() else { continue };
+        let value = expression::value_after(tx, scope, &visible, source)
+            .map_err(|failure| Failure { kind: IncidentKind::IoMapping, ..failure })?;
+        let stored = || {
+            let bytes = scope::lookup(tx.state, scope, &Name(name.as_str().into()))?;
+            Value::from_msgpack(&mut Reader::new(&bytes)).ok()
         };
-        let value = value_of(tx, scope, target, before, &mut produced)?;
-        produced.push(((*name).to_owned(), value));
+        let is_new = results.iter().all(|(known, _)| known != name);
+        let existing = (is_new && !path.is_empty()).then(stored).flatten();
+        let merged = existing.clone().filter(|_| direction == Direction::Output);
+        assign(&mut results, name, merged, |old| with_field(old, path, value.clone(), direction));
+        assign(&mut visible, name, existing, |old| with_field(old, path, value, direction));
     }
     let entry =
         |(name, value): (String, Value)| (Name(name.into_boxed_str()), expression::bytes(&value));
-    Ok(produced.into_iter().map(entry).collect())
+    Ok(results.into_iter().map(entry).collect())
 }
 
-/// The value of one target. Parts are merged into the context `before`; if that is another type,
-/// the result is null.
-fn value_of(
-    tx: &Transaction<'_>,
-    scope: Key,
-    target: &Target<'_>,
-    before: Option<Value>,
-    produced: &mut Vec<(String, Value)>,
-) -> Result<Value, Failure> {
-    let parts = match target {
-        Target::Whole(source) => {
-            return expression::value_after(tx, scope, produced, source)
-                .map_err(|failure| Failure { kind: IncidentKind::IoMapping, ..failure });
-        }
-        Target::Parts(parts) => parts,
-    };
-    let mut entries = match before {
-        None | Some(Value::Null) => FeelContext::new(),
-        Some(Value::Context(entries)) => (*entries).clone(),
-        Some(_) => return Ok(Value::Null),
-    };
-    let outside = produced.len();
-    for (name, part) in parts {
-        let value = value_of(tx, scope, part, entries.get(*name).cloned(), produced)?;
-        entries.insert((*name).to_owned(), value.clone());
-        produced.push(((*name).to_owned(), value));
+/// Changes a variable of the list, or appends it.
+fn assign(
+    variables: &mut Vec<(String, Value)>,
+    name: &str,
+    initial: Option<Value>,
+    change: impl FnOnce(Option<&Value>) -> Value,
+) {
+    match variables.iter_mut().find(|(known, _)| known == name) {
+        Some((_, value)) => *value = change(Some(value)),
+        None => variables.push((name.to_owned(), change(initial.as_ref()))),
     }
-    produced.truncate(outside);
-    Ok(Value::context(entries))
+}
+
+/// `old` with `value` at `path`. An output into something that is not a context gives null.
+fn with_field(old: Option<&Value>, path: &[String], value: Value, direction: Direction) -> Value {
+    let Some((name, rest)) = path.split_first() else { return value };
+    let mut fields = match old {
+        Some(Value::Context(fields)) => (**fields).clone(),
+        None | Some(Value::Null) => FeelContext::new(),
+        Some(_) if direction == Direction::Input => FeelContext::new(),
+        Some(_) => return Value::Null,
+    };
+    let field = with_field(fields.get(name.as_str()), rest, value, direction);
+    fields.insert(name.clone(), field);
+    Value::context(fields)
 }

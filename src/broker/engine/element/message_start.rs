@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use super::process;
 use crate::message::settle;
-use crate::state::{Address, Event, Message, StartLock, StartSubscription, entries};
+use crate::state::{Address, Definition, Event, Message, StartLock, StartSubscription, entries};
 use crate::transaction::Transaction;
+use beegate_bpmn::Trigger;
 use beegate_model::Key;
 
 /// Starts an instance of each subscribed process that has not received the message. Returns the
@@ -62,11 +63,48 @@ pub fn instance_ended(tx: &mut Transaction<'_>, process_instance: Key) {
     let Some(lock) = tx.state.starts.lock_of(process_instance).cloned() else { return };
     tx.emit(Event::StartUnlocked { process_instance });
     let StartLock { process_id, address } = &lock;
-    let listens = |s: &&StartSubscription| s.process_id == *process_id;
-    let start = tx.state.starts.listening(&address.tenant, &address.name).find(listens).cloned();
-    let message = tx.state.messages.next_for(address, process_id).cloned();
-    if let (Some(start), Some(message)) = (start, message) {
+    let Some(latest) = tx.state.definitions.latest(&address.tenant, process_id) else { return };
+    // The lock held back the messages of all start events.
+    let buffered = tx.state.starts.of_definition(latest.key).filter_map(|start| {
+        let address = Address { name: start.name.clone(), ..address.clone() };
+        Some((start, tx.state.messages.next_for(&address, process_id)?))
+    });
+    if let Some((start, message)) = buffered.min_by_key(|(_, message)| message.key) {
+        let (start, message) = (start.clone(), message.clone());
         begin(tx, &message, &start);
         settle(tx, message.key);
     }
+}
+
+/// Moves the lock of an instance that is migrated to another process.
+///
+/// # Errors
+/// The reason, as the end of a rejection sentence. The state is then unchanged.
+pub fn migrate_lock(
+    tx: &mut Transaction<'_>,
+    process_instance: Key,
+    target: &Definition,
+) -> Result<(), String> {
+    let old = tx.state.starts.lock_of(process_instance);
+    let Some(old) = old.filter(|lock| *lock.process_id != *target.process_id()) else {
+        return Ok(());
+    };
+    let lock = StartLock { process_id: target.process_id().into(), address: old.address.clone() };
+    let starts_by_message = target
+        .process
+        .triggered_starts()
+        .any(|(_, trigger)| matches!(trigger, Trigger::Message(_)));
+    if starts_by_message && tx.state.starts.is_locked(&lock) {
+        return Err(format!(
+            "target process definition '{}' has an active instance triggered by a message start \
+             event with correlation key '{}'. Only one instance per correlation key is allowed for \
+             message start events.",
+            target.key, lock.address.correlation_key
+        ));
+    }
+    instance_ended(tx, process_instance);
+    if starts_by_message {
+        tx.emit(Event::StartLocked { process_instance, lock });
+    }
+    Ok(())
 }

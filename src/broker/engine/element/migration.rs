@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::context::Context;
 use super::subscriptions::{self, Wait};
-use super::{jump, user_task_migration};
+use super::{jump, message_start, user_task_migration};
 use crate::state::{
     Compensation, Definition, ElementInstance, Event, MessageWait, MigrationPlan, Phase,
     RemoteCommand, SubscriptionId,
@@ -38,16 +38,17 @@ pub fn migrate(
 ) -> Result<(), String> {
     let retained: BTreeSet<ElementIndex> = plan.elements.values().copied().collect();
     let mut migrated = Vec::new();
-    let mut is_renamed = false;
+
     for instance in instances.iter().filter_map(|key| tx.state.elements.get(*key)) {
         let Some(index) = plan.elements.get(&instance.element).copied() else { continue };
         let target = Context { index, definition: definition.clone(), ..Context::of(instance) };
-        is_renamed |= instance.definition.process_id() != definition.process_id();
+
         let waits = new_waits(tx, instance, &target, &retained)?;
         let compensations = compensations(tx, instance, &target, &plan)?;
         let task = user_task_migration::convert(tx, instance, &target)?;
         migrated.push((target, waits, compensations, task));
     }
+    message_start::migrate_lock(tx, process_instance, definition)?;
     for key in instances {
         subscriptions::stop_waiting(tx, *key, |event| !plan.elements.contains_key(&event));
         if !tx.state.compensations.of_scope(*key).is_empty() {
@@ -57,7 +58,7 @@ pub fn migrate(
     let definition = definition.clone();
     tx.emit(Event::InstanceMigrated { process_instance, definition, plan: Box::new(plan) });
     for (context, waits, compensations, task) in migrated {
-        update_message_waits(tx, &context, is_renamed);
+        update_message_waits(tx, &context);
         subscriptions::wait(tx, &context, waits);
         for compensation in compensations {
             tx.emit(Event::CompensationAdded { scope: context.key, compensation });
@@ -101,20 +102,18 @@ fn new_waits(
 }
 
 /// Gives the migrated message subscriptions the process and the interrupting flag of the target.
-fn update_message_waits(tx: &mut Transaction<'_>, context: &Context, is_renamed: bool) {
+fn update_message_waits(tx: &mut Transaction<'_>, context: &Context) {
     for wait in tx.state.waits.of_element_instance(context.key) {
         let interrupting = match &context.definition.process.element(wait.event).kind {
             ElementKind::BoundaryEvent(boundary) => boundary.interrupting,
             ElementKind::StartEvent(start) => start.interrupting,
             _ => true,
         };
-        if is_renamed || interrupting != wait.interrupting {
-            let (id, process_id) = (wait.id.clone(), context.definition.process_id().into());
-            tx.send(
-                wait.partition,
-                RemoteCommand::MigrateSubscription { id, process_id, interrupting },
-            );
-        }
+        let (id, process_id) = (wait.id.clone(), context.definition.process_id().into());
+        tx.send(
+            wait.partition,
+            RemoteCommand::MigrateSubscription { id, process_id, interrupting },
+        );
         tx.emit(Event::MessageAwaited { wait: MessageWait { interrupting, ..wait } });
     }
 }

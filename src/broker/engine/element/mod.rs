@@ -39,7 +39,8 @@ pub use error::{Thrown, catch, find_catcher, uncaught};
 pub use expression::{holds, visible};
 pub use inclusive_join::join;
 pub use jump::{
-    NO_MULTI_INSTANCE, Unreachable, begin as activate_at, can_activate, scopes, target_scope,
+    NO_MULTI_INSTANCE, Unreachable, begin as activate_at, can_activate, scopes, subscribe_entered,
+    target_scope,
 };
 pub use lifecycle::{
     activate, check_scope, complete, finish, prepare, terminate, terminate_by_modification,

@@ -47,33 +47,39 @@ fn name(text: &str) -> Name {
     Name(text.into())
 }
 
-/// Activates the next inner instance.
+/// Activates the next inner instance of a sequential activity, or all those of a parallel one.
 pub fn iterate(tx: &mut Transaction<'_>, body: Key) {
-    let (Some(container), Some(progress)) = (tx.state.elements.get(body), tx.state.loops.get(body))
-    else {
-        return;
-    };
-    if container.phase != Phase::Active {
-        return;
+    while activate_next(tx, body) {
+        if !tx.take_step() {
+            return tx.push(Step::Iterate { key: body });
+        }
     }
+}
+
+/// Activates an inner instance. Returns whether another may follow at once.
+fn activate_next(tx: &mut Transaction<'_>, body: Key) -> bool {
+    let container = tx.state.elements.get(body).filter(|body| body.phase == Phase::Active);
+    let (Some(container), Some(progress)) = (container, tx.state.loops.get(body)) else {
+        return false;
+    };
     let index = progress.begun;
     let Some(item) = progress.items.get(index).filter(|_| !progress.cut).cloned() else {
-        return lifecycle::check_scope(tx, body);
+        lifecycle::check_scope(tx, body);
+        return false;
     };
     let process_instance = container.process_instance;
     if let Some(reason) = overload::reason(tx, process_instance) {
         let message = format!("{reason}; the collection continues after this incident is resolved");
-        return overload::hold(tx, body, process_instance, message);
+        overload::hold(tx, body, process_instance, message);
+        return false;
     }
     let definition = container.definition.clone();
     let element = container.element;
     let new = ElementInstance::inside(container, element);
-    let Some(model) = &definition.process.element(element).multi_instance else { return };
+    let Some(model) = &definition.process.element(element).multi_instance else { return false };
     let instance = Box::new(ElementInstance { part: Part::Iteration(index), ..new });
     lifecycle::begin(tx, instance, Vec::new(), variables(model, index, item));
-    if !model.sequential {
-        tx.push(Step::Iterate { key: body });
-    }
+    !model.sequential
 }
 
 /// Whether a scope will activate no more inner instances. Always true for ordinary scopes.

@@ -107,7 +107,7 @@ pub fn evaluate(
                 evaluate_message(tx, context, event, message, interrupting)?
             }
             Awaited::Signal(name) => {
-                let name = expression::string(tx, outside(context, event), name)?;
+                let name = expression::string(tx, context.key, name)?;
                 Wait::Signal { event, name }
             }
             Awaited::Condition => Wait::Condition { event },
@@ -145,7 +145,7 @@ pub fn wait(tx: &mut Transaction<'_>, context: &Context, waits: Vec<Wait>) {
     }
 }
 
-/// The variable scope of an event. A boundary event is outside its activity.
+/// The variable scope of a correlation key. That of a boundary event is outside its activity.
 fn outside(context: &Context, event: ElementIndex) -> Key {
     match context.definition.process.element(event).kind {
         ElementKind::BoundaryEvent(_) if event != context.index => {
@@ -162,10 +162,9 @@ fn evaluate_message(
     message: &Message,
     interrupting: bool,
 ) -> Result<Wait, Failure> {
-    let scope = outside(context, event);
-    let name = expression::string(tx, scope, &message.name)?;
+    let name = expression::string(tx, context.key, &message.name)?;
     let correlation_key = match &message.correlation_key {
-        Some(key) => expression::correlation_key(tx, scope, key)?,
+        Some(key) => expression::correlation_key(tx, outside(context, event), key)?,
         None => String::new(),
     };
     Ok(Wait::Message { event, name, correlation_key, interrupting })

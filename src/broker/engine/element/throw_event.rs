@@ -15,8 +15,8 @@ pub fn begin(tx: &mut Transaction<'_>, context: &Context, throw: &Throw) -> Resu
     match throw {
         Throw::Message(task) => {
             let job = job_task::new_job(tx, context, task)?;
-            activated(tx, context);
             job_task::create(tx, job);
+            activated(tx, context);
         }
         Throw::Error(code) => {
             // The end event is terminated with the scope that it interrupts.
@@ -27,12 +27,14 @@ pub fn begin(tx: &mut Transaction<'_>, context: &Context, throw: &Throw) -> Resu
         Throw::Escalation(code) => {
             let code = expression::string(tx, context.key, code)?;
             activated(tx, context);
-            if let Some(catcher) = error::find_catcher(tx, context.key, Thrown::Escalation(&code)) {
-                error::catch(tx, &catcher, Entries::new());
+            let catcher = error::find_catcher(tx, context.key, Thrown::Escalation(&code));
+            if let Some(catcher) = &catcher {
+                error::catch(tx, catcher, Entries::new());
             }
-            // The event completes whether or not the escalation was caught, unless it was
-            // interrupted.
-            tx.push(Step::Complete { key: context.key });
+            // An interrupting catch event terminates this event with its scope.
+            if !catcher.is_some_and(|catcher| catcher.interrupts) {
+                tx.push(Step::Complete { key: context.key });
+            }
         }
         Throw::Signal(name) => {
             let name = expression::string(tx, context.key, name)?;

@@ -81,7 +81,7 @@ fn decode(headers: &bytes::Bytes) -> Result<Vec<(String, String)>, DecodeError> 
 pub fn replace_job(tx: &mut Transaction<'_>, task: UserTask) {
     let element_instance = task.element_instance;
     if let Some(key) = tx.state.elements.get(element_instance).and_then(|found| found.job) {
-        tx.emit(Event::JobRemoved { key, element_instance });
+        tx.emit(Event::JobCanceled { key, element_instance });
     }
     let task = UserTask { key: tx.new_key(), ..task };
     tx.emit(Event::UserTaskCreated { task: Box::new(task) });

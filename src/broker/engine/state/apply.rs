@@ -14,7 +14,9 @@ impl State {
     pub fn apply(&mut self, event: Event) {
         self.position += 1;
         match event {
-            Event::KeyUsed { key } | Event::DecisionEvaluated { key, .. } => self.keys.used(key),
+            Event::KeyUsed { key }
+            | Event::Deployed { key, .. }
+            | Event::DecisionEvaluated { key, .. } => self.keys.used(key),
             Event::ClockSet { key, pinned } => {
                 self.keys.used(key);
                 self.pinned_clock = pinned;
@@ -116,6 +118,9 @@ impl State {
             Event::ListenerDone { key } => {
                 self.elements.update(key, |instance| instance.listeners_done += 1);
             }
+            Event::ListenersReset { key } => {
+                self.elements.update(key, |instance| instance.listeners_done = 0);
+            }
             Event::LoopBegun { key, items, output } => self.loops.insert(key, items, output),
             Event::AdHocBegun { key, output, ends_when_empty } => {
                 // The collection replaces a variable of its name, such as an input mapping's.
@@ -139,7 +144,8 @@ impl State {
             Event::ElementsReleased { process_instance } => {
                 self.elements.update(process_instance, |process| process.held.clear());
             }
-            Event::FlowTaken { scope, flow } => {
+            Event::FlowTaken { scope, flow, key } => {
+                self.keys.used(key.unwrap_or(scope));
                 self.elements.update(scope, |scope| *scope.tokens.entry(flow).or_default() += 1);
             }
             Event::TokensDropped { scope } => {
@@ -247,7 +253,8 @@ impl State {
                     job.deadline = deadline.or(job.deadline);
                 });
             }
-            Event::JobRemoved { key, element_instance } => {
+            Event::JobRemoved { key, element_instance }
+            | Event::JobCanceled { key, element_instance } => {
                 self.jobs.remove(key, schedule);
                 self.elements.update(element_instance, |instance| instance.job = None);
             }

@@ -57,6 +57,14 @@ pub enum Event {
         pinned: Option<Millis>,
     },
 
+    /// A deployment was accepted. The event changes no state and exists for its record.
+    Deployed {
+        key: Key,
+        tenant: Arc<str>,
+        /// The keys of its processes and other resources.
+        resources: Vec<Key>,
+        is_duplicate: bool,
+    },
     /// A process definition was deployed.
     DefinitionAdded {
         #[serde(with = "super::stored_definition::in_full")]
@@ -133,6 +141,8 @@ pub enum Event {
     InstanceResumed { process_instance: Key, at: Millis },
     /// An execution listener completed.
     ListenerDone { key: Key },
+    /// The execution listeners of an element's current phase start over.
+    ListenersReset { key: Key },
     /// A multi-instance activity evaluated its input collection.
     LoopBegun {
         /// The key of its body.
@@ -163,7 +173,13 @@ pub enum Event {
         key: Key,
     },
     /// A sequence flow was taken.
-    FlowTaken { scope: Key, flow: FlowIndex },
+    FlowTaken {
+        scope: Key,
+        flow: FlowIndex,
+        /// The key of its record. Logs of earlier releases have none.
+        #[serde(default)]
+        key: Option<Key>,
+    },
 
     /// All tokens of a scope were discarded, and no more elements start in it.
     TokensDropped { scope: Key },
@@ -205,6 +221,8 @@ pub enum Event {
         #[serde(default)]
         priority: Option<i32>,
     },
+    /// A job was canceled although its element stays active.
+    JobCanceled { key: Key, element_instance: Key },
     /// A job was removed: completed, ended by an error, or canceled with its element.
     JobRemoved { key: Key, element_instance: Key },
 

@@ -39,6 +39,8 @@ pub enum IncidentKind {
     AdHocSubProcessNoRetries,
     /// A task links to a resource that does not exist.
     ResourceNotFound,
+    /// An input mapping refers to a secret.
+    SecretResolution,
 }
 
 impl IncidentKind {
@@ -61,6 +63,7 @@ impl IncidentKind {
             Self::TaskListenerNoRetries => "TASK_LISTENER_NO_RETRIES",
             Self::AdHocSubProcessNoRetries => "AD_HOC_SUB_PROCESS_NO_RETRIES",
             Self::ResourceNotFound => "RESOURCE_NOT_FOUND",
+            Self::SecretResolution => "SECRET_RESOLUTION_ERROR",
         }
     }
 }

@@ -101,6 +101,12 @@ pub struct Job {
 }
 
 impl Job {
+    /// Whether only workers that use leases may activate it, because an earlier one did.
+    #[must_use]
+    pub fn needs_lease(&self) -> bool {
+        !self.lease.is_empty()
+    }
+
     /// Its sort key among the activatable jobs.
     fn rank(&self) -> (Reverse<i32>, Key) {
         (Reverse(self.priority), self.key)

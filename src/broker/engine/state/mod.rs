@@ -43,7 +43,7 @@ pub use incidents::{Incident, IncidentKind};
 pub use jobs::{Job, JobState, ListenerEvent};
 pub use messages::{Address, Message, Subscription, SubscriptionId};
 pub use migration::MigrationPlan;
-pub use partition::State;
+pub use partition::{Owner, State};
 pub use remote_command::{
     BroadcastCommand, CorrelateCommand, PartitionMessage, RemoteCommand, SubscribeCommand,
 };

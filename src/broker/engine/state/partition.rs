@@ -7,7 +7,7 @@ use super::compensations::Compensations;
 use super::conditions::Conditions;
 use super::definitions::Definitions;
 use super::deletion::Deletion;
-use super::elements::{Elements, Labels};
+use super::elements::{Elements, Labels, Phase};
 use super::incidents::Incidents;
 use super::jobs::Jobs;
 use super::keys::Keys;
@@ -126,6 +126,21 @@ impl State {
         self.elements.get(process_instance)?.names.as_deref()
     }
 
+    /// Whether an element instance is being terminated.
+    #[must_use]
+    pub fn is_ending(&self, element_instance: Key) -> bool {
+        let instance = self.elements.get(element_instance);
+        instance.is_none_or(|instance| instance.phase == Phase::Terminating)
+    }
+
+    /// What the jobs and user tasks of a process instance show of it.
+    #[must_use]
+    pub fn owner(&self, process_instance: Key) -> Owner {
+        let Labels { tags, business_id } =
+            self.labels(process_instance).cloned().unwrap_or_default();
+        Owner { root: self.root_of(process_instance), tags, business_id }
+    }
+
     /// The root of a process instance's call hierarchy.
     #[must_use]
     pub fn root_of(&self, process_instance: Key) -> Key {
@@ -135,4 +150,15 @@ impl State {
         };
         std::iter::successors(Some(process_instance), calling).last().unwrap_or(process_instance)
     }
+}
+
+/// The process instance of a job or a user task.
+#[derive(Clone, Debug)]
+pub struct Owner {
+    /// The root of its call hierarchy.
+    pub root: Key,
+    /// Its tags.
+    pub tags: Vec<String>,
+    /// Its business id; may be empty.
+    pub business_id: String,
 }

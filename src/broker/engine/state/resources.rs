@@ -63,8 +63,17 @@ pub enum ResourceKind {
     Decisions,
     /// A form (`.form`).
     Form,
-    /// An RPA script (`.rpa`).
-    Rpa,
+    /// An RPA script (`.rpa`), or a file of any other type. They share their ids.
+    #[serde(rename = "Rpa")]
+    Generic,
+}
+
+impl ResourceKind {
+    /// The kind that a `zeebe:linkedResource` of this `resourceType` refers to.
+    #[must_use]
+    pub fn linked_as(resource_type: &str) -> Self {
+        if resource_type.eq_ignore_ascii_case("form") { Self::Form } else { Self::Generic }
+    }
 }
 
 /// A deployed decision with the graph that it is part of.
@@ -128,7 +137,7 @@ impl Resources {
         match kind {
             ResourceKind::Decisions => &self.graphs,
             ResourceKind::Form => &self.forms,
-            ResourceKind::Rpa => &self.scripts,
+            ResourceKind::Generic => &self.scripts,
         }
     }
 
@@ -205,7 +214,7 @@ impl Resources {
         let versions = match resource.kind {
             ResourceKind::Decisions => &mut self.graphs,
             ResourceKind::Form => &mut self.forms,
-            ResourceKind::Rpa => &mut self.scripts,
+            ResourceKind::Generic => &mut self.scripts,
         };
         versions.entry(name).or_default().insert(resource.version, resource.key);
         if let Some(graph) = resource.graph() {
@@ -227,7 +236,7 @@ impl Resources {
         let versions = match resource.kind {
             ResourceKind::Decisions => &mut self.graphs,
             ResourceKind::Form => &mut self.forms,
-            ResourceKind::Rpa => &mut self.scripts,
+            ResourceKind::Generic => &mut self.scripts,
         };
         remove(versions, &resource.tenant, &resource.id, resource.version);
         for (key, version) in &resource.decisions {

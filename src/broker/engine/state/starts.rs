@@ -74,12 +74,15 @@ impl Starts {
 
     /// All subscriptions; those of a definition in the order in which they were opened.
     pub fn subscriptions(&self) -> impl Iterator<Item = &StartSubscription> {
-        self.names.iter().flat_map(move |(definition, names)| {
-            names.iter().enumerate().filter_map(move |(at, name)| {
-                let earlier = names[..at].iter().filter(|earlier| *earlier == name).count();
-                let mut of_name = self.by_name.get(name)?.iter();
-                of_name.by_ref().filter(|it| it.definition == *definition).nth(earlier)
-            })
+        self.names.keys().flat_map(|definition| self.of_definition(*definition))
+    }
+
+    /// The subscriptions of a definition, in the order in which they were opened.
+    pub fn of_definition(&self, definition: Key) -> impl Iterator<Item = &StartSubscription> {
+        let names = self.names.get(&definition).map_or(&[][..], Vec::as_slice);
+        names.iter().enumerate().filter_map(move |(at, name)| {
+            let earlier = names[..at].iter().filter(|earlier| *earlier == name).count();
+            self.by_name.get(name)?.iter().filter(|it| it.definition == definition).nth(earlier)
         })
     }
 

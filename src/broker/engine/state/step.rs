@@ -86,4 +86,12 @@ pub enum Step {
         /// The subscription.
         id: SubscriptionId,
     },
+    /// Complete a script or business rule task. Parallel tasks are evaluated before that, so they
+    /// do not see each other's results.
+    CompleteWith {
+        /// The element instance.
+        key: Key,
+        /// Its result.
+        variables: Entries,
+    },
 }

@@ -81,7 +81,7 @@ fn a_worker_activates_elements_and_completes_the_sub_process() {
     let (job, record) = cluster.take(1, "agent");
     assert_eq!(to_json(&record.variables)["memory"], json!(1));
     cluster.complete_with(job, json!({}), &done(true));
-    assert_eq!(cluster.result(request), json!({"results": [3, "b"]}));
+    assert_eq!(cluster.result(request), json!({"memory": 1, "results": [3, "b"]}));
     cluster.check_empty();
 }
 

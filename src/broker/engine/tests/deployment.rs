@@ -122,7 +122,8 @@ fn not_found_rejections_match_the_recordings() {
 
 #[test]
 fn deployment_rejections_match_the_recordings() {
-    let mut cluster = Cluster::new(1);
+    let mut cluster =
+        Cluster::configured(1, |config| config.release = Some(beegate_model::Release::V8_6));
     let simple = process("p", &[start("s"), end("e"), flows("s>e")].concat());
     let mut check = |resources: &[(&str, &str)], reason: &str| {
         let response = deploy(&mut cluster, resources);

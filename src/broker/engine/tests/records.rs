@@ -10,6 +10,7 @@ use beegate_model::{CommandKind, Millis};
 fn reported(engine: &mut Engine) -> Vec<String> {
     let name = |change: Change| match change {
         Change::ProcessDeployed(it) => format!("deployed {} {}", it.process_id(), it.version),
+        Change::Deployed(it) => format!("deployment of {} process", it.definitions.len()),
         Change::ElementBegan(it) => {
             format!("began {}", it.definition.process.element(it.element).id)
         }
@@ -17,7 +18,7 @@ fn reported(engine: &mut Engine) -> Vec<String> {
             let id = &element_ref.definition.process.element(element_ref.element).id;
             format!("{} {id}", if completed { "completed" } else { "ended" })
         }
-        Change::FlowTaken { scope, flow } => {
+        Change::FlowTaken { scope, flow, .. } => {
             format!("took {}", scope.definition.process.flow(flow).id)
         }
         Change::VariablesSet { entries, .. } => {
@@ -100,7 +101,7 @@ fn timers_and_messages_are_recorded() {
         match *step {
             TriggerStep::Timer { intent, .. } => Some(format!("timer {intent}")),
             TriggerStep::Message { intent, .. } => Some(format!("message {intent}")),
-            TriggerStep::Start { .. } => None,
+            TriggerStep::Start { .. } | TriggerStep::StartSubscription(_) => None,
         }
     });
     let expected = "timer CREATED, message PUBLISHED, timer TRIGGERED, timer CREATED, \
