@@ -10,9 +10,11 @@ mod members;
 mod persistence;
 pub mod process;
 mod purges;
+mod scenarios;
 mod script;
 mod siblings;
 mod task_listeners;
+mod upgrade;
 
 use std::time::Duration;
 

@@ -2,6 +2,7 @@
 
 mod batches;
 mod combinations;
+pub mod index;
 mod requests;
 mod statistics;
 mod tenants;

@@ -1,0 +1,15 @@
+//! Combinations of BPMN features on one engine with its search tables, checked against invariants.
+
+mod elements;
+mod generator;
+mod history;
+mod invariants;
+mod matrix;
+#[allow(dead_code, reason = "the engine's tests use the other builders")]
+#[path = "../../engine/tests/models.rs"]
+mod models;
+mod random;
+mod records;
+mod rules;
+mod view;
+mod world;
