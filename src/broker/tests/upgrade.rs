@@ -1,7 +1,7 @@
 //! Definitions and waiting instances of an earlier release, whose rules were different.
 //!
 //! `released/waiting/` is the data directory that the release `7f1798d` wrote. It has two instances
-//! of each process: one from before a clean stop and one from before a kill. The processes named
+//! of each process: one in the snapshot and one in the log after it. The processes named
 //! `refused-…` could not be deployed today. The others are named after what their instances wait in.
 
 use std::collections::BTreeMap;

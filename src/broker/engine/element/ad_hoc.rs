@@ -132,9 +132,7 @@ fn replace_job(tx: &mut Transaction<'_>, sub_process: Key, job: Job) {
     if container.phase != Phase::Active || container.interrupted {
         return;
     }
-    if let Some(key) = container.job {
-        tx.emit(Event::JobCanceled { key, element_instance: sub_process });
-    }
+    job_task::cancel(tx, sub_process);
     job_task::create(tx, job);
 }
 

@@ -1,6 +1,6 @@
 //! Event sub-processes, interrupting and non-interrupting.
 
-use super::{lifecycle, subscriptions};
+use super::{job_task, lifecycle, subscriptions};
 use crate::state::{ElementInstance, Entry, Event, Occurrence, Phase, Step};
 use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind};
@@ -21,12 +21,10 @@ pub fn trigger(tx: &mut Transaction<'_>, scope: Key, occurrence: Occurrence) {
         return begin(tx, scope, occurrence);
     }
     let starts = process.element(container.element).event_sub_processes.clone();
-    let job = container.job;
+
     tx.emit(Event::ScopeInterrupted { key: scope, interruption: occurrence });
-    if let Some(key) = job {
-        // An interrupted ad-hoc sub-process needs no more decisions from its worker.
-        tx.emit(Event::JobCanceled { key, element_instance: scope });
-    }
+    // An interrupted ad-hoc sub-process needs no more decisions from its worker.
+    job_task::cancel(tx, scope);
     // The scope's boundary events stay subscribed.
     subscriptions::stop_waiting(tx, scope, |event: ElementIndex| starts.contains(&event));
     let children = tx.state.elements.children(scope);

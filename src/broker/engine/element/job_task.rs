@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::context::{Context, Failure};
 use super::{expression, linked, user_task};
-use crate::jobs;
 use crate::state::{Event, Job, JobState};
 use crate::transaction::Transaction;
+use crate::{incident, jobs};
 use beegate_bpmn::{Element, ElementKind, JobTask, UserTask};
 use beegate_model::Key;
 use beegate_wire::msgpack::Writer;
@@ -89,6 +89,13 @@ pub fn encode_headers(headers: &[(String, String)]) -> bytes::Bytes {
         out.str(value);
     }
     out.finish()
+}
+
+/// Cancels the job of an element instance that stays active, and resolves the job's incident.
+pub fn cancel(tx: &mut Transaction<'_>, element_instance: Key) {
+    let Some(key) = tx.state.elements.get(element_instance).and_then(|it| it.job) else { return };
+    tx.emit(Event::JobCanceled { key, element_instance });
+    incident::discard(tx, element_instance);
 }
 
 /// Creates the job and offers it to workers.

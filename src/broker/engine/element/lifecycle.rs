@@ -186,6 +186,7 @@ pub fn complete(tx: &mut Transaction<'_>, key: Key, variables: Entries) {
     tx.emit(Event::ElementCompleting { key });
     // A completing element cannot be interrupted, so its subscriptions are closed.
     subscriptions::unsubscribe(tx, key);
+    incident::discard(tx, key);
     if !matches!(context.part, Part::Body | Part::Flow(_)) {
         mapping::store_results(tx, &context, variables);
     }

@@ -79,10 +79,7 @@ fn decode(headers: &bytes::Bytes) -> Result<Vec<(String, String)>, DecodeError> 
 
 /// Cancels the job of a migrated element and creates its task. No task listeners are called.
 pub fn replace_job(tx: &mut Transaction<'_>, task: UserTask) {
-    let element_instance = task.element_instance;
-    if let Some(key) = tx.state.elements.get(element_instance).and_then(|found| found.job) {
-        tx.emit(Event::JobCanceled { key, element_instance });
-    }
+    job_task::cancel(tx, task.element_instance);
     let task = UserTask { key: tx.new_key(), ..task };
     tx.emit(Event::UserTaskCreated { task: Box::new(task) });
 }

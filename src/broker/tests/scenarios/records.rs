@@ -139,8 +139,12 @@ fn the_outdated_job_of_an_ad_hoc_sub_process_is_canceled() {
     world
         .call(CommandKind::CompleteJob, job, json!({"result": {"activateElements": [tool, tool]}}))
         .unwrap();
+    let view = world.view();
+    world.advance(&view, view.instances("tool")[0].key);
+    let outdated = world.view().jobs.iter().find(|job| job.for_ad_hoc).unwrap().key;
+    world.call(CommandKind::FailJob, outdated, json!({"retries": 0})).unwrap();
     world.run(|id| id == "tool");
-    world.check();
+    assert!(world.check().incidents.is_empty());
     let jobs = world.index.items("jobs", "type = 'agent'");
     assert_eq!(
         jobs.iter().map(|job| &job["state"]).collect::<Vec<_>>(),
