@@ -37,6 +37,8 @@ use beegate_tls::{self as tls, TlsError};
 use beegate_tools::dev::{Addresses, DevArguments};
 use dev::Dev;
 
+/// How long the ports stay closed while the gateway looks for the embedded broker.
+const LEADERS_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time needed to abort the remaining calls and return their jobs.
 const CUT_OFF: Duration = Duration::from_millis(500);
 
@@ -117,8 +119,10 @@ pub fn run(live: &LiveConfig, dev: Option<&DevArguments>) -> Result<(), RunError
     }
     let result =
         actix_rt::System::new().block_on(serve(&config, live, broker.as_ref(), seed, dev, started));
-    if let Some(broker) = broker {
-        broker.stop();
+    match (broker, &result) {
+        (Some(broker), Ok(()) | Err(RunError::Fatal(_))) => broker.stop(),
+        (Some(broker), Err(_)) => broker.abandon(),
+        (None, _) => {}
     }
     log::info!("event=stopped");
     result
@@ -155,9 +159,13 @@ async fn serve(
         Gateway::start(config.clone(), options, metrics::Registry::default(), fatal).await?;
     let start = async {
         // Before any client can connect.
+        if broker.is_some() && config.broker.cluster_size == 1 {
+            wait_for_leaders(&gateway, config.broker.partitions).await;
+        }
         if let Some(seed) = seed {
             seed.apply(&gateway).await?;
         }
+        broker.map_or(Ok(()), BrokerHandle::seeded)?;
         if let Some(dev) = &mut dev {
             dev.prepare(config, &gateway).await?;
         }
@@ -213,6 +221,26 @@ fn log_fields(addresses: Addresses) -> String {
     let [rest, monitoring, admin] = [rest, monitoring, admin]
         .map(|address| address.map_or("off".to_owned(), |a| a.to_string()));
     format!("grpc={grpc} rest={rest} monitoring={monitoring} admin={admin}")
+}
+
+/// Waits until the gateway knows the embedded broker's partitions, so that no request finds none.
+async fn wait_for_leaders(gateway: &Gateway, partitions: u16) {
+    let changed = Arc::new(tokio::sync::Notify::new());
+    let notifier = Arc::clone(&changed);
+    gateway.on_view(move || notifier.notify_one());
+    let is_known = || {
+        let view = gateway.view();
+        let led = view.partitions.iter().filter(|partition| partition.leader.is_some());
+        !view.awaits_configuration && led.count() >= usize::from(partitions)
+    };
+    let known = async {
+        while !is_known() {
+            changed.notified().await;
+        }
+    };
+    if tokio::time::timeout(LEADERS_TIMEOUT, known).await.is_err() {
+        log::warn!("event=embedded_broker_not_found timeout_ms={}", LEADERS_TIMEOUT.as_millis());
+    }
 }
 
 /// Notifies the service manager, if there is one (`Type=notify`).
@@ -453,23 +481,25 @@ impl Frontends {
 
 /// The embedded broker's controls for process tests, served on the monitoring port.
 fn test_broker(controls: broker::Controls) -> TestBroker {
-    let purged = controls.clone();
+    let (purged, watched) = (controls.clone(), controls.clone());
     TestBroker {
         time: Box::new(move |change| {
-            let time = controls.time();
-            match change {
-                Time::Read => return time.now(),
-                Time::Add(millis) => time.add(millis),
-                Time::Pin(at) => time.pin(at),
-                Time::Reset => time.reset(),
-            }
-            controls.time_moved();
-            time.now()
+            let controls = controls.clone();
+            Box::pin(async move {
+                let change = match change {
+                    Time::Read => return Ok(controls.now()),
+                    Time::Add(millis) => broker::ClockChange::Add(millis),
+                    Time::Pin(at) => broker::ClockChange::Pin(at),
+                    Time::Reset => broker::ClockChange::Reset,
+                };
+                controls.change_clock(change).await
+            })
         }),
         purge: Box::new(move || {
             let controls = purged.clone();
             Box::pin(async move { controls.purge().await })
         }),
+        problem: Box::new(move || watched.problem()),
     }
 }
 

@@ -84,9 +84,8 @@ impl Seed {
                 "only the embedded broker can be seeded, and it is disabled",
             ));
         }
-        let stored = Path::new(&config.data).join("partition-1.db");
-        if !config.data.is_empty() && stored.exists() {
-            log::info!("event=not_seeded cause=\"{} already exists\"", stored.display());
+        if !config.data.is_empty() && beegate_broker::has_data(Path::new(&config.data)) {
+            log::info!("event=not_seeded cause=\"{} already has data\"", config.data);
             return Ok(None);
         }
         let given = Path::new(&config.seed);

@@ -2,54 +2,155 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
+use tokio::runtime::Handle;
 use tokio::sync::{Barrier, Mutex};
 
 use super::cluster::configuration;
 use super::commands::Context;
-use super::time::Time;
+use super::data::DataDirectory;
+use super::partition::Partition;
+use super::partition::entry::{CLOCK, Entry};
+use super::time::ClockChange;
+use beegate_model::Millis;
 use beegate_wire::configuration::{GOSSIP_SUBJECT, encode};
+
+/// Delay between attempts to record the end of a purge.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// Prepares a broker for commands: at startup, before its ports serve, and after a purge.
+pub(crate) async fn initialize(context: &Context) {
+    context.publish_cluster_wide();
+}
 
 /// Controls a broker. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Controls {
     context: Arc<Context>,
-    /// Held during a purge, so that purges do not overlap.
-    purging: Arc<Mutex<()>>,
+    data: Option<Arc<DataDirectory>>,
+    /// The broker's runtime. Operations run there, so they complete even if the caller goes away.
+    runtime: Handle,
+    /// Held during an operation, so that they do not overlap.
+    busy: Arc<Mutex<()>>,
 }
 
 impl Controls {
-    /// Creates the controls of a broker.
+    /// Creates the controls of the broker on the current runtime.
     #[must_use]
-    pub(crate) fn new(context: Arc<Context>) -> Self {
-        Self { context, purging: Arc::default() }
+    pub(crate) fn new(context: Arc<Context>, data: Option<Arc<DataDirectory>>) -> Self {
+        Self { context, data, runtime: Handle::current(), busy: Arc::default() }
     }
 
-    /// The broker's clock. Call [`Controls::time_moved`] after changing it.
+    /// The broker's time.
     #[must_use]
-    pub fn time(&self) -> &Time {
-        &self.context.time
+    pub fn now(&self) -> Millis {
+        self.context.time.now()
     }
 
-    /// Wakes the partitions, so that they fire what is now due.
-    pub fn time_moved(&self) {
-        self.context.node.partitions.iter().for_each(|partition| partition.wake());
+    /// Why the broker refuses commands or searches at the moment, if it does.
+    #[must_use]
+    pub fn problem(&self) -> Option<String> {
+        let refusal = self.context.node.partitions.iter().find_map(|partition| {
+            let reason = partition.refusal()?;
+            Some(format!("partition {} refuses commands, because {reason}", partition.id()))
+        });
+        refusal.or_else(|| {
+            let cause = self.context.search.as_ref()?.failure()?;
+            Some(format!("the search database cannot be written: {cause}"))
+        })
     }
 
-    /// Deletes all deployments, instances and history. Returns the id of this change, which the
-    /// cluster configuration then reports as the last one.
-    pub async fn purge(&self) -> i64 {
-        let node = &self.context.node;
-        let _purging = self.purging.lock().await;
+    /// Changes the clock and returns the new time. With a data directory, the change survives a
+    /// restart.
+    ///
+    /// # Errors
+    /// The reason why it cannot be stored. The clock is unchanged.
+    pub async fn change_clock(&self, change: ClockChange) -> Result<Millis, String> {
+        let controls = self.clone();
+        self.run(async move {
+            let Context { node, time, .. } = &*controls.context;
+            let setting = time.after(change);
+            // Recovery reads the entries of the first partition that this broker leads.
+            let first = node.partitions.iter().find(|partition| partition.term().is_some());
+            if let Some(log) = first.filter(|_| controls.data.is_some()) {
+                log.store([Entry::put(CLOCK, CLOCK, setting.clone())].into()).await?;
+            }
+            time.set(&setting);
+            node.partitions.iter().for_each(Partition::wake);
+            Ok(time.now())
+        })
+        .await
+    }
+
+    /// Deletes all data but the clock's setting. Returns the id of this change, which the cluster
+    /// configuration then reports as the last one. A purge that a kill interrupts is completed at
+    /// the next start.
+    ///
+    /// # Errors
+    /// The reason why the data directory cannot be written. Nothing was deleted.
+    pub async fn purge(&self) -> Result<i64, String> {
+        let controls = self.clone();
+        self.run(async move {
+            controls.delete_all().await?;
+            initialize(&controls.context).await;
+            Ok(controls.announce_purge())
+        })
+        .await
+    }
+
+    async fn run<T: Send + 'static>(
+        &self,
+        operation: impl Future<Output = Result<T, String>> + Send + 'static,
+    ) -> Result<T, String> {
+        let busy = Arc::clone(&self.busy);
+        let task = self.runtime.spawn(async move {
+            let _busy = busy.lock().await;
+            operation.await
+        });
+        task.await.map_err(|_| "the broker is shutting down".to_owned())?
+    }
+
+    async fn delete_all(&self) -> Result<(), String> {
+        let Context { node, originals, search, .. } = &*self.context;
+        if self.data.is_some() {
+            node.partitions.iter().try_for_each(Partition::check_writable)?;
+        }
+        let transaction = originals.begin().await?;
+        if let Err(reason) = self.set_purging(true).await {
+            self.end_purging().await;
+            return Err(reason);
+        }
         // All partitions pause first, so that none receives a message from before the purge.
         let barrier = Arc::new(Barrier::new(node.partitions.iter().len() + 1));
         node.partitions.iter().for_each(|partition| partition.purge(Arc::clone(&barrier)));
         barrier.wait().await;
-        if let Some(search) = &self.context.search {
+        barrier.wait().await;
+        // Before they resume, or the next start would purge what they acknowledge from now on.
+        self.end_purging().await;
+        if let Some(search) = search {
             search.clear();
         }
+        transaction.clear();
         barrier.wait().await;
-        self.context.publish_cluster_wide().await;
+        Ok(())
+    }
+
+    async fn set_purging(&self, is_purging: bool) -> Result<(), String> {
+        let Some(data) = self.data.clone() else { return Ok(()) };
+        let set = tokio::task::spawn_blocking(move || data.set_purging(is_purging)).await;
+        set.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+    }
+
+    async fn end_purging(&self) {
+        while let Err(reason) = self.set_purging(false).await {
+            log::error!("event=purge_not_ended cause=\"{reason}\"");
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    fn announce_purge(&self) -> i64 {
+        let node = &self.context.node;
         let id = node.last_change.fetch_add(1, Ordering::Relaxed) + 1;
         let payload = bytes::Bytes::from(encode(Some(&configuration::current(node))));
         for known in &node.membership.members().others {

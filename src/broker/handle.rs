@@ -6,7 +6,11 @@ use std::thread::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::controls::Controls;
+use crate::data::DataDirectory;
+use crate::error::BrokerError;
+use crate::partition::LeadError;
 use crate::server::Components;
+use beegate_model::PartitionHealth;
 use beegate_wire::address::Address;
 
 /// A running broker. Dropping it stops the broker.
@@ -15,7 +19,7 @@ pub struct BrokerHandle {
     command_address: Address,
     internal_address: Address,
     pub(crate) components: Components,
-    controls: Controls,
+    data: Option<Arc<DataDirectory>>,
     reads: Option<String>,
     stop: CancellationToken,
     thread: Option<JoinHandle<()>>,
@@ -27,6 +31,7 @@ impl BrokerHandle {
         stop: CancellationToken,
         thread: Option<JoinHandle<()>>,
         reads: Option<String>,
+        data: Option<Arc<DataDirectory>>,
     ) -> Self {
         let node = &components.context.node;
         let command_address = node.command_address.clone();
@@ -34,14 +39,13 @@ impl BrokerHandle {
         log::info!(
             "event=broker_started command_api={command_address} internal={internal_address}"
         );
-        let controls = Controls::new(Arc::clone(&components.context));
-        Self { command_address, internal_address, components, controls, reads, stop, thread }
+        Self { command_address, internal_address, components, data, reads, stop, thread }
     }
 
     /// The controls for process tests.
     #[must_use]
     pub fn controls(&self) -> Controls {
-        self.controls.clone()
+        self.components.controls.clone()
     }
 
     /// The base URL of the HTTP API for searches and lookups, without `/v2`.
@@ -88,6 +92,23 @@ impl BrokerHandle {
         self.thread.as_ref().is_none_or(|thread| !thread.is_finished())
     }
 
+    /// Reports that the seed is applied. Until then, a new data directory does not count as created.
+    ///
+    /// # Errors
+    /// The directory cannot be written.
+    pub fn seeded(&self) -> Result<(), BrokerError> {
+        Ok(self.data.iter().try_for_each(|data| data.complete()).map_err(LeadError::from)?)
+    }
+
+    /// Stops after a failed start, and removes the data directory if this start created it.
+    pub fn abandon(mut self) {
+        let data = self.data.take();
+        self.stop();
+        if let Some(data) = data {
+            data.discard_if_new();
+        }
+    }
+
     /// Stops serving, closes all connections and waits for the thread. The engines' state is lost
     /// unless `broker.data` is set.
     pub fn stop(mut self) {
@@ -104,13 +125,13 @@ impl Drop for BrokerHandle {
     }
 }
 
-fn status(Components { context, jobs, exporting, .. }: &Components) -> serde_json::Value {
+fn status(Components { context, jobs, exporting, sinks, .. }: &Components) -> serde_json::Value {
     let node = &context.node;
     let partitions = node.partitions.iter().map(|partition| {
         serde_json::json!({
             "id": partition.id(),
             "leader": partition.term().is_some(),
-            "healthy": partition.is_healthy(),
+            "healthy": partition.health() == PartitionHealth::Healthy,
             "queued_commands": partition.queued_commands(),
             "stats": partition.stats(),
         })
@@ -122,6 +143,11 @@ fn status(Components { context, jobs, exporting, .. }: &Components) -> serde_jso
         "members": node.membership.members().others.len(),
         "job_stream_registrations": jobs.registrations(),
         "exporting": exporting.name(),
+        "exporters": sinks.exporters.status(),
+        "search": sinks.search.as_ref().map(|search| serde_json::json!({
+            "queued_records": search.waiting(),
+            "failure": search.failure(),
+        })),
         "partitions": partitions.collect::<Vec<_>>(),
     })
 }

@@ -13,8 +13,8 @@
 //! no replica, is unavailable while that leader is down, and can be handed over.
 //!
 //! The ports and all engines share one thread with a current-thread runtime, so engines need no
-//! locks. Blocking I/O runs on other threads: one for each partition's log, one for the search
-//! database and one for each exporter.
+//! locks. Blocking I/O runs on other threads: one for each partition's log, one that writes the search
+//! database, one for each running query and one for each exporter.
 //!
 //! Invariants: input on a port is responded to, ignored, or closes its own connection. An engine
 //! panic fails its partition, never the process.
@@ -22,14 +22,17 @@
 mod cluster;
 mod commands;
 mod controls;
+mod data;
 mod dry_run;
 mod error;
 mod export;
 mod handle;
 mod jobs;
 mod limits;
+mod originals;
 mod outputs;
 mod partition;
+mod recovery;
 mod reply;
 mod search;
 mod server;
@@ -50,16 +53,19 @@ pub use beegate_feel as feel;
 use beegate_config as config;
 use beegate_runtime::task;
 
+use data::DataDirectory;
 use engine::{Engine, EngineConfig};
 use error::PARTITIONS_MAX;
 
-use partition::{Engines, Processor};
+use partition::{Engines, LeadError, Processor};
 
 pub use controls::Controls;
+pub use data::has_data;
 pub use dry_run::deploy as dry_run;
 pub use error::BrokerError;
 pub use handle::BrokerHandle;
 pub use limits::Limits;
+pub use time::ClockChange;
 pub use version::VERSION;
 
 /// Starts a broker and blocks until it serves, which takes milliseconds.
@@ -92,39 +98,48 @@ fn start_with<P: Processor>(
     engines: Engines<P>,
 ) -> Result<BrokerHandle, BrokerError> {
     check(config)?;
+    let data = open_data(config)?;
     let stop = CancellationToken::new();
     let (ready, started) = mpsc::sync_channel(1);
     let (config, cluster) = (config.clone(), cluster.clone());
-    let stopped = stop.clone();
+    let (stopped, opened) = (stop.clone(), data.clone());
     let run = move || {
         let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
             Ok(runtime) => runtime,
             Err(error) => return report(&ready, Err(error.into())),
         };
-        runtime.block_on(async {
-            let server = match server::Sockets::bind(&config).await {
-                Ok(sockets) => server::Server::new(sockets, &config, &cluster, limits, &engines),
-                Err(error) => Err(error),
-            };
-            match server {
-                Ok(server) => {
-                    let components = server.components().clone();
-                    match serve_searches(&components.context).await {
-                        Ok(reads) => {
-                            report(&ready, Ok((components, reads)));
-                            server.run(stopped).await;
-                        }
-                        Err(error) => report(&ready, Err(error.into())),
-                    }
-                }
-                Err(error) => report(&ready, Err(error)),
+        let start = async {
+            let sockets = server::Sockets::bind(&config).await?;
+            let mut server =
+                server::Server::new(sockets, &config, &cluster, limits, &engines, opened)?;
+            server.start().await;
+            let reads = serve_searches(&server.components().context).await?;
+            Ok((server, reads))
+        };
+        match runtime.block_on(start) {
+            Ok((server, reads)) => {
+                report(&ready, Ok((server.components().clone(), reads)));
+                runtime.block_on(server.run(stopped));
             }
-        });
+            Err(error) => report(&ready, Err(error)),
+        }
         log::info!("event=broker_stopped");
     };
     let thread = std::thread::Builder::new().name("broker".to_owned()).spawn(run)?;
-    let (components, reads) = started.recv().map_err(|_| BrokerError::Ended)??;
-    Ok(BrokerHandle::new(components, stop, Some(thread), reads))
+    match started.recv().unwrap_or(Err(BrokerError::Ended)) {
+        Ok((components, reads)) => {
+            Ok(BrokerHandle::new(components, stop, Some(thread), reads, data))
+        }
+        Err(error) => {
+            if thread.join().is_err() {
+                log::error!("event=broker_panicked");
+            }
+            if let Some(data) = data {
+                data.discard_if_new();
+            }
+            Err(error)
+        }
+    }
 }
 
 async fn serve_searches(context: &commands::Context) -> io::Result<Option<String>> {
@@ -146,10 +161,16 @@ pub async fn start_here(
     check(config)?;
     let engines = engines(config);
     let sockets = server::Sockets::bind(config).await?;
-    let server = server::Server::new(sockets, config, cluster, Limits::default(), &engines)?;
+    let (limits, data) = (Limits::default(), open_data(config)?);
+    let mut server = server::Server::new(sockets, config, cluster, limits, &engines, data.clone())?;
+    server.start().await;
     let (components, stop) = (server.components().clone(), CancellationToken::new());
     task::spawn(server.run(stop.clone()));
-    Ok(BrokerHandle::new(components, stop, None, None))
+    Ok(BrokerHandle::new(components, stop, None, None, data))
+}
+
+fn open_data(config: &config::Broker) -> Result<Option<Arc<DataDirectory>>, LeadError> {
+    Ok(DataDirectory::open(config)?.map(Arc::new))
 }
 
 fn check(config: &config::Broker) -> Result<(), BrokerError> {

@@ -27,6 +27,10 @@ pub struct Limits {
     pub pushes: usize,
     /// Members of the cluster.
     pub members: usize,
+    /// Records that wait for the search database, or for one exporter.
+    pub backlog: usize,
+    /// Size of a partition's events above which a snapshot replaces them.
+    pub log_bytes: usize,
 }
 
 impl Default for Limits {
@@ -42,6 +46,8 @@ impl Default for Limits {
             job_streams: 10_000,
             pushes: 8192,
             members: 1000,
+            backlog: 100_000,
+            log_bytes: 32 << 20,
         }
     }
 }

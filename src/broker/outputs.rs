@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use futures::future::{BoxFuture, try_join_all};
+
 use crate::cluster::{Node, siblings};
 use crate::export::{Exporters, Subscribers};
 use crate::jobs::Jobs;
-use crate::partition::{PartitionOutput, RecordSink};
+use crate::partition::{Partition, PartitionOutput, RecordSink};
 use crate::search::Search;
 use beegate_engine::{PartitionMessage, Record, StreamId};
 use beegate_model::{BrokerId, Key, PartitionId};
@@ -35,6 +37,8 @@ impl PartitionOutput for ClusterOutput {
 
     fn status_changed(&self) {
         self.node.announce();
+        // Idle partitions share the cause, such as an exporter that is behind.
+        self.node.partitions.iter().for_each(Partition::wake);
     }
 
     fn handed_over(&self, partition: PartitionId, to: BrokerId) {
@@ -51,6 +55,8 @@ pub struct Sinks {
     pub subscribers: Subscribers,
     /// The search index, if enabled.
     pub search: Option<Arc<Search>>,
+    /// Maximum number of records that wait for one consumer.
+    pub backlog: usize,
 }
 
 impl RecordSink for Sinks {
@@ -62,31 +68,27 @@ impl RecordSink for Sinks {
         }
     }
 
-    fn replay(
-        &self,
-        partition: PartitionId,
-        replayed: Vec<Record>,
-        full_state: &mut dyn FnMut() -> Vec<Record>,
-    ) {
-        self.exporters.publish(partition, &replayed);
-        match &self.search {
-            Some(search) if search.contains(partition) => search.replay(partition, replayed),
-            Some(search) => search.publish(partition, full_state()),
-            None => {}
-        }
+    fn checkpoint(&self, partition: PartitionId, position: u64) -> BoxFuture<'static, bool> {
+        let mut consumers = self.exporters.checkpoint(partition, position);
+        consumers.extend(self.search.iter().map(|search| search.checkpoint(partition, position)));
+        Box::pin(async { try_join_all(consumers).await.is_ok() })
     }
 
+    /// Search catches up within moments, unless it cannot write.
     fn is_behind(&self) -> bool {
-        self.exporters.is_behind() || self.search.as_ref().is_some_and(|search| search.is_behind())
+        self.full_search().is_some_and(|search| search.failure().is_none())
     }
 
-    fn is_exported(&self) -> bool {
-        self.exporters.is_done()
+    fn refusal(&self) -> Option<String> {
+        self.exporters.refusal(self.backlog).or_else(|| {
+            let (limit, cause) = (self.backlog, self.full_search()?.failure()?);
+            Some(format!("more than {limit} records wait for the search database: {cause}"))
+        })
     }
+}
 
-    fn flush(&self) {
-        if let Some(search) = &self.search {
-            search.flush();
-        }
+impl Sinks {
+    fn full_search(&self) -> Option<&Search> {
+        self.search.as_deref().filter(|search| search.waiting() > self.backlog)
     }
 }

@@ -53,3 +53,8 @@ pub fn response(partition: PartitionId, response: Response) -> Bytes {
 pub fn unknown_sender(message: &net::Message) -> String {
     format!("Failed to handle message, host {} is not a known cluster member", message.sender)
 }
+
+/// Encodes the refusal of a command that changed nothing, because storage is not available.
+pub fn unavailable(reason: &str) -> Bytes {
+    error(ErrorCode::ResourceExhausted, format!("Failed to write client request, because {reason}"))
+}

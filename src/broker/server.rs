@@ -1,6 +1,6 @@
 //! Assembly of a broker: sockets, handlers, partitions and membership.
 
-use std::path::Path;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 
@@ -11,16 +11,19 @@ use tokio_util::sync::CancellationToken;
 use super::cluster::{Node, configuration, member, siblings};
 use super::commands::management::{Kind, Management};
 use super::commands::{CommandApi, Context, batches};
+use super::controls::{self, Controls};
+use super::data::DataDirectory;
 use super::error::BrokerError;
 use super::export::{Exporters, ExportingMode, Subscribers};
 use super::jobs::Jobs;
 use super::limits::Limits;
 use super::outputs::{ClusterOutput, Sinks};
+use super::partition::entry::Fields;
 use super::partition::{
-    Engines, Environment, Inbox, LeadError, Leadership, Partition, PartitionTask, Partitions,
+    Engines, Environment, Inbox, LeaderState, Leadership, Partition, PartitionTask, Partitions,
     Processor,
 };
-use super::search::{Retention, Search};
+use super::recovery::{Recovery, recover};
 use super::time::Time;
 use beegate_config as config;
 use beegate_gossip::Event;
@@ -101,29 +104,37 @@ pub struct Components {
     pub sinks: Arc<Sinks>,
     /// The mode of the exporters.
     pub exporting: Arc<ExportingMode>,
+    /// The controls for process tests.
+    pub controls: Controls,
 }
 
+/// The partitions that a broker leads at startup, and the stored setting of its clock.
+type Started<P> = (BTreeMap<PartitionId, LeaderState<P>>, Option<Fields>);
+
 impl Components {
-    fn start(node: Node, config: &config::Broker, limits: &Limits) -> Result<Self, BrokerError> {
+    fn start<P: Processor>(
+        node: Node,
+        (config, limits): (&config::Broker, &Limits),
+        data: Option<Arc<DataDirectory>>,
+        engines: &Engines<P>,
+    ) -> Result<(Self, Started<P>), BrokerError> {
         let jobs = Jobs::new(
             node.partitions.clone(),
             node.membership.clone(),
             node.messenger.clone(),
             limits,
         );
-        let search = search(config)?;
         let exporting = Arc::new(ExportingMode::default());
-        let data = (!config.data.is_empty()).then(|| Path::new(&config.data));
-        let exporters = Exporters::start(&config.export_to, data, &exporting)?;
-        let sinks =
-            Sinks { exporters, subscribers: Subscribers::default(), search: search.clone() };
-        let context = Context { node: Arc::new(node), search, time: Time::system() };
-        Ok(Self {
-            context: Arc::new(context),
-            jobs: Arc::new(jobs),
-            sinks: Arc::new(sinks),
-            exporting,
-        })
+        let path = data.as_deref().map(DataDirectory::path);
+        let exporters = Exporters::start(&config.export_to, path, &exporting)?;
+        let Recovery { leaders, originals, search, clock } =
+            recover((config, limits), data.as_deref(), (&node.partitions, engines), &exporters)?;
+        let (subscribers, backlog) = (Subscribers::default(), limits.backlog);
+        let sinks = Arc::new(Sinks { exporters, subscribers, search: search.clone(), backlog });
+        let context =
+            Arc::new(Context { node: Arc::new(node), originals, search, time: Time::system() });
+        let controls = Controls::new(Arc::clone(&context), data);
+        Ok((Self { context, jobs: Arc::new(jobs), sinks, exporting, controls }, (leaders, clock)))
     }
 
     fn environment<P>(&self, engines: Engines<P>, limits: Limits) -> Environment<P> {
@@ -163,6 +174,7 @@ impl<P: Processor> Server<P> {
         cluster: &config::Cluster,
         limits: Limits,
         engines: &Engines<P>,
+        data: Option<Arc<DataDirectory>>,
     ) -> Result<Self, BrokerError> {
         let options = EndpointOptions {
             connect_timeout: cluster.connect_timeout,
@@ -187,14 +199,18 @@ impl<P: Processor> Server<P> {
             messenger,
             last_change: AtomicI64::default(),
         };
-        let components = Components::start(node, config, &limits)?;
+        let (components, (mut leaders, clock)) =
+            Components::start(node, (config, &limits), data, engines)?;
         let environment = Arc::new(components.environment(Arc::clone(engines), limits));
-        let task = |inbox| PartitionTask::new(inbox, Arc::clone(&environment));
-        let tasks = match config.data.is_empty() {
-            true => inboxes.into_iter().map(task).collect::<Result<Vec<_>, _>>()?,
-            // Each partition has to replay its log.
-            false => map_in_parallel(inboxes, task)?,
+        let task = |(id, inbox)| {
+            PartitionTask::new(inbox, Arc::clone(&environment), leaders.remove(&PartitionId(id)))
         };
+        let tasks = (1..=config.partitions).zip(inboxes).map(task).collect();
+        // Only now, because request ids are derived from the system's time.
+        if let Some(setting) = clock {
+            components.context.time.set(&setting);
+            log::info!("event=clock_restored now={}", components.context.time.now().0);
+        }
         let node = &components.context.node;
         let announcement =
             node.announcement().map_err(|_| BrokerError::Partitions(config.partitions))?;
@@ -233,14 +249,19 @@ impl<P: Processor> Server<P> {
         &self.components
     }
 
-    /// Runs until `stop` is cancelled.
-    pub async fn run(self, stop: CancellationToken) {
-        let Components { context, jobs, .. } = self.components;
+    /// Starts the partitions, and prepares the broker for commands.
+    pub async fn start(&mut self) {
         // Engines need the cluster variables and listeners before they execute anything.
-        context.publish_cluster_wide().await;
-        for task in self.tasks {
+        self.components.context.publish_cluster_wide();
+        for task in self.tasks.drain(..) {
             task::spawn(task.run());
         }
+        controls::initialize(&self.components.context).await;
+    }
+
+    /// Serves the ports until `stop` is cancelled. Call [`Server::start`] first.
+    pub async fn run(self, stop: CancellationToken) {
+        let Components { context, jobs, .. } = self.components;
         let (events, reactions) = mpsc::channel::<Event>(EVENTS_MAX);
         task::spawn(member::follow(Arc::clone(&context.node), jobs, reactions));
         let batches = batches::run(Arc::clone(&context));
@@ -262,18 +283,6 @@ impl<P: Processor> Server<P> {
         );
         tokio::join!(command, internal);
     }
-}
-
-/// Opens the search database, if this broker leads all partitions.
-fn search(config: &config::Broker) -> Result<Option<Arc<Search>>, BrokerError> {
-    if !config.has_search() {
-        return Ok(None);
-    }
-    let path = (!config.data.is_empty()).then(|| Path::new(&config.data).join("search.db"));
-    // The size limit applies to memory only; data on disk is not pruned by size.
-    let bytes = if path.is_some() { usize::MAX } else { config.finished_size };
-    let retention = Retention { finished: config.finished_instances as usize, bytes };
-    Ok(Some(Arc::new(Search::open(path.as_deref(), retention).map_err(LeadError::from)?)))
 }
 
 fn command_handlers(components: &Components, limits: Limits) -> Handlers {
@@ -312,20 +321,4 @@ fn register_streams(handlers: &mut Handlers, jobs: &Arc<Jobs>) {
             handlers.on(&format!("{group}stream-{name}"), handler);
         }
     }
-}
-
-/// Maps each item on a thread of its own.
-fn map_in_parallel<I: Send, T: Send, E: Send>(
-    items: Vec<I>,
-    work: impl Fn(I) -> Result<T, E> + Sync,
-) -> Result<Vec<T>, E> {
-    std::thread::scope(|scope| {
-        let work = &work;
-        let threads: Vec<_> =
-            items.into_iter().map(|item| scope.spawn(move || work(item))).collect();
-        let joined = threads.into_iter().map(|thread| thread.join());
-        joined
-            .map(|result| result.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-            .collect()
-    })
 }

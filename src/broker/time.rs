@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+use crate::partition::entry::{Fields, fields};
 use beegate_model::Millis;
 use beegate_runtime::clock::Clock;
 
@@ -18,6 +19,17 @@ pub fn since_2024(now: Millis) -> u64 {
 const NOT_PINNED: i64 = i64::MIN;
 /// While the clock is pinned, future deadlines are rechecked at this interval.
 const PINNED_RECHECK: Duration = Duration::from_secs(3600);
+
+/// A change to the clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClockChange {
+    /// Advance it by this many milliseconds, whether or not it is pinned.
+    Add(i64),
+    /// Stop it at this time.
+    Pin(Millis),
+    /// Return to the system's time.
+    Reset,
+}
 
 /// A clock that can be moved. Clones share their time.
 #[derive(Clone, Debug)]
@@ -44,7 +56,9 @@ impl Time {
     #[must_use]
     pub fn now(&self) -> Millis {
         match self.shared.pinned_at.load(Ordering::Relaxed) {
-            NOT_PINNED => self.clock.now() + Millis(self.shared.ahead.load(Ordering::Relaxed)),
+            NOT_PINNED => {
+                Millis(self.clock.now().0.saturating_add(self.shared.ahead.load(Ordering::Relaxed)))
+            }
             at => Millis(at),
         }
     }
@@ -61,23 +75,23 @@ impl Time {
         }
     }
 
-    /// Advances the clock, whether or not it is pinned.
-    pub fn add(&self, millis: i64) {
-        let shared = &self.shared;
-        match shared.pinned_at.load(Ordering::Relaxed) {
-            NOT_PINNED => drop(shared.ahead.fetch_add(millis, Ordering::Relaxed)),
-            at => shared.pinned_at.store(at.saturating_add(millis), Ordering::Relaxed),
-        }
+    /// The setting that a change leads to, as it is stored.
+    #[must_use]
+    pub fn after(&self, change: ClockChange) -> Fields {
+        let ahead = self.shared.ahead.load(Ordering::Relaxed);
+        let (ahead, pinned) = match (change, self.shared.pinned_at.load(Ordering::Relaxed)) {
+            (ClockChange::Add(millis), NOT_PINNED) => (ahead.saturating_add(millis), None),
+            (ClockChange::Add(millis), at) => (ahead, Some(at.saturating_add(millis))),
+            (ClockChange::Pin(at), _) => (ahead, Some(at.0)),
+            (ClockChange::Reset, _) => (0, None),
+        };
+        fields([("offset", ahead.into()), ("pinned", pinned.into())])
     }
 
-    /// Pins the clock at a time.
-    pub fn pin(&self, at: Millis) {
-        self.shared.pinned_at.store(at.0, Ordering::Relaxed);
-    }
-
-    /// Resets the clock to the system's.
-    pub fn reset(&self) {
-        self.shared.pinned_at.store(NOT_PINNED, Ordering::Relaxed);
-        self.shared.ahead.store(0, Ordering::Relaxed);
+    /// Applies a setting from [`Time::after`].
+    pub fn set(&self, setting: &Fields) {
+        let number = |name: &str| setting.get(name).and_then(serde_json::Value::as_i64);
+        self.shared.pinned_at.store(number("pinned").unwrap_or(NOT_PINNED), Ordering::Relaxed);
+        self.shared.ahead.store(number("offset").unwrap_or_default(), Ordering::Relaxed);
     }
 }

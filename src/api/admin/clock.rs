@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::management::{Refused, body};
 use super::responses::{ACTUATOR, path};
-use super::testing::Time;
+use super::testing::{Pending, Time, not_stored};
 use crate::http::Miss;
 use beegate_model::Millis;
 
@@ -18,7 +18,7 @@ const MEDIA_TYPES: &str = "application/vnd.spring-boot.actuator.v3+json, \
                      application/vnd.spring-boot.actuator.v2+json, application/json";
 
 /// Applies an operation to the clock and returns the time; `None` if the clock is immutable.
-type Clock<'a> = &'a dyn Fn(Time) -> Option<Millis>;
+type Clock<'a> = &'a dyn Fn(Time) -> Option<Pending<Millis>>;
 
 /// Handles a request for the clock, or returns the payload for any other path.
 pub(super) async fn handle(
@@ -35,11 +35,14 @@ pub(super) async fn handle(
         _ => return Err(payload),
     };
     Ok(match (operation, request.method().clone()) {
-        (None, Method::GET | Method::HEAD) => time_or_forbidden(time(Time::Read), ""),
-        (None, Method::DELETE) => time_or_forbidden(
-            time(Time::Reset),
-            "Expected to reset the clock, but the clock is immutable",
-        ),
+        (None, Method::GET | Method::HEAD) => time_or_forbidden(time(Time::Read), "").await,
+        (None, Method::DELETE) => {
+            time_or_forbidden(
+                time(Time::Reset),
+                "Expected to reset the clock, but the clock is immutable",
+            )
+            .await
+        }
         (None, _) => Miss::Method { allowed: vec![Method::DELETE, Method::GET] }.response(request),
         (Some(operation), Method::POST) => match change(request, payload, operation, time).await {
             Ok(response) => response,
@@ -50,8 +53,11 @@ pub(super) async fn handle(
 }
 
 /// The time after a change, or 403 if the clock is immutable.
-fn time_or_forbidden(now: Option<Millis>, immutable: &str) -> HttpResponse {
-    now.map_or_else(|| error_response(StatusCode::FORBIDDEN, immutable), time_response)
+async fn time_or_forbidden(now: Option<Pending<Millis>>, immutable: &str) -> HttpResponse {
+    match now {
+        Some(now) => now.await.map_or_else(|reason| not_stored(&reason), time_response),
+        None => error_response(StatusCode::FORBIDDEN, immutable),
+    }
 }
 
 fn time_response(now: Millis) -> HttpResponse {
@@ -98,7 +104,7 @@ async fn change(
         }
         ("pin", Some(at), _) => {
             let message = "Expected to pin the clock to the given time, but it is immutable";
-            time_or_forbidden(time(Time::Pin(Millis(at))), message)
+            time_or_forbidden(time(Time::Pin(Millis(at))), message).await
         }
         ("add", _, None) => {
             let message = "Expected to add `offsetMilli` to the clock, but none given";
@@ -106,7 +112,7 @@ async fn change(
         }
         ("add", _, Some(offset)) => {
             let message = "Expected to add time to the clock, but it is immutable";
-            time_or_forbidden(time(Time::Add(offset)), message)
+            time_or_forbidden(time(Time::Add(offset)), message).await
         }
         (other, ..) => {
             let message = format!(

@@ -124,12 +124,20 @@ pub(super) struct Report {
     components: Option<Map<String, Value>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     groups: Option<[&'static str; 3]>,
-    /// Why a command cannot reach a partition.
+    /// Why a command cannot reach a partition, or why the embedded broker refuses it.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
     /// The released name of `reason`.
     #[serde(skip_serializing_if = "Option::is_none")]
     because: Option<String>,
+}
+
+impl Report {
+    /// Adds a problem of the embedded broker, which at least degrades the status.
+    pub(super) fn with(self, problem: Option<String>) -> Self {
+        let Some(problem) = problem else { return self };
+        Self { status: self.status.min(Status::Degraded), reason: Some(problem), ..self }
+    }
 }
 
 const COMPONENTS: [&str; 8] = [

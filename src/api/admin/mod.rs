@@ -47,7 +47,7 @@ pub use auth_metrics::AuthMetrics;
 pub use monitoring::{serve as serve_monitoring, serve_reloadable as serve_monitoring_reloadable};
 
 pub use tap::EVENTS;
-pub use testing::{Purge, TestBroker, Time};
+pub use testing::{Pending, TestBroker, Time};
 
 use crate::fleet::Fleet;
 use crate::handshakes::HttpTls;

@@ -15,7 +15,7 @@ use serde_json::json;
 
 use super::health::{Facts, Health};
 use super::responses::{actuator, path};
-use super::testing::{self, TestBroker, Time};
+use super::testing::{self, Pending, TestBroker, Time};
 use super::{clock, configprops, drain, gateway_metrics, job_streams, listen, management, process};
 use crate::call::topology::gateway_version;
 use crate::handshakes::HttpTls;
@@ -134,7 +134,8 @@ async fn handle(
     }
     let time = |change| match broker {
         Some(broker) => Some((broker.time)(change)),
-        None => (change == Time::Read).then(|| monitoring.gateway.now()),
+        None => (change == Time::Read)
+            .then(|| Box::pin(std::future::ready(Ok(monitoring.gateway.now()))) as Pending<_>),
     };
     let payload = match clock::handle(&request, payload, &time).await {
         Ok(response) => return response,
@@ -183,7 +184,10 @@ impl Monitoring {
             }
             "/actuator/prometheus" | "/metrics" => Some(self.metrics()),
             "/health" | "/actuator/health" => {
-                self.probe(request, |health, facts| health.overall(facts).to_response())
+                let problem = self.broker.as_ref().and_then(|broker| (broker.problem)());
+                self.probe(request, |health, facts| {
+                    health.overall(facts).with(problem).to_response()
+                })
             }
             "/ready" => self.probe(request, |health, facts| health.ready(facts).to_response()),
             "/startup" => self.group(request, "startup"),

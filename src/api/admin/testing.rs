@@ -30,15 +30,17 @@ pub enum Time {
     Reset,
 }
 
-/// A purge in progress; it yields the change id.
-pub type Purge = Pin<Box<dyn Future<Output = i64>>>;
+/// An operation in progress. It fails with the reason why the broker cannot store it.
+pub type Pending<T> = Pin<Box<dyn Future<Output = Result<T, String>>>>;
 
 /// The controls of an embedded broker.
 pub struct TestBroker {
     /// Applies an operation to its clock and returns the resulting time.
-    pub time: Box<dyn Fn(Time) -> Millis + Send + Sync>,
-    /// Deletes all its data.
-    pub purge: Box<dyn Fn() -> Purge + Send + Sync>,
+    pub time: Box<dyn Fn(Time) -> Pending<Millis> + Send + Sync>,
+    /// Deletes all its data and returns the change id.
+    pub purge: Box<dyn Fn() -> Pending<i64> + Send + Sync>,
+    /// Why it refuses commands or searches at the moment, if it does.
+    pub problem: Box<dyn Fn() -> Option<String> + Send + Sync>,
 }
 
 impl fmt::Debug for TestBroker {
@@ -66,6 +68,12 @@ pub(super) fn of<'a>(
         .filter(|_| is_direct || proxies.client_of(peer, lines).is_some_and(is_local))
 }
 
+/// The response to an operation that the broker could not store.
+pub(super) fn not_stored(reason: &str) -> HttpResponse {
+    let body = json!({ "message": format!("Nothing was changed, because {reason}") });
+    HttpResponse::ServiceUnavailable().content_type(ACTUATOR).body(body.to_string())
+}
+
 /// Handles a purge request; `None` for any other path.
 pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> Option<HttpResponse> {
     if path(request) != Some("/actuator/cluster/purge") {
@@ -74,8 +82,12 @@ pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> Option<
     if *request.method() != Method::POST {
         return Some(Miss::Method { allowed: vec![Method::POST] }.response(request));
     }
+    let id = match (broker.purge)().await {
+        Ok(id) => id,
+        Err(reason) => return Some(not_stored(&reason)),
+    };
     let body = json!({
-        "changeId": (broker.purge)().await,
+        "changeId": id,
         "currentTopology": [],
         "plannedChanges": [],
         "expectedTopology": [],
@@ -92,8 +104,11 @@ mod tests {
 
     #[test]
     fn only_clients_on_this_machine_control_the_broker() {
-        let broker =
-            TestBroker { time: Box::new(|_| Millis(0)), purge: Box::new(|| Box::pin(async { 1 })) };
+        let broker = TestBroker {
+            time: Box::new(|_| Box::pin(async { Ok(Millis(0)) })),
+            purge: Box::new(|| Box::pin(async { Ok(1) })),
+            problem: Box::new(|| None),
+        };
         let controls = |trusted: &[&str], peer: &str, header: Option<(&str, &str)>| {
             let mut config = Config::defaults();
             config.proxies.trusted = trusted.iter().map(|&it| it.to_owned()).collect();

@@ -1,7 +1,7 @@
 //! The broker information that this broker gossips to other members.
 
 use crate::partition::{Leadership, Partitions};
-use beegate_model::{PartitionHealth, PartitionRole};
+use beegate_model::PartitionRole;
 use beegate_wire::address::Address;
 use beegate_wire::broker_info::{BrokerInfo, COMMAND_API};
 
@@ -13,9 +13,8 @@ pub fn broker_info(
     partitions: &Partitions,
     version: &str,
 ) -> BrokerInfo {
-    let led = partitions.iter().filter_map(|led| Some((led.id(), led.term()?, led.is_healthy())));
+    let led = partitions.iter().filter_map(|led| Some((led.id(), led.term()?, led.health())));
     let led: Vec<_> = led.collect();
-    let health = |healthy| if healthy { PartitionHealth::Healthy } else { PartitionHealth::Dead };
     BrokerInfo {
         node_id: leadership.node(),
         partitions_count: i32::try_from(partitions.iter().len()).unwrap_or(i32::MAX),
@@ -25,6 +24,6 @@ pub fn broker_info(
         roles: led.iter().map(|(id, ..)| (*id, PartitionRole::Leader)).collect(),
         leader_terms: led.iter().map(|(id, term, _)| (*id, *term)).collect(),
         version: version.to_owned(),
-        health: led.iter().map(|(id, _, healthy)| (*id, health(*healthy))).collect(),
+        health: led.iter().map(|(id, _, health)| (*id, *health)).collect(),
     }
 }

@@ -1,6 +1,6 @@
 //! Execution of batch operations: one command per item, sent to its partition as a gateway would.
 //!
-//! Items and their outcomes are stored in the search database, so a batch operation continues after
+//! Items and their outcomes are stored with the originals, so a batch operation continues after
 //! a restart. An item that was changed just before the restart is then skipped.
 
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use futures::future::join_all;
 
 use super::context::Context;
 use crate::reply;
-use crate::search::{ActionError, BatchAction, Change, Item, JobChanges, Outcome};
+use crate::search::{ActionError, BatchAction, Change, Item, JobChanges, Outcome, Search};
 use beegate_engine::Response;
 use beegate_model::intent::batch_operation_lifecycle_management as intents;
 use beegate_model::{CommandKind, ErrorCode, Key, PartitionId, RejectionType, Release, ValueType};
@@ -41,28 +41,38 @@ enum ItemError {
 /// Executes batch operations until the future is dropped.
 pub async fn run(context: Arc<Context>) {
     let Some(search) = &context.search else { return };
-    loop {
-        while let Some(items) = search.next_items(context.time.now(), CONCURRENCY).await {
-            let results = join_all(items.iter().map(|item| change(&context, item))).await;
-            let (mut outcomes, mut busy) = (Vec::new(), false);
-            for (item, results) in items.into_iter().zip(results) {
-                match results {
-                    Ok(()) => outcomes.push((item.id, Outcome::Changed)),
-                    Err(ItemError::Ended(outcome)) => outcomes.push((item.id, outcome)),
-                    Err(ItemError::Busy) => busy = true,
-                }
-            }
-            // With no outcomes, the search database may have executed all items itself (deletions).
-            let progressed = match outcomes.is_empty() {
-                true => !busy,
-                false => search.store_outcomes(context.time.now(), outcomes).await,
-            };
-            if !progressed {
-                tokio::time::sleep(PAUSE).await;
-            }
-        }
-        search.batches_changed().await;
+    if let Err(reason) = search.delete_obsolete().await {
+        log::warn!("event=obsolete_entries_kept cause=\"{reason}\"");
     }
+    loop {
+        match search.next_items(CONCURRENCY).await {
+            Ok(items) if items.is_empty() => search.batches_changed().await,
+            Ok(items) => execute(&context, search, items).await,
+            Err(reason) => pause(&reason).await,
+        }
+    }
+}
+
+async fn execute(context: &Context, search: &Search, items: Vec<Item>) {
+    let results = join_all(items.iter().map(|item| change(context, item))).await;
+    let outcomes = items.into_iter().zip(results).filter_map(|(item, result)| match result {
+        Ok(()) => Some((item.id, Outcome::Changed)),
+        Err(ItemError::Ended(outcome)) => Some((item.id, outcome)),
+        Err(ItemError::Busy) => None,
+    });
+    let outcomes: Vec<_> = outcomes.collect();
+    if outcomes.is_empty() {
+        return pause("the partitions are busy").await;
+    }
+    // Only storing is retried, because the changes were made.
+    while let Err(reason) = search.store_outcomes(context.time.now(), outcomes.clone()).await {
+        pause(&reason).await;
+    }
+}
+
+async fn pause(reason: &str) {
+    log::debug!("event=batch_operations_wait cause=\"{reason}\"");
+    tokio::time::sleep(PAUSE).await;
 }
 
 async fn change(context: &Context, item: &Item) -> Result<(), ItemError> {
@@ -127,7 +137,7 @@ async fn change(context: &Context, item: &Item) -> Result<(), ItemError> {
             };
             (CommandKind::UpdateJob, record.to_bytes())
         }
-        // These exist only in the search database.
+        // Storing the outcome deletes these.
         Change::DeleteInstance | Change::DeleteDecision => return Ok(()),
     };
     send(context, kind, key, item, record).await
@@ -237,6 +247,9 @@ pub async fn apply_action(
         Ok(()) => Response::Event { key, value_type, intent: intent + 1, value },
         Err(ActionError::NotFound) => {
             rejected(RejectionType::NotFound, "no such batch operation was found".to_owned())
+        }
+        Err(ActionError::Unavailable(reason)) => {
+            return responder.reply(reply::unavailable(&reason));
         }
         Err(ActionError::InvalidState(state)) => {
             rejected(RejectionType::InvalidState, format!("it is in state '{state}'"))

@@ -1,12 +1,12 @@
-//! Commands on cluster variables, which are stored in the search database and sent to the engines.
+//! Commands on cluster variables, which are stored with the originals and sent to the engines.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::context::Context;
+use crate::originals::{ClusterVariable, DirectoryError, Operation};
 use crate::reply;
-use crate::search::{ClusterVariable, DirectoryError, Operation};
 use beegate_engine::Response;
 use beegate_model::intent::cluster_variable as intents;
 use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
@@ -57,26 +57,20 @@ pub async fn change(
         let rejection = rejected(RejectionType::InvalidArgument, why);
         return responder.reply(reply::response(partition, rejection));
     }
-    let done = match &context.search {
-        Some(search) => search.change_cluster_variable(operation, variable).await,
-        None => None,
-    };
-    let response = match done {
-        Some(Ok(())) => {
-            context.publish_cluster_wide().await;
+    let fields = variable.into_fields();
+    let response = match context.originals.change("CLUSTER_VARIABLE", operation, fields).await {
+        Ok(_) => {
+            context.publish_cluster_wide();
             // An event's intent is its command's intent plus one.
             Response::Event { key: Key::NONE, value_type, intent: intent + 1, value }
         }
-        Some(Err(DirectoryError::AlreadyExists)) => {
+        Err(DirectoryError::AlreadyExists) => {
             rejected(RejectionType::AlreadyExists, "it already exists")
         }
-        Some(Err(DirectoryError::NotFound)) => {
-            rejected(RejectionType::NotFound, "it does not exist")
+        Err(DirectoryError::Unavailable(reason)) => {
+            return responder.reply(reply::unavailable(&reason));
         }
-        None => {
-            return responder
-                .reply(reply::error(ErrorCode::InternalError, "the change cannot be stored"));
-        }
+        Err(_) => rejected(RejectionType::NotFound, "it does not exist"),
     };
     responder.reply(reply::response(partition, response));
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::cluster::Node;
+use crate::originals::Originals;
 use crate::reply;
 use crate::search::Search;
 use crate::time::Time;
@@ -20,7 +21,9 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 pub struct Context {
     /// This broker.
     pub node: Arc<Node>,
-    /// The search database, which also stores identities, cluster variables and batch operations.
+    /// Identities, cluster variables and batch operations.
+    pub originals: Arc<Originals>,
+    /// The search database.
     pub search: Option<Arc<Search>>,
     /// The broker's clock.
     pub time: Time,
@@ -28,9 +31,8 @@ pub struct Context {
 
 impl Context {
     /// Sends the current cluster variables and global task listeners to all engines.
-    pub async fn publish_cluster_wide(&self) {
-        let Some(search) = &self.search else { return };
-        let all = Arc::new(search.cluster_wide().await.unwrap_or_default());
+    pub fn publish_cluster_wide(&self) {
+        let all = Arc::new(self.originals.cluster_wide());
         for partition in self.node.partitions.iter() {
             partition.cluster_wide_changed(Arc::clone(&all));
         }

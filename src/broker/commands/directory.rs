@@ -1,13 +1,13 @@
 //! Commands on users, groups, roles, tenants, mapping rules, authorizations and global task
-//! listeners. All are stored for searches; only the listeners also reach the engines.
+//! listeners. All are stored with the originals; only the listeners also reach the engines.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::context::Context;
+use crate::originals::{DirectoryError, Fields, Operation, complete_task_listener};
 use crate::reply;
-use crate::search::{DirectoryError, Fields, Operation, complete_task_listener};
 use beegate_engine::Response;
 use beegate_model::{CommandKind, ErrorCode, Key, PartitionId, RejectionType, ValueType};
 use beegate_net::Responder;
@@ -105,33 +105,33 @@ pub async fn change(
         let refusal = rejected(RejectionType::InvalidArgument, &problem);
         return responder.reply(reply::response(partition, refusal));
     }
-    let done = match &context.search {
-        Some(search) => search.change_directory(value_type.name(), operation, fields).await,
-        None => None,
-    };
+    let done = context.originals.change(value_type.name(), operation, fields).await;
     if is_listener {
-        context.publish_cluster_wide().await;
+        context.publish_cluster_wide();
     }
-    let response = match done {
+    let response = match (done, operation) {
         // An event's intent is its command's intent plus one.
-        Some(Ok(key)) => Response::Event { key, value_type, intent: intent + 1, value },
-        Some(Err(DirectoryError::AlreadyExists)) => rejected(
-            RejectionType::AlreadyExists,
-            match operation {
-                Operation::AddMember => "it already has this member",
-                _ => "it already exists",
-            },
-        ),
-        Some(Err(DirectoryError::NotFound)) => rejected(
-            RejectionType::NotFound,
-            match operation {
-                Operation::RemoveMember => "it has no such member",
-                _ => "it does not exist",
-            },
-        ),
-        None => {
-            return responder
-                .reply(reply::error(ErrorCode::InternalError, "the change cannot be stored"));
+        (Ok(key), _) => Response::Event { key, value_type, intent: intent + 1, value },
+        (Err(DirectoryError::AlreadyExists), Operation::AddMember) => {
+            rejected(RejectionType::AlreadyExists, "it already has this member")
+        }
+        (Err(DirectoryError::AlreadyExists), _) => {
+            rejected(RejectionType::AlreadyExists, "it already exists")
+        }
+        (Err(DirectoryError::NotFound), Operation::RemoveMember) => {
+            rejected(RejectionType::NotFound, "it has no such member")
+        }
+        (Err(DirectoryError::NotFound), _) => {
+            rejected(RejectionType::NotFound, "it does not exist")
+        }
+        (Err(DirectoryError::Dangling(other)), _) => {
+            rejected(RejectionType::NotFound, &format!("{other} does not exist"))
+        }
+        (Err(DirectoryError::Protected), _) => {
+            rejected(RejectionType::InvalidArgument, "the default tenant cannot be deleted")
+        }
+        (Err(DirectoryError::Unavailable(reason)), _) => {
+            return responder.reply(reply::unavailable(&reason));
         }
     };
     responder.reply(reply::response(partition, response));

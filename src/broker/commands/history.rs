@@ -68,6 +68,9 @@ async fn deleted(
     };
     let Some(search) = &context.search else { return Ok(payload) };
     let started = search.delete_history(context.time.now(), Key(resource.resource_key)).await;
+    let started = started.map_err(|reason| {
+        format!("The resource was deleted, but not its history, because {reason}")
+    })?;
     let Some(started) = started else { return Ok(payload) };
     let batch = [
         ("batchOperationKey", property_bytes(&started.key.0)),

@@ -80,7 +80,8 @@ impl Engine {
     pub fn purge(&mut self) {
         let before = std::mem::replace(&mut self.state, State::new(self.config.partition));
         self.state.keys = before.keys;
-        self.state.position = before.position;
+        // The purge counts as an event, so that consumers from before it are behind.
+        self.state.position = before.position + 1;
         self.history.clear();
         self.records.clear();
     }

@@ -17,11 +17,15 @@ mod target;
 mod tests;
 mod worker;
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread::JoinHandle;
 
+use tokio::sync::oneshot;
+
+use crate::partition::Replay;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 use beegate_runtime::clock::Clock;
@@ -30,9 +34,6 @@ use progress::Progress;
 pub use subscribers::Subscribers;
 use target::Target;
 use worker::{Queued, Shared, Worker};
-
-/// Maximum number of queued records before partitions pause.
-const WAITING_MAX: usize = 100_000;
 
 /// The reason why an exporter cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -48,6 +49,11 @@ pub struct Exporters(Vec<Exporter>);
 
 #[derive(Debug)]
 struct Exporter {
+    /// Its target, without credentials.
+    name: String,
+    /// The file with its progress, and the exported position of each partition at startup.
+    stored: Option<(PathBuf, BTreeMap<PartitionId, u64>)>,
+    mode: Arc<ExportingMode>,
     queue: Mutex<Option<mpsc::Sender<Queued>>>,
     shared: Arc<Shared>,
     thread: Mutex<Option<JoinHandle<()>>>,
@@ -81,12 +87,16 @@ impl Exporters {
                 mode: Arc::clone(mode),
                 shared: Arc::clone(&shared),
             };
+            let stored = data.map(|dir| (progress::path(dir, number), worker.progress.positions()));
             let (queue, queued) = mpsc::channel();
             let thread = std::thread::Builder::new()
                 .name(format!("exporter-{number}"))
                 .spawn(move || worker.run(&queued))
                 .map_err(|error| invalid(error.to_string()))?;
             Ok(Exporter {
+                name: without_credentials(name),
+                stored,
+                mode: Arc::clone(mode),
                 queue: Mutex::new(Some(queue)),
                 shared,
                 thread: Mutex::new(Some(thread)),
@@ -99,30 +109,87 @@ impl Exporters {
     pub fn publish(&self, partition: PartitionId, records: &[Record]) {
         for exporter in &self.0 {
             exporter.shared.waiting.fetch_add(records.len(), Ordering::Relaxed);
-            let queue = exporter.queue.lock().unwrap_or_else(PoisonError::into_inner);
-            let queued = (partition, records.to_vec());
-            if queue.as_ref().is_none_or(|queue| queue.send(queued).is_err()) {
-                log::debug!("event=exporter_ended");
-            }
+            exporter.send(Queued::Records(partition, records.to_vec()));
         }
     }
 
-    /// Whether so many records are queued that partitions should pause.
-    #[must_use]
-    pub fn is_behind(&self) -> bool {
-        self.max_waiting() > WAITING_MAX
+    /// Queues the records of a log. Each exporter skips those that it has exported.
+    pub fn replay(&self, replay: &Replay) {
+        let Replay { partition, compacted, .. } = replay;
+        for Exporter { name, stored, .. } in &self.0 {
+            let exported = stored.as_ref().and_then(|(_, positions)| positions.get(partition));
+            if exported.unwrap_or(&0) < compacted {
+                log::warn!(
+                    "event=export_gap to={name} partition={partition} cause=\"the log no longer \
+                     has the events up to position {compacted}\""
+                );
+            }
+        }
+        self.publish(*partition, &replay.records);
+        drop(self.checkpoint(*partition, replay.position));
     }
 
-    /// Whether all queued records were exported.
-    #[must_use]
-    pub fn is_done(&self) -> bool {
-        self.max_waiting() == 0
+    /// Each receiver is notified when its exporter has delivered all records up to this position
+    /// and has saved its progress.
+    pub fn checkpoint(&self, partition: PartitionId, position: u64) -> Vec<oneshot::Receiver<()>> {
+        let queue = |exporter: &Exporter| {
+            let (done, saved) = oneshot::channel();
+            exporter.send(Queued::Checkpoint(partition, position, done));
+            saved
+        };
+        self.0.iter().map(queue).collect()
     }
 
-    fn max_waiting(&self) -> usize {
-        let waiting = self.0.iter().map(|exporter| exporter.shared.waiting.load(Ordering::Relaxed));
-        waiting.max().unwrap_or_default()
+    /// The progress files, each with the positions that it had at startup.
+    pub fn stored(&self) -> impl Iterator<Item = (&Path, &BTreeMap<PartitionId, u64>)> {
+        let stored = self.0.iter().filter_map(|exporter| exporter.stored.as_ref());
+        stored.map(|(file, positions)| (file.as_path(), positions))
     }
+
+    /// Describes the first exporter for which more than `limit` records wait.
+    #[must_use]
+    pub fn refusal(&self, limit: usize) -> Option<String> {
+        let exporter = self.0.iter().find(|exporter| exporter.waiting() > limit)?;
+        let cause = match exporter.mode.is_paused() {
+            true => Some("exporting is paused".to_owned()),
+            false => exporter.shared.failure().clone(),
+        };
+        let (name, cause) = (&exporter.name, cause.as_deref().unwrap_or("its target is too slow"));
+        Some(format!("more than {limit} records wait for the exporter `{name}`: {cause}"))
+    }
+
+    /// The state of each exporter, for the admin endpoint.
+    #[must_use]
+    pub fn status(&self) -> serde_json::Value {
+        let status = |exporter: &Exporter| {
+            serde_json::json!({
+                "target": exporter.name,
+                "queued_records": exporter.waiting(),
+                "failure": *exporter.shared.failure(),
+            })
+        };
+        self.0.iter().map(status).collect()
+    }
+}
+
+impl Exporter {
+    fn waiting(&self) -> usize {
+        self.shared.waiting.load(Ordering::Relaxed)
+    }
+
+    fn send(&self, queued: Queued) {
+        let queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
+        if queue.as_ref().is_none_or(|queue| queue.send(queued).is_err()) {
+            log::debug!("event=exporter_ended");
+        }
+    }
+}
+
+/// A target as clients may see it. A URL can hold secrets in any part but the host.
+fn without_credentials(target: &str) -> String {
+    let Some((scheme, rest)) = target.split_once("://") else { return target.to_owned() };
+    let authority = rest.split(['/', '?']).next().unwrap_or_default();
+    format!("{scheme}://{}", authority.rsplit('@').next().unwrap_or_default())
 }
 
 impl Drop for Exporter {

@@ -71,6 +71,19 @@ impl Progress {
         exported
     }
 
+    /// Notes that all records of a partition up to an engine position were exported.
+    pub fn advance(&mut self, partition: PartitionId, position: u64) {
+        let nothing = Partition { position: self.first, ..Partition::default() };
+        let progress = self.partitions.entry(partition.0).or_insert(nothing);
+        progress.taken = progress.taken.max(position);
+    }
+
+    /// The engine position up to which each partition was exported.
+    #[must_use]
+    pub fn positions(&self) -> BTreeMap<PartitionId, u64> {
+        self.partitions.iter().map(|(id, progress)| (PartitionId(*id), progress.taken)).collect()
+    }
+
     /// Loads the progress of the exporter with this name. Starts over if there is none, with a
     /// warning if the file is unreadable.
     #[must_use]
@@ -127,7 +140,8 @@ impl Partition {
     }
 }
 
-fn path(dir: &Path, number: usize) -> PathBuf {
+/// The progress file of the exporter with this number.
+pub fn path(dir: &Path, number: usize) -> PathBuf {
     dir.join(format!("exporter-{number}.json"))
 }
 

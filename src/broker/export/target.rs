@@ -10,6 +10,9 @@ pub enum Target {
     File(Lines),
     /// Requests with batches of records.
     Server(Box<Server>),
+    /// Panics when it is used.
+    #[cfg(test)]
+    Broken,
 }
 
 impl Target {
@@ -26,6 +29,8 @@ impl Target {
         match self {
             Self::File(file) => file.export(records).map_err(|error| error.to_string()),
             Self::Server(server) => server.export(records),
+            #[cfg(test)]
+            Self::Broken => panic!("a broken target"),
         }
     }
 }

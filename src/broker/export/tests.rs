@@ -180,3 +180,34 @@ fn any_server_gets_lines_in_requests_of_at_most_a_thousand() {
     let lines: Vec<usize> = requests.iter().map(|(_, body)| body.lines().count()).collect();
     assert_eq!(lines, [1000, 1]);
 }
+
+#[test]
+fn an_exporter_that_panics_restarts_and_delivers_the_same_records() {
+    use super::worker::{Queued, Worker};
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("events.jsonl");
+    let worker = Worker {
+        name: format!("file:{}", path.display()),
+        number: 1,
+        target: Target::Broken,
+        progress: Progress::new(NOW),
+        directory: None,
+        mode: std::sync::Arc::default(),
+        shared: std::sync::Arc::default(),
+    };
+    let (queue, queued) = mpsc::channel();
+    queue.send(Queued::Records(ONE, vec![event(1), event(2)])).unwrap();
+    drop(queue);
+    worker.run(&queued);
+    assert_eq!(std::fs::read_to_string(path).unwrap().lines().count(), 2);
+}
+
+#[test]
+fn clients_see_no_credentials_of_a_target() {
+    let shown = super::without_credentials;
+    assert_eq!(
+        shown("opensearch:https://ann:pw@host:9200/a?key=1"),
+        "opensearch:https://host:9200"
+    );
+    assert_eq!(shown("file:events.jsonl"), "file:events.jsonl");
+}

@@ -1,12 +1,15 @@
 //! The thread of an exporter: delivers queued records and retries until they are accepted.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
 
+use tokio::sync::oneshot;
+
 use super::mode::ExportingMode;
-use super::progress::{Exported, Progress};
+use super::progress::{self, Exported, Progress};
 use super::target::Target;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
@@ -16,8 +19,23 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// Number of queued engine records that are exported together.
 const BATCH: usize = 1000;
 
-/// Records of one partition.
-pub type Queued = (PartitionId, Vec<Record>);
+/// Work for an exporter.
+pub enum Queued {
+    /// Records of one partition.
+    Records(PartitionId, Vec<Record>),
+    /// All records of a partition up to a position are queued. The sender is notified when the
+    /// saved progress includes them.
+    Checkpoint(PartitionId, u64, oneshot::Sender<()>),
+}
+
+impl Queued {
+    fn len(&self) -> usize {
+        match self {
+            Self::Records(_, records) => records.len(),
+            Self::Checkpoint(..) => 0,
+        }
+    }
+}
 
 /// The state that an exporter shares with the broker.
 #[derive(Debug, Default)]
@@ -26,6 +44,14 @@ pub struct Shared {
     pub waiting: AtomicUsize,
     /// Set when the broker shuts down.
     pub closing: AtomicBool,
+    failure: Mutex<Option<String>>,
+}
+
+impl Shared {
+    /// Why delivery fails at the moment, if it does.
+    pub fn failure(&self) -> MutexGuard<'_, Option<String>> {
+        self.failure.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 /// An exporter.
@@ -50,48 +76,87 @@ impl Worker {
     /// Runs until the queue is closed and drained, or until delivery fails during shutdown.
     pub fn run(mut self, queue: &mpsc::Receiver<Queued>) {
         // Persist the base of the numbers before any record uses it.
-        self.save();
+        self.save(false);
+        let mut checkpoints = Vec::new();
         while let Ok(first) = queue.recv() {
-            let mut count = first.1.len();
+            let mut count = first.len();
             let mut all = vec![first];
             while count < BATCH
                 && let Ok(more) = queue.try_recv()
             {
-                count += more.1.len();
+                count += more.len();
                 all.push(more);
             }
-            let mut progress = self.progress.clone();
-            let number = |(partition, records): &Queued| progress.number(*partition, records);
-            let records: Vec<Exported> = all.iter().flat_map(number).collect();
-            if !records.is_empty() {
-                if !self.deliver(&records) {
-                    return;
-                }
-                self.progress = progress;
-                self.save();
+            let Some(progress) = self.export_with_restarts(&all) else { return };
+            checkpoints.extend(all.into_iter().filter_map(|queued| match queued {
+                Queued::Checkpoint(_, _, done) if !done.is_closed() => Some(done),
+                _ => None,
+            }));
+            let has_changed = progress != self.progress;
+            self.progress = progress;
+            let is_awaited = !checkpoints.is_empty();
+            if (has_changed || is_awaited) && self.save(is_awaited) {
+                // The partition may have stopped.
+                checkpoints.drain(..).for_each(|done| done.send(()).unwrap_or_default());
             }
             self.shared.waiting.fetch_sub(count, Ordering::Relaxed);
         }
     }
 
+    /// After a panic, reopens the target and exports the same records again.
+    fn export_with_restarts(&mut self, all: &[Queued]) -> Option<Progress> {
+        loop {
+            if let Ok(progress) = catch_unwind(AssertUnwindSafe(|| self.export(all))) {
+                return progress;
+            }
+            if self.shared.failure().replace("the exporter panicked".to_owned()).is_none() {
+                log::error!("event=exporter_panicked to={}", self.name);
+            }
+            if self.shared.closing.load(Ordering::Relaxed) {
+                return None;
+            }
+            std::thread::sleep(PAUSE);
+            match Target::open(&self.name) {
+                Ok(target) => self.target = target,
+                Err(cause) => log::warn!("event=export_failed to={} cause=\"{cause}\"", self.name),
+            }
+        }
+    }
+
+    /// Delivers the records and returns the new progress; `None` if the broker shuts down first.
+    fn export(&mut self, all: &[Queued]) -> Option<Progress> {
+        let (mut progress, mut exported) = (self.progress.clone(), Vec::new());
+        for queued in all {
+            match queued {
+                Queued::Records(partition, records) => {
+                    exported.extend(progress.number(*partition, records));
+                }
+                Queued::Checkpoint(partition, position, _) => {
+                    progress.advance(*partition, *position)
+                }
+            }
+        }
+        self.deliver(&exported).then_some(progress)
+    }
+
     /// Retries until the records are accepted or the broker shuts down.
     fn deliver(&mut self, mut records: &[Exported]) -> bool {
-        let mut failing = false;
         while !records.is_empty() {
             let closing = self.shared.closing.load(Ordering::Relaxed);
             if !self.mode.is_paused() {
                 match self.target.export(records) {
                     Ok(taken) => {
                         records = &records[taken..];
-                        if std::mem::take(&mut failing) {
+                        if self.shared.failure().take().is_some() {
                             log::info!("event=export_goes_on to={}", self.name);
                         }
                         continue;
                     }
-                    Err(cause) if !std::mem::replace(&mut failing, true) => {
-                        log::warn!("event=export_failed to={} cause=\"{cause}\"", self.name);
+                    Err(cause) => {
+                        if self.shared.failure().replace(cause.clone()).is_none() {
+                            log::warn!("event=export_failed to={} cause=\"{cause}\"", self.name);
+                        }
                     }
-                    Err(_) => {}
                 }
             }
             if closing {
@@ -102,10 +167,17 @@ impl Worker {
         true
     }
 
-    fn save(&self) {
-        let Some(dir) = &self.directory else { return };
-        if let Err(error) = self.progress.save(dir, self.number, &self.name) {
-            log::warn!("event=exporter_forgets to={} cause=\"{error}\"", self.name);
+    /// Saves the progress, with `sync` so that it survives a crash of the machine. Returns false
+    /// if that failed.
+    fn save(&self, sync: bool) -> bool {
+        let Some(dir) = &self.directory else { return true };
+        let mut saved = self.progress.save(dir, self.number, &self.name);
+        if sync {
+            for path in [&progress::path(dir, self.number), dir] {
+                saved = saved.and_then(|()| std::fs::File::open(path)?.sync_all());
+            }
         }
+        let warn = |error| log::warn!("event=exporter_forgets to={} cause=\"{error}\"", self.name);
+        saved.map_err(warn).is_ok()
     }
 }

@@ -3,13 +3,14 @@
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use tokio::sync::{Barrier, mpsc};
+use tokio::sync::{Barrier, mpsc, oneshot};
 
+use super::entry::Entry;
 use crate::limits::Limits;
 use crate::reply;
 use beegate_engine::{ClusterWide, CommandInput, EngineStats, JobStream, PartitionMessage};
 use beegate_model::intent::{deployment, job, process_instance};
-use beegate_model::{BrokerId, ErrorCode, Key, PartitionId, ValueType};
+use beegate_model::{BrokerId, ErrorCode, Key, PartitionHealth, PartitionId, ValueType};
 use beegate_net::Responder;
 
 /// A received command that has no request id yet.
@@ -32,6 +33,7 @@ pub(super) enum Request {
     HandOver(BrokerId),
     Wake,
     Purge(Arc<Barrier>),
+    Store(Arc<[Entry]>, oneshot::Sender<Result<(), String>>),
 }
 
 /// The handle through which the rest of the broker reaches a partition. Cheap to clone.
@@ -51,6 +53,8 @@ pub(super) struct Shared {
     pub(super) queued_bytes: AtomicUsize,
     pub(super) queued_messages: AtomicUsize,
     pub(super) dead: AtomicBool,
+    /// Why its log cannot be written at the moment.
+    pub(super) write_failure: Mutex<Option<String>>,
     /// The term in which this broker leads it; 0 when it does not.
     pub(super) term: AtomicI64,
     pub(super) stats: Mutex<PartitionStats>,
@@ -61,12 +65,14 @@ pub(super) struct Shared {
 pub struct PartitionStats {
     /// Commands accepted since the start.
     pub commands: u64,
-    /// Commands refused because of a limit, or because the log cannot be written.
+    /// Commands refused because of a limit, or for the reason in `refusal`.
     pub refused: u64,
     /// Requests whose response waits for an event.
     pub held_requests: usize,
     /// The cause of the engine's failure, if it failed.
     pub failure: Option<String>,
+    /// Why it refuses all commands at the moment, if it does.
+    pub refusal: Option<String>,
     /// The engine's statistics, at most 100 ms old.
     pub engine: EngineStats,
 }
@@ -93,10 +99,36 @@ impl Partition {
         self.id
     }
 
-    /// Whether its engine has not failed.
+    /// Dead if its engine has failed, and unhealthy while it refuses all commands.
     #[must_use]
-    pub fn is_healthy(&self) -> bool {
-        !self.shared.dead.load(Ordering::Relaxed)
+    pub fn health(&self) -> PartitionHealth {
+        if self.shared.dead.load(Ordering::Relaxed) {
+            PartitionHealth::Dead
+        } else if self.refusal().is_some() {
+            PartitionHealth::Unhealthy
+        } else {
+            PartitionHealth::Healthy
+        }
+    }
+
+    /// Why it refuses all commands at the moment, if it does.
+    #[must_use]
+    pub fn refusal(&self) -> Option<String> {
+        self.shared.stats().refusal.clone()
+    }
+
+    /// Checks that its log can be written.
+    ///
+    /// # Errors
+    /// The reason why it cannot.
+    pub fn check_writable(&self) -> Result<(), String> {
+        let failure = self.shared.stats().failure.clone();
+        match failure.or_else(|| self.shared.write_failure().clone()) {
+            Some(cause) => {
+                Err(format!("the log of partition {} cannot be written: {cause}", self.id))
+            }
+            None => Ok(()),
+        }
     }
 
     /// The term in which this broker leads it, if it does.
@@ -188,7 +220,18 @@ impl Partition {
         self.send(Request::Wake);
     }
 
-    /// Deletes the partition's state, between two waits at the barrier.
+    /// Writes entries to its log.
+    ///
+    /// # Errors
+    /// The reason why the log cannot be written. Nothing was written.
+    pub async fn store(&self, entries: Arc<[Entry]>) -> Result<(), String> {
+        let (done, stored) = oneshot::channel();
+        self.send(Request::Store(entries, done));
+        stored.await.unwrap_or_else(|_| Err(format!("partition {} has stopped", self.id)))
+    }
+
+    /// Deletes the partition's state. It waits at the barrier three times: when it has paused, when
+    /// its log is purged, and before it resumes.
     pub fn purge(&self, barrier: Arc<Barrier>) {
         self.send(Request::Purge(barrier));
     }
@@ -201,6 +244,10 @@ impl Partition {
 }
 
 impl Shared {
+    pub(super) fn write_failure(&self) -> std::sync::MutexGuard<'_, Option<String>> {
+        self.write_failure.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(super) fn stats(&self) -> std::sync::MutexGuard<'_, PartitionStats> {
         self.stats.lock().unwrap_or_else(PoisonError::into_inner)
     }

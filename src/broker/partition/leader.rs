@@ -1,11 +1,15 @@
-//! The state of a partition that this broker leads: its engine and its log writer.
+//! The state of a partition that this broker leads: its recovery, its engine and its log writer.
 
 use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
+use super::entry::{CLOCK, Entry};
 use super::leadership::Leadership;
 use super::log::LogWriter;
-use super::processor::Processor;
-use super::store::{Store, StoreError};
+use super::processor::{Engines, Processor};
+use super::store::{Snapshot, Store, StoreError, StoredState, Write, failed};
+use beegate_engine::Record;
 use beegate_model::{Millis, PartitionId};
 
 /// The reason why this broker cannot lead a partition.
@@ -30,30 +34,137 @@ pub struct LeaderState<P> {
     pub log: Option<LogWriter>,
 }
 
-impl<P: Processor> LeaderState<P> {
+/// What a consumer of records needs to catch up with a log.
+pub struct Replay {
+    /// The partition.
+    pub partition: PartitionId,
+    /// The position up to which a snapshot has replaced the events.
+    pub compacted: u64,
+    /// The position of the last event.
+    pub position: u64,
+    /// Builds the records that describe the state in the snapshot.
+    pub snapshot: Box<dyn Fn() -> Result<Vec<Record>, StoreError>>,
+    /// The records of the events after the snapshot.
+    pub records: Vec<Record>,
+}
+
+/// A partition that was read from its log, and that is not running yet.
+pub struct Recovered<P> {
+    partition: PartitionId,
+    processor: P,
+    term: i64,
+    store: Option<Store>,
+    stored: StoredState,
+}
+
+impl<P: Processor> Recovered<P> {
     /// Recovers the partition from its log if this broker is the leader; otherwise returns `None`.
     ///
     /// # Errors
     /// See [`LeadError`].
-    pub fn open(
+    pub fn read(
         partition: PartitionId,
         mut processor: P,
         leadership: &Leadership,
-        now: Millis,
     ) -> Result<Option<Self>, LeadError> {
         let leader = leadership.leader(partition)?;
         if leader.node != leadership.node() {
             return Ok(None);
         }
-        let mut log = None;
+        let (mut store, mut stored) = (None, StoredState::default());
         if let Some(path) = leadership.store(partition) {
-            let (store, stored) = Store::open(&path, partition, leadership.partitions())?;
+            let (opened, content) = Store::open(&path, partition, leadership.partitions())?;
             processor = processor
-                .restore(&stored)
-                .map_err(|source| StoreError::Content { path: path.clone(), source })?;
-            log = Some(LogWriter::start(partition, store)?);
+                .restore(&content)
+                .map_err(|source| StoreError::Content { path, source })?;
+            (store, stored) = (Some(opened), StoredState { history: Vec::new(), ..content });
         }
+        Ok(Some(Self { partition, processor, term: leader.term, store, stored }))
+    }
+
+    /// The partition.
+    pub const fn partition(&self) -> PartitionId {
+        self.partition
+    }
+
+    /// The file of its log, if it has one.
+    pub fn path(&self) -> Option<&Path> {
+        self.store.as_ref().map(Store::path)
+    }
+
+    /// The position of its last event.
+    pub fn position(&self) -> u64 {
+        self.processor.position()
+    }
+
+    /// Whether its log has format 1, which has no entries.
+    pub fn is_outdated(&self) -> bool {
+        self.store.as_ref().is_some_and(Store::is_outdated)
+    }
+
+    /// Converts a log of format 1, with these first entries.
+    ///
+    /// # Errors
+    /// The write failed.
+    pub fn upgrade(&mut self, entries: Vec<Entry>) -> Result<(), StoreError> {
+        let Some(store) = self.store.as_mut().filter(|store| store.is_outdated()) else {
+            return Ok(());
+        };
+        store.upgrade(&entries)?;
+        self.stored.entries = entries;
+        Ok(())
+    }
+
+    /// Completes a purge that was interrupted.
+    ///
+    /// # Errors
+    /// The write failed.
+    pub fn purge(&mut self) -> Result<(), StoreError> {
+        let Some(store) = &mut self.store else { return Ok(()) };
+        let path = store.path().to_owned();
+        self.processor.purge();
+        let state = self.processor.snapshot();
+        let state = state.map_err(|source| StoreError::Content { path: path.clone(), source })?;
+        let position = self.processor.position();
+        let purge = Write::Purge(Snapshot { state: state.clone(), position, later: 0 });
+        store.write([&purge]).map_err(|error| failed(&path, error))?;
+        (self.stored.snapshot, self.stored.compacted) = (state, position);
+        self.stored.entries.retain(|entry| entry.table == CLOCK);
+        Ok(())
+    }
+
+    /// Takes the entries of its log.
+    pub fn take_entries(&mut self) -> Vec<Entry> {
+        std::mem::take(&mut self.stored.entries)
+    }
+
+    /// Takes the records of its log. `now` dates the snapshot if no event follows it.
+    pub fn take_replay(&mut self, engines: &Engines<P>, now: Millis) -> Replay {
+        let (partition, records) = (self.partition, self.processor.records());
+        let at = records.first().map_or(now, |record| record.at);
+        let (engines, path) = (Arc::clone(engines), self.path().map(PathBuf::from));
+        let snapshot = std::mem::take(&mut self.stored.snapshot);
+        let stored = StoredState { snapshot, ..StoredState::default() };
+        let snapshot = Box::new(move || {
+            let mut engine = engines(partition).restore(&stored).map_err(|source| {
+                StoreError::Content { path: path.clone().unwrap_or_default(), source }
+            })?;
+            engine.record_all(at);
+            Ok(engine.records())
+        });
+        let (compacted, position) = (self.stored.compacted, self.position());
+        Replay { partition, compacted, position, snapshot, records }
+    }
+
+    /// Starts the log writer, which asks for a snapshot when the events exceed `log_bytes`.
+    ///
+    /// # Errors
+    /// See [`LeadError`].
+    pub fn start(mut self, now: Millis, log_bytes: usize) -> Result<LeaderState<P>, LeadError> {
+        self.upgrade(Vec::new())?;
+        let Self { partition, mut processor, term, store, .. } = self;
+        let log = store.map(|store| LogWriter::start(partition, store, log_bytes)).transpose()?;
         processor.begin(now);
-        Ok(Some(Self { processor, term: leader.term, log }))
+        Ok(LeaderState { processor, term, log })
     }
 }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use super::store::Store;
+use super::store::{Store, Write};
 use beegate_model::PartitionId;
 
 /// Delay between write attempts.
@@ -16,12 +16,10 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// Maximum number of attempts during shutdown.
 const LAST_ATTEMPTS: u32 = 8;
 
-/// Data that is written atomically.
+/// A change that waits to be written.
 pub struct Batch {
-    /// The encoded events.
-    pub history: Vec<u8>,
-    /// A snapshot of the state after these events.
-    pub snapshot: Option<Vec<u8>>,
+    /// The change; `None` only waits for the earlier ones.
+    pub write: Option<Write>,
     /// Called once the batch is on disk.
     pub written: Box<dyn FnOnce() + Send>,
 }
@@ -42,14 +40,14 @@ struct Shared {
 }
 
 impl LogWriter {
-    /// Starts the writer.
+    /// Starts the writer, which asks for a snapshot when the events exceed `log_bytes`.
     ///
     /// # Errors
     /// The thread cannot be spawned.
-    pub fn start(partition: PartitionId, store: Store) -> std::io::Result<Self> {
+    pub fn start(partition: PartitionId, store: Store, log_bytes: usize) -> std::io::Result<Self> {
         let (batches, queue) = mpsc::channel();
         let shared = Arc::new(Shared::default());
-        let writer = Writer { partition, store, shared: Arc::clone(&shared) };
+        let writer = Writer { partition, store, log_bytes, shared: Arc::clone(&shared) };
         let thread = std::thread::Builder::new()
             .name(format!("journal-{partition}"))
             .spawn(move || writer.run(&queue))?;
@@ -69,17 +67,17 @@ impl LogWriter {
         self.shared.failure().clone()
     }
 
-    /// Whether a snapshot is due. Reading the flag clears it.
+    /// Whether a snapshot is due.
     #[must_use]
     pub fn wants_snapshot(&self) -> bool {
-        self.shared.wants_snapshot.swap(false, Ordering::Relaxed)
+        self.shared.wants_snapshot.load(Ordering::Relaxed)
     }
 
     /// Blocks until all queued batches are written.
     pub fn flush(&self) {
         let (done, written) = mpsc::sync_channel(1);
         let notify = Box::new(move || done.send(()).unwrap_or_default());
-        self.write(Batch { history: Vec::new(), snapshot: None, written: notify });
+        self.write(Batch { write: None, written: notify });
         // An error means that the writer has exited, which it has logged.
         written.recv().unwrap_or_default();
     }
@@ -104,6 +102,7 @@ impl Shared {
 struct Writer {
     partition: PartitionId,
     store: Store,
+    log_bytes: usize,
     shared: Arc<Shared>,
 }
 
@@ -115,23 +114,18 @@ impl Writer {
                 log::error!("event=journal_not_written partition={}", self.partition);
                 return;
             }
-            if self.store.is_long() {
-                self.shared.wants_snapshot.store(true, Ordering::Relaxed);
-            }
+            let is_long = self.store.is_longer_than(self.log_bytes);
+            self.shared.wants_snapshot.store(is_long, Ordering::Relaxed);
             batches.into_iter().for_each(|batch| (batch.written)());
         }
     }
 
     /// Retries until the write succeeds, or gives up during shutdown.
     fn write(&mut self, batches: &[Batch]) -> bool {
-        let last = batches.iter().rposition(|batch| batch.snapshot.is_some());
-        let snapshot = last.and_then(|last| batches[last].snapshot.as_deref());
-        let since = &batches[last.map_or(0, |last| last + 1)..];
         let mut attempts = 0;
         loop {
-            let history = since.iter().map(|batch| &batch.history[..]);
-            let error = match self.store.write(snapshot, history.filter(|bytes| !bytes.is_empty()))
-            {
+            let writes = batches.iter().filter_map(|batch| batch.write.as_ref());
+            let error = match self.store.write(writes) {
                 Ok(()) => {
                     if self.shared.failure().take().is_some() {
                         log::info!("event=journal_recovered partition={}", self.partition);
@@ -164,15 +158,16 @@ mod tests {
         const ONE: PartitionId = PartitionId(1);
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("partition-1.db");
+        Store::create(&path, ONE, 1).unwrap();
         let (store, _) = Store::open(&path, ONE, 1).unwrap();
         let disk = Arc::clone(&store.disk);
         disk.store(8, Ordering::Relaxed);
-        let log = LogWriter::start(ONE, store).unwrap();
+        let log = LogWriter::start(ONE, store, usize::MAX).unwrap();
         let (sender, written) = mpsc::channel();
         for number in 0..3 {
             let sender = sender.clone();
             let written = Box::new(move || sender.send(number).unwrap());
-            log.write(Batch { history: vec![number; 30_000], snapshot: None, written });
+            log.write(Batch { write: Some(Write::Events(vec![number; 30_000])), written });
         }
         while log.failure().is_none() {
             std::thread::yield_now();

@@ -14,7 +14,9 @@
 //! - A partition that another broker leads has no engine here, and responds with
 //!   PARTITION_LEADER_MISMATCH.
 //! - With a data directory, outputs are released only after their events are in the log.
+//! - A snapshot replaces events only after search and the exporters have consumed them durably.
 
+pub mod entry;
 mod handle;
 mod leader;
 mod leadership;
@@ -26,7 +28,7 @@ pub mod store;
 mod task;
 
 pub use handle::{Inbox, Partition, Submission};
-pub use leader::LeadError;
+pub use leader::{LeadError, LeaderState, Recovered, Replay};
 pub use leadership::{Leader, Leadership};
 pub use output::{PartitionOutput, RecordSink};
 pub use processor::{Engines, Processor};

@@ -1,5 +1,7 @@
 //! The interfaces through which a partition reaches the rest of the broker.
 
+use futures::future::BoxFuture;
+
 use beegate_engine::{PartitionMessage, Record, StreamId};
 use beegate_model::{BrokerId, Key, PartitionId};
 use beegate_wire::record::JobRecord;
@@ -27,21 +29,13 @@ pub trait RecordSink: Send + Sync {
     /// Consumes new records.
     fn publish(&self, partition: PartitionId, records: Vec<Record>);
 
-    /// Consumes the records that were replayed from the log at startup. `full_state` describes the
-    /// partition's whole state, for a sink that has never seen the partition.
-    fn replay(
-        &self,
-        partition: PartitionId,
-        replayed: Vec<Record>,
-        full_state: &mut dyn FnMut() -> Vec<Record>,
-    );
+    /// Announces that all records up to this position are published. The future yields true once
+    /// they are consumed durably, so that the log no longer needs their events.
+    fn checkpoint(&self, partition: PartitionId, position: u64) -> BoxFuture<'static, bool>;
 
-    /// Whether so many records are queued that partitions should pause.
+    /// Whether partitions should pause for a moment, until queued records are consumed.
     fn is_behind(&self) -> bool;
 
-    /// Whether every published record has been exported.
-    fn is_exported(&self) -> bool;
-
-    /// Blocks until every published record is indexed on disk.
-    fn flush(&self);
+    /// Why no more records can be queued for the time being, if that is so.
+    fn refusal(&self) -> Option<String>;
 }

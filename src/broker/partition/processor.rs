@@ -18,6 +18,8 @@ pub trait Processor: Sized + Send + 'static {
     fn handle(&mut self, now: Millis, input: Input, out: &mut Vec<Output>);
     /// When the next tick is due.
     fn next_due(&self) -> Option<Millis>;
+    /// The position of the last event.
+    fn position(&self) -> u64;
     /// Counts for the admin endpoint.
     fn observe(&self) -> EngineStats;
     /// Restores the stored state.
@@ -52,6 +54,10 @@ impl Processor for Engine {
 
     fn next_due(&self) -> Option<Millis> {
         Engine::next_due(self)
+    }
+
+    fn position(&self) -> u64 {
+        Engine::position(self)
     }
 
     fn observe(&self) -> EngineStats {

@@ -7,15 +7,18 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::sync::{Barrier, mpsc};
+use futures::future::BoxFuture;
+use tokio::sync::{Barrier, mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
+use super::entry::Entry;
 use super::handle::{Inbox, Request, Shared, Submission, exhausted, finishes_work};
-use super::leader::{LeadError, LeaderState};
+use super::leader::{LeaderState, Recovered};
 use super::leadership::Leadership;
 use super::log::{Batch, LogWriter};
 use super::output::{PartitionOutput, RecordSink};
 use super::processor::{Engines, Processor};
+use super::store::{Snapshot, Write};
 use beegate_engine::{Input, JobStream, Output, Record, RequestId, Response};
 
 use crate::limits::Limits;
@@ -28,6 +31,8 @@ use beegate_net::Responder;
 const BATCH: usize = 128;
 /// Delay after a tick that did not advance the next due time.
 const TICK_PAUSE: Duration = Duration::from_millis(5);
+/// Interval at which the log and the sinks are checked while one of them may be in trouble.
+const RECHECK: Duration = Duration::from_millis(100);
 /// Minimum interval between two publications of the engine's statistics.
 const STATS_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -65,6 +70,9 @@ pub struct PartitionTask<P> {
     /// The pending output of each batch that is being written, oldest first.
     unwritten: VecDeque<PendingOutput>,
     purge: Option<Arc<Barrier>>,
+    compaction: Compaction,
+    /// Why all commands are refused at the moment.
+    refusal: Option<String>,
 }
 
 /// The records and outputs that wait for a batch to be written.
@@ -72,25 +80,31 @@ pub struct PartitionTask<P> {
 struct PendingOutput {
     records: Vec<Record>,
     outputs: Vec<Output>,
+    /// Notified that entries are stored.
+    stored: Option<oneshot::Sender<Result<(), String>>>,
+    /// The position of the snapshot that was taken after these events.
+    checkpoint: Option<u64>,
+    /// Whether the batch is a snapshot.
+    is_snapshot: bool,
+}
+
+/// The progress of replacing events with a snapshot. Commands continue meanwhile.
+#[derive(Default)]
+struct Compaction {
+    /// Set from when the snapshot is taken until it is written.
+    is_running: bool,
+    /// The snapshot, until it is passed to the log.
+    snapshot: Option<Snapshot>,
+    /// Completes when the sinks no longer need the events that it replaces.
+    consumed: Option<BoxFuture<'static, bool>>,
 }
 
 impl<P: Processor> PartitionTask<P> {
-    /// Creates the task, and recovers the partition if this broker leads it.
-    ///
-    /// # Errors
-    /// This broker leads it, but cannot read its log.
-    pub fn new(inbox: Inbox, env: Arc<Environment<P>>) -> Result<Self, LeadError> {
+    /// Creates the task. `leader` is `None` if another broker leads the partition.
+    pub fn new(inbox: Inbox, env: Arc<Environment<P>>, leader: Option<LeaderState<P>>) -> Self {
         let Inbox { id, queue, shared } = inbox;
         let (written, writes) = mpsc::unbounded_channel();
-        let clock = &env.clock;
-        let mut leader = LeaderState::open(id, (env.engines)(id), &env.leadership, clock.now())?;
-        if let Some(LeaderState { processor, .. }) = &mut leader {
-            env.sink.replay(id, processor.records(), &mut || {
-                processor.record_all(clock.now());
-                processor.records()
-            });
-        }
-        let first_request = first_request(clock.now());
+        let first_request = first_request(env.clock.now());
         shared.term.store(leader.as_ref().map_or(0, |leader| leader.term), Ordering::Relaxed);
         let task = Self {
             id,
@@ -106,10 +120,12 @@ impl<P: Processor> PartitionTask<P> {
             writes,
             unwritten: VecDeque::new(),
             purge: None,
+            compaction: Compaction::default(),
+            refusal: None,
         };
         // The recovered state is visible before the first input.
         task.publish_stats();
-        Ok(task)
+        task
     }
 
     /// Runs until every handle of the partition is dropped.
@@ -123,17 +139,20 @@ impl<P: Processor> PartitionTask<P> {
             }
             let due = self.due();
             let wake = due.map(|due| Instant::now() + self.env.clock.until(due).max(pause));
+            let is_troubled = self.refusal.is_some() || !self.unwritten.is_empty();
+            let recheck = is_troubled.then(|| Instant::now() + RECHECK);
             tokio::select! {
                 biased;
+                is_consumed = wait(&mut self.compaction.consumed) => self.compact(is_consumed),
                 count = self.queue.recv_many(&mut batch, BATCH) => {
                     if count == 0 {
                         return;
                     }
                 }
                 Some(()) = self.writes.recv() => self.batch_written(),
-                () = sleep(wake) => {}
-                () = sleep(stats_due) => {}
+                () = sleep([wake, stats_due, recheck].into_iter().flatten().min()) => {}
             }
+            self.check_health();
             let ticks = self.due().is_some_and(|due| due <= self.env.clock.now());
             if ticks || !batch.is_empty() {
                 stats_due.get_or_insert_with(|| Instant::now() + STATS_INTERVAL);
@@ -155,8 +174,35 @@ impl<P: Processor> PartitionTask<P> {
         }
     }
 
+    /// When the next tick is due. Timers wait while their events would have nowhere to go.
     fn due(&self) -> Option<Millis> {
-        self.leader.as_ref().and_then(|leader| leader.processor.next_due())
+        self.leader.as_ref().filter(|_| self.refusal.is_none())?.processor.next_due()
+    }
+
+    fn log(&self) -> Option<&LogWriter> {
+        self.leader.as_ref()?.log.as_ref()
+    }
+
+    /// Starts or stops refusing commands, depending on the log and the sinks.
+    fn check_health(&mut self) {
+        let failure = self.log().and_then(LogWriter::failure);
+        let refusal = match &failure {
+            Some(cause) => Some(format!("its log cannot be written: {cause}")),
+            None => self.leader.as_ref().and_then(|_| self.env.sink.refusal()),
+        };
+        if refusal == self.refusal {
+            return;
+        }
+        match &refusal {
+            Some(cause) => {
+                log::warn!("event=partition_refuses partition={} cause=\"{cause}\"", self.id);
+            }
+            None => log::info!("event=partition_accepts partition={}", self.id),
+        }
+        *self.shared.write_failure() = failure;
+        self.shared.stats().refusal.clone_from(&refusal);
+        self.refusal = refusal;
+        self.env.output.status_changed();
     }
 
     /// Ticks if a tick is due. Returns the minimum delay before the next one.
@@ -182,7 +228,19 @@ impl<P: Processor> PartitionTask<P> {
             Request::HandOver(to) => self.hand_over(to),
             Request::Wake => {}
             Request::Purge(barrier) => self.purge = Some(barrier),
+            Request::Store(entries, done) => self.store(entries, done),
         }
+    }
+
+    fn store(&mut self, entries: Arc<[Entry]>, done: oneshot::Sender<Result<(), String>>) {
+        let absent = || Some("this broker does not write it".to_owned());
+        if let Some(cause) = self.log().map_or_else(absent, LogWriter::failure) {
+            let reason = format!("the log of partition {} cannot be written: {cause}", self.id);
+            // The caller may have gone away.
+            return done.send(Err(reason)).unwrap_or_default();
+        }
+        let pending = PendingOutput { stored: Some(done), ..PendingOutput::default() };
+        self.append(Write::Entries(entries), pending);
     }
 
     fn command(&mut self, submission: Submission) {
@@ -196,10 +254,9 @@ impl<P: Processor> PartitionTask<P> {
             self.shared.stats().refused += 1;
             return responder.reply(exhausted(self.id, "request"));
         }
-        let log = self.leader.as_ref().and_then(|leader| leader.log.as_ref());
-        if let Some(reason) = log.and_then(LogWriter::failure) {
+        if let Some(reason) = &self.refusal {
             self.shared.stats().refused += 1;
-            return responder.reply(not_written(self.id, &reason));
+            return responder.reply(not_written(self.id, reason));
         }
         let request = self.next_request;
         self.next_request += 1;
@@ -217,7 +274,10 @@ impl<P: Processor> PartitionTask<P> {
             return;
         }
         let engine = (self.env.engines)(self.id);
-        match LeaderState::open(self.id, engine, &self.env.leadership, self.env.clock.now()) {
+        let (now, log_bytes) = (self.env.clock.now(), self.env.limits.log_bytes);
+        let start = |recovered: Recovered<P>| recovered.start(now, log_bytes);
+        let recovered = Recovered::read(self.id, engine, &self.env.leadership);
+        match recovered.and_then(|recovered| recovered.map(start).transpose()) {
             Ok(Some(leader)) => {
                 log::info!("event=partition_led partition={} term={}", self.id, leader.term);
                 self.shared.term.store(leader.term, Ordering::Relaxed);
@@ -235,6 +295,10 @@ impl<P: Processor> PartitionTask<P> {
         if self.leader.is_none() || to == self.env.leadership.node() {
             return;
         }
+        if let Some(cause) = self.log().and_then(LogWriter::failure) {
+            log::error!("event=partition_not_handed_over partition={} cause=\"{cause}\"", self.id);
+            return;
+        }
         self.write();
         self.flush();
         if let Err(error) = self.env.leadership.hand_over(self.id, to) {
@@ -242,7 +306,7 @@ impl<P: Processor> PartitionTask<P> {
             return;
         }
         log::info!("event=partition_handed_over partition={} to={to}", self.id);
-        self.leader = None;
+        (self.leader, self.compaction) = (None, Compaction::default());
         self.shared.term.store(0, Ordering::Relaxed);
         // These commands were executed, but their results will occur on the new leader.
         let message =
@@ -256,6 +320,8 @@ impl<P: Processor> PartitionTask<P> {
     }
 
     async fn purge_state(&mut self, barrier: &Barrier) {
+        self.written().await;
+        self.compaction = Compaction::default();
         barrier.wait().await;
         let mut later = Vec::new();
         while let Ok(work) = self.queue.try_recv() {
@@ -266,7 +332,6 @@ impl<P: Processor> PartitionTask<P> {
                 other => later.push(other),
             }
         }
-        self.flush();
         let message = format!("Partition '{}' was purged before the result was available", self.id);
         let response = reply::error(ErrorCode::InternalError, message);
         for responder in std::mem::take(&mut self.requests).into_values() {
@@ -274,10 +339,18 @@ impl<P: Processor> PartitionTask<P> {
         }
         if let Some(leader) = &mut self.leader {
             leader.processor.purge();
-            self.write_snapshot();
+        }
+        if let Some(snapshot) = self.take_snapshot() {
+            self.append(Write::Purge(snapshot), PendingOutput::default());
+            self.written().await;
         }
         self.publish_stats();
         barrier.wait().await;
+        barrier.wait().await;
+        if let Some(leader) = &self.leader {
+            // Nothing waits for this: a search database that misses the purge is rebuilt.
+            drop(self.env.sink.checkpoint(self.id, leader.processor.position()));
+        }
         later.into_iter().for_each(|work| self.process(work));
     }
 
@@ -307,14 +380,16 @@ impl<P: Processor> PartitionTask<P> {
         let outputs = std::mem::take(&mut self.outputs);
         match processor.history() {
             Ok(history) if !history.is_empty() => {
-                let written = notifier(&self.written);
-                log.write(Batch { history, snapshot: None, written });
-                self.unwritten.push_back(PendingOutput { records: processor.records(), outputs });
-                // Records that exporters have not consumed can only be replayed from events, not
-                // from a snapshot.
-                if self.env.sink.is_exported() && log.wants_snapshot() {
-                    self.write_snapshot();
+                let records = processor.records();
+                let mut pending = PendingOutput { records, outputs, ..PendingOutput::default() };
+                if let Some(snapshot) = &mut self.compaction.snapshot {
+                    snapshot.later += 1;
+                } else if !self.compaction.is_running && log.wants_snapshot() {
+                    let snapshot = self.take_snapshot();
+                    pending.checkpoint = snapshot.as_ref().map(|snapshot| snapshot.position);
+                    self.compaction = Compaction { is_running: true, snapshot, consumed: None };
                 }
+                self.append(Write::Events(history), pending);
             }
             // A response without events may still reveal state that is not written yet.
             Ok(_) => match self.unwritten.back_mut() {
@@ -325,25 +400,41 @@ impl<P: Processor> PartitionTask<P> {
         }
     }
 
-    /// Replaces the log with a snapshot. Search is flushed first, because the records cannot be
-    /// replayed afterwards.
-    fn write_snapshot(&mut self) {
-        self.flush();
-        self.env.sink.flush();
-        let Some(LeaderState { processor, log: Some(log), .. }) = &self.leader else { return };
-        match processor.snapshot() {
-            Ok(snapshot) => {
-                let (history, written) = (Vec::new(), notifier(&self.written));
-                log.write(Batch { history, snapshot: Some(snapshot), written });
-                self.unwritten.push_back(PendingOutput::default());
-            }
-            Err(error) => self.fail(&error.to_string()),
+    fn append(&mut self, write: Write, pending: PendingOutput) {
+        if let Some(log) = self.log() {
+            log.write(Batch { write: Some(write), written: notifier(&self.written) });
+            self.unwritten.push_back(pending);
+        }
+    }
+
+    /// The engine's state; `None` without a log, or if the partition fails.
+    fn take_snapshot(&mut self) -> Option<Snapshot> {
+        let processor = &self.leader.as_ref().filter(|leader| leader.log.is_some())?.processor;
+        let position = processor.position();
+        let state = processor.snapshot().map_err(|error| self.fail(&error.to_string())).ok()?;
+        Some(Snapshot { state, position, later: 0 })
+    }
+
+    /// Writes the snapshot if the sinks have consumed its events, or else abandons it.
+    fn compact(&mut self, is_consumed: bool) {
+        let snapshot = std::mem::take(&mut self.compaction).snapshot;
+        if let Some(snapshot) = snapshot.filter(|_| is_consumed) {
+            self.compaction.is_running = true;
+            let pending = PendingOutput { is_snapshot: true, ..PendingOutput::default() };
+            self.append(Write::Snapshot(snapshot), pending);
+        }
+    }
+
+    /// Waits until the log is written, and releases the pending outputs.
+    async fn written(&mut self) {
+        while !self.unwritten.is_empty() && self.writes.recv().await.is_some() {
+            self.batch_written();
         }
     }
 
     /// Blocks until the log is written, and releases the pending outputs.
     fn flush(&mut self) {
-        if let Some(log) = self.leader.as_ref().and_then(|leader| leader.log.as_ref()) {
+        if let Some(log) = self.log() {
             log.flush();
         }
         while self.writes.try_recv().is_ok() {
@@ -352,9 +443,19 @@ impl<P: Processor> PartitionTask<P> {
     }
 
     fn batch_written(&mut self) {
-        let PendingOutput { records, outputs } = self.unwritten.pop_front().unwrap_or_default();
-        self.publish(records);
-        outputs.into_iter().for_each(|output| self.emit(output));
+        let pending = self.unwritten.pop_front().unwrap_or_default();
+        self.publish(pending.records);
+        pending.outputs.into_iter().for_each(|output| self.emit(output));
+        if let Some(stored) = pending.stored {
+            // The caller may have gone away.
+            stored.send(Ok(())).unwrap_or_default();
+        }
+        if let Some(position) = pending.checkpoint {
+            self.compaction.consumed = Some(self.env.sink.checkpoint(self.id, position));
+        }
+        if pending.is_snapshot {
+            self.compaction = Compaction::default();
+        }
     }
 
     /// Called before responses are sent, so that a search sees every acknowledged command.
@@ -393,6 +494,7 @@ impl<P: Processor> PartitionTask<P> {
         log::error!("event=partition_died partition={} cause=\"{failure}\"", self.id);
         self.outputs.clear();
         self.unwritten.clear();
+        (self.leader, self.compaction) = (None, Compaction::default());
         self.shared.dead.store(true, Ordering::Relaxed);
         self.shared.stats().failure = Some(failure.to_owned());
         let response = self.unavailable();
@@ -424,10 +526,8 @@ impl<P: Processor> PartitionTask<P> {
 }
 
 fn not_written(partition: PartitionId, reason: &str) -> bytes::Bytes {
-    let message = format!(
-        "Failed to write client request to partition '{partition}', because its log cannot be \
-         written: {reason}"
-    );
+    let message =
+        format!("Failed to write client request to partition '{partition}', because {reason}");
     reply::error(ErrorCode::ResourceExhausted, message)
 }
 
@@ -440,6 +540,13 @@ fn first_request(now: Millis) -> u64 {
 fn notifier(written: &mpsc::UnboundedSender<()>) -> Box<dyn FnOnce() + Send> {
     let written = written.clone();
     Box::new(move || written.send(()).unwrap_or_default())
+}
+
+async fn wait(future: &mut Option<BoxFuture<'static, bool>>) -> bool {
+    match future {
+        Some(future) => future.await,
+        None => std::future::pending().await,
+    }
 }
 
 async fn sleep(until: Option<Instant>) {

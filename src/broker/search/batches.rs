@@ -1,6 +1,6 @@
 //! Creation of batch operations, which apply one change to all items that match a filter.
 //!
-//! The items are selected once, here. `progress` tracks their outcomes.
+//! The items are selected once, here; `execution` stores the resulting plan. `progress` tracks their outcomes.
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension as _, params, params_from_iter};
@@ -10,12 +10,12 @@ use serde_json::{Map, Value as Json, json};
 use super::change::{Change, ElementMove, JobChanges, Migration};
 use super::columns::Table;
 use super::filter::condition;
-use super::keys;
-use super::progress::complete_finished;
+use super::plan::{NewBatch, Plan};
 use super::query::{Condition, Failure, Invalid, QueryResult};
 use super::request::ApiRequest;
-use super::retention;
 use super::tables::{DECISION_INSTANCES, JOBS, PROCESS_INSTANCES};
+use super::{limits, mirror, retention};
+use crate::partition::entry::fields;
 use beegate_model::{Key, Millis};
 
 #[derive(Debug, Default, Deserialize)]
@@ -134,7 +134,8 @@ pub struct StartedBatch {
 }
 
 impl StartedBatch {
-    fn to_json(self) -> Json {
+    /// The response to its request.
+    pub fn to_json(self) -> Json {
         json!({"batchOperationKey": self.key.to_string(), "batchOperationType": self.kind})
     }
 }
@@ -143,7 +144,7 @@ impl StartedBatch {
 ///
 /// # Errors
 /// The request is invalid.
-pub fn begin(database: &Connection, request: &ApiRequest, verb: &str) -> QueryResult<Option<Json>> {
+pub fn begin(database: &Connection, request: &ApiRequest, verb: &str) -> QueryResult<Option<Plan>> {
     let mut parsed = read(request)?;
     match Change::parse(verb, &mut parsed)? {
         Some(change) => filtered(database, request, change, parsed, &PROCESS_INSTANCES).map(Some),
@@ -155,7 +156,7 @@ pub fn begin(database: &Connection, request: &ApiRequest, verb: &str) -> QueryRe
 ///
 /// # Errors
 /// The request is invalid.
-pub fn delete_decisions(database: &Connection, request: &ApiRequest) -> QueryResult<Json> {
+pub fn delete_decisions(database: &Connection, request: &ApiRequest) -> QueryResult<Plan> {
     let mut parsed = read(request)?;
     // Rejects the fields of other operations.
     Change::parse("deletion", &mut parsed)?;
@@ -166,7 +167,7 @@ pub fn delete_decisions(database: &Connection, request: &ApiRequest) -> QueryRes
 ///
 /// # Errors
 /// The request is invalid.
-pub fn update_jobs(database: &Connection, request: &ApiRequest) -> QueryResult<Json> {
+pub fn update_jobs(database: &Connection, request: &ApiRequest) -> QueryResult<Plan> {
     let mut parsed = read(request)?;
     let changes = parsed.changeset.take().ok_or_else(|| "No changeset provided.".to_owned())?;
     if matches!(changes, JobChanges { retries: None, timeout: None, priority: None }) {
@@ -188,13 +189,13 @@ pub fn resolve(
     database: &Connection,
     request: &ApiRequest,
     instance: i64,
-) -> QueryResult<Option<Json>> {
+) -> QueryResult<Option<Plan>> {
     let known = "SELECT 1 FROM \"process-instances\" WHERE processInstanceKey = ?";
     if database.query_row(known, params![instance], |_| Ok(())).optional()?.is_none() {
         return Ok(None);
     }
     let own = Condition::new("t.processInstanceKey = ?", [Value::Integer(instance)]);
-    Ok(Some(start(database, Origin::of(request), &Change::Resolve, &own, None)?.to_json()))
+    Ok(Some(Plan::Batch(start(database, Origin::of(request), &Change::Resolve, &own, None)?)))
 }
 
 /// Starts deleting the finished instances of a resource; `None` for a resource without instances.
@@ -205,7 +206,7 @@ pub fn delete_history(
     database: &Connection,
     now: Millis,
     resource: Key,
-) -> rusqlite::Result<Option<StartedBatch>> {
+) -> rusqlite::Result<Option<NewBatch>> {
     let collections = [
         ("process-definitions", "processDefinitionKey", Change::DeleteInstance),
         ("decision-requirements", "decisionRequirementsKey", Change::DeleteDecision),
@@ -224,10 +225,10 @@ pub fn delete_history(
 ///
 /// # Errors
 /// It is still running.
-pub fn delete_instance(database: &Connection, instance: i64) -> QueryResult<Option<()>> {
+pub fn delete_instance(database: &Connection, instance: i64) -> QueryResult<Option<Plan>> {
     let sql = "SELECT endDate IS NOT NULL FROM \"process-instances\" WHERE processInstanceKey = ?";
     match database.query_row(sql, params![instance], |row| row.get(0)).optional()? {
-        Some(true) => Ok(Some(retention::delete_instance(database, instance)?)),
+        Some(true) => Ok(Some(Plan::Delete(mirror::delete_instance(instance)))),
         Some(false) => Err(Failure::Conflict(format!(
             "Process instance {instance} has not ended, so it cannot be deleted"
         ))),
@@ -239,11 +240,13 @@ pub fn delete_instance(database: &Connection, instance: i64) -> QueryResult<Opti
 ///
 /// # Errors
 /// A database error.
-pub fn delete_decision(database: &Connection, evaluation: i64) -> QueryResult<Option<()>> {
-    Ok(retention::delete_decision(database, evaluation)?.then_some(()))
+pub fn delete_decision(database: &Connection, evaluation: i64) -> QueryResult<Option<Plan>> {
+    let exists = retention::has_decision(database, evaluation)?;
+    Ok(exists.then(|| Plan::Delete(mirror::delete_decision(evaluation))))
 }
 
 fn read(ApiRequest { body, .. }: &ApiRequest) -> Result<BatchRequest, Invalid> {
+    limits::check(body)?;
     let parsed: BatchRequest =
         serde_json::from_slice(if body.is_empty() { b"{}" } else { &body[..] })
             .map_err(|error| format!("the request cannot be read: {error}"))?;
@@ -261,7 +264,7 @@ fn filtered(
     change: Change,
     parsed: BatchRequest,
     table: &Table,
-) -> QueryResult<Json> {
+) -> QueryResult<Plan> {
     let mut filter = parsed.filter.unwrap_or_default();
     if filter.is_empty() {
         // An empty filter is more likely an error than a request to change everything.
@@ -269,8 +272,8 @@ fn filtered(
     }
     filter.retain(|name, _| !change.decides().contains(&name.as_str()));
     let requested = condition(table, &filter)?;
-    Ok(start(database, Origin::of(request), &change, &requested, parsed.operation_reference)?
-        .to_json())
+    let reference = parsed.operation_reference;
+    Ok(Plan::Batch(start(database, Origin::of(request), &change, &requested, reference)?))
 }
 
 /// The start time and the actor of a batch operation.
@@ -291,34 +294,33 @@ fn start(
     change: &Change,
     requested: &Condition,
     reference: Option<i64>,
-) -> rusqlite::Result<StartedBatch> {
-    let transaction = database.unchecked_transaction()?;
-    let key = keys::next(&transaction)?;
-    let sql = format!(
-        "INSERT INTO \"batch-operation-items\" (place, batchOperationKey, operationType, state, itemKey, \
-         processInstanceKey, rootProcessInstanceKey) SELECT ?1 || '-' || item, ?1, ?2, 'ACTIVE', item, \
-         instance, root FROM (SELECT {} AND ({}))",
-        change.items(),
-        requested.sql
-    );
-    let own = [Value::Integer(key.0), Value::Text(change.name().to_owned())];
-    let total = transaction
-        .prepare_cached(&sql)?
-        .execute(params_from_iter(own.iter().chain(&requested.values)))?;
+) -> rusqlite::Result<NewBatch> {
+    let kind = change.name();
+    let sql = format!("SELECT {} AND ({})", change.items(), requested.sql);
+    let mut select = database.prepare_cached(&sql)?;
+    let items = select.query_map(params_from_iter(&requested.values), |row| {
+        let key = |index| row.get::<_, Option<i64>>(index).map(Json::from);
+        Ok(fields([
+            ("operationType", kind.into()),
+            ("state", "ACTIVE".into()),
+            ("itemKey", key(0)?),
+            ("processInstanceKey", key(1)?),
+            ("rootProcessInstanceKey", key(2)?),
+        ]))
+    })?;
+    let items = items.collect::<rusqlite::Result<Vec<_>>>()?;
     let plan = serde_json::to_string(change)
         .map_err(|error| rusqlite::Error::ToSqlConversionFailure(Box::new(error)))?;
-    let insert = "INSERT INTO \"batch-operations\" (batchOperationKey, state, batchOperationType, startDate, \
-        operationsTotalCount, errors, change, operationReference, actorId) VALUES (?, 'ACTIVE', ?, ?, ?, '[]', ?, ?, ?)";
-    transaction.prepare_cached(insert)?.execute(params![
-        key.0,
-        change.name(),
-        now.0,
-        total as i64,
-        plan,
-        reference,
-        caller
-    ])?;
-    complete_finished(&transaction, now)?;
-    transaction.commit()?;
-    Ok(StartedBatch { key, kind: change.name() })
+    let operation = fields([
+        ("state", if items.is_empty() { "COMPLETED" } else { "ACTIVE" }.into()),
+        ("batchOperationType", kind.into()),
+        ("startDate", now.0.into()),
+        ("endDate", items.is_empty().then_some(now.0).into()),
+        ("operationsTotalCount", items.len().into()),
+        ("errors", json!([])),
+        ("change", plan.into()),
+        ("operationReference", reference.into()),
+        ("actorId", caller.into()),
+    ]);
+    Ok(NewBatch { kind, operation, items })
 }

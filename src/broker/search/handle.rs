@@ -1,239 +1,206 @@
-//! The handle of the search database, which queues work for the writer thread.
+//! The handle of the search database: catches up with the logs, feeds the writer and runs queries.
 
-use std::collections::BTreeMap;
-use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
 use rusqlite::Connection;
 use tokio::sync::{Notify, oneshot};
 
-use super::batches::{self, StartedBatch};
-use super::cluster_variables::{self, ClusterVariable};
-use super::directory::{self, DirectoryError, Fields, Operation};
-use super::progress::{self, ActionError, BatchAction, Item, Outcome};
-use super::request::{ApiRequest, ApiResponse};
-use super::schema::{FORMAT, prepare};
-use super::writer::{Retention, Task, Writer};
-use super::{task_listeners, waits};
+use super::database::Database;
+use super::readers::{FOR_LOOKUPS, Readers};
+use super::writer::{Retention, Shared, Task, Write, Writer};
+use super::{mirror, schema};
+use crate::originals::{Directory, Originals};
+use crate::partition::Replay;
+use crate::partition::entry::Entry;
 use crate::partition::store::StoreError;
-use beegate_engine::{ClusterWide, Record};
-use beegate_model::{Key, Millis, PartitionId};
+use beegate_engine::Record;
+use beegate_model::PartitionId;
 
-/// Maximum number of queued records before partitions pause.
-const WAITING_MAX: usize = 100_000;
+const STOPPING: &str = "the broker is shutting down";
 
 /// The handle of the search database.
 #[derive(Debug)]
 pub struct Search {
-    pub(super) queue: Mutex<Option<mpsc::Sender<Task>>>,
-    pub(super) waiting: Arc<AtomicUsize>,
-    /// The last indexed position of each partition when the database was opened.
-    pub(super) positions: BTreeMap<PartitionId, u64>,
-    /// Whether the tables come from a release that did not index wait states.
-    lacks_waits: bool,
-    retention: Retention,
+    queue: mpsc::Sender<Task>,
+    shared: Arc<Shared>,
+    pub(super) lookups: Readers,
+    pub(super) searches: Readers,
+    originals: Arc<Originals>,
+    pub(super) retention: Retention,
     /// Signals that batch operations may have work.
-    batches: Notify,
-    thread: Mutex<Option<JoinHandle<()>>>,
+    pub(super) batches: Notify,
+    /// The deletions of entries that no log needs any more.
+    pub(super) obsolete: Vec<Entry>,
+    thread: Option<JoinHandle<()>>,
 }
 
 impl Search {
-    /// Opens the tables in a file, or in memory.
+    /// Starts the writer, and queues what the database lacks of these logs and their entries.
     ///
     /// # Errors
-    /// The file cannot be used.
-    pub fn open(path: Option<&Path>, retention: Retention) -> Result<Self, StoreError> {
-        let location = path.unwrap_or(Path::new(":memory:"));
-        if let Some(dir) = path.and_then(Path::parent) {
-            std::fs::create_dir_all(dir)
-                .map_err(|source| StoreError::Io { path: dir.to_owned(), source })?;
-        }
-        let failed = |source| StoreError::Database { path: location.to_owned(), source };
-        let database = Connection::open(location).map_err(failed)?;
-        let lacks_waits = "SELECT NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE name = 'awaited')";
-        let lacks_waits = database.query_row(lacks_waits, [], |row| row.get(0)).map_err(failed)?;
-        let positions =
-            prepare(&database).map_err(failed)?.map_err(|format| StoreError::Foreign {
-                path: location.to_owned(),
-                problem: format!(
-                    "has format {format}, of a later release; this one reads up to {FORMAT}"
-                ),
-            })?;
+    /// The database cannot be upgraded, or the thread cannot be spawned.
+    pub fn start(
+        database: Database,
+        retention: Retention,
+        originals: Arc<Originals>,
+        (replays, mut entries): (Vec<Replay>, Vec<Entry>),
+    ) -> Result<Self, StoreError> {
+        let obsolete = mirror::obsolete(&entries, replays.iter().flat_map(|it| &it.records));
+        let writes = catch_up(&database, replays)?;
+        let Database { path, writer, mut readers, .. } = database;
         let (queue, work) = mpsc::channel();
-        let waiting = Arc::new(AtomicUsize::new(0));
-        let writer = Writer::new(database, Arc::clone(&waiting), retention);
+        let shared = Arc::new(Shared::default());
+        let wal = path.as_ref().map(|path| path.with_extension("db-wal"));
+        let writer = Writer::new(writer, wal, Arc::clone(&shared), retention);
         let thread = std::thread::Builder::new()
             .name("search".to_owned())
             .spawn(move || writer.run(&work))
-            .map_err(|source| StoreError::Io { path: location.to_owned(), source })?;
-        let thread = Mutex::new(Some(thread));
-        let queue = Mutex::new(Some(queue));
-        let batches = Notify::new();
-        Ok(Self { queue, waiting, positions, lacks_waits, retention, batches, thread })
+            .map_err(|source| StoreError::Io { path: path.unwrap_or_default(), source })?;
+        let mirrored = queue.clone();
+        // An error means that the writer has stopped. The next start mirrors everything again.
+        originals.mirror_to(Box::new(move |entries| {
+            mirrored.send(Task::Write(Write::Entries(entries))).unwrap_or_default();
+        }));
+        entries.retain(|entry| !Directory::holds(entry));
+        entries.extend(originals.current().to_entries());
+        let search = Self {
+            queue,
+            shared,
+            searches: Readers::new(readers.split_off(FOR_LOOKUPS)),
+            lookups: Readers::new(readers),
+            originals,
+            retention,
+            batches: Notify::new(),
+            obsolete,
+            thread: Some(thread),
+        };
+        writes.into_iter().chain([Write::AllEntries(entries)]).for_each(|it| search.write(it));
+        Ok(search)
     }
 
-    /// Whether the database had data of a partition when it was opened.
-    #[must_use]
-    pub fn contains(&self, partition: PartitionId) -> bool {
-        self.positions.contains_key(&partition)
+    /// Opens the tables in a file or a temporary one, without logs.
+    #[cfg(test)]
+    pub fn open(path: Option<&std::path::Path>, retention: Retention) -> Result<Self, StoreError> {
+        let temporary = || Database::temporary(&std::env::temp_dir());
+        let database = path.map_or_else(temporary, Database::open)?;
+        Self::start(database, retention, Originals::new(None, &[]), Default::default())
     }
 
-    /// Whether so many records are queued that partitions should pause.
+    /// The originals that it mirrors.
     #[must_use]
-    pub fn is_behind(&self) -> bool {
-        self.waiting.load(Ordering::Relaxed) > WAITING_MAX
+    pub const fn originals(&self) -> &Arc<Originals> {
+        &self.originals
+    }
+
+    /// The number of records that are not committed yet.
+    #[must_use]
+    pub fn waiting(&self) -> usize {
+        self.shared.waiting.load(Ordering::Relaxed)
+    }
+
+    /// Why the database cannot be written at the moment, if that is so.
+    #[must_use]
+    pub fn failure(&self) -> Option<String> {
+        self.shared.failure().clone()
     }
 
     /// Queues the records of a partition.
     pub fn publish(&self, partition: PartitionId, records: Vec<Record>) {
-        let count = records.len();
-        self.waiting.fetch_add(count, Ordering::Relaxed);
-        if !self.send(Task::Records(partition, records)) {
-            // The writer has exited, and partitions must not wait for it.
-            self.waiting.fetch_sub(count, Ordering::Relaxed);
-        }
+        self.write(Write::Records(partition, records));
     }
 
-    /// Queues the replayed records that are not indexed yet.
-    pub fn replay(&self, partition: PartitionId, mut replayed: Vec<Record>) {
-        let positions = self.positions.get(&partition).copied().unwrap_or_default();
-        replayed.retain(|record| {
-            record.position > positions || self.lacks_waits && waits::concerns(&record.change)
-        });
-        self.publish(partition, replayed);
-    }
-
-    /// Executes a request after all records queued so far; `None` during shutdown.
-    pub async fn query(&self, request: ApiRequest) -> Option<ApiResponse> {
-        let (sender, receiver) = oneshot::channel();
-        let changes = request.modifies();
-        self.send(Task::Query(request, sender));
-        let response = receiver.await.ok();
-        if changes {
-            self.batches.notify_one();
-        }
-        response
-    }
-
-    /// Waits until batch operations may have work.
-    pub async fn batches_changed(&self) {
-        self.batches.notified().await;
-    }
-
-    /// The next items of batch operations, at most `limit`; `None` if there is no work.
-    pub async fn next_items(&self, now: Millis, limit: usize) -> Option<Vec<Item>> {
-        let retained = self.retention.finished;
-        let next = move |database: &Connection| match progress::next(database, now, limit)? {
-            None => progress::prune_old(database, retained).map(|()| None),
-            some => Ok(some),
-        };
-        self.with(next).await.flatten()
-    }
-
-    /// Stores the outcomes of items. Returns false if the write failed.
-    pub async fn store_outcomes(&self, now: Millis, outcomes: Vec<(String, Outcome)>) -> bool {
-        self.with(move |database| progress::done(database, now, &outcomes)).await.is_some()
-    }
-
-    /// Starts a batch operation that deletes the history of a resource's finished instances.
-    pub async fn delete_history(&self, now: Millis, resource: Key) -> Option<StartedBatch> {
-        let delete = move |database: &Connection| batches::delete_history(database, now, resource);
-        let begun = self.with(delete).await.flatten();
-        self.batches.notify_one();
-        begun
-    }
-
-    /// Changes a directory entry and returns its key, if it has one; `None` if the write failed.
-    pub async fn change_directory(
-        &self,
-        kind: &'static str,
-        operation: Operation,
-        fields: Fields,
-    ) -> Option<Result<Key, DirectoryError>> {
-        self.with(move |database| directory::change(database, kind, operation, &fields)).await
-    }
-
-    /// Creates, updates or deletes a cluster variable; `None` if the write failed.
-    pub async fn change_cluster_variable(
-        &self,
-        operation: Operation,
-        variable: ClusterVariable,
-    ) -> Option<Result<(), DirectoryError>> {
-        self.with(move |database| cluster_variables::change(database, operation, &variable)).await
-    }
-
-    /// The cluster variables and global task listeners; `None` if the read failed.
-    pub async fn cluster_wide(&self) -> Option<ClusterWide> {
-        let read = |database: &Connection| {
-            let variables = cluster_variables::all(database)?;
-            Ok(ClusterWide { variables, task_listeners: task_listeners::all(database)? })
-        };
-        self.with(read).await
-    }
-
-    /// Cancels, suspends or resumes a batch operation.
-    ///
-    /// # Errors
-    /// It does not exist, or its state does not allow the action.
-    pub async fn apply_action(
-        &self,
-        now: Millis,
-        batch: Key,
-        action: BatchAction,
-    ) -> Result<(), ActionError> {
-        let result =
-            self.with(move |database| progress::apply_action(database, now, batch, action)).await;
-        self.batches.notify_one();
-        result.unwrap_or(Err(ActionError::NotFound))
-    }
-
-    /// Runs `work` on the writer thread; `None` if it fails.
-    async fn with<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&Connection) -> rusqlite::Result<T> + Send + 'static,
-    ) -> Option<T> {
-        let (result, done) = oneshot::channel();
-        self.send(Task::Other(Box::new(move |database| {
-            // The caller may have gone away.
-            result.send(work(database)).unwrap_or_default();
-        })));
-        done.await
-            .ok()?
-            .inspect_err(|error| log::error!("event=search_failed cause=\"{error}\""))
-            .ok()
-    }
-
-    /// Blocks until all queued records are on disk.
-    pub fn flush(&self) {
-        let (done, flushed) = mpsc::sync_channel(1);
-        self.send(Task::Flush(done));
-        // An error means that the writer has exited.
-        flushed.recv().unwrap_or_default();
+    /// Notes that all records of a partition up to this position are published. The receiver is
+    /// notified when they are on disk.
+    pub fn checkpoint(&self, partition: PartitionId, position: u64) -> oneshot::Receiver<()> {
+        let (done, synced) = oneshot::channel();
+        self.write(Write::Position(partition, position));
+        self.send(Task::Sync(done));
+        synced
     }
 
     /// Deletes all data.
     pub fn clear(&self) {
-        self.send(Task::Clear);
+        self.write(Write::Clear);
+    }
+
+    /// Runs a query that sees everything that was published before this call.
+    ///
+    /// # Errors
+    /// The reason why the database is not available.
+    pub(super) async fn read<T: Send + 'static>(
+        &self,
+        readers: &Readers,
+        query: impl FnOnce(&Connection) -> T + Send + 'static,
+    ) -> Result<T, String> {
+        let (done, committed) = oneshot::channel();
+        self.send(Task::Commit(done));
+        committed.await.map_err(|_| STOPPING)??;
+        readers.acquire().await.ok_or(STOPPING)?.run(query).await
+    }
+
+    fn write(&self, write: Write) {
+        let count = write.records();
+        self.shared.waiting.fetch_add(count, Ordering::Relaxed);
+        if !self.send(Task::Write(write)) {
+            // The writer has exited, and partitions must not wait for it.
+            self.shared.waiting.fetch_sub(count, Ordering::Relaxed);
+        }
     }
 
     /// Returns false if the writer has exited.
-    fn send(&self, work: Task) -> bool {
-        let queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
-        let sent = queue.as_ref().is_some_and(|queue| queue.send(work).is_ok());
-        if !sent {
-            log::debug!("event=search_ended");
-        }
-        sent
+    pub(super) fn send(&self, task: Task) -> bool {
+        self.queue.send(task).inspect_err(|_| log::debug!("event=search_ended")).is_ok()
     }
+}
+
+/// The changes that bring a database up to date. If it needs events that a snapshot has replaced,
+/// they rebuild it.
+fn catch_up(database: &Database, replays: Vec<Replay>) -> Result<Vec<Write>, StoreError> {
+    let indexed = |replay: &Replay| database.positions.get(&replay.partition).copied();
+    let has_gap = replays.iter().any(|replay| indexed(replay).unwrap_or(0) < replay.compacted);
+    let mut writes = Vec::from_iter(has_gap.then_some(Write::Clear));
+    if let Some(path) = &database.path {
+        let is_unknown = |replay: &Replay| indexed(replay).is_none() && !replay.records.is_empty();
+        if has_gap || replays.iter().any(is_unknown) {
+            log::warn!(
+                "event=search_rebuilt file={} cause=\"it is missing, damaged or too old\" \
+                 hint=\"history from before the last snapshot of each partition is lost\"",
+                path.display()
+            );
+        }
+        let failed = |source| StoreError::Database { path: path.clone(), source };
+        if schema::is_unfilled(&database.writer).map_err(failed)? {
+            let snapshots = replays.iter().map(|replay| (replay.snapshot)());
+            let snapshots = snapshots.collect::<Result<Vec<_>, _>>()?;
+            let all = replays.iter().zip(&snapshots).flat_map(|(replay, snapshot)| {
+                // Catching up adds the later ones.
+                let known =
+                    replay.records.partition_point(|it| Some(it.position) <= indexed(replay));
+                [(replay.partition, &snapshot[..]), (replay.partition, &replay.records[..known])]
+            });
+            schema::fill(path, all).map_err(failed)?;
+        }
+    }
+    for mut replay in replays {
+        match indexed(&replay).filter(|_| !has_gap) {
+            Some(position) => replay.records.retain(|record| record.position > position),
+            None => writes.push(Write::Records(replay.partition, (replay.snapshot)()?)),
+        }
+        writes.push(Write::Records(replay.partition, replay.records));
+        writes.push(Write::Position(replay.partition, replay.position));
+    }
+    Ok(writes)
 }
 
 impl Drop for Search {
     fn drop(&mut self) {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take();
-        if thread.is_some_and(|thread| thread.join().is_err()) {
+        // The writer closes last, because only it can checkpoint the WAL.
+        self.lookups.close();
+        self.searches.close();
+        self.send(Task::Stop);
+        if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
             log::error!("event=search_panicked");
         }
     }

@@ -101,7 +101,9 @@ async fn respond(
         Some(ApiResponse::Xml(xml)) => response(200, "text/xml", xml),
         Some(ApiResponse::Nothing) => no_content(),
         Some(ApiResponse::Problem(status, title, detail)) => problem(status, title, &detail),
-        None => problem(503, "UNAVAILABLE", "The embedded broker is shutting down"),
+        Some(ApiResponse::Planned(_)) | None => {
+            problem(503, "UNAVAILABLE", "The embedded broker is shutting down")
+        }
     }
 }
 

@@ -1,37 +1,41 @@
 //! The search database: the embedded broker's equivalent of a cluster's secondary storage.
 //!
 //! ```text
-//! partitions ─ records ──┐                     ┌─▶ records ─┐
-//!                        ├─▶ handle ─▶ writer ─┤            ├─▶ tables (SQLite)
-//! gateway ─ http request ┘                     └─▶ routes ──┘
+//! partitions ─ records ─┬─▶ writer ─▶ tables (SQLite) ◀─ readers ◀─ routes ◀─ http ◀─ gateway
+//! originals ── entries ─┘                                             │
+//!     ▲────────────────────────── execution ◀──────── plan ───────────┘
 //! ```
 //!
-//! One thread handles records and requests in order, so a search reflects every command that was
-//! acknowledged before it began. With a data directory the tables are in `search.db`. A partition
-//! that is missing from that file publishes its whole state at startup.
+//! Everything in it is derived from the partitions' logs. It records how far it has indexed each,
+//! catches up at startup, and is rebuilt if that is impossible. A query first waits for the writer
+//! to commit, so it reflects every command that was acknowledged before it began.
 
 mod addressed;
 mod batches;
 mod caller;
 mod change;
-mod cluster_variables;
 mod collections;
 mod columns;
 mod constants;
+mod database;
 mod deployments;
 mod directory;
 mod directory_tables;
+mod execution;
 mod explain;
 mod filter;
 mod handle;
 mod http;
 mod incidents;
 mod job_statistics;
-mod keys;
+mod limits;
+mod mirror;
 mod paging;
 mod permissions;
+mod plan;
 mod progress;
 mod query;
+mod readers;
 mod records;
 mod request;
 mod retention;
@@ -40,7 +44,6 @@ mod row;
 mod schema;
 mod statistics;
 mod tables;
-mod task_listeners;
 #[cfg(test)]
 mod tests;
 mod visibility;
@@ -48,14 +51,13 @@ mod waits;
 mod writer;
 
 pub use change::{Change, JobChanges};
-pub use cluster_variables::ClusterVariable;
-pub use directory::{DirectoryError, Fields, Operation};
+pub use database::Database;
 pub use handle::Search;
 pub use http::serve;
+pub use mirror::import as import_originals;
 pub use progress::{ActionError, BatchAction, Item, Outcome};
 #[cfg(test)]
 pub use request::{ApiRequest, ApiResponse};
-pub use task_listeners::complete as complete_task_listener;
 #[cfg(test)]
 pub use tests::index::Index;
 pub use writer::Retention;

@@ -6,6 +6,7 @@ use serde_json::{Map, Value as Json, json};
 
 use super::columns::{Kind, Table, Visibility};
 use super::filter::condition;
+use super::limits;
 use super::query::{Condition, Order, QueryResult, SearchRequest, cursor};
 use super::tables::{CLUSTER_VARIABLES, VARIABLES};
 
@@ -37,8 +38,9 @@ impl<'a> Rows<'a> {
 /// Parses the body of a search. An empty body matches everything.
 ///
 /// # Errors
-/// The body is malformed.
+/// The body is malformed, or exceeds a limit.
 pub fn request(body: &[u8]) -> QueryResult<SearchRequest> {
+    limits::check(body)?;
     let body = if body.is_empty() { b"{}" } else { body };
     let read = serde_json::from_slice(body);
     Ok(read.map_err(|error| format!("the request cannot be read: {error}"))?)

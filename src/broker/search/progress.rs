@@ -1,13 +1,18 @@
 //! The progress of batch operations: pending items and their outcomes.
 //!
-//! `commands::batches` applies the changes that are commands. Deletions from the history are
-//! executed here.
+//! It reads their mirror in the search database, and returns the entries to write.
+//! `commands::batches` applies the changes that are commands. A deletion from the history is
+//! written with its outcome.
+
+use std::collections::BTreeMap;
 
 use rusqlite::types::Type;
-use rusqlite::{Connection, OptionalExtension as _, params};
+use rusqlite::{Connection, params};
 
 use super::change::Change;
-use super::retention;
+use super::tables::{BATCH_OPERATION_ITEMS as ITEMS, BATCH_OPERATIONS as OPERATIONS};
+use super::{mirror, retention};
+use crate::partition::entry::{Entry, Fields, fields};
 use beegate_model::{Key, Millis};
 
 /// A pending item of a batch operation.
@@ -36,16 +41,11 @@ pub enum Outcome {
     Failed(String),
 }
 
-/// Takes up to `limit` pending items, executes the deletions and returns the rest; `None` if no
-/// item is pending.
+/// Up to `limit` pending items.
 ///
 /// # Errors
 /// A database error.
-pub fn next(
-    database: &Connection,
-    now: Millis,
-    limit: usize,
-) -> rusqlite::Result<Option<Vec<Item>>> {
+pub fn pending(database: &Connection, limit: usize) -> rusqlite::Result<Vec<Item>> {
     let sql = "SELECT i.place, i.itemKey, o.change, o.operationReference, (SELECT j.jobKey FROM incidents n \
         JOIN jobs j ON j.jobKey = n.jobKey WHERE n.incidentKey = i.itemKey AND j.retries < 1) \
         FROM \"batch-operations\" o CROSS JOIN \"batch-operation-items\" i \
@@ -63,74 +63,71 @@ pub fn next(
             exhausted_job: row.get::<_, Option<i64>>(4)?.map(Key),
         })
     })?;
-    let found = found.collect::<rusqlite::Result<Vec<_>>>()?;
-    if found.is_empty() {
-        return Ok(None);
-    }
-    let (mut others, mut deleted) = (Vec::new(), Vec::new());
-    let transaction = database.unchecked_transaction()?;
-    for item in found {
-        let gone = match item.change {
-            Change::DeleteInstance => {
-                retention::delete_instance(&transaction, item.key.0)?;
-                false
-            }
-            Change::DeleteDecision => !retention::delete_decision(&transaction, item.key.0)?,
-            _ => {
-                others.push(item);
+    found.collect()
+}
+
+/// The entries that store the outcomes of items, and complete the operations that have no others.
+///
+/// # Errors
+/// A database error.
+pub fn finish(
+    database: &Connection,
+    now: Millis,
+    outcomes: Vec<(String, Outcome)>,
+) -> rusqlite::Result<Vec<Entry>> {
+    let (mut entries, mut finished) = (Vec::new(), BTreeMap::<i64, i64>::new());
+    for (id, mut outcome) in outcomes {
+        // A purge may have deleted it.
+        let Some(item) = mirror::read(database, &ITEMS, "place = ?", [id])?.pop() else { continue };
+        let number = |name: &str| item[name].as_i64().unwrap_or_default();
+        let is_pending = item["state"] == "ACTIVE";
+        if let Some(deletion) = mirror::deletion_of(&item) {
+            if !is_pending {
                 continue;
             }
-        };
-        deleted.push((item.id, if gone { Outcome::Gone } else { Outcome::Changed }));
+            if item["operationType"] == "DELETE_DECISION_INSTANCE"
+                && !retention::has_decision(database, number("itemKey"))?
+            {
+                outcome = Outcome::Gone;
+            }
+            entries.push(deletion);
+        }
+        *finished.entry(number("batchOperationKey")).or_default() += i64::from(is_pending);
+        entries.push(match outcome {
+            Outcome::Changed => end_item(item, now, "COMPLETED", None),
+            Outcome::Gone => end_item(item, now, "SKIPPED", None),
+            Outcome::Failed(message) => end_item(item, now, "FAILED", Some(message)),
+        });
     }
-    if !deleted.is_empty() {
-        store(&transaction, now, &deleted)?;
+    for (key, count) in finished {
+        if !has_more_pending(database, key, count)? {
+            let active = "batchOperationKey = ? AND state = 'ACTIVE'";
+            let active = mirror::read(database, &OPERATIONS, active, [key])?.pop();
+            entries.extend(active.map(|it| with_state(it, "COMPLETED", Some(now))));
+        }
     }
-    transaction.commit()?;
-    Ok(Some(others))
+    Ok(entries)
 }
 
-/// Stores the outcomes of items.
-///
-/// # Errors
-/// A database error.
-pub fn done(
-    database: &Connection,
-    now: Millis,
-    outcomes: &[(String, Outcome)],
-) -> rusqlite::Result<()> {
-    let transaction = database.unchecked_transaction()?;
-    store(&transaction, now, outcomes)?;
-    transaction.commit()
+/// Whether an operation has more than `count` pending items.
+fn has_more_pending(database: &Connection, key: i64, count: i64) -> rusqlite::Result<bool> {
+    let sql = "SELECT 1 FROM \"batch-operation-items\" WHERE batchOperationKey = ? AND \
+        state = 'ACTIVE' LIMIT 1 OFFSET ?";
+    database.prepare_cached(sql)?.exists([key, count])
 }
 
-fn store(
-    database: &Connection,
-    now: Millis,
-    outcomes: &[(String, Outcome)],
-) -> rusqlite::Result<()> {
-    let sql = "UPDATE \"batch-operation-items\" SET state = ?, processedDate = ?, errorMessage = ? \
-        WHERE place = ?";
-    for (id, outcome) in outcomes {
-        let (state, message) = match outcome {
-            Outcome::Changed => ("COMPLETED", None),
-            Outcome::Gone => ("SKIPPED", None),
-            Outcome::Failed(message) => ("FAILED", Some(message)),
-        };
-        database.prepare_cached(sql)?.execute(params![state, now.0, message, id])?;
-    }
-    complete_finished(database, now)
+fn end_item(mut item: Fields, now: Millis, state: &str, message: Option<String>) -> Entry {
+    item.extend(fields([
+        ("state", state.into()),
+        ("processedDate", now.0.into()),
+        ("errorMessage", message.into()),
+    ]));
+    mirror::entry(&ITEMS, item)
 }
 
-/// Completes the batch operations without pending items.
-///
-/// # Errors
-/// A database error.
-pub fn complete_finished(database: &Connection, now: Millis) -> rusqlite::Result<()> {
-    let sql = "UPDATE \"batch-operations\" SET state = 'COMPLETED', endDate = ? WHERE state = 'ACTIVE' \
-        AND NOT EXISTS (SELECT 1 FROM \"batch-operation-items\" i WHERE i.state = 'ACTIVE' AND \
-        i.batchOperationKey = \"batch-operations\".batchOperationKey)";
-    database.prepare_cached(sql)?.execute(params![now.0]).map(drop)
+fn with_state(mut operation: Fields, state: &str, end: Option<Millis>) -> Entry {
+    operation.extend(fields([("state", state.into()), ("endDate", end.map(|at| at.0).into())]));
+    mirror::entry(&OPERATIONS, operation)
 }
 
 /// An action on an unfinished batch operation.
@@ -151,9 +148,11 @@ pub enum ActionError {
     NotFound,
     /// Its state does not allow the action.
     InvalidState(String),
+    /// Batch operations cannot be read or written, for this reason.
+    Unavailable(String),
 }
 
-/// Applies an action to a batch operation.
+/// The entries that apply an action to a batch operation.
 ///
 /// # Errors
 /// A database error.
@@ -162,41 +161,43 @@ pub fn apply_action(
     now: Millis,
     key: Key,
     action: BatchAction,
-) -> rusqlite::Result<Result<(), ActionError>> {
-    let transaction = database.unchecked_transaction()?;
-    let sql = "SELECT state FROM \"batch-operations\" WHERE batchOperationKey = ?";
-    let state = transaction.query_row(sql, params![key.0], |row| row.get::<_, String>(0));
-    let Some(state) = state.optional()? else { return Ok(Err(ActionError::NotFound)) };
-    let (becomes, ends) = match (action, &*state) {
-        (BatchAction::Cancel, "ACTIVE" | "SUSPENDED") => ("CANCELED", Some(now.0)),
+) -> rusqlite::Result<Result<Vec<Entry>, ActionError>> {
+    let found = mirror::read(database, &OPERATIONS, "batchOperationKey = ?", [key.0])?.pop();
+    let Some(operation) = found else { return Ok(Err(ActionError::NotFound)) };
+    let (becomes, ends) = match (action, operation["state"].as_str().unwrap_or_default()) {
+        (BatchAction::Cancel, "ACTIVE" | "SUSPENDED") => ("CANCELED", Some(now)),
         (BatchAction::Suspend, "ACTIVE") => ("SUSPENDED", None),
-        (BatchAction::Resume, "SUSPENDED") => ("ACTIVE", None),
-        _ => return Ok(Err(ActionError::InvalidState(state))),
+        (BatchAction::Resume, "SUSPENDED") => match has_more_pending(database, key.0, 0)? {
+            true => ("ACTIVE", None),
+            false => ("COMPLETED", Some(now)),
+        },
+        (_, state) => return Ok(Err(ActionError::InvalidState(state.to_owned()))),
     };
-    let sql = "UPDATE \"batch-operations\" SET state = ?, endDate = ? WHERE batchOperationKey = ?";
-    transaction.execute(sql, params![becomes, ends, key.0])?;
+    let mut entries = vec![with_state(operation, becomes, ends)];
     if action == BatchAction::Cancel {
-        let sql = "UPDATE \"batch-operation-items\" SET state = 'CANCELED', processedDate = ? \
-            WHERE batchOperationKey = ? AND state = 'ACTIVE'";
-        transaction.execute(sql, params![now.0, key.0])?;
+        let pending = "batchOperationKey = ? AND state = 'ACTIVE'";
+        let pending = mirror::read(database, &ITEMS, pending, [key.0])?;
+        entries.extend(pending.into_iter().map(|item| end_item(item, now, "CANCELED", None)));
     }
-    complete_finished(&transaction, now)?;
-    transaction.commit()?;
-    Ok(Ok(()))
+    Ok(Ok(entries))
 }
 
-/// Deletes the finished batch operations whose successors have more than `retained` items in total.
-pub fn prune_old(database: &Connection, retained: usize) -> rusqlite::Result<()> {
+/// The entries that delete the finished batch operations whose successors have more than `retained`
+/// items in total.
+pub fn prune_old(database: &Connection, retained: usize) -> rusqlite::Result<Vec<Entry>> {
     let old = "SELECT batchOperationKey FROM (SELECT batchOperationKey, state, \
         sum(operationsTotalCount + 1) OVER (ORDER BY batchOperationKey DESC) - operationsTotalCount - 1 AS later \
         FROM \"batch-operations\") WHERE later > ? AND state NOT IN ('ACTIVE', 'SUSPENDED')";
     let mut select = database.prepare_cached(old)?;
     let keys = select.query_map(params![retained as i64], |row| row.get::<_, i64>(0))?;
-    for key in keys.collect::<rusqlite::Result<Vec<_>>>()? {
-        for table in ["batch-operation-items", "batch-operations"] {
-            let sql = format!("DELETE FROM \"{table}\" WHERE batchOperationKey = ?");
-            database.prepare_cached(&sql)?.execute(params![key])?;
+    let items = "SELECT place FROM \"batch-operation-items\" WHERE batchOperationKey = ?";
+    let (mut items, mut entries) = (database.prepare_cached(items)?, Vec::new());
+    for key in keys {
+        let key = key?;
+        entries.push(Entry::delete(OPERATIONS.name, key));
+        for id in items.query_map([key], |row| row.get::<_, String>(0))? {
+            entries.push(Entry::delete(ITEMS.name, id?));
         }
     }
-    Ok(())
+    Ok(entries)
 }

@@ -87,19 +87,18 @@ impl Condition {
         Self { sql: sql.into(), values: values.into_iter().collect() }
     }
 
+    /// Joins conditions as a balanced tree, because SQLite limits the depth of expressions.
     fn all(conditions: impl IntoIterator<Item = Self>, word: &str, none: &str) -> Self {
-        let mut all = Self::default();
-        for one in conditions {
-            if !all.sql.is_empty() {
-                all.sql += word;
+        fn join(parts: &[String], word: &str) -> String {
+            match parts.split_at(parts.len() / 2) {
+                ([], only) => format!("({})", only.concat()),
+                (left, right) => format!("({}{word}{})", join(left, word), join(right, word)),
             }
-            all.sql += &format!("({})", one.sql);
-            all.values.extend(one.values);
         }
-        if all.sql.is_empty() {
-            none.clone_into(&mut all.sql);
-        }
-        all
+        let (parts, values): (Vec<_>, Vec<_>) =
+            conditions.into_iter().map(|one| (one.sql, one.values)).unzip();
+        let sql = if parts.is_empty() { none.to_owned() } else { join(&parts, word) };
+        Self::new(sql, values.into_iter().flatten())
     }
 
     /// The conjunction of conditions.

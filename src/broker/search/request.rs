@@ -2,6 +2,7 @@
 
 use serde_json::Value as Json;
 
+use super::plan::Plan;
 use beegate_engine::Access;
 use beegate_model::Millis;
 
@@ -38,17 +39,13 @@ pub enum ApiResponse {
     Xml(String),
     /// 204.
     Nothing,
+    /// No response yet: the change that `Search::query` makes before it responds.
+    Planned(Plan),
     /// An error: status, title and detail.
     Problem(u16, &'static str, String),
 }
 
 impl ApiRequest {
-    /// Whether it may modify data.
-    #[must_use]
-    pub fn modifies(&self) -> bool {
-        self.is_write && !self.path.ends_with("/search")
-    }
-
     /// The value of a query parameter.
     #[must_use]
     pub fn parameter(&self, name: &str) -> Option<&str> {

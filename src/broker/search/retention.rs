@@ -21,11 +21,12 @@ const OF_ELEMENTS: [(&str, &str); 11] = [
     ("element-instances", "elementInstanceKey"),
 ];
 
-/// Deletes all data.
+/// Deletes all data, and the positions of the partitions.
 pub fn clear(database: &Connection) -> Written {
     let names = ALL.into_iter().map(|table| table.name).chain(AUXILIARY.map(|(name, _)| name));
+    let names = names.chain(["partitions", "told"]);
     let all: String = names.map(|name| format!("DELETE FROM \"{name}\"; ")).collect();
-    database.execute_batch(&format!("BEGIN; {all} COMMIT;"))
+    database.execute_batch(&all)
 }
 
 /// Deletes all but the newest `retained` finished process instances, with their related rows.
@@ -93,16 +94,25 @@ pub fn prune_elements(database: &Connection, retained: usize) -> Written {
 /// Deletes a process instance with its related rows.
 pub fn delete_instance(database: &Connection, process_instance: i64) -> Written {
     for name in of_instances() {
-        // `main.` bypasses the temporary views that restrict tenants.
-        let sql = format!("DELETE FROM main.\"{name}\" WHERE processInstanceKey = ?");
+        let sql = format!("DELETE FROM \"{name}\" WHERE processInstanceKey = ?");
         database.prepare_cached(&sql)?.execute(params![process_instance])?;
     }
     Ok(())
 }
 
-/// Deletes a decision evaluation and returns whether it existed.
-pub fn delete_decision(database: &Connection, evaluation: i64) -> rusqlite::Result<bool> {
-    let sql = "DELETE FROM main.\"decision-instances\" WHERE decisionEvaluationKey IN (\
-        SELECT decisionEvaluationKey FROM \"decision-instances\" WHERE decisionEvaluationKey = ?)";
-    Ok(database.prepare_cached(sql)?.execute(params![evaluation])? > 0)
+/// The condition that a decision instance belongs to the evaluation `?1`. Their keys start with
+/// the evaluation's and a hyphen, which a full stop follows in ASCII.
+const OF_EVALUATION: &str =
+    "decisionEvaluationInstanceKey > ?1 || '-' AND decisionEvaluationInstanceKey < ?1 || '.'";
+
+/// Deletes a decision evaluation.
+pub fn delete_decision(database: &Connection, evaluation: i64) -> Written {
+    let sql = format!("DELETE FROM \"decision-instances\" WHERE {OF_EVALUATION}");
+    database.prepare_cached(&sql)?.execute(params![evaluation]).map(drop)
+}
+
+/// Whether a decision evaluation exists.
+pub fn has_decision(database: &Connection, evaluation: i64) -> rusqlite::Result<bool> {
+    let sql = format!("SELECT 1 FROM \"decision-instances\" WHERE {OF_EVALUATION}");
+    database.prepare_cached(&sql)?.exists(params![evaluation])
 }

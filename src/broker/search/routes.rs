@@ -2,21 +2,24 @@
 
 use percent_encoding::percent_decode_str;
 use rusqlite::types::Value;
-use rusqlite::{Connection, OptionalExtension as _, params};
+use rusqlite::{Connection, ErrorCode, OptionalExtension as _, params};
 use serde_json::{Value as Json, json};
 
 use super::addressed::Addressed;
 use super::explain::{self, instance};
 use super::paging::{self, Rows};
+use super::plan::Plan;
 use super::query::{Condition, Failure, QueryResult};
 use super::request::{ApiRequest, ApiResponse};
-use super::tables::{ALL, FORMS, INCIDENTS, SEQUENCE_FLOWS, VARIABLES};
-use super::{batches, cluster_variables, directory, incidents, statistics, visibility, waits};
+use super::tables::{ALL, CLUSTER_VARIABLES, FORMS, INCIDENTS, SEQUENCE_FLOWS, VARIABLES};
+use super::writer::describe;
+use super::{batches, directory, incidents, statistics, visibility, waits};
+use crate::originals::ClusterVariable;
 
 /// Collections that the embedded broker does not have. Searches on them are empty.
 const EMPTY: [&str; 2] = ["agent-instances", "audit-logs"];
 
-/// Executes a request.
+/// Executes a request, or plans the change that it asks for.
 pub fn respond(database: &Connection, request: &ApiRequest) -> ApiResponse {
     match visibility::within(database, request, || route(database, request)) {
         Ok(Some(response)) => response,
@@ -26,11 +29,18 @@ pub fn respond(database: &Connection, request: &ApiRequest) -> ApiResponse {
         }
         Err(Failure::Invalid(invalid)) => ApiResponse::Problem(400, "INVALID_ARGUMENT", invalid),
         Err(Failure::Conflict(why)) => ApiResponse::Problem(409, "INVALID_STATE", why),
-        Err(Failure::Database(error)) => {
-            log::error!("event=search_failed path={:?} cause=\"{error}\"", request.path);
-            ApiResponse::Problem(500, "INTERNAL", error.to_string())
-        }
+        Err(Failure::Database(error)) => failed(request, &error),
     }
+}
+
+fn failed(request: &ApiRequest, error: &rusqlite::Error) -> ApiResponse {
+    if error.sqlite_error_code() == Some(ErrorCode::OperationInterrupted) {
+        log::info!("event=search_interrupted path={:?}", request.path);
+    } else {
+        log::error!("event=search_failed path={:?} cause=\"{error}\"", request.path);
+    }
+    let detail = format!("The search database cannot be read: {}", describe(error));
+    ApiResponse::Problem(500, "INTERNAL", detail)
 }
 
 fn route(database: &Connection, request: &ApiRequest) -> QueryResult<Option<ApiResponse>> {
@@ -44,7 +54,7 @@ fn route(database: &Connection, request: &ApiRequest) -> QueryResult<Option<ApiR
         (true, _) if path.contains(&"statistics") => {
             Ok(statistics::respond(database, request, &path)?.map(ApiResponse::Json))
         }
-        (true, _) => change(database, request, &path),
+        (true, _) => Ok(change(database, request, &path)?.map(ApiResponse::Planned)),
     }?;
     let Some(addressed) = addressed else { return Ok(response) };
     Ok(Some(match response {
@@ -101,36 +111,27 @@ fn search(database: &Connection, request: &ApiRequest, path: &[&str]) -> QueryRe
     paging::search(database, paging::request(&request.body)?, rows, full_values).map(Some)
 }
 
-/// Routes the requests that modify the search database. Batch operations start with a search.
-fn change(
-    database: &Connection,
-    request: &ApiRequest,
-    path: &[&str],
-) -> QueryResult<Option<ApiResponse>> {
-    let body = &request.body;
-    Ok(match *path {
-        ["users"] => directory::user(database, None, body)?.map(ApiResponse::Created),
-        ["users", name] => directory::user(database, Some(name), body)?.map(ApiResponse::Json),
-        ["process-instances", verb] => {
-            batches::begin(database, request, verb)?.map(ApiResponse::Json)
-        }
+/// Routes the requests that change something. Batch operations start with a search.
+fn change(database: &Connection, request: &ApiRequest, path: &[&str]) -> QueryResult<Option<Plan>> {
+    match *path {
+        ["users"] => directory::user(None, &request.body).map(Some),
+        ["users", name] => directory::user(Some(name), &request.body).map(Some),
+        ["process-instances", verb] => batches::begin(database, request, verb),
         ["process-instances", instance, "incident-resolution"] => {
-            batches::resolve(database, request, key(instance)?)?.map(ApiResponse::Json)
+            batches::resolve(database, request, key(instance)?)
         }
         ["process-instances", instance, "deletion"] => {
-            batches::delete_instance(database, key(instance)?)?.map(|()| ApiResponse::Nothing)
+            batches::delete_instance(database, key(instance)?)
         }
-        ["jobs", "batch-update"] => {
-            Some(ApiResponse::Json(batches::update_jobs(database, request)?))
-        }
+        ["jobs", "batch-update"] => batches::update_jobs(database, request).map(Some),
         ["decision-instances", "deletion"] => {
-            Some(ApiResponse::Json(batches::delete_decisions(database, request)?))
+            batches::delete_decisions(database, request).map(Some)
         }
         ["decision-instances", evaluation, "deletion"] => {
-            batches::delete_decision(database, key(evaluation)?)?.map(|()| ApiResponse::Nothing)
+            batches::delete_decision(database, key(evaluation)?)
         }
-        _ => None,
-    })
+        _ => Ok(None),
+    }
 }
 
 fn lookup(
@@ -149,10 +150,10 @@ fn lookup(
             statistics::respond(database, request, path)?.map(ApiResponse::Json)
         }
         ["cluster-variables", "global", name] => {
-            cluster_variables::one(database, None, name)?.map(ApiResponse::Json)
+            cluster_variable(database, None, name)?.map(ApiResponse::Json)
         }
         ["cluster-variables", "tenants", tenant, name] => {
-            cluster_variables::one(database, Some(tenant), name)?.map(ApiResponse::Json)
+            cluster_variable(database, Some(tenant), name)?.map(ApiResponse::Json)
         }
         [name, _] => {
             let Some(table) = ALL.into_iter().find(|table| table.name == name) else {
@@ -199,6 +200,14 @@ fn lookup(
         ["process-instances", _, "call-hierarchy"] => Some(ApiResponse::Json(callers(database, number)?)),
         _ => None,
     })
+}
+
+fn cluster_variable(
+    database: &Connection,
+    tenant: Option<&str>,
+    name: &str,
+) -> QueryResult<Option<Json>> {
+    paging::one(database, &CLUSTER_VARIABLES, Value::Text(ClusterVariable::id(tenant, name)))
 }
 
 /// The form with this id or key, or 204 if there is none.

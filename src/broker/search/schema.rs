@@ -1,15 +1,30 @@
 //! Creates the search tables and upgrades those of earlier releases.
+//!
+//! A file gets the tables, columns and indices that it lacks, and keeps its rows. The additions are
+//! listed in `unfilled` until [`fill`] has given them the values that the logs can still provide.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, params};
 
-use super::{columns, tables};
+use super::{columns, records, tables};
+use beegate_engine::Record;
 use beegate_model::PartitionId;
 
 /// The format version of the tables.
 pub const FORMAT: u32 = 1;
+
+/// The bookkeeping tables, and the indices that queries across rows rely on. `told` has the position
+/// up to which each partition is indexed.
+const EXTRA: &str = r#"
+    CREATE UNIQUE INDEX "variables by place" ON variables (scopeKey, name);
+    CREATE INDEX "process versions" ON "process-definitions" (processDefinitionId, tenantId, version);
+    CREATE INDEX "decision versions" ON "decision-definitions" (decisionDefinitionId, tenantId, version);
+    CREATE TABLE partitions (partition INTEGER PRIMARY KEY) STRICT;
+    CREATE TABLE told (partition INTEGER PRIMARY KEY, position INTEGER) STRICT;
+    CREATE TABLE unfilled (name TEXT NOT NULL, "column" TEXT) STRICT;"#;
 
 /// The flags of a deterministic SQL function.
 const PURE: FunctionFlags = FunctionFlags::SQLITE_UTF8.union(FunctionFlags::SQLITE_DETERMINISTIC);
@@ -30,60 +45,173 @@ fn has_phrase(text: &str, phrase: &str) -> bool {
     words(text).contains(&words(phrase))
 }
 
-/// Creates missing tables. Returns the last indexed position of each partition, or the format
-/// version if it is unsupported.
-pub fn prepare(database: &Connection) -> rusqlite::Result<Result<BTreeMap<PartitionId, u64>, u32>> {
-    database.pragma_update(None, "journal_mode", "WAL")?;
-    database.pragma_update(None, "synchronous", "NORMAL")?;
-    // Checkpoint the WAL at 32 MiB. Most pages are rewritten many times before then.
-    database.pragma_update(None, "wal_autocheckpoint", 8192)?;
+/// Sets up a connection for queries.
+pub fn configure(database: &Connection) -> rusqlite::Result<()> {
     database.set_prepared_statement_cache_capacity(256);
-    let format: u32 = database.pragma_query_value(None, "user_version", |row| row.get(0))?;
-    if format > FORMAT {
-        return Ok(Err(format));
-    }
-    let change = database.unchecked_transaction()?;
-    // A file of an earlier release lacks the tables and columns added since.
-    let schemas = tables::ALL.into_iter().map(columns::Table::schema);
-    for schema in schemas.chain(tables::AUXILIARY.map(|(_, schema)| schema.to_owned())) {
-        change.execute_batch(&schema)?;
-    }
-    for table in tables::ALL {
-        add_columns(&change, table)?;
-    }
-    change.execute_batch(
-        "CREATE UNIQUE INDEX IF NOT EXISTS \"variables by place\" ON variables (scopeKey, name);
-         CREATE TABLE IF NOT EXISTS partitions (partition INTEGER PRIMARY KEY) STRICT;
-         CREATE TABLE IF NOT EXISTS told (partition INTEGER PRIMARY KEY, position INTEGER) STRICT;",
-    )?;
-    change.pragma_update(None, "user_version", FORMAT)?;
-    change.commit()?;
     database.create_scalar_function("error_hash", 1, PURE, |arguments| {
         Ok(arguments.get_raw(0).as_str().map_or(0, error_hash))
     })?;
     database.create_scalar_function("has_phrase", 2, PURE, |arguments| {
         let text = |index| arguments.get_raw(index).as_str().unwrap_or_default();
         Ok(has_phrase(text(0), text(1)))
-    })?;
-    let position_sql =
+    })
+}
+
+/// Creates what is missing. Returns the last indexed position of each partition, or the format
+/// version if it is unsupported.
+pub fn prepare(database: &Connection) -> rusqlite::Result<Result<BTreeMap<PartitionId, u64>, u32>> {
+    configure(database)?;
+    let format: u32 = database.pragma_query_value(None, "user_version", |row| row.get(0))?;
+    if format > FORMAT {
+        return Ok(Err(format));
+    }
+    // It writes only what is missing, so a current file opens even while it is locked or full.
+    let change = database.unchecked_transaction()?;
+    if strings(&change, "SELECT name FROM sqlite_schema", [])?.is_empty() {
+        create(&change)?;
+    } else {
+        upgrade(&change)?;
+    }
+    if format != FORMAT {
+        change.pragma_update(None, "user_version", FORMAT)?;
+    }
+    change.commit()?;
+    let sql =
         "SELECT partition, coalesce(position, 0) FROM partitions LEFT JOIN told USING (partition)";
-    let mut select = database.prepare(position_sql)?;
+    let mut select = database.prepare(sql)?;
     let known = select.query_map([], |row| {
         Ok((PartitionId(row.get(0)?), row.get::<_, i64>(1)?.unsigned_abs()))
     })?;
     known.collect::<rusqlite::Result<_>>().map(Ok)
 }
 
-/// Adds the missing columns of a table. They are null in existing rows.
-fn add_columns(database: &Connection, table: &columns::Table) -> rusqlite::Result<()> {
-    let mut select = database.prepare("SELECT name FROM pragma_table_info(?)")?;
-    let known = select.query_map(params![table.name], |row| row.get::<_, String>(0))?;
-    let known = known.collect::<rusqlite::Result<Vec<_>>>()?;
-    for column in
-        table.stored_columns().filter(|column| !known.iter().any(|name| name == column.name))
-    {
-        let sql = format!("ALTER TABLE \"{}\" ADD COLUMN {}", table.name, column.schema());
-        database.execute_batch(&sql)?;
+fn create(database: &Connection) -> rusqlite::Result<()> {
+    let schemas = tables::ALL.into_iter().map(columns::Table::schema);
+    for schema in schemas.chain(tables::AUXILIARY.map(|(_, schema)| schema.to_owned())) {
+        database.execute_batch(&schema)?;
+    }
+    database.execute_batch(EXTRA)
+}
+
+/// The first column of a query's rows.
+fn strings(
+    database: &Connection,
+    sql: &str,
+    values: impl rusqlite::Params,
+) -> rusqlite::Result<Vec<String>> {
+    database.prepare(sql)?.query_map(values, |row| row.get(0))?.collect()
+}
+
+fn columns_of(database: &Connection, table: &str) -> rusqlite::Result<Vec<String>> {
+    strings(database, "SELECT name FROM pragma_table_info(?)", [table])
+}
+
+/// Adds what a new database has and this one lacks.
+fn upgrade(database: &Connection) -> rusqlite::Result<()> {
+    let model = Connection::open_in_memory()?;
+    create(&model)?;
+    let known = BTreeSet::from_iter(strings(database, "SELECT name FROM sqlite_schema", [])?);
+    let copy = |name: &str| {
+        let sql = strings(&model, "SELECT sql FROM sqlite_schema WHERE name = ?", [name])?;
+        database.execute_batch(&sql.concat())
+    };
+    let names = "SELECT name FROM sqlite_schema WHERE type = ? AND sql IS NOT NULL";
+    let mut added = Vec::new();
+    for table in strings(&model, names, ["table"])? {
+        if !known.contains(&table) {
+            copy(&table)?;
+            added.push((table, None));
+            continue;
+        }
+        let present = columns_of(database, &table)?;
+        for column in columns_of(&model, &table)?.into_iter().filter(|it| !present.contains(it)) {
+            let kind = "SELECT type FROM pragma_table_info(?) WHERE name = ?";
+            let kind = strings(&model, kind, [&table, &column])?.concat();
+            database.execute_batch(&format!("ALTER TABLE \"{table}\" ADD \"{column}\" {kind}"))?;
+            added.push((table.clone(), Some(column)));
+        }
+    }
+    for index in strings(&model, names, ["index"])?.iter().filter(|name| !known.contains(*name)) {
+        copy(index)?;
+    }
+    for (table, column) in added.iter().filter(|(table, _)| table != "unfilled") {
+        database.execute("INSERT INTO unfilled VALUES (?, ?)", params![table, column])?;
     }
     Ok(())
+}
+
+/// Whether tables or columns wait for [`fill`].
+pub fn is_unfilled(database: &Connection) -> rusqlite::Result<bool> {
+    database.prepare("SELECT 1 FROM unfilled")?.exists([])
+}
+
+/// Fills the new tables and columns of a file: indexes these records in a scratch database, and
+/// copies the new parts from there.
+pub fn fill<'a>(
+    path: &Path,
+    all: impl Iterator<Item = (PartitionId, &'a [Record])>,
+) -> rusqlite::Result<()> {
+    let mut scratch = Connection::open("")?;
+    configure(&scratch)?;
+    create(&scratch)?;
+    scratch.execute("ATTACH ? AS file", [path.to_string_lossy()])?;
+    let change = scratch.transaction()?;
+    for (partition, records) in all {
+        records::write(&change, partition, records)?;
+    }
+    // Instances first, because the rows of other tables depend on them.
+    let unfilled =
+        "SELECT name, \"column\" FROM file.unfilled ORDER BY name <> 'process-instances'";
+    let unfilled = change
+        .prepare(unfilled)?
+        .query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?
+        .collect::<rusqlite::Result<Vec<(String, Option<String>)>>>()?;
+    for (table, column) in unfilled {
+        match column {
+            Some(column) => copy_column(&change, &table, &column)?,
+            None => copy_table(&change, &table)?,
+        }
+    }
+    change.execute("DELETE FROM file.unfilled", [])?;
+    change.commit()
+}
+
+fn copy_column(scratch: &Connection, table: &str, column: &str) -> rusqlite::Result<()> {
+    let keys = match table == tables::VARIABLES.name {
+        // Their keys are assigned by each database.
+        true => vec!["scopeKey".to_owned(), "name".to_owned()],
+        false => strings(scratch, "SELECT name FROM pragma_table_info(?) WHERE pk > 0", [table])?,
+    };
+    let same: Vec<_> = keys.iter().map(|key| format!("o.\"{key}\" = n.\"{key}\"")).collect();
+    scratch.execute_batch(&format!(
+        "UPDATE file.\"{table}\" AS o SET \"{column}\" = n.\"{column}\" FROM main.\"{table}\" n \
+         WHERE {}",
+        same.join(" AND ")
+    ))
+}
+
+fn copy_table(scratch: &Connection, table: &str) -> rusqlite::Result<()> {
+    let columns = columns_of(scratch, table)?;
+    let belongs_to_instances = table != tables::PROCESS_INSTANCES.name
+        && columns.iter().any(|column| column == "processInstanceKey");
+    // Instances that were pruned or deleted stay away.
+    let kept = match belongs_to_instances {
+        true => {
+            "coalesce(processInstanceKey, -1) < 0 OR processInstanceKey IN \
+             (SELECT processInstanceKey FROM file.\"process-instances\")"
+        }
+        false => "1",
+    };
+    let value = |column: &String| match column == tables::VARIABLES.key && table != "variables" {
+        true => "(SELECT o.variableKey FROM main.variables v JOIN file.variables o \
+            USING (scopeKey, name) WHERE v.variableKey = n.variableKey)"
+            .to_owned(),
+        false => format!("n.\"{column}\""),
+    };
+    let values = columns.iter().map(value).collect::<Vec<_>>().join(", ");
+    let columns = columns.join("\", \"");
+    scratch.execute_batch(&format!(
+        "INSERT OR IGNORE INTO file.\"{table}\" (\"{columns}\") SELECT {values} \
+         FROM main.\"{table}\" n WHERE {kept}"
+    ))
 }

@@ -10,7 +10,7 @@ use super::constants::{ELEMENT_TYPE, WAIT_TYPE};
 use super::paging::Rows;
 use super::query::{Condition, QueryResult};
 use super::tables::ROOT;
-use beegate_engine::{Awaited, Change, ElementRef};
+use beegate_engine::{Awaited, ElementRef};
 use beegate_model::Key;
 
 static WAIT_STATES: Table = derived(
@@ -74,12 +74,6 @@ pub fn counts(database: &Connection, process_instance: i64) -> QueryResult<Json>
         Ok(json!({"elementId": row.get::<_, String>(0)?, "waitingCount": row.get::<_, i64>(1)?}))
     })?;
     Ok(json!({"items": items.collect::<rusqlite::Result<Vec<_>>>()?}))
-}
-
-/// Whether a change starts or ends a wait state that is stored here.
-#[must_use]
-pub fn concerns(change: &Change) -> bool {
-    matches!(change, Change::Awaited { .. } | Change::ElementStepped { .. })
 }
 
 /// Stores the wait state of a catch event.

@@ -1,23 +1,30 @@
-//! The thread that owns the search database: writes records in batches and executes requests.
+//! The thread that writes the search database.
+//!
+//! It keeps each change until that is committed, together with the position of its partition. If a
+//! commit fails, it retries the same changes until the fault is gone.
 
+use std::collections::{BTreeMap, VecDeque};
+use std::fs::File;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
 
-use rusqlite::{Connection, params};
+use rusqlite::{Connection, ErrorCode, params};
 use tokio::sync::oneshot;
 
-use super::request::{ApiRequest, ApiResponse};
-use super::{records, retention, routes};
+use super::{mirror, records, retention};
+use crate::partition::entry::Entry;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
-/// Maximum number of records per commit.
+/// The number of records after which a commit takes no more.
 const BATCH: usize = 5_000;
-
-/// How long a commit waits for more records. Queries already see uncommitted ones.
+/// How long a commit waits for more records, unless a query needs it.
 const COMMIT_DELAY: Duration = Duration::from_millis(50);
-
+/// Delay between attempts to commit.
+const PAUSE: Duration = Duration::from_millis(200);
 /// Number of finished process instances between two retention checks.
 const CHECK_AFTER: usize = 500;
 
@@ -31,156 +38,219 @@ pub struct Retention {
     pub bytes: usize,
 }
 
+/// A change to the database.
+pub enum Write {
+    /// Indexes records of a partition.
+    Records(PartitionId, Vec<Record>),
+    /// Notes that all records of a partition up to this position are indexed.
+    Position(PartitionId, u64),
+    /// Mirrors changes to the originals.
+    Entries(Arc<[Entry]>),
+    /// Replaces the mirror of the originals.
+    AllEntries(Vec<Entry>),
+    /// Deletes everything.
+    Clear,
+}
+
+impl Write {
+    /// The number of its records.
+    pub fn records(&self) -> usize {
+        match self {
+            Self::Records(_, records) => records.len(),
+            _ => 0,
+        }
+    }
+}
+
 /// Work for the writer thread.
 pub enum Task {
-    Records(PartitionId, Vec<Record>),
-    Query(ApiRequest, oneshot::Sender<ApiResponse>),
-    Other(Box<dyn FnOnce(&Connection) + Send>),
-    Flush(mpsc::SyncSender<()>),
-    Clear,
+    /// A change.
+    Write(Write),
+    /// Commits the earlier changes, and reports the result of the next attempt.
+    Commit(oneshot::Sender<Result<(), String>>),
+    /// Reports when the earlier changes would survive a crash of the machine.
+    Sync(oneshot::Sender<()>),
+    /// Commits and exits.
+    Stop,
+}
+
+/// The state that the writer shares with the broker.
+#[derive(Debug, Default)]
+pub struct Shared {
+    /// Records that are queued or not committed yet.
+    pub waiting: AtomicUsize,
+    failure: Mutex<Option<String>>,
+}
+
+impl Shared {
+    /// Why commits fail at the moment, if they do.
+    pub fn failure(&self) -> MutexGuard<'_, Option<String>> {
+        self.failure.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 /// The state of the writer thread.
 pub struct Writer {
     database: Connection,
-    waiting: Arc<AtomicUsize>,
+    /// The WAL of a database in the data directory.
+    wal: Option<PathBuf>,
+    shared: Arc<Shared>,
     retention: Retention,
+    /// The changes that are not committed, oldest first.
+    pending: VecDeque<Write>,
+    /// How many of them the open transaction has, and how many records these are.
+    applied: (usize, usize),
+    /// The positions that the open transaction reaches.
+    positions: BTreeMap<PartitionId, u64>,
+    commits: Vec<oneshot::Sender<Result<(), String>>>,
+    syncs: Vec<oneshot::Sender<()>>,
+    is_stopping: bool,
     /// Process instances that ended since the last retention check.
     ended: usize,
     /// Elements that ended since the last retention check.
     elements: usize,
-    /// Records written since the last commit.
-    uncommitted: usize,
 }
 
 impl Writer {
-    /// Creates a writer that decrements `waiting` for each record it has written.
-    pub fn new(database: Connection, waiting: Arc<AtomicUsize>, retention: Retention) -> Self {
-        Self { database, waiting, retention, ended: 0, elements: 0, uncommitted: 0 }
+    /// Creates a writer.
+    pub fn new(
+        database: Connection,
+        wal: Option<PathBuf>,
+        shared: Arc<Shared>,
+        retention: Retention,
+    ) -> Self {
+        Self {
+            database,
+            wal,
+            shared,
+            retention,
+            pending: VecDeque::new(),
+            applied: (0, 0),
+            positions: BTreeMap::new(),
+            commits: Vec::new(),
+            syncs: Vec::new(),
+            is_stopping: false,
+            ended: 0,
+            elements: 0,
+        }
     }
 
-    /// Executes tasks until the queue is closed.
+    /// Executes tasks until it is stopped. What it cannot commit then is replayed at the next start.
     pub fn run(mut self, queue: &mpsc::Receiver<Task>) {
-        loop {
+        while !self.is_stopping {
             // Records that arrive in quick succession share a commit.
-            let first = match self.database.is_autocommit() {
-                true => queue.recv().ok(),
-                false => match queue.recv_timeout(COMMIT_DELAY) {
-                    Err(mpsc::RecvTimeoutError::Timeout) => {
-                        self.commit();
-                        continue;
-                    }
-                    other => other.ok(),
-                },
+            let first = match self.pending.is_empty() {
+                true => Some(queue.recv().unwrap_or(Task::Stop)),
+                false => queue.recv_timeout(COMMIT_DELAY).ok(),
             };
-            let Some(first) = first else { return self.commit() };
-            let mut next = Some(first);
-            while let Some(work) = next.take() {
-                next = self.handle(queue, work);
+            let is_idle = first.is_none();
+            first.into_iter().chain(queue.try_iter()).for_each(|task| self.accept(task));
+            let is_awaited = !self.commits.is_empty() || !self.syncs.is_empty();
+            match self.write(is_idle || is_awaited || self.is_stopping) {
+                Ok(()) if self.pending.is_empty() => self.succeeded(),
+                Ok(()) => {}
+                Err(error) => self.failed(&error),
             }
         }
     }
 
-    /// Executes a task. Returns the next one if it was already dequeued.
-    fn handle(&mut self, queue: &mpsc::Receiver<Task>, work: Task) -> Option<Task> {
-        match work {
-            Task::Records(partition, records) => return self.write(queue, partition, records),
-            Task::Query(request, sender) => {
-                if request.modifies() {
-                    self.commit();
-                }
-                // The caller may have gone away.
-                sender.send(routes::respond(&self.database, &request)).unwrap_or_default();
-            }
-            Task::Other(work) => {
-                self.commit();
-                work(&self.database);
-            }
-            Task::Clear => {
-                self.commit();
-                if let Err(error) = retention::clear(&self.database) {
-                    log::error!("event=search_not_cleared cause=\"{error}\"");
-                }
-            }
-            Task::Flush(done) => {
-                self.commit();
-                let sql = "PRAGMA wal_checkpoint(FULL)";
-                if let Err(error) = self.database.query_row(sql, [], |_| Ok(())) {
-                    log::error!("event=search_not_flushed cause=\"{error}\"");
-                }
-                done.send(()).unwrap_or_default();
-            }
+    fn accept(&mut self, task: Task) {
+        match task {
+            Task::Write(write) => self.pending.push_back(write),
+            Task::Commit(done) => self.commits.push(done),
+            Task::Sync(done) => self.syncs.push(done),
+            Task::Stop => self.is_stopping = true,
         }
-        None
     }
 
-    /// Writes these records and those queued behind them. Returns the first other task.
-    fn write(
-        &mut self,
-        queue: &mpsc::Receiver<Task>,
-        partition: PartitionId,
-        records: Vec<Record>,
-    ) -> Option<Task> {
-        let mut count = records.len();
-        let mut batch = vec![(partition, records)];
-        let mut next = None;
-        while count < BATCH {
-            match queue.try_recv() {
-                Ok(Task::Records(partition, records)) => {
-                    count += records.len();
-                    batch.push((partition, records));
+    /// Applies the pending changes, and commits full batches. The rest is committed if it `is_due`.
+    fn write(&mut self, is_due: bool) -> rusqlite::Result<()> {
+        while let Some(write) = self.pending.get(self.applied.0) {
+            if self.database.is_autocommit() {
+                self.database.execute_batch("BEGIN IMMEDIATE")?;
+            }
+            apply(&self.database, write)?;
+            let reached = match write {
+                Write::Records(partition, all) => {
+                    self.ended += all.iter().filter(|one| records::ends_instance(one)).count();
+                    self.elements += all.iter().filter(|one| records::ends_element(one)).count();
+                    all.last().map(|last| (*partition, last.position))
                 }
-                other => {
-                    next = other.ok();
-                    break;
+                Write::Position(partition, position) => Some((*partition, *position)),
+                Write::Clear => {
+                    self.positions.clear();
+                    None
                 }
+                Write::Entries(_) | Write::AllEntries(_) => None,
+            };
+            self.positions.extend(reached);
+            self.applied = (self.applied.0 + 1, self.applied.1 + write.records());
+            if self.applied.1.max(self.applied.0) >= BATCH {
+                self.commit()?;
             }
         }
-        if let Err(error) = self.write_all(batch) {
-            log::error!("event=search_not_written records={count} cause=\"{error}\"");
+        let is_retry = self.shared.failure().is_some();
+        if !self.pending.is_empty()
+            && (is_due
+                || is_retry
+                || retention::size_in_bytes(&self.database)? > self.retention.bytes)
+        {
+            self.commit()?;
         }
-        self.waiting.fetch_sub(count, Ordering::Relaxed);
-        self.uncommitted += count;
-        let is_full =
-            || retention::size_in_bytes(&self.database).is_ok_and(|it| it > self.retention.bytes);
-        if self.uncommitted >= BATCH || is_full() {
-            self.commit();
-        }
-        next
+        Ok(())
     }
 
-    fn write_all(&mut self, batch: Vec<(PartitionId, Vec<Record>)>) -> rusqlite::Result<()> {
-        if self.database.is_autocommit() {
-            self.database.execute_batch("BEGIN")?;
-        }
-        let change = self.database.savepoint()?;
-        for (partition, records) in batch {
+    fn commit(&mut self) -> rusqlite::Result<()> {
+        self.prune()?;
+        for (partition, position) in std::mem::take(&mut self.positions) {
             let known = "INSERT INTO partitions VALUES (?) ON CONFLICT DO NOTHING";
-            change.prepare_cached(known)?.execute(params![partition.0])?;
-            let last = records.last().map_or(0, |record| record.position.cast_signed());
-            let position_sql = "INSERT INTO told VALUES (?1, ?2) ON CONFLICT DO UPDATE SET position = max(position, ?2)";
-            change.prepare_cached(position_sql)?.execute(params![partition.0, last])?;
-            self.ended += records.iter().filter(|one| records::ends_instance(one)).count();
-            self.elements += records.iter().filter(|one| records::ends_element(one)).count();
-            records::write(&change, partition, &records)?;
+            self.database.prepare_cached(known)?.execute(params![partition.0])?;
+            let sql = "INSERT INTO told VALUES (?1, ?2) \
+                ON CONFLICT DO UPDATE SET position = max(position, ?2)";
+            let values = params![partition.0, position.cast_signed()];
+            self.database.prepare_cached(sql)?.execute(values)?;
         }
-        change.commit()
+        self.database.execute_batch("COMMIT")?;
+        let (writes, records) = std::mem::take(&mut self.applied);
+        self.pending.drain(..writes);
+        self.shared.waiting.fetch_sub(records, Ordering::Relaxed);
+        Ok(())
     }
 
-    /// Prunes old data and commits, if a transaction is open.
-    fn commit(&mut self) {
-        if self.database.is_autocommit() {
+    fn succeeded(&mut self) {
+        if self.shared.failure().take().is_some() {
+            log::info!("event=search_recovered");
+        }
+        // Callers may have gone away.
+        self.commits.drain(..).for_each(|done| done.send(Ok(())).unwrap_or_default());
+        self.syncs.retain(|done| !done.is_closed());
+        if self.syncs.is_empty() {
             return;
         }
-        let records = std::mem::take(&mut self.uncommitted);
-        let committed = self.prune().and_then(|()| self.database.execute_batch("COMMIT"));
-        let Err(error) = committed else { return };
-        log::error!("event=search_not_written records={records} cause=\"{error}\"");
+        match self.wal.iter().try_for_each(|wal| File::open(wal)?.sync_all()) {
+            Ok(()) => self.syncs.drain(..).for_each(|done| done.send(()).unwrap_or_default()),
+            Err(error) => log::error!("event=search_not_flushed cause=\"{error}\""),
+        }
+    }
+
+    fn failed(&mut self, error: &rusqlite::Error) {
         // SQLite may have rolled back by itself.
         if !self.database.is_autocommit()
             && let Err(error) = self.database.execute_batch("ROLLBACK")
         {
             log::error!("event=search_not_rolled_back cause=\"{error}\"");
+        }
+        (self.applied, self.positions) = Default::default();
+        let cause = describe(error);
+        if self.shared.failure().replace(cause.clone()).is_none() {
+            let records = self.shared.waiting.load(Ordering::Relaxed);
+            log::error!("event=search_not_written records={records} cause=\"{error}\"");
+        }
+        let reason = format!("the search database cannot be written: {cause}");
+        // Callers may have gone away.
+        self.commits.drain(..).for_each(|done| done.send(Err(reason.clone())).unwrap_or_default());
+        if !self.is_stopping {
+            std::thread::sleep(PAUSE);
         }
     }
 
@@ -196,4 +266,62 @@ impl Writer {
         }
         retention::prune_to_size(&self.database, bytes)
     }
+}
+
+/// Describes a database error for clients, without the SQL that caused it.
+pub fn describe(error: &rusqlite::Error) -> String {
+    match error.sqlite_error_code() {
+        Some(ErrorCode::DiskFull) => "the disk is full",
+        Some(ErrorCode::SystemIoFailure | ErrorCode::CannotOpen) => "disk I/O error",
+        Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => {
+            "another program has locked it"
+        }
+        Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) => {
+            "it is damaged; stop the broker and remove search.db to rebuild it"
+        }
+        Some(ErrorCode::OutOfMemory) => "out of memory",
+        _ => "an internal error, which the broker has logged",
+    }
+    .to_owned()
+}
+
+fn apply(database: &Connection, write: &Write) -> rusqlite::Result<()> {
+    let put = |entries: &[Entry]| entries.iter().try_for_each(|one| mirror::write(database, one));
+    match write {
+        Write::Records(partition, all) => {
+            skip_invalid(all, |some| records::write(database, *partition, some))
+        }
+        Write::Position(..) => Ok(()),
+        Write::Entries(entries) => skip_invalid(entries, put),
+        Write::AllEntries(entries) => {
+            mirror::clear(database).and_then(|()| skip_invalid(entries, put))
+        }
+        Write::Clear => retention::clear(database),
+    }
+}
+
+/// Writes items. One that can never be written is logged and skipped, because retrying it would
+/// stop all others. Writing an item twice has no further effect.
+fn skip_invalid<T>(
+    items: &[T],
+    write: impl Fn(&[T]) -> rusqlite::Result<()>,
+) -> rusqlite::Result<()> {
+    let cause_of_refusal = |items| match catch_unwind(AssertUnwindSafe(|| write(items))) {
+        Ok(Ok(())) => Ok(None),
+        Ok(Err(error)) => match error.sqlite_error_code() {
+            Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch | ErrorCode::TooBig) => {
+                Ok(Some(error.to_string()))
+            }
+            _ => Err(error),
+        },
+        Err(_) => Ok(Some("a panic".to_owned())),
+    };
+    if cause_of_refusal(items)?.is_some() {
+        for item in items.chunks(1) {
+            if let Some(cause) = cause_of_refusal(item)? {
+                log::error!("event=search_record_skipped cause=\"{cause}\"");
+            }
+        }
+    }
+    Ok(())
 }

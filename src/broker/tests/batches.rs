@@ -35,7 +35,7 @@ pub async fn found(broker: &BrokerHandle, path: &str, filter: Json) -> Vec<Json>
 }
 
 /// Starts a batch operation and waits until it has finished.
-async fn all(broker: &BrokerHandle, path: &str, body: Json) -> Json {
+pub async fn all(broker: &BrokerHandle, path: &str, body: Json) -> Json {
     let begun = match post(broker, path, body).await {
         ApiResponse::Json(begun) => begun["batchOperationKey"].clone(),
         other => panic!("{other:?}"),

@@ -10,7 +10,7 @@ use beegate_wire::record::{
     Binary, ExpressionRecord, Record as _, property_bytes, with_properties,
 };
 
-fn variable(tenant: Option<&str>, value: &Json) -> bytes::Bytes {
+pub fn variable(tenant: Option<&str>, value: &Json) -> bytes::Bytes {
     let value = json_to_msgpack(&value.to_string(), JsonDialect::Strict).expect("JSON");
     let text = |text: &str| property_bytes(&text.to_owned());
     let properties = [
@@ -22,7 +22,7 @@ fn variable(tenant: Option<&str>, value: &Json) -> bytes::Bytes {
     with_properties(&bytes::Bytes::new(), &properties).expect("a record")
 }
 
-async fn evaluated(broker: &BrokerHandle, partition: u16, expression: &str) -> Json {
+pub async fn evaluated(broker: &BrokerHandle, partition: u16, expression: &str) -> Json {
     let record =
         ExpressionRecord { expression: expression.to_owned(), ..ExpressionRecord::default() };
     let outcome = send_to(broker, partition, Kind::EvaluateExpression, -1, record.to_bytes()).await;

@@ -8,7 +8,7 @@ use crate::search::{ApiRequest, ApiResponse};
 use beegate_model::{CommandKind as Kind, RejectionType};
 use beegate_wire::record::{property_bytes, with_properties};
 
-async fn send_request(broker: &BrokerHandle, path: &str, body: Json) -> ApiResponse {
+pub async fn send_request(broker: &BrokerHandle, path: &str, body: Json) -> ApiResponse {
     let api_request = ApiRequest {
         is_write: !body.is_null(),
         path: path.to_owned(),
@@ -37,7 +37,7 @@ async fn found(broker: &BrokerHandle, path: &str) -> Json {
 }
 
 /// Sends a command and returns the response's key or the rejection.
-async fn command(
+pub async fn command(
     broker: &BrokerHandle,
     kind: Kind,
     members: &[(&str, &str)],
@@ -110,7 +110,15 @@ async fn authorizations_have_keys() {
     let broker = start(&config, &cluster).unwrap();
     let given = [("ownerId", "ann"), ("ownerType", "USER"), ("resourceId", "*")];
     let first = command(&broker, Kind::CreateAuthorization, &given).await.expect("made");
-    let second = command(&broker, Kind::CreateAuthorization, &given).await.expect("made");
+    let (refused, _) =
+        command(&broker, Kind::CreateAuthorization, &given).await.expect_err("twice");
+    assert_eq!(refused, RejectionType::AlreadyExists);
+    let other = [("ownerId", "ann"), ("ownerType", "USER"), ("resourceId", "order")];
+    let second = command(&broker, Kind::CreateAuthorization, &other).await.expect("made");
+    let no_role = [("ownerId", "nobody"), ("ownerType", "ROLE"), ("resourceId", "*")];
+    let (refused, _) =
+        command(&broker, Kind::CreateAuthorization, &no_role).await.expect_err("no role");
+    assert_eq!(refused, RejectionType::NotFound);
     assert!(second > first, "{second} after {first}");
     let found = found(&broker, "authorizations").await;
     assert_eq!(found[0]["authorizationKey"], first.to_string());

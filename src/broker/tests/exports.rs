@@ -5,8 +5,11 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::process::deploy;
+use super::recovery::{broker_with, compacted};
 use super::siblings::create;
 use super::*;
+use beegate_model::CommandKind;
+use beegate_wire::record::{ProcessInstanceCreationRecord, Record as _};
 
 #[tokio::test]
 async fn the_file_has_every_record_in_order_across_a_restart() {
@@ -41,4 +44,111 @@ async fn the_file_has_every_record_in_order_across_a_restart() {
     config.export_to = vec!["tape:1".to_owned()];
     let wrong = start(&config, &cluster).expect_err("no such exporter").to_string();
     assert!(wrong.contains("`broker.export_to` has `tape:1`: it must start with file:"), "{wrong}");
+}
+
+/// Creates instances until one is refused. Returns their number and the reason.
+pub async fn create_until_refused(broker: &BrokerHandle) -> (usize, String) {
+    let kind = CommandKind::CreateProcessInstance;
+    let record = ProcessInstanceCreationRecord {
+        bpmn_process_id: "order".to_owned(),
+        ..ProcessInstanceCreationRecord::default()
+    };
+    let creation = reply::encode(&ExecuteCommandRequest {
+        value_type: kind.value_type().to_wire(),
+        intent: kind.intent(),
+        value: record.to_bytes(),
+        ..command("")
+    });
+    for created in 0..100 {
+        let response = send_request(&messenger(), broker, "command-api-1", creation.clone()).await;
+        let response = response.unwrap();
+        if Header::decode(&response).unwrap().template_id == ErrorResponse::TEMPLATE {
+            let ErrorResponse { code, message } = ErrorResponse::decode(&response).unwrap();
+            assert_eq!(code, ErrorCode::ResourceExhausted);
+            return (created, message);
+        }
+    }
+    panic!("nothing is refused")
+}
+
+fn created_jobs(file: &std::path::Path) -> usize {
+    let text = std::fs::read_to_string(file).unwrap();
+    let records = text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    records.filter(|it| it["valueType"] == "JOB" && it["intent"] == "CREATED").count()
+}
+
+#[tokio::test]
+async fn at_the_backlog_limit_commands_are_refused_and_partitions_are_unhealthy() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("events.jsonl");
+    let target = format!("file:{}", file.display());
+    let limits = Limits { backlog: 50, ..Limits::default() };
+    let broker = broker_with(dir.path(), limits, std::slice::from_ref(&target));
+    let healthy = || {
+        let status = broker.observe();
+        status["partitions"].as_array().unwrap().iter().filter(|it| it["healthy"] == true).count()
+    };
+    deploy(&broker).await;
+    broker.components.exporting.set(1);
+    let (created, message) = create_until_refused(&broker).await;
+    let reason =
+        format!("more than 50 records wait for the exporter `{target}`: exporting is paused");
+    assert!(message.ends_with(&reason), "{message}");
+    eventually("no partition is healthy", || healthy() == 0).await;
+    assert!(broker.controls().problem().is_some_and(|problem| problem.ends_with(&reason)));
+    broker.components.exporting.set(0);
+    eventually("all partitions are healthy", || healthy() == 3).await;
+    create(&broker, 1, "o").await;
+    broker.stop();
+    assert_eq!(created_jobs(&file), created + 1);
+}
+
+#[tokio::test]
+async fn a_snapshot_replaces_only_the_events_that_were_exported() {
+    use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+    // A target that responds to one request for each permit.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let targets = [format!("http://{}", listener.local_addr().unwrap())];
+    let (permit, permits) = std::sync::mpsc::channel::<bool>();
+    let (deliver, delivered) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        for stream in listener.incoming() {
+            let mut stream = BufReader::new(stream.unwrap());
+            let head = (&mut stream).lines().map(Result::unwrap).take_while(|it| !it.is_empty());
+            let length = head.filter_map(|it| it.strip_prefix("content-length: ")?.parse().ok());
+            let mut body = vec![0; length.last().unwrap()];
+            stream.read_exact(&mut body).unwrap();
+            let is_accepted = permits.recv().unwrap_or(true);
+            let status = if is_accepted { 204 } else { 503 };
+            if is_accepted {
+                deliver.send(String::from_utf8(body).unwrap()).unwrap();
+            }
+            write!(stream.get_mut(), "HTTP/1.1 {status} -\r\nconnection: close\r\n\r\n").unwrap();
+        }
+    });
+    let dir = tempfile::tempdir().unwrap();
+    let limits = Limits { log_bytes: 1, ..Limits::default() };
+    let broker = broker_with(dir.path(), limits, &targets);
+    deploy(&broker).await;
+    let mut exported = String::new();
+    // The exporter is never idle: more records arrive before each response.
+    for _ in 0..20 {
+        create(&broker, 2, "o").await;
+        create(&broker, 2, "o").await;
+        permit.send(true).unwrap();
+        exported += &delivered.recv().unwrap();
+    }
+    create(&broker, 2, "o").await;
+    // The broker stops with records that are not exported.
+    broker.components.exporting.set(1);
+    permit.send(false).unwrap();
+    broker.stop();
+    drop(permit);
+    assert!(compacted(dir.path(), 2) > 0, "the log was never compacted");
+
+    broker_with(dir.path(), limits, &targets).stop();
+    exported.extend(delivered.try_iter());
+    let file = dir.path().join("events.jsonl");
+    std::fs::write(&file, exported).unwrap();
+    assert_eq!(created_jobs(&file), 41);
 }

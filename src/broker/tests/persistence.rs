@@ -6,18 +6,18 @@ use std::path::Path;
 use super::process::{deploy, document, send_to};
 use super::siblings::{create, take_jobs};
 use super::*;
-use crate::partition::store::Store;
+use crate::partition::store::{Snapshot, Store, Write};
 use beegate_model::{CommandKind, PartitionId};
 use beegate_wire::record::{JobRecord, MessageRecord, ProcessInstanceRecord, Record};
 
-fn broker_in(dir: &Path) -> Result<BrokerHandle, BrokerError> {
+pub fn broker_in(dir: &Path) -> Result<BrokerHandle, BrokerError> {
     let (mut config, cluster) = broker_config();
     config.data = dir.display().to_string();
     start(&config, &cluster)
 }
 
 /// A copy of the data directory, as a kill would leave it now.
-fn killed(dir: &Path) -> tempfile::TempDir {
+pub fn killed(dir: &Path) -> tempfile::TempDir {
     let copy = tempfile::tempdir().unwrap();
     for entry in fs::read_dir(dir).unwrap() {
         let entry = entry.unwrap();
@@ -26,7 +26,7 @@ fn killed(dir: &Path) -> tempfile::TempDir {
     copy
 }
 
-fn instances(broker: &BrokerHandle) -> u64 {
+pub fn instances(broker: &BrokerHandle) -> u64 {
     let partitions = broker.observe()["partitions"].clone();
     let count = |partition: &serde_json::Value| {
         partition["stats"]["engine"]["process_instances"].as_u64().unwrap_or_default()
@@ -117,15 +117,18 @@ fn a_commit_survives_truncation_anywhere_after_it() {
     const ONE: PartitionId = PartitionId(1);
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("partition-1.db");
+    Store::create(&path, ONE, 1).unwrap();
     let (mut store, _) = Store::open(&path, ONE, 1).unwrap();
+    store.write([]).unwrap();
     let batch = |number: usize| vec![number as u8; 100 + 37 * number];
     let log = dir.path().join("partition-1.db-wal");
     let mut ends = vec![fs::metadata(&log).unwrap().len()];
     for number in 0..40 {
         if number == 20 {
-            store.write(Some(b"all before"), std::iter::empty()).unwrap();
+            let snapshot = Snapshot { state: b"all before".to_vec(), position: 20, later: 0 };
+            store.write([&Write::Snapshot(snapshot)]).unwrap();
         }
-        store.write(None, std::iter::once(&batch(number)[..])).unwrap();
+        store.write([&Write::Events(batch(number))]).unwrap();
         ends.push(fs::metadata(&log).unwrap().len());
     }
     let (database, written) = (fs::read(&path).unwrap(), fs::read(&log).unwrap());

@@ -18,7 +18,7 @@ async fn a_purge_permanently_deletes_everything_but_the_key_counter() {
     let broker = start(&config, &cluster).unwrap();
     deploy(&broker).await;
     let before = create(&broker, 2, "o-1").await;
-    assert_eq!(broker.controls().purge().await, 1);
+    assert_eq!(broker.controls().purge().await, Ok(1));
     assert_eq!(
         (count(&broker, "process_instances"), count(&broker, "process_definitions")),
         (0, 0)
@@ -41,14 +41,11 @@ async fn moving_the_clock_fires_due_deadlines() {
     let taken = take_jobs(&broker, 2).await;
     assert_eq!((taken.len(), take_jobs(&broker, 2).await.len()), (1, 0));
     let controls = broker.controls();
-    controls.time().add(61_000);
-    controls.time_moved();
+    controls.change_clock(ClockChange::Add(61_000)).await.unwrap();
     // The job was activated for a minute.
     assert_eq!(take_jobs(&broker, 2).await, taken);
-    let now = controls.time().now();
-    controls.time().pin(now);
-    assert_eq!(controls.time().now(), now);
-    controls.time().reset();
-    assert!(controls.time().now() < now);
+    let now = controls.now();
+    assert_eq!(controls.change_clock(ClockChange::Pin(now)).await, Ok(now));
+    assert!(controls.change_clock(ClockChange::Reset).await.unwrap() < now);
     broker.stop();
 }

@@ -116,6 +116,10 @@ impl Processor for Script {
         self.later.iter().map(|(due, _)| *due).min()
     }
 
+    fn position(&self) -> u64 {
+        0
+    }
+
     fn observe(&self) -> EngineStats {
         EngineStats { held_requests: self.held.len(), ..EngineStats::default() }
     }

@@ -27,22 +27,22 @@ async fn a_batch_operation_is_suspended_resumed_and_canceled() {
         matches!(fixture.query(&path, Json::Null).await, ApiResponse::Json(it) if it["actorType"] == "UNKNOWN")
     );
     let search = &fixture.search;
-    let first = search.next_items(now, 2).await.expect("items");
+    let first = search.next_items(2).await.expect("items");
     assert_eq!(first.len(), 2);
-    search.store_outcomes(now, vec![(first[0].id.clone(), Outcome::Changed)]).await;
+    search.store_outcomes(now, vec![(first[0].id.clone(), Outcome::Changed)]).await.unwrap();
     assert_eq!(state().await, (json!("ACTIVE"), json!(1)));
 
     search.apply_action(now, batch, BatchAction::Suspend).await.unwrap();
-    assert_eq!(search.next_items(now, 2).await, None);
+    assert_eq!(search.next_items(2).await, Ok(Vec::new()));
     let again = search.apply_action(now, batch, BatchAction::Suspend).await;
     assert_eq!(again, Err(ActionError::InvalidState("SUSPENDED".to_owned())));
     search.apply_action(now, batch, BatchAction::Resume).await.unwrap();
-    assert_eq!(search.next_items(now, 9).await.expect("the others").len(), 2);
-    search.store_outcomes(now, vec![(first[1].id.clone(), Outcome::Gone)]).await;
+    assert_eq!(search.next_items(9).await.expect("the others").len(), 2);
+    search.store_outcomes(now, vec![(first[1].id.clone(), Outcome::Gone)]).await.unwrap();
 
     search.apply_action(now, batch, BatchAction::Cancel).await.unwrap();
     assert_eq!(state().await, (json!("CANCELED"), json!(1)));
-    assert_eq!(search.next_items(now, 2).await, None);
+    assert_eq!(search.next_items(2).await, Ok(Vec::new()));
     assert_eq!(
         search.apply_action(now, batch, BatchAction::Resume).await,
         Err(ActionError::InvalidState("CANCELED".into()))

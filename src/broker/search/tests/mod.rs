@@ -2,25 +2,20 @@
 
 mod batches;
 mod combinations;
+mod costs;
 pub mod index;
 mod requests;
 mod statistics;
 mod tenants;
 mod waits;
 
-use std::sync::atomic::Ordering;
-use std::sync::mpsc;
-
 use rusqlite::Connection;
 use serde_json::{Value as Json, json};
 
 use super::schema::prepare;
-use super::writer::Task;
 use super::*;
 use crate::tests::process::{PROCESS, document};
-use beegate_engine::{
-    Access, Change, CommandInput, Engine, EngineConfig, Input, Record, RequestId,
-};
+use beegate_engine::{Access, CommandInput, Engine, EngineConfig, Input, RequestId};
 use beegate_model::{CommandKind, DEFAULT_TENANT, Key, Millis, PartitionId, Tenants};
 use beegate_wire::record::{
     Binary, DeploymentRecord, DeploymentResource, JobBatchRecord, JobRecord,
@@ -115,9 +110,13 @@ impl Fixture {
     }
 
     async fn query(&self, path: &str, body: Json) -> ApiResponse {
+        self.search.query(self.request(path, &body)).await.expect("it runs")
+    }
+
+    fn request(&self, path: &str, body: &Json) -> ApiRequest {
         let (path, query) = path.split_once('?').unwrap_or((path, ""));
         let query = query.split('&').filter_map(|one| one.split_once('='));
-        let api_request = ApiRequest {
+        ApiRequest {
             is_write: !body.is_null(),
             path: path.to_owned(),
             query: query.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
@@ -125,8 +124,7 @@ impl Fixture {
             caller: self.caller.clone(),
             access: Access::of(self.tenants.clone().map_or(Tenants::All, Tenants::of)),
             body: if body.is_null() { Vec::new() } else { body.to_string().into() },
-        };
-        self.search.query(api_request).await.expect("it runs")
+        }
     }
 
     async fn items(&self, path: &str, body: Json) -> Vec<Json> {
@@ -309,13 +307,12 @@ async fn a_file_of_an_earlier_release_is_upgraded() {
     before
         .execute_batch(
             "DROP TABLE \"batch-operations\"; DROP TABLE \"batch-operation-items\"; \
-             DROP TABLE \"job-failures\"; ALTER TABLE \"process-instances\" DROP COLUMN suspendedDate; INSERT INTO partitions VALUES (7);",
+             DROP TABLE \"job-failures\"; ALTER TABLE \"process-instances\" DROP COLUMN suspendedDate;",
         )
         .unwrap();
     drop(before);
     let search = Search::open(Some(&path), keep(10)).unwrap();
-    assert!(search.contains(PartitionId(7)));
-    assert_eq!(search.next_items(Millis(0), 1).await, None);
+    assert_eq!(search.next_items(1).await, Ok(Vec::new()));
     let api_request = ApiRequest {
         is_write: true,
         path: "batch-operations/search".to_owned(),
@@ -331,36 +328,6 @@ async fn a_file_of_an_earlier_release_is_upgraded() {
         let outcome = search.query(api_request).await;
         assert!(matches!(outcome, Some(ApiResponse::Json(_))), "{outcome:?}");
     }
-}
-
-#[test]
-fn replay_skips_records_that_are_already_indexed() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("search.db");
-    let mut fixture = Fixture::new(10);
-    fixture.search = Search::open(Some(&path), keep(10)).unwrap();
-    fixture.deploy(PROCESS);
-    fixture.create("o-1");
-    drop(std::mem::replace(&mut fixture.search, Search::open(None, keep(10)).unwrap()));
-    let search = Search::open(Some(&path), keep(10)).unwrap();
-    let last = search.positions[&ONE];
-    assert!(last > 0);
-    let record =
-        |position| Record { position, at: Millis(0), change: Change::ProcessDeleted(Key(1)) };
-    let (queue, work) = mpsc::channel();
-    *search.queue.lock().unwrap() = Some(queue);
-    search.replay(ONE, vec![record(last), record(last + 1)]);
-    let Ok(Task::Records(ONE, again)) = work.try_recv() else { panic!("nothing is written") };
-    assert_eq!(again.iter().map(|record| record.position).collect::<Vec<_>>(), [last + 1]);
-}
-
-#[test]
-fn records_are_not_counted_as_queued_after_the_writer_exits() {
-    let search = Search::open(None, keep(10)).unwrap();
-    search.queue.lock().unwrap().take();
-    let gone = Record { position: 1, at: Millis(0), change: Change::ProcessDeleted(Key(1)) };
-    search.publish(ONE, vec![gone]);
-    assert_eq!(search.waiting.load(Ordering::Relaxed), 0);
 }
 
 #[test]

@@ -73,7 +73,7 @@ async fn a_batch_operation_changes_only_granted_tenants() {
     fixture.tenants = Some(vec!["a".to_owned()]);
     let every = json!({"filter": {"processDefinitionId": "order"}});
     fixture.query("process-instances/cancellation", every).await;
-    let items = fixture.search.next_items(Millis(fixture.now), 9).await.expect("items");
+    let items = fixture.search.next_items(9).await.expect("items");
     assert_eq!(items.len(), 1);
     let batches = fixture.items("batch-operations/search", json!({})).await;
     assert_eq!(batches[0]["operationsTotalCount"], 1);

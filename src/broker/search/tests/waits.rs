@@ -3,7 +3,7 @@
 use super::*;
 use beegate_wire::record::Document;
 
-const MODEL: &str = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="t"
+pub const MODEL: &str = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="t"
  xmlns:zeebe="http://camunda.org/schema/zeebe/1.0">
  <process id="all" isExecutable="true"><startEvent id="s"/><parallelGateway id="f"/>
  <serviceTask id="job"><extensionElements><zeebe:taskDefinition type="work"/></extensionElements></serviceTask>
@@ -76,26 +76,4 @@ async fn each_wait_state_is_listed_with_its_details_until_it_ends() {
     let expected = ["job", "message", "person", "signal"]
         .map(|id| json!({"elementId": id, "waitingCount": 1}));
     assert_eq!(counts, expected);
-}
-
-#[tokio::test]
-async fn tables_of_an_earlier_release_get_wait_states_by_replay() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("search.db");
-    let mut fixture = Fixture::new(10);
-    fixture.search = Search::open(Some(&path), keep(10)).unwrap();
-    fixture.deploy(MODEL);
-    let record = ProcessInstanceCreationRecord {
-        bpmn_process_id: "all".to_owned(),
-        variables: document("order", "o-1"),
-        ..ProcessInstanceCreationRecord::default()
-    };
-    fixture.command(CommandKind::CreateProcessInstance, Key::NONE, record.to_bytes());
-    drop(std::mem::replace(&mut fixture.search, Search::open(None, keep(10)).unwrap()));
-    Connection::open(&path).unwrap().execute_batch("DROP TABLE awaited").unwrap();
-    fixture.search = Search::open(Some(&path), keep(10)).unwrap();
-    fixture.engine.record_all(Millis(fixture.now));
-    fixture.search.replay(ONE, fixture.engine.take_records());
-    let events = json!({"filter": {"elementType": "INTERMEDIATE_CATCH_EVENT"}});
-    assert_eq!(fixture.items("element-instances/wait-states/search", events).await.len(), 3);
 }

@@ -1,9 +1,11 @@
 //! Global task listeners.
 
-use rusqlite::{Connection, Row};
+use std::cmp::Reverse;
+
 use serde_json::{Value as Json, json};
 
-use super::directory::Fields;
+use super::directory::{Directory, text};
+use crate::partition::entry::Fields;
 use beegate_bpmn::TaskEvent;
 use beegate_engine::TaskListener;
 
@@ -54,20 +56,19 @@ fn events(name: &Json) -> Vec<TaskEvent> {
 }
 
 /// All listeners, in call order.
-///
-/// # Errors
-/// A database error.
-pub fn all(database: &Connection) -> rusqlite::Result<Vec<TaskListener>> {
-    let sql = "SELECT type, retries, eventTypes, afterNonGlobal FROM \"global-task-listeners\" \
-        ORDER BY priority DESC, id";
-    let listener = |row: &Row<'_>| {
-        let names: Vec<Json> = serde_json::from_str(row.get_ref(2)?.as_str()?).unwrap_or_default();
-        Ok(TaskListener {
-            job_type: row.get(0)?,
-            retries: row.get(1)?,
-            events: names.iter().flat_map(events).collect(),
-            is_last: row.get(3)?,
-        })
+pub fn all(directory: &Directory) -> Vec<TaskListener> {
+    let number = |fields: &Fields, name: &str| fields.get(name).and_then(Json::as_i64);
+    let mut listeners: Vec<_> = directory.entries("GLOBAL_LISTENER").collect();
+    listeners.sort_by_key(|(id, fields)| (Reverse(number(fields, "priority")), *id));
+    let listener = |(_, fields): (&str, &Fields)| {
+        let names = fields.get("eventTypes").and_then(Json::as_array);
+        let retries = number(fields, "retries").and_then(|retries| retries.try_into().ok());
+        TaskListener {
+            job_type: text(fields, "type").to_owned(),
+            retries: retries.unwrap_or(i32::MAX),
+            events: names.into_iter().flatten().flat_map(events).collect(),
+            is_last: fields.get("afterNonGlobal").is_some_and(|is| is == true),
+        }
     };
-    database.prepare_cached(sql)?.query_map([], listener)?.collect()
+    listeners.into_iter().map(listener).collect()
 }

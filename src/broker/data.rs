@@ -1,0 +1,180 @@
+//! The data directory as a whole: its creation, and the markers that make changes to several files
+//! atomic.
+//!
+//! All partition files are created together, so a missing one is damage and never a new partition.
+//!
+//! | marker | meaning at startup |
+//! |---|---|
+//! | `incomplete` | the first start did not finish; the directory is created again |
+//! | `purging-N` | broker N was purging; it completes the purge |
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use rusqlite::Connection;
+
+use crate::partition::Leadership;
+use crate::partition::store::{Store, StoreError, failed};
+use beegate_config as config;
+use beegate_model::PartitionId;
+
+const INCOMPLETE: &str = "incomplete";
+/// The file that is locked while the directory is inspected or created.
+const LOCK: &str = "directory.lock";
+/// How long to wait for another broker that is creating the directory.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Whether a directory holds the data of a broker that has started.
+#[must_use]
+pub fn has_data(path: &Path) -> bool {
+    !path.join(INCOMPLETE).exists() && data_files(path).is_ok_and(|files| !files.is_empty())
+}
+
+/// The files in a directory that a broker writes. Others may be beside them.
+fn data_files(path: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(path)? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().replace(|c: char| c.is_ascii_digit(), "");
+        let name =
+            ["-wal", "-shm", "-journal"].iter().fold(&*name, |it, end| it.trim_end_matches(end));
+        if ["partition-.db", "search.db", "exporter-.json"].contains(&name) {
+            files.push(entry.path());
+        }
+    }
+    Ok(files)
+}
+
+/// An open data directory.
+#[derive(Debug)]
+pub struct DataDirectory {
+    path: PathBuf,
+    purging: PathBuf,
+    /// Whether this start created the files, for this broker alone.
+    is_new: bool,
+    /// Whether the directory itself existed before.
+    existed: bool,
+    /// Held while the directory is incomplete.
+    lock: Mutex<Option<Connection>>,
+}
+
+impl DataDirectory {
+    /// Opens the configured directory, and creates its files if it has none. With a seed, a new one
+    /// stays incomplete until [`Self::complete`].
+    ///
+    /// # Errors
+    /// It cannot be read or created.
+    pub fn open(config: &config::Broker) -> Result<Option<Self>, StoreError> {
+        if config.data.is_empty() {
+            return Ok(None);
+        }
+        let path = PathBuf::from(&config.data);
+        let io_error = |source| StoreError::Io { path: path.clone(), source };
+        let existed = path.exists();
+        fs::create_dir_all(&path).map_err(io_error)?;
+        let lock = lock(&path.join(LOCK))?;
+        let is_empty =
+            path.join(INCOMPLETE).exists() || data_files(&path).map_err(io_error)?.is_empty();
+        let data = Self {
+            path: path.clone(),
+            purging: path.join(format!("purging-{}", config.node_id)),
+            is_new: is_empty && config.cluster_size == 1,
+            existed,
+            lock: Mutex::new(is_empty.then_some(lock)),
+        };
+        if is_empty {
+            data.create(config).inspect_err(|_| data.discard_if_new())?;
+        }
+        Ok(Some(data))
+    }
+
+    fn create(&self, config: &config::Broker) -> Result<(), StoreError> {
+        self.set_marker(&self.path.join(INCOMPLETE), true)?;
+        self.remove_files().map_err(|source| StoreError::Io { path: self.path.clone(), source })?;
+        let leadership = Leadership::new(config);
+        for partition in (1..=config.partitions).map(PartitionId) {
+            if let Some(file) = leadership.store(partition) {
+                Store::create(&file, partition, config.partitions)?;
+            }
+        }
+        if self.is_new && !config.seed.is_empty() { Ok(()) } else { self.complete() }
+    }
+
+    /// The directory.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Ends the creation of a new directory, so that later starts use its data.
+    ///
+    /// # Errors
+    /// The marker cannot be removed.
+    pub fn complete(&self) -> Result<(), StoreError> {
+        let lock = self.lock.lock().unwrap_or_else(PoisonError::into_inner).take();
+        lock.map_or(Ok(()), |_lock| self.set_marker(&self.path.join(INCOMPLETE), false))
+    }
+
+    /// Removes what this start has created, after it has failed. Earlier data stays.
+    pub fn discard_if_new(&self) {
+        if !self.is_new {
+            return;
+        }
+        let discard = || {
+            // If this is interrupted, the next start finds no half of a directory.
+            File::create(self.path.join(INCOMPLETE))?;
+            self.remove_files()?;
+            fs::remove_file(self.path.join(INCOMPLETE))?;
+            fs::remove_file(self.path.join(LOCK))?;
+            let is_empty = fs::read_dir(&self.path)?.next().is_none();
+            if is_empty && !self.existed { fs::remove_dir(&self.path) } else { Ok(()) }
+        };
+        if let Err(error) = discard() {
+            log::warn!("event=data_not_discarded path={} cause=\"{error}\"", self.path.display());
+        }
+    }
+
+    /// Whether a purge has begun and not ended.
+    #[must_use]
+    pub fn is_purging(&self) -> bool {
+        self.purging.exists()
+    }
+
+    /// Durably records the beginning or the end of a purge.
+    ///
+    /// # Errors
+    /// The marker cannot be written or removed.
+    pub fn set_purging(&self, is_purging: bool) -> Result<(), StoreError> {
+        self.set_marker(&self.purging, is_purging)
+    }
+
+    fn set_marker(&self, marker: &Path, is_set: bool) -> Result<(), StoreError> {
+        let changed = match is_set {
+            true => File::create(marker).map(drop),
+            false if marker.exists() => fs::remove_file(marker),
+            false => Ok(()),
+        };
+        let synced = changed.and_then(|()| File::open(&self.path)?.sync_all());
+        synced.map_err(|source| StoreError::Io { path: marker.to_owned(), source })
+    }
+
+    fn remove_files(&self) -> io::Result<()> {
+        data_files(&self.path)?.into_iter().try_for_each(fs::remove_file)
+    }
+}
+
+/// Locks a file until the connection is dropped. SQLite's locks wait with a timeout, and also work
+/// between the brokers of one process.
+fn lock(path: &Path) -> Result<Connection, StoreError> {
+    let lock = || {
+        let connection = Connection::open(path)?;
+        connection.busy_timeout(LOCK_TIMEOUT)?;
+        connection.pragma_update(None, "journal_mode", "MEMORY")?;
+        connection.execute_batch("BEGIN EXCLUSIVE")?;
+        Ok(connection)
+    };
+    lock().map_err(|error| failed(path, error))
+}

@@ -1,0 +1,163 @@
+//! The handle of the originals, which makes changes one at a time and durably.
+
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+
+use tokio::sync::{Mutex, OwnedMutexGuard, watch};
+
+use super::directory::Directory;
+use super::rules::{self, DirectoryError, Operation};
+use super::{cluster_variables, task_listeners};
+use crate::partition::Partition;
+use crate::partition::entry::{Entry, Fields};
+use crate::time::since_2024;
+use beegate_engine::ClusterWide;
+use beegate_model::{Key, PartitionId};
+use beegate_runtime::{clock, task};
+
+/// Receives each change once it is in the log.
+type Mirror = Box<dyn Fn(Arc<[Entry]>) + Send + Sync>;
+
+/// The originals of a broker.
+pub struct Originals {
+    /// The partition whose log holds them; `None` without a data directory.
+    log: Option<Partition>,
+    directory: watch::Sender<Arc<Directory>>,
+    mirror: OnceLock<Mirror>,
+    /// The last key that was assigned. Whoever holds it may make a change.
+    last_key: Arc<Mutex<Key>>,
+}
+
+/// The exclusive right to change the originals.
+pub struct Transaction {
+    originals: Arc<Originals>,
+    last_key: OwnedMutexGuard<Key>,
+}
+
+impl fmt::Debug for Originals {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Originals").finish_non_exhaustive()
+    }
+}
+
+impl Originals {
+    /// Starts with the entries of a log.
+    #[must_use]
+    pub fn new(log: Option<Partition>, entries: &[Entry]) -> Arc<Self> {
+        let mut directory = Directory::default();
+        directory.apply(entries);
+        let has_key =
+            |entry: &&Entry| matches!(&*entry.table, "authorizations" | "batch-operations");
+        let keys = entries.iter().filter(has_key).filter_map(|entry| entry.id.parse().ok());
+        Arc::new(Self {
+            log,
+            directory: watch::Sender::new(Arc::new(directory)),
+            mirror: OnceLock::new(),
+            last_key: Arc::new(Mutex::new(Key(keys.max().unwrap_or_default()))),
+        })
+    }
+
+    /// Passes all later changes to `mirror`. Only the first call has an effect.
+    pub fn mirror_to(&self, mirror: Mirror) {
+        self.mirror.get_or_init(|| mirror);
+    }
+
+    /// The directory, with every acknowledged change.
+    #[must_use]
+    pub fn current(&self) -> Arc<Directory> {
+        Arc::clone(&self.directory.borrow())
+    }
+
+    /// Watches the directory.
+    #[must_use]
+    pub fn subscribe(&self) -> watch::Receiver<Arc<Directory>> {
+        self.directory.subscribe()
+    }
+
+    /// The cluster variables and global task listeners, as engines need them.
+    #[must_use]
+    pub fn cluster_wide(&self) -> ClusterWide {
+        let directory = self.current();
+        let variables = cluster_variables::all(&directory);
+        ClusterWide { variables, task_listeners: task_listeners::all(&directory) }
+    }
+
+    /// Waits until earlier changes are complete.
+    ///
+    /// # Errors
+    /// The log cannot be written at the moment.
+    pub async fn begin(self: &Arc<Self>) -> Result<Transaction, String> {
+        self.log.as_ref().map_or(Ok(()), Partition::check_writable)?;
+        let last_key = Arc::clone(&self.last_key).lock_owned().await;
+        Ok(Transaction { originals: Arc::clone(self), last_key })
+    }
+
+    /// Applies an operation to an entry of the directory and returns its key. Only new
+    /// authorizations have one.
+    ///
+    /// # Errors
+    /// See [`DirectoryError`].
+    pub async fn change(
+        self: &Arc<Self>,
+        kind: &str,
+        operation: Operation,
+        mut fields: Fields,
+    ) -> Result<Key, DirectoryError> {
+        let mut transaction = self.begin().await.map_err(DirectoryError::Unavailable)?;
+        let mut key = Key::NONE;
+        if (kind, operation) == ("AUTHORIZATION", Operation::Create) {
+            key = transaction.next_key();
+            fields.insert("authorizationKey".to_owned(), key.0.into());
+        }
+        let entries = rules::change(&self.current(), kind, operation, fields)?;
+        transaction.commit(entries).await.map_err(DirectoryError::Unavailable)?;
+        Ok(key)
+    }
+
+    fn publish(&self, entries: Arc<[Entry]>) {
+        if entries.iter().any(Directory::holds) {
+            self.directory.send_modify(|directory| Arc::make_mut(directory).apply(&entries));
+        }
+        if let Some(mirror) = self.mirror.get() {
+            mirror(entries);
+        }
+    }
+}
+
+impl Transaction {
+    /// A new unique key. Two high bits distinguish it from the engine's keys.
+    pub fn next_key(&mut self) -> Key {
+        let now = Key::new(PartitionId(1), 3 << 49 | since_2024(clock::wall()));
+        *self.last_key = Key(now.0.max(self.last_key.0 + 1));
+        *self.last_key
+    }
+
+    /// Writes entries to the log, then publishes them.
+    ///
+    /// # Errors
+    /// The log cannot be written. Nothing was changed.
+    pub async fn commit(self, entries: Vec<Entry>) -> Result<(), String> {
+        if entries.is_empty() {
+            return Ok(());
+        }
+        // In a task, because what the log has must be published even if the caller goes away.
+        let commit = task::spawn(async move {
+            let (transaction, entries) = (self, Arc::from(entries));
+            if let Some(log) = &transaction.originals.log {
+                log.store(Arc::clone(&entries)).await?;
+            }
+            transaction.originals.publish(entries);
+            Ok(())
+        });
+        commit.await.map_err(|_| "the broker is shutting down".to_owned())?
+    }
+
+    /// Empties the directory, after a purge has deleted its entries from the log.
+    pub fn clear(self) {
+        let empty = Directory::default();
+        if let Some(mirror) = self.originals.mirror.get() {
+            mirror(empty.to_entries().into());
+        }
+        self.originals.directory.send_replace(Arc::new(empty));
+    }
+}

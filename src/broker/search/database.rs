@@ -1,0 +1,141 @@
+//! Opens the search database: `search.db` in the data directory, or a temporary file.
+//!
+//! SQLite lets reads run beside writes only in files. The temporary one is deleted as soon as all
+//! connections are open, so nothing remains of it however the process ends.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rand::RngExt as _;
+use rusqlite::{Connection, ErrorCode, OpenFlags};
+
+use super::readers::CONNECTIONS;
+use super::schema::{self, FORMAT};
+use crate::partition::store::StoreError;
+use beegate_model::PartitionId;
+use beegate_runtime::random;
+
+/// How long one attempt of the writer waits for another program's lock.
+const WRITE_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The open search database.
+#[derive(Debug)]
+pub struct Database {
+    /// The file in the data directory, if it is there.
+    pub(super) path: Option<PathBuf>,
+    pub(super) writer: Connection,
+    pub(super) readers: Vec<Connection>,
+    /// The position up to which each partition is indexed.
+    pub positions: BTreeMap<PartitionId, u64>,
+}
+
+impl Database {
+    /// Opens or creates the file. A damaged one is moved aside and replaced with an empty one.
+    ///
+    /// # Errors
+    /// The file cannot be used.
+    pub fn open(path: &Path) -> Result<Self, StoreError> {
+        let database = match Self::connect(path, "NORMAL") {
+            Err(StoreError::Database { source, .. }) if is_damage(&source) => {
+                let aside = path.with_extension("db.damaged");
+                log::warn!(
+                    "event=search_damaged file={} moved_to={} cause=\"{source}\"",
+                    path.display(),
+                    aside.display()
+                );
+                move_aside(path, &aside)
+                    .map_err(|source| StoreError::Io { path: path.to_owned(), source })?;
+                Self::connect(path, "NORMAL")
+            }
+            other => other,
+        };
+        Ok(Self { path: Some(path.to_owned()), ..database? })
+    }
+
+    /// Creates a database that ends with the process: in `parent`, or else in memory.
+    ///
+    /// # Errors
+    /// SQLite cannot create either.
+    pub fn temporary(parent: &Path) -> Result<Self, StoreError> {
+        let private = fs::Permissions::from_mode(0o700);
+        let dir =
+            tempfile::Builder::new().prefix("beegate-").permissions(private).tempdir_in(parent);
+        let in_file = dir.map_err(|error| error.to_string()).and_then(|dir| {
+            Self::connect(&dir.path().join("search.db"), "OFF").map_err(|error| error.to_string())
+        });
+        in_file.or_else(|cause| {
+            log::warn!(
+                "event=search_in_memory cause=\"{cause}\" hint=\"searches and indexing wait for \
+                 each other; set TMPDIR to a writable directory\""
+            );
+            let name: u64 = random::rng().random();
+            Self::connect(Path::new(&format!("file:/search-{name}?vfs=memdb")), "OFF")
+        })
+    }
+
+    fn connect(path: &Path, synchronous: &str) -> Result<Self, StoreError> {
+        let failed = |source| StoreError::Database { path: path.to_owned(), source };
+        let writer = writer(path, synchronous).map_err(failed)?;
+        let positions = schema::prepare(&writer).map_err(failed)?.map_err(|format| {
+            let problem =
+                format!("has format {format}, of a later release; this one reads up to {FORMAT}");
+            StoreError::Foreign { path: path.to_owned(), problem }
+        })?;
+        writer.busy_timeout(WRITE_LOCK_TIMEOUT).map_err(failed)?;
+        let readers = (0..CONNECTIONS).map(|_| reader(path)).collect::<Result<_, _>>();
+        Ok(Self { path: None, writer, readers: readers.map_err(failed)?, positions })
+    }
+}
+
+fn writer(path: &Path, synchronous: &str) -> rusqlite::Result<Connection> {
+    let database = Connection::open(path)?;
+    check(&database)?;
+    database.pragma_update(None, "synchronous", synchronous)?;
+    database.pragma_update(None, "journal_mode", "WAL")?;
+    // Checkpoint the WAL at 32 MiB. Most pages are rewritten many times before then.
+    database.pragma_update(None, "wal_autocheckpoint", 8192)?;
+    database.pragma_update(None, "journal_size_limit", 64 << 20)?;
+    // 32 MiB, so that the pages of a transaction are written once.
+    database.pragma_update(None, "cache_size", -32 << 10)?;
+    Ok(database)
+}
+
+fn reader(path: &Path) -> rusqlite::Result<Connection> {
+    let flags = OpenFlags::SQLITE_OPEN_READ_ONLY
+        | OpenFlags::SQLITE_OPEN_URI
+        | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+    let database = Connection::open_with_flags(path, flags)?;
+    schema::configure(&database)?;
+    // The first read opens the WAL.
+    database.pragma_query_value(None, "user_version", |_| Ok(()))?;
+    Ok(database)
+}
+
+/// Reads all pages of a database, and fails if one is corrupt.
+fn check(database: &Connection) -> rusqlite::Result<()> {
+    let result: String = database.query_row("PRAGMA quick_check(1)", [], |row| row.get(0))?;
+    if result == "ok" {
+        return Ok(());
+    }
+    let corrupt = rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_CORRUPT);
+    Err(rusqlite::Error::SqliteFailure(corrupt, Some(result.replace('\n', " "))))
+}
+
+/// Whether an error means that the file's content is damaged.
+fn is_damage(error: &rusqlite::Error) -> bool {
+    matches!(error.sqlite_error_code(), Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase))
+}
+
+fn move_aside(path: &Path, aside: &Path) -> io::Result<()> {
+    for extension in ["db-wal", "db-shm"] {
+        match fs::remove_file(path.with_extension(extension)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            _ => {}
+        }
+    }
+    fs::rename(path, aside)
+}

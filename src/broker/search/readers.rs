@@ -1,0 +1,102 @@
+//! The connections on which queries run, beside the writer and beside each other.
+//!
+//! A query is interrupted when its future is dropped: when the gateway gives up at its deadline,
+//! when the client leaves, and when the broker stops.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use rusqlite::Connection;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_util::sync::CancellationToken;
+
+/// The connections that are reserved for lookups, so that costly searches cannot delay those.
+pub const FOR_LOOKUPS: usize = 2;
+/// The number of all connections.
+pub const CONNECTIONS: usize = FOR_LOOKUPS + 6;
+/// The number of SQLite instructions between two checks for an interruption.
+const CHECK_AFTER: i32 = 100;
+
+/// A pool of connections.
+#[derive(Debug)]
+pub struct Readers {
+    idle: Arc<Mutex<Vec<Connection>>>,
+    permits: Arc<Semaphore>,
+}
+
+/// A connection that returns to its pool when it is dropped.
+pub struct Reader {
+    database: Option<Connection>,
+    idle: Arc<Mutex<Vec<Connection>>>,
+    _permit: OwnedSemaphorePermit,
+}
+
+fn lock(idle: &Mutex<Vec<Connection>>) -> MutexGuard<'_, Vec<Connection>> {
+    idle.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Readers {
+    /// Creates a pool.
+    pub fn new(connections: Vec<Connection>) -> Self {
+        let permits = Arc::new(Semaphore::new(connections.len()));
+        Self { idle: Arc::new(Mutex::new(connections)), permits }
+    }
+
+    /// Waits for a connection; `None` once the pool is closed.
+    pub async fn acquire(&self) -> Option<Reader> {
+        let permit = Arc::clone(&self.permits).acquire_owned().await.ok()?;
+        let database = Some(lock(&self.idle).pop()?);
+        Some(Reader { database, idle: Arc::clone(&self.idle), _permit: permit })
+    }
+
+    /// Closes the idle connections.
+    pub fn close(&self) {
+        self.permits.close();
+        lock(&self.idle).clear();
+    }
+}
+
+impl Reader {
+    /// Runs `query` on another thread, in one transaction.
+    ///
+    /// # Errors
+    /// The transaction failed, or the query panicked.
+    pub async fn run<T: Send + 'static>(
+        self,
+        query: impl FnOnce(&Connection) -> T + Send + 'static,
+    ) -> Result<T, String> {
+        let abandoned = CancellationToken::new();
+        let _abandon_on_drop = abandoned.clone().drop_guard();
+        match tokio::task::spawn_blocking(move || self.run_until(abandoned, query)).await {
+            Ok(Some(result)) => result.map_err(|error| error.to_string()),
+            Ok(None) | Err(_) => Err("the query ended unexpectedly".to_owned()),
+        }
+    }
+
+    fn run_until<T>(
+        &self,
+        abandoned: CancellationToken,
+        query: impl FnOnce(&Connection) -> T,
+    ) -> Option<rusqlite::Result<T>> {
+        let database = self.database.as_ref()?;
+        let run = || {
+            database.execute_batch("BEGIN")?;
+            database.progress_handler(CHECK_AFTER, Some(move || abandoned.is_cancelled()))?;
+            Ok(query(database))
+        };
+        Some(run())
+    }
+}
+
+impl Drop for Reader {
+    /// The rollback also removes whatever temporary views a query has left.
+    fn drop(&mut self) {
+        let Some(database) = self.database.take() else { return };
+        let reset = database.progress_handler(0, None::<fn() -> bool>).and_then(|()| {
+            if database.is_autocommit() { Ok(()) } else { database.execute_batch("ROLLBACK") }
+        });
+        if let Err(error) = reset {
+            log::error!("event=search_not_rolled_back cause=\"{error}\"");
+        }
+        lock(&self.idle).push(database);
+    }
+}

@@ -1,0 +1,233 @@
+//! The cost of queries: their limits, their interruption, and how they grow with the data.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use futures::future::join_all;
+
+use super::*;
+use crate::search::readers::{CONNECTIONS, FOR_LOOKUPS};
+
+/// A query that never ends by itself.
+const ENDLESS: &str =
+    "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n";
+
+#[tokio::test]
+async fn endless_searches_delay_no_write_and_no_lookup_and_end_when_they_are_dropped() {
+    let mut fixture = Fixture::new(10);
+    let search =
+        Arc::new(std::mem::replace(&mut fixture.search, Search::open(None, keep(10)).unwrap()));
+    let (report, mut reports) = tokio::sync::mpsc::unbounded_channel();
+    let endless = (FOR_LOOKUPS..CONNECTIONS).map(|_| {
+        let (search, report) = (Arc::clone(&search), report.clone());
+        tokio::spawn(async move {
+            let query = move |database: &Connection| {
+                database
+                    .execute_batch("CREATE TEMP VIEW jobs AS SELECT * FROM main.jobs WHERE 0")
+                    .unwrap();
+                report.send(None).unwrap();
+                let error = database.query_row(ENDLESS, [], |_| Ok(())).unwrap_err();
+                report.send(error.sqlite_error_code()).unwrap();
+            };
+            search.read(&search.searches, query).await
+        })
+    });
+    let endless: Vec<_> = endless.collect();
+    for _ in &endless {
+        assert_eq!(reports.recv().await, Some(None));
+    }
+    fixture.create("o-1");
+    let key =
+        fixture.items("process-instances/search", json!({})).await[0]["processInstanceKey"].take();
+    fixture.engine.record_all(Millis(fixture.now));
+    search.publish(ONE, fixture.engine.take_records());
+    let lookup =
+        fixture.request(&format!("process-instances/{}", key.as_str().unwrap()), &Json::Null);
+    assert!(matches!(harness::soon(search.query(lookup)).await, Some(ApiResponse::Json(_))));
+
+    endless.iter().for_each(tokio::task::JoinHandle::abort);
+    for _ in &endless {
+        let ended = harness::soon(reports.recv()).await;
+        assert_eq!(ended, Some(Some(rusqlite::ErrorCode::OperationInterrupted)));
+    }
+    // The connections are usable again, and have nothing left of those queries.
+    let jobs = endless.iter().map(|_| search.query(fixture.request("jobs/search", &json!({}))));
+    for response in join_all(jobs).await {
+        let Some(ApiResponse::Json(found)) = response else { panic!("{response:?}") };
+        assert_eq!(found["page"]["totalItems"], 1);
+    }
+}
+
+#[tokio::test]
+async fn without_a_temporary_directory_the_database_is_in_memory() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut fixture = Fixture::new(10);
+    for parent in [dir.path().to_owned(), dir.path().join("missing")] {
+        let (database, originals) =
+            (Database::temporary(&parent), crate::originals::Originals::new(None, &[]));
+        fixture.search =
+            Search::start(database.unwrap(), keep(10), originals, Default::default()).unwrap();
+        fixture.create("o-1");
+        assert_eq!(fixture.items("process-instances/search", json!({})).await.len(), 1);
+        assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0, "a kill would leave files");
+    }
+}
+
+#[tokio::test]
+async fn filters_work_up_to_their_limits_and_are_refused_beyond() {
+    let mut fixture = Fixture::new(10);
+    fixture.create("o-1");
+    let many = |count: usize, item: fn(usize) -> Json| Json::from_iter((0..count).map(item));
+    type Body<'a> = &'a dyn Fn(usize) -> Json;
+    let cases: [(usize, &str, Body<'_>); 7] = [
+        (
+            5_000,
+            "conditions",
+            &|n| json!({"filter": {"$or": many(n, |i| json!({"processDefinitionId": i.to_string()}))}}),
+        ),
+        (5_000, "conditions", &|n| json!({"filter": {"tags": many(n, |i| i.to_string().into())}})),
+        (
+            2_500,
+            "conditions",
+            &|n| json!({"filter": {"variables": many(n, |i| json!({"name": "a", "value": i.to_string()}))}}),
+        ),
+        (
+            25_000,
+            "values",
+            &|n| json!({"filter": {"processInstanceKey": {"$in": many(n, |i| i.into())}}}),
+        ),
+        (
+            16,
+            "levels",
+            &|n| json!({"filter": (0..n).fold(json!({"hasIncident": true}), |inner, _| json!({"$or": [inner, {"state": "ACTIVE"}]}))}),
+        ),
+        (
+            10_000,
+            "pattern",
+            &|n| json!({"filter": {"processDefinitionId": {"$like": "[".repeat(n)}}}),
+        ),
+        (
+            32,
+            "sort fields",
+            &|n| json!({"filter": {"state": "ACTIVE"}, "sort": many(n, |_| json!({"field": "hasIncident"}))}),
+        ),
+    ];
+    for (limit, what, body) in cases {
+        let response = fixture.query("process-instances/search", body(limit)).await;
+        assert!(matches!(response, ApiResponse::Json(_)), "{limit} {what}: {response:?}");
+        for path in ["search", "cancellation"].map(|it| format!("process-instances/{it}")) {
+            let response = fixture.query(&path, body(limit + 1)).await;
+            let ApiResponse::Problem(400, _, detail) = response else { panic!("{response:?}") };
+            assert!(detail.contains(what) && detail.contains("the limit is"), "{detail}");
+        }
+    }
+}
+
+#[test]
+fn a_database_error_shows_no_sql() {
+    let database = Connection::open_in_memory().unwrap();
+    let response = routes::respond(&database, &Fixture::new(1).request("jobs/search", &json!({})));
+    let detail =
+        "The search database cannot be read: an internal error, which the broker has logged";
+    assert_eq!(response, ApiResponse::Problem(500, "INTERNAL", detail.to_owned()));
+}
+
+const CALLER: &str = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="t"
+ xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="caller" isExecutable="true"><startEvent id="s"/>
+ <parallelGateway id="f"/><sequenceFlow id="f0" sourceRef="s" targetRef="f"/>
+ <sequenceFlow id="f1" sourceRef="f" targetRef="a"/><sequenceFlow id="f2" sourceRef="f" targetRef="b"/>
+ <callActivity id="a"><extensionElements><zeebe:calledElement processId="order"/></extensionElements></callActivity>
+ <callActivity id="b"><extensionElements><zeebe:calledElement processId="all"/></extensionElements></callActivity>
+ </process></definitions>"#;
+
+/// This many versions of a process, and instances with incidents and waits of every kind.
+async fn filled(size: usize) -> Fixture {
+    let mut fixture = Fixture::new(10_000);
+    fixture.deploy(waits::MODEL);
+    fixture.deploy(CALLER);
+    for number in 0..size {
+        fixture.deploy(&format!("{PROCESS}<!-- {number} -->"));
+        let record = ProcessInstanceCreationRecord {
+            bpmn_process_id: "caller".to_owned(),
+            variables: document("order", &format!("o-{number}")),
+            ..ProcessInstanceCreationRecord::default()
+        };
+        fixture.command(CommandKind::CreateProcessInstance, Key::NONE, record.to_bytes());
+        if number % 10 == 9 {
+            fixture.fail_jobs(&format!("closed {number}")).await;
+        }
+    }
+    fixture
+}
+
+/// Every search with each computed column, the filters across tables, and the statistics.
+fn queries() -> Vec<(String, Json)> {
+    let mut all = Vec::new();
+    for table in tables::ALL {
+        let computed = table
+            .columns
+            .iter()
+            .filter(|column| column.computed.is_some() && column.kind != columns::Kind::Json);
+        let filters = computed.map(|column| json!({"filter": {column.name: {"$exists": true}}}));
+        let path = format!("{}/search", table.name);
+        all.extend(filters.chain([json!({})]).map(|body| (path.clone(), body)));
+    }
+    let variable = json!([{"name": "order", "value": {"$like": "*1*"}}]);
+    let window = json!({"from": "2000-01-01T00:00:00Z", "to": "2100-01-01T00:00:00Z"});
+    let filters = [
+        ("process-definitions/search", json!({"isLatestVersion": true})),
+        ("process-instances/search", json!({"variables": variable})),
+        ("process-instances/search", json!({"errorMessage": "closed"})),
+        ("process-instances/search", json!({"hasRetriesLeft": true})),
+        ("process-instances/search", json!({"hasElementInstanceIncident": true})),
+        ("process-instances/search", json!({"elementId": "a", "elementInstanceState": "ACTIVE"})),
+        ("process-instances/search", json!({"incidentErrorHashCode": 1})),
+        ("process-instances/cancellation", json!({"hasIncident": true})),
+        ("process-instances/incident-resolution", json!({"hasIncident": true})),
+        ("user-tasks/search", json!({"processInstanceVariables": variable})),
+        ("element-instances/wait-states/search", json!({})),
+        ("process-definitions/statistics/process-instances", json!({})),
+        (
+            "process-definitions/statistics/process-instances-by-version",
+            json!({"processDefinitionId": "order"}),
+        ),
+        ("process-definitions/statistics/message-subscriptions", json!({})),
+        ("incidents/statistics/process-instances-by-error", json!({})),
+        ("jobs/statistics/by-types", window),
+    ];
+    all.extend(filters.map(|(path, filter)| (path.to_owned(), json!({"filter": filter}))));
+    all
+}
+
+/// The tens of SQLite instructions that a request takes, which no other load affects.
+async fn cost(fixture: &Fixture, path: &str, body: &Json) -> u64 {
+    let request = fixture.request(path, body);
+    let count = move |database: &Connection| {
+        let steps = Arc::new(AtomicU64::new(1));
+        let counter = Arc::clone(&steps);
+        database.flush_prepared_statement_cache();
+        database
+            .progress_handler(10, Some(move || counter.fetch_add(1, Ordering::Relaxed) == 0))
+            .unwrap();
+        let response = routes::respond(database, &request);
+        assert!(!matches!(response, ApiResponse::Problem(..)), "{request:?}: {response:?}");
+        steps.load(Ordering::Relaxed)
+    };
+    fixture.search.read(&fixture.search.searches, count).await.unwrap()
+}
+
+#[tokio::test]
+async fn ten_times_the_data_costs_about_ten_times_as_much() {
+    let (mut small, mut large) = (filled(20).await, filled(200).await);
+    let mut too_steep = Vec::new();
+    for tenants in [None, Some(vec![DEFAULT_TENANT.to_owned()])] {
+        (small.tenants, large.tenants) = (tenants.clone(), tenants.clone());
+        for (path, body) in queries() {
+            let costs = (cost(&small, &path, &body).await, cost(&large, &path, &body).await);
+            if costs.1 > 15 * costs.0 {
+                too_steep.push(format!("{path} {body} for {tenants:?}: {costs:?}"));
+            }
+        }
+    }
+    assert!(too_steep.is_empty(), "{too_steep:#?}");
+}
