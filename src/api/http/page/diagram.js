@@ -120,11 +120,11 @@ class Diagram {
     this.#focus(this.#picture.stops.find(({ group }) => group.dataset.opens === id));
   }
 
-  #focus(stop) {
+  #focus(stop, enlarges = false) {
     if (!stop) return;
     for (const { group } of this.#picture.stops) group.setAttribute('tabindex', group === stop.group ? 0 : -1);
     stop.group.focus({ preventScroll: true });
-    this.#view.reveal(stop.bounds);
+    this.#view.reveal(stop.bounds, enlarges);
   }
 
   #activate(target) {
@@ -145,7 +145,7 @@ class Diagram {
     const { stops } = this.#picture;
     const [right, down] = ARROWS[key] ?? [];
     if (key in ARROWS && shiftKey) this.#view.pan(-right * PAN_STEP, -down * PAN_STEP);
-    else if (key in ARROWS) this.#focus(stops.at((stops.findIndex(({ group }) => group === target) + right + down) % stops.length));
+    else if (key in ARROWS) this.#focus(stops.at((stops.findIndex(({ group }) => group === target) + right + down) % stops.length), true);
     else if (key === 'Enter' || key === ' ') this.#activate(target);
     else if (key === '+' || key === '=') this.#view.zoom(ZOOM_STEP);
     else if (key === '-') this.#view.zoom(1 / ZOOM_STEP);
@@ -196,7 +196,7 @@ class Diagram {
     const drawing = this.#drawingWith(id);
     if (!drawing) return;
     if (drawing !== this.#drawing) this.#open(drawing);
-    this.#view.reveal(this.#picture.all.find((one) => one.id === id).bounds);
+    this.#view.reveal(this.#picture.all.find((one) => one.id === id).bounds, true);
   }
 
   /** Reveals an element and shows it as selected, without reporting that. Null selects nothing. */

@@ -39,7 +39,7 @@ const words = (value, { x = 0, y = 0, width, height }, kind = '', transform) => 
 function paint(group, colours = {}) {
   for (const [name, colour] of Object.entries(colours)) {
     if (!COLOUR.test(colour ?? '') || !CSS.supports('color', colour)) continue;
-    group.style.setProperty(`--${name}`, `light-dark(${colour}, oklch(from ${colour} calc(1.1 - l * .88) c h))`);
+    group.style.setProperty(`--${name}`, `light-dark(${colour}, oklch(from ${colour} calc(1.22 - l) c h))`);
   }
   return group;
 }

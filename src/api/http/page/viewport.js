@@ -1,6 +1,8 @@
 // Fitting, zooming and panning of a diagram, by mouse, touch and keyboard.
 
 const SCALE_MAX = 4;
+/** Below this scale, labels cannot be read. */
+const SCALE_READABLE = 0.4;
 /** The free pixels around a fitted diagram, which leave room for badges. */
 const MARGIN = 24;
 /** A pointer that moves further than this, in pixels, pans instead of clicking. */
@@ -55,8 +57,9 @@ export function viewport(canvas, layer, onZoom) {
       frame.style.setProperty('--ratio', bounds.height / bounds.width);
       fit();
     },
-    /** Pans to a box unless it is in view. */
-    reveal(box) {
+    /** Pans to a box unless it is in view. With `enlarges`, also zooms in if it is too small to read. */
+    reveal(box, enlarges) {
+      if (enlarges && view.scale < SCALE_READABLE) centre(box, 2 * SCALE_READABLE);
       const [left, top] = [view.x + box.x * view.scale, view.y + box.y * view.scale];
       if (left < 0 || top < 0 || left + box.width * view.scale > size().width || top + box.height * view.scale > size().height) centre(box, view.scale);
     },
