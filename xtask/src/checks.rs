@@ -29,7 +29,8 @@ pub fn run() -> Result<()> {
 fn scripts(bin: &Path) -> Result<()> {
     crate::run(Command::new(bin.join("ruff")).args(["check", "--no-cache", "."]))?;
     let pages = ["src/api/assets", "src/api/admin/page", "src/api/http/page"];
-    let scripts = pages.into_iter().chain(["tests/interop/node-client", "examples/node"]);
+    let tests = ["tests/interop/node-client", "tests/interop/page-reference"];
+    let scripts = pages.into_iter().chain(tests).chain(["examples/node"]);
     crate::run(Command::new(bin.join("oxlint")).arg("--deny-warnings").args(scripts))
 }
 

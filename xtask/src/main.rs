@@ -4,6 +4,7 @@ mod advisories;
 mod checks;
 mod counts;
 mod figures;
+mod forms;
 mod interop;
 mod load;
 mod page;
@@ -40,6 +41,8 @@ cargo xtask <command>
                             of the embedded broker or of running brokers
   page                      test the web pages in headless Chromium and save screenshots to
                             BEEGATE_ARTIFACTS; skipped without chromium and chromedriver
+  forms [FOLDER]            test the page's forms and diagrams, and compare them with form-js and
+                            bpmn-js; with a folder, compare the models and forms in it
   shipping                  test deploy/: the systemd unit under a private systemd, and the
                             Kubernetes pod as a node would run it; needs root, Go and Linux
   peers [--short] [--version 8.8]
@@ -74,6 +77,8 @@ fn main() -> ExitCode {
         ["checks"] => checks::run(),
         ["advisories", database] => advisories::refresh(database.as_ref()),
         ["interop", words @ ..] => interop::run(words),
+        ["forms"] => forms::run_suite(None),
+        ["forms", folder] => forms::run_suite(Some(folder)),
         ["page"] => page::run_tour(),
         ["peers", options @ ..] => peers::run(options),
         ["shipping"] => shipping::run_tour(),

@@ -14,7 +14,6 @@ use crate::{cache, java, root, run, skipped};
 
 const JAVA_FOLDER: &str = "tests/interop/java-client";
 const GO_FOLDER: &str = "tests/interop/go-client";
-const NODE_FOLDER: &str = "tests/interop/node-client";
 const ZBCTL: &str = "github.com/camunda/zeebe/clients/go/v8/cmd/zbctl";
 /// The modules of the Java tour, one per library.
 const JAVA_MODULES: [&str; 2] = ["zeebe-client", "camunda-client"];
@@ -235,14 +234,19 @@ fn go() -> Result<Option<PathBuf>> {
 
 /// Installs the JavaScript tours with their dependencies, and returns their directory.
 pub(crate) fn node() -> Result<Option<PathBuf>> {
+    npm_project("node-client")
+}
+
+/// Copies a folder of `tests/interop` into the cache, installs its dependencies and returns the copy.
+pub(crate) fn npm_project(name: &str) -> Result<Option<PathBuf>> {
     if skipped(
         require_program("node", "--version").and_then(|()| require_program("npm", "--version")),
     )? {
         return Ok(None);
     }
-    let built = cache()?.join("node-client");
+    let built = cache()?.join(name);
     fs::create_dir_all(&built)?;
-    for entry in fs::read_dir(root().join(NODE_FOLDER))? {
+    for entry in fs::read_dir(root().join("tests/interop").join(name))? {
         let entry = entry?;
         fs::copy(entry.path(), built.join(entry.file_name()))?;
     }

@@ -21,7 +21,7 @@ use anyhow::{Result, bail};
 use crate::cache;
 use crate::gateway::{self, Backend, Gateway};
 use libraries::Libraries;
-pub(crate) use libraries::{compiled, java_program, node, require_program};
+pub(crate) use libraries::{compiled, java_program, node, npm_project, require_program};
 use tours::{Target, Tours, url};
 
 /// Runs the suite that the arguments select.

@@ -26,31 +26,33 @@ function row(id, counts) {
   return { group, width: left };
 }
 
-/** The first corner of a shape that is free. If none is, the first free place above it. */
-function place(shape, width, height, taken, obstacles) {
+/** The first corner of a shape that is free. If none is, the nearest free place above or below one. */
+function place(shape, width, height, { area, taken, obstacles }) {
   // A small shape keeps its icon visible.
   const isSmall = shape.width < 2 * width;
   const inset = isSmall ? shape.width * 0.3 : width - 8;
   const xs = [shape.x + shape.width - inset, shape.x + inset - width];
   const ys = [shape.y - height * (isSmall ? 0.75 : 0.6), shape.y + shape.height - height * (isSmall ? 0.25 : 0.4)];
-  const corners = ys.flatMap((y) => xs.map((x) => ({ x, y, width, height })));
-  const avoids = (others) => (box) => !others.some((other) => overlap(box, other));
-  const free = corners.filter(avoids(taken));
-  let box = free.find(avoids(obstacles)) ?? free[0] ?? corners[0];
-  while (!avoids(taken)(box)) box = { ...box, y: box.y - height };
-  return box;
+  const avoids = (others) => (box) => !others.some((other) => other !== shape && overlap(box, other));
+  const isInside = ({ y }) => y >= area.y && y + height <= area.y + area.height;
+  for (let shift = 0; ; shift += height / 2) {
+    const tops = [ys[0] - shift, ys[1] + shift];
+    const corners = tops.flatMap((y) => xs.map((x) => ({ x: Math.max(area.x, Math.min(x, area.x + area.width - width)), y, width, height })));
+    const free = corners.filter(avoids(taken)).filter((box) => isInside(box) || shift > area.height);
+    if (free.length > 0) return free.find(avoids(obstacles)) ?? free[0];
+  }
 }
 
 /**
- * Draws the badges of `marked`, a list of `{ shape, counts }`, enlarged by `scale`. They never cover
- * `reserved` boxes, and cover `obstacles` only if they must.
+ * Draws the badges of `marked`, a list of `{ shape, counts }`, enlarged by `scale` and within `area`.
+ * They never cover `reserved` boxes, and cover `obstacles` only if they must.
  */
-export function drawBadges(marked, scale, reserved, obstacles) {
+export function drawBadges(marked, scale, { area, reserved, obstacles }) {
   const taken = [...reserved];
   const urgency = ({ counts }) => STATES.findIndex(([state]) => counts[state]);
   return marked.filter((one) => urgency(one) >= 0).sort((a, b) => urgency(a) - urgency(b)).map(({ shape, counts }) => {
     const { group, width } = row(shape.id, counts);
-    const box = place(shape, width * scale, (HEIGHT + GAP) * scale, taken, obstacles.filter((other) => other !== shape));
+    const box = place(shape, width * scale, (HEIGHT + GAP) * scale, { area, taken, obstacles });
     taken.push(box);
     group.setAttribute('transform', `translate(${box.x} ${box.y}) scale(${scale})`);
     return group;

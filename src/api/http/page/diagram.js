@@ -181,7 +181,8 @@ class Diagram {
     const { nodes, reserved, obstacles } = this.#picture;
     // Badges shrink less than the diagram, to stay readable in an overview.
     const scale = Math.min(Math.max(0.85 / this.#view.scale(), 1), 2.5);
-    this.#badges.replaceChildren(...drawBadges(nodes.map((node) => ({ shape: node.bounds, counts: this.#countsOf(node) })), scale, reserved, obstacles));
+    const marked = nodes.map((node) => ({ shape: node.bounds, counts: this.#countsOf(node) }));
+    this.#badges.replaceChildren(...drawBadges(marked, scale, { area: this.#view.area(), reserved, obstacles }));
   }
 
   /** Marks elements with their instance counts by state, and highlights the flows taken. */

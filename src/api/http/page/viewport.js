@@ -49,6 +49,11 @@ export function viewport(canvas, layer, onZoom) {
   return {
     fit, pan, zoom,
     scale: () => view.scale,
+    /** The diagram with its margin, in its own coordinates. */
+    area() {
+      const margin = MARGIN / view.scale;
+      return { x: bounds.x - margin, y: bounds.y - margin, width: bounds.width + 2 * margin, height: bounds.height + 2 * margin };
+    },
     /** Fits another diagram. The canvas takes its proportions, within the limits of its style. */
     show(next) {
       bounds = next;

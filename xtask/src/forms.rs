@@ -1,0 +1,42 @@
+//! Tests the forms and diagrams of the processes page in Chromium, and compares them with form-js
+//! and bpmn-js, which npm installs into the cache.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::Result;
+
+use crate::gateway::{self, Backend, Gateway};
+use crate::interop::tours::{Target, point, python, script};
+use crate::interop::{npm_project, require_program};
+use crate::{cache, run, skipped};
+
+/// Runs the tour and compares the project's own models and forms, or only compares those below
+/// `folder`.
+pub fn run_suite(folder: Option<&str>) -> Result<()> {
+    let programs = ["chromium", "chromedriver"];
+    if skipped(programs.into_iter().try_for_each(|it| require_program(it, "--version")))? {
+        return Ok(());
+    }
+    let Some(references) = npm_project("page-reference")? else { return Ok(()) };
+    let artifacts = match std::env::var_os("BEEGATE_ARTIFACTS") {
+        Some(artifacts) => PathBuf::from(artifacts),
+        None => cache()?.join("page"),
+    };
+    let python = python()?;
+    let log = cache()?.join("page-forms.log");
+    let gateway = Gateway::start(&gateway::build()?, Backend::Embedded, &[], log)?;
+    let command = |name: &str| -> Command {
+        let mut command = script(&python, name);
+        point(&mut command, &Target::beegate(&gateway));
+        command.env("BEEGATE_ARTIFACTS", &artifacts);
+        command
+    };
+    let folder = folder.map(std::path::absolute).transpose()?;
+    if folder.is_none() {
+        run(&mut command("forms_tour.py"))?;
+    }
+    run(command("page_comparison.py").arg(references.join("node_modules")).args(folder))?;
+    gateway.stop()?;
+    Ok(())
+}
