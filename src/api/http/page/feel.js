@@ -25,19 +25,11 @@ async function request(body) {
   }
 }
 
-/** In Camunda Forms, but not in processes, `items[price]` lists the prices unless they are booleans. */
-function withProjections(source, context) {
-  return source.replace(/(?<![.\w])(\w+)\[([a-z_]\w*)\]/gi, (filter, list, field) => {
-    const projects = Array.isArray(context[list]) && context[list].some((item) => typeof (item?.[field] ?? true) !== 'boolean');
-    return projects ? `${list}.${field}[item != null]` : filter;
-  });
-}
-
 /** Evaluates FEEL without its `=`. Returns `{ value }`, with an `error` if the expression is invalid. */
 export function evaluate(source, context) {
   if (source.trim() === '') return Promise.resolve({ value: null });
   const variables = Object.fromEntries(Object.entries(context).filter(([name]) => source.includes(name)));
-  const body = { expression: `=${withProjections(source, context)}`, variables };
+  const body = { expression: `=${source}`, variables };
   const key = JSON.stringify(body);
   if (!results.has(key)) {
     if (results.size >= RESULTS_MAX) results.clear();

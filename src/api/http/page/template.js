@@ -4,6 +4,7 @@ import { evaluate, isExpression } from './feel.js';
 
 /** A block's opening or closing tag with the line break after it, or an insert. */
 const TAG = /{{#(if|loop) (.*?)}}\n?|{{\/(if|loop)}}(\n?)|{{=?(.*?)}}/gs;
+const FAILED = ' {{⚠}} ';
 
 export const isTemplate = (value) => isExpression(value) || (typeof value === 'string' && /{{.*?}}/.test(value));
 
@@ -41,9 +42,11 @@ async function expand(parts, context, options) {
     const { value, error } = await evaluate(part.block ? part.source : `string(${part.source}\n)`, context);
     if (error) {
       options.report(part.source, error);
-      return ' {{⚠}} ';
+      return FAILED;
     }
-    if (!part.block) return options.escape(String(value ?? ''));
+    // Camunda Forms marks a missing value in HTML, but not in text.
+    if (!part.block && value === null) return options.escape ? FAILED : '';
+    if (!part.block) return (options.escape ?? String)(value);
     if (part.block === 'if' && !value) return '';
     const contexts = part.block === 'if' ? [context] : [value ?? []].flat().map((item) => inLoop(item, context));
     const text = (await Promise.all(contexts.map((one) => expand(part.parts, one, options)))).join('');
@@ -53,6 +56,4 @@ async function expand(parts, context, options) {
 }
 
 /** Fills a template. `escape` is applied to inserted values, and `report` receives invalid expressions. */
-export function fill(template, context, { report, escape = (text) => text }) {
-  return expand(parse(template), context, { report, escape });
-}
+export const fill = (template, context, { report, escape }) => expand(parse(template), context, { report, escape });
