@@ -36,5 +36,6 @@ mod test_panic;
 mod tests;
 pub mod ticket;
 pub mod topology;
+mod workers;
 
 pub use gateway::{Gateway, SessionHandle};

@@ -15,6 +15,8 @@ use crate::admission::usage::Usage;
 use crate::runtime::cell::{ActorCell, Observe, Registry};
 use crate::runtime::spawner::Spawner;
 use crate::runtime::supervise::{Fatal, Policy, Supervision};
+use crate::workers::recorder::Recorder;
+use crate::workers::rules::Rules;
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_gossip::Change;
@@ -96,6 +98,8 @@ struct Common {
     usage: Usage,
     quotas: Arc<Quotas>,
     queue_refusals: Arc<QueueRefusals>,
+    workers: Arc<Recorder>,
+    job_rules: Arc<Rules>,
     fatal: Fatal,
     config_listeners: RwLock<Vec<Listener<Config>>>,
 }
@@ -120,6 +124,8 @@ impl Shared {
         metrics.add(Arc::<Quotas>::clone(&quotas));
         let queue_refusals = Arc::new(QueueRefusals::default());
         metrics.add(Arc::<QueueRefusals>::clone(&queue_refusals));
+        let workers = Arc::new(Recorder::new(&config, Arc::clone(&request_log), clock));
+        let job_rules = Arc::new(Rules::new(&config, Arc::clone(&request_log), clock));
         let common = Common {
             config: ArcSwap::from_pointee(config),
             clock,
@@ -131,6 +137,8 @@ impl Shared {
             usage: Usage::default(),
             quotas,
             queue_refusals,
+            workers,
+            job_rules,
             fatal,
             config_listeners: RwLock::default(),
         };
@@ -191,6 +199,8 @@ impl Shared {
     pub fn reconfigure(&self, config: Config) {
         self.inner.common.admission.set_limits(&config.limits);
         self.inner.common.quotas.reconfigure(&config.quotas);
+        self.workers().reconfigure(&config);
+        self.job_rules().reconfigure(&config);
         let config = Arc::new(config);
         self.inner.common.config.store(Arc::clone(&config));
         let listeners =
@@ -282,6 +292,16 @@ impl Shared {
     /// Client and tenant quotas.
     pub(super) fn quotas(&self) -> &Quotas {
         &self.inner.common.quotas
+    }
+
+    /// Records what workers do.
+    pub(crate) fn workers(&self) -> &Arc<Recorder> {
+        &self.inner.common.workers
+    }
+
+    /// The rules that pause and throttle job types.
+    pub(crate) fn job_rules(&self) -> &Arc<Rules> {
+        &self.inner.common.job_rules
     }
 
     /// The current cluster view. Hold the guard only briefly.

@@ -25,6 +25,11 @@ impl Submitter {
         Self { shared, dispatchers: dispatchers.into() }
     }
 
+    /// The state of its partition group.
+    pub(crate) fn shared(&self) -> &Shared {
+        &self.shared
+    }
+
     /// The dispatcher of a data thread.
     pub(super) fn dispatcher(&self, thread: usize) -> &Mailbox<Dispatcher> {
         self.dispatchers.get(thread).unwrap_or_else(|| self.first())

@@ -26,6 +26,7 @@ use crate::sections::rest::Rest;
 use crate::sections::threads::Threads;
 use crate::sections::tls::ServerTls;
 use crate::sections::tracing::Tracing;
+use crate::sections::workers::Workers;
 
 /// Every key with its default and its documentation, as TOML. Defaults are defined nowhere else.
 pub const DEFAULTS: &str = include_str!("defaults.toml");
@@ -57,6 +58,7 @@ pub struct Config {
     pub tracing: Tracing,
     pub limits: Limits,
     pub quotas: Quotas,
+    pub workers: Workers,
     pub abuse: Abuse,
     pub idempotency: Idempotency,
     pub reload: Reload,

@@ -47,6 +47,9 @@ pub(super) const RELOADABLE: &[&str] = &[
     "quotas.tenant.rate",
     "quotas.tenant.streams",
     "quotas.tenants",
+    "workers.limits",
+    "workers.paused",
+    "workers.retention",
 ];
 
 /// Why the other keys need a restart, by key prefix; the longest prefix applies.

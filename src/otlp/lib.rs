@@ -23,10 +23,11 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use response::{Verdict, backoff, verdict};
+use spans::Traced;
 
 use beegate_config as config;
 use beegate_metrics::{Exposition, Kind, Source};
-use beegate_request_log::{Entry, RequestLog};
+use beegate_request_log::RequestLog;
 use beegate_tls::{self as tls, HttpClient, TlsError};
 
 /// Capacity of the queue, in entries.
@@ -95,7 +96,7 @@ pub fn start(
     let uri = address(&settings.otlp_endpoint)?;
     let pool = HttpClient::new(tls::client("tracing.otlp_endpoint", "")?, TIMEOUT);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (queue, entries) = mpsc::channel::<Entry>(QUEUE);
+    let (queue, entries) = mpsc::channel::<Traced>(QUEUE);
     let stop = CancellationToken::new();
     let counts = Arc::new(Counts::default());
     metrics.add(Arc::<Counts>::clone(&counts));
@@ -105,11 +106,14 @@ pub fn start(
     let thread = std::thread::Builder::new()
         .name("otlp".to_owned())
         .spawn(move || runtime.block_on(worker.run(entries)))?;
-    request_log.trace(settings, move |entry| {
-        if queue.try_send(entry.clone()).is_err() {
+    let send = move |traced| {
+        if queue.try_send(traced).is_err() {
             counts.lost.fetch_add(1, Relaxed);
         }
-    });
+    };
+    let send_job = send.clone();
+    request_log.trace_jobs(move |job| send_job(Traced::Job(job)));
+    request_log.trace(settings, move |entry| send(Traced::Call(Box::new(entry.clone()))));
     Ok(Exporter { stop, thread: Some(thread) })
 }
 
@@ -157,7 +161,7 @@ struct Worker {
 }
 
 impl Worker {
-    async fn run(self, mut entries: Receiver<Entry>) {
+    async fn run(self, mut entries: Receiver<Traced>) {
         while !self.stopped.is_cancelled() {
             let first = tokio::select! {
                 first = entries.recv() => first,
@@ -176,8 +180,8 @@ impl Worker {
     }
 
     /// Sends the entries that are queued now.
-    async fn send_queued(&self, first: Option<Entry>, entries: &mut Receiver<Entry>) {
-        let mut batch: Vec<Entry> = first.into_iter().collect();
+    async fn send_queued(&self, first: Option<Traced>, entries: &mut Receiver<Traced>) {
+        let mut batch: Vec<Traced> = first.into_iter().collect();
         let mut left = QUEUE;
         loop {
             let next = entries.try_recv();
@@ -195,7 +199,7 @@ impl Worker {
     }
 
     /// Sends a batch, retrying on transient failures.
-    async fn send(&self, batch: &[Entry]) {
+    async fn send(&self, batch: &[Traced]) {
         let mut random = beegate_runtime::random::rng();
         let body = spans::export(&self.resource, batch, || random.random_range(1..=u64::MAX));
         let body = Bytes::from(body.to_string());

@@ -1,7 +1,7 @@
 //! Converts request log entries to spans in OTLP's JSON encoding. The caller supplies the span ids.
 //!
 //! A call is a server span with up to two children: `queue`, the time until its command was
-//! written, and `broker`, the time until the reply.
+//! written, and `broker`, the time until the reply. What happens to a job is a single span.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 
 use beegate_config::Tracing;
 use beegate_model::Frontend;
-use beegate_request_log::{Entry, SpanId, Status, Value as Field};
+use beegate_request_log::{Entry, JobSpan, SpanId, Status, Value as Field};
 
 /// Span kinds.
 const INTERNAL: u8 = 1;
@@ -18,15 +18,24 @@ const CLIENT: u8 = 3;
 /// The status code of a failed span.
 const ERROR: u8 = 2;
 
+/// Something to export.
+pub(super) enum Traced {
+    Call(Box<Entry>),
+    Job(JobSpan),
+}
+
 /// The body of an export request. `new_id` must return non-zero ids.
 pub(super) fn export(
     resource: &Value,
-    entries: &[Entry],
+    entries: &[Traced],
     mut new_id: impl FnMut() -> u64,
 ) -> Value {
     let mut spans = Vec::with_capacity(entries.len() * 3);
     for entry in entries {
-        append(entry, &mut new_id, &mut spans);
+        match entry {
+            Traced::Call(entry) => append(entry, &mut new_id, &mut spans),
+            Traced::Job(job) => spans.push(job_span(job, SpanId(new_id()))),
+        }
     }
     json!({ "resourceSpans": [{
         "resource": resource,
@@ -49,7 +58,7 @@ pub(super) fn resource(settings: &Tracing) -> Value {
 
 fn append(entry: &Entry, new_id: &mut impl FnMut() -> u64, spans: &mut Vec<Value>) {
     let Some(trace) = entry.trace else { return };
-    let root_id = SpanId(new_id());
+    let root_id = entry.note.span.unwrap_or_else(|| SpanId(new_id()));
     let begin = Duration::from_millis(entry.time.0.unsigned_abs());
     let trace_id = trace.id.to_string();
     let operation = &entry.note.operation;
@@ -91,6 +100,25 @@ fn append(entry: &Entry, new_id: &mut impl FnMut() -> u64, spans: &mut Vec<Value
         broker.insert("attributes".to_owned(), attributes.into());
         spans.push(Value::Object(broker));
     }
+}
+
+fn job_span(job: &JobSpan, id: SpanId) -> Value {
+    let name = format!("{} {}", job.operation, job.job_type);
+    let begin = Duration::from_millis(job.time.0.unsigned_abs());
+    let mut span = span(&job.trace.id.to_string(), id, &name, INTERNAL, begin, job.duration);
+    if let Some(parent) = job.trace.parent {
+        span.insert("parentSpanId".to_owned(), parent.to_string().into());
+    }
+    let attributes = vec![
+        attribute("zeebe.key", int(job.key)),
+        attribute("zeebe.job_type", string(&job.job_type)),
+        attribute("zeebe.worker", string(&job.worker)),
+    ];
+    span.insert("attributes".to_owned(), attributes.into());
+    if job.failed {
+        span.insert("status".to_owned(), json!({ "code": ERROR }));
+    }
+    Value::Object(span)
 }
 
 fn span(

@@ -11,13 +11,16 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
+use rand::RngExt as _;
+
 use super::entry::{About, Client, Entry, Note, Operation, Status};
 use super::sinks::Sinks;
 use super::text::Short;
-use super::trace::Trace;
+use super::trace::{SpanId, Trace, TraceContext};
 use beegate_metrics::Local;
 use beegate_model::{Frontend, Millis};
 use beegate_runtime::clock::instant;
+use beegate_runtime::random;
 
 /// Maximum length of a `tracestate` header that is exported, in bytes.
 const STATE_MAX: usize = 512;
@@ -53,6 +56,28 @@ pub fn note(write: impl FnOnce(&mut Note)) {
 #[must_use]
 pub fn principal() -> Option<Arc<str>> {
     CURRENT.with_borrow(|current| current.as_ref()?.note.principal.clone())
+}
+
+/// Reads the current call's entry; `None` outside a call.
+pub fn current<T>(read: impl FnOnce(Option<&Entry>) -> T) -> T {
+    CURRENT.with_borrow(|current| read(current.as_deref()))
+}
+
+/// The context for work that the current call causes. Its parent is the call's span if that is
+/// exported, and otherwise the caller's.
+#[must_use]
+pub fn trace_context() -> Option<TraceContext> {
+    CURRENT.with_borrow_mut(|current| {
+        let entry = current.as_mut()?;
+        let trace = entry.trace?;
+        let new = || SpanId(random::rng().random_range(1..=u64::MAX));
+        let parent = match entry.note.traced_since {
+            Some(_) => *entry.note.span.get_or_insert_with(new),
+            None => trace.parent?,
+        };
+        let traceparent = format!("00-{}-{parent}-{:02x}", trace.id, u8::from(trace.sampled));
+        Some(TraceContext { traceparent, tracestate: entry.trace_state.as_deref().map(Into::into) })
+    })
 }
 
 /// Records the process, job type or other entity that the current call is about.
@@ -110,7 +135,8 @@ impl Call {
             wants_payload: sinks.taps.want_payloads(),
             ..Note::default()
         };
-        let state = headers.tracestate.filter(|_| traced && headers.traceparent.is_some());
+        let has_parent = trace.is_some_and(|trace| trace.parent.is_some());
+        let state = headers.tracestate.filter(|_| has_parent && (traced || sinks.stores_context));
         let state = state.filter(|state| state.len() <= STATE_MAX);
         let trace_state = state.and_then(|state| std::str::from_utf8(state).ok()).map(Box::from);
         let entry = Entry {

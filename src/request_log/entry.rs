@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::payload::Payload;
 use super::text::Short;
-use super::trace::Trace;
+use super::trace::{SpanId, Trace};
 use beegate_metrics::grpc::CODES;
 use beegate_model::{DispatchInfo, Frontend, Key, Millis, PartitionId, Principal};
 
@@ -200,6 +200,8 @@ pub struct Note {
     pub waits: bool,
     /// The start time, if the call is sampled for tracing.
     pub traced_since: Option<Instant>,
+    /// The id of its span, if that was passed on as the parent of others.
+    pub span: Option<SpanId>,
     /// Time from the start until its command was ready to be sent.
     pub admitted: Option<Duration>,
     /// Whether a tap wants its payload.
@@ -225,7 +227,7 @@ pub struct Entry {
     pub note: Note,
     /// The trace that it belongs to, if known.
     pub trace: Option<Trace>,
-    /// The `tracestate` header, if the call is sampled.
+    /// The `tracestate` header, if the call is sampled or its context may be stored.
     pub trace_state: Option<Box<str>>,
     /// How it ended.
     pub status: Status,

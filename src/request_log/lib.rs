@@ -7,6 +7,7 @@
 
 mod call;
 mod entry;
+mod jobs;
 mod lines;
 mod payload;
 mod render;
@@ -21,14 +22,15 @@ use std::io;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, MutexGuard};
 
-pub use call::{Call, During, Headers, about, note, principal, tenant};
+pub use call::{Call, During, Headers, about, current, note, principal, tenant, trace_context};
 pub use entry::{About, Client, Entry, Note, Operation, Status};
+pub use jobs::JobSpan;
 pub use payload::Payload;
 pub use render::{Value, iso_time, json_string, plain_text};
 pub use slow::SlowCalls;
 pub use tap::{Event, Filter, Outcome, TapReceiver};
 pub use text::Short;
-pub use trace::{SpanId, Trace, TraceId};
+pub use trace::{SpanId, Trace, TraceContext, TraceId};
 
 use call::Writer;
 use sinks::Sinks;
@@ -94,6 +96,30 @@ impl RequestLog {
     /// effect.
     pub fn trace(&self, settings: &Tracing, sink: impl Fn(&Entry) + Send + Sync + 'static) {
         self.sinks.trace(settings, Box::new(sink));
+    }
+
+    /// Passes the spans of jobs to `sink`, which must not block. Only the first call has an effect.
+    pub fn trace_jobs(&self, sink: impl Fn(JobSpan) + Send + Sync + 'static) {
+        self.sinks.jobs.get_or_init(|| Box::new(sink));
+    }
+
+    /// The trace, if its spans are exported.
+    #[must_use]
+    pub fn sampled(&self, trace: Trace) -> Option<Trace> {
+        let trace = self.sinks.sample_trace(Some(trace));
+        trace.filter(|trace| trace.sampled && self.sinks.exports_spans())
+    }
+
+    /// Exports the span of a job whose trace is [sampled](Self::sampled).
+    pub fn export_job(&self, span: JobSpan) {
+        if let Some(sink) = self.sinks.jobs.get() {
+            sink(span);
+        }
+    }
+
+    /// Writes a change that no call made to the audit log, with `event` as its method.
+    pub fn audit(&self, event: &str, fields: Vec<(&'static str, String)>) {
+        self.sinks.audit(event, fields);
     }
 
     /// Locks the slow log. Hold the guard only briefly.

@@ -58,6 +58,21 @@ pub fn plain_text(out: &mut String, text: &str) {
     }
 }
 
+/// Renders fields that belong to no call as a line of the named log.
+pub(super) fn event_line(log: &str, fields: &[(&str, String)], json: bool) -> String {
+    let mut line = if json { format!("{{\"log\":\"{log}\"") } else { format!("log={log}") };
+    for (name, value) in fields {
+        if json {
+            line.extend([",\"", name, "\":"]);
+            json_string(&mut line, value);
+        } else {
+            line.extend([" ", name, "="]);
+            plain_text(&mut line, value);
+        }
+    }
+    line + if json { "}\n" } else { "\n" }
+}
+
 impl Entry {
     /// Visits every field that has a value, in order.
     pub fn for_each_field(&self, mut visit: impl FnMut(&'static str, Value<'_>)) {

@@ -9,7 +9,9 @@ use std::time::Duration;
 use rand::RngExt as _;
 
 use super::entry::Entry;
+use super::jobs::JobSpan;
 use super::lines::Lines;
+use super::render::{event_line, iso_time};
 use super::sample::Sample;
 use super::slow::SlowCalls;
 use super::tap::Taps;
@@ -27,7 +29,12 @@ pub(super) struct Sinks {
     slow_is_logged: bool,
     slow: Mutex<SlowCalls>,
     logs: OnceLock<Logs>,
+    /// The audit log's format if it is enabled, and its lines from before it was opened.
+    early_audit: Option<(LogFormat, Mutex<Vec<String>>)>,
     spans: OnceLock<Spans>,
+    pub jobs: OnceLock<Box<dyn Fn(JobSpan) + Send + Sync>>,
+    /// Whether trace contexts are stored in a process variable.
+    pub stores_context: bool,
 }
 
 /// The span exporter and its sampling settings.
@@ -52,7 +59,7 @@ impl fmt::Debug for Sinks {
 
 impl Sinks {
     pub fn new(config: &Config, clock: Clock) -> Self {
-        let slow = &config.slow_log;
+        let (slow, audit) = (&config.slow_log, &config.audit_log);
         Self {
             clock,
             taps: Arc::default(),
@@ -60,7 +67,10 @@ impl Sinks {
             slow_is_logged: slow.log,
             slow: Mutex::new(SlowCalls::new(slow.threshold, slow.keep)),
             logs: OnceLock::new(),
+            early_audit: audit.enabled.then(|| (audit.format, Mutex::default())),
             spans: OnceLock::new(),
+            jobs: OnceLock::new(),
+            stores_context: !config.tracing.context_variable.is_empty(),
         }
     }
 
@@ -87,7 +97,23 @@ impl Sinks {
         if self.logs.set(logs).is_err() {
             log::error!("event=journal_opened_twice");
         }
+        self.write_audit(None);
         Ok(())
+    }
+
+    pub fn audit(&self, event: &str, mut fields: Vec<(&'static str, String)>) {
+        let Some((format, _)) = &self.early_audit else { return };
+        fields.splice(..0, [("time", iso_time(self.clock.now())), ("method", event.to_owned())]);
+        self.write_audit(Some(event_line("audit", &fields, *format == LogFormat::Json)));
+    }
+
+    fn write_audit(&self, line: Option<String>) {
+        let Some((_, early)) = &self.early_audit else { return };
+        let mut early = early.lock().unwrap_or_else(PoisonError::into_inner);
+        early.extend(line);
+        if let Some((lines, _)) = self.logs.get().and_then(|logs| logs.audit.as_ref()) {
+            early.drain(..).for_each(|line| lines.push(line));
+        }
     }
 
     /// The enabled logs with their names.

@@ -48,11 +48,23 @@ impl fmt::Debug for SpanId {
     }
 }
 
+/// The headers that continue a trace elsewhere.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TraceContext {
+    /// `traceparent`.
+    pub traceparent: String,
+    /// `tracestate`.
+    pub tracestate: Option<String>,
+}
+
 impl Trace {
+    /// The length of a `traceparent` header of version 0.
+    pub const LENGTH: usize = 55;
+
     /// Parses a `traceparent` header; `None` if it is malformed.
     #[must_use]
     pub fn parse(header: &[u8]) -> Option<Self> {
-        let (first, rest) = header.split_at_checked(55)?;
+        let (first, rest) = header.split_at_checked(Self::LENGTH)?;
         let [version, id, parent, flags] = fields(first)?;
         let version = hex(version)?;
         let more_allowed = version != 0 && rest.first() == Some(&b'-');

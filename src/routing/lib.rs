@@ -8,6 +8,7 @@ pub mod correlation;
 pub mod creation;
 pub mod health;
 pub mod idempotency;
+pub mod job_rules;
 pub mod job_streams;
 pub mod long_poll;
 pub mod management;
@@ -17,6 +18,7 @@ pub mod quota;
 pub mod retry;
 pub mod round_robin;
 pub mod versions;
+pub mod workers;
 
 pub use concurrency::{Class, Concurrency, Throttle};
 pub use correlation::correlation_partition;

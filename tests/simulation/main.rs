@@ -5,6 +5,7 @@
 
 mod fleet;
 mod gossip;
+mod job_rules;
 
 /// Reads a number from the environment.
 fn setting(name: &str) -> Option<u64> {

@@ -19,6 +19,7 @@ use crate::session::handle::SessionHandle;
 use crate::session::registry::Sessions;
 use crate::session::shedding;
 use crate::shared::BrokerEvent;
+use crate::workers::handle::Workers;
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_metrics as metrics;
@@ -39,6 +40,7 @@ pub struct Gateway {
 struct Common {
     management: Mailbox<Management>,
     fleet: FleetHandle,
+    workers: Workers,
     /// The partition groups other than the default one.
     paths: Paths,
     /// Unset if the view is fixed.
@@ -57,10 +59,11 @@ impl Gateway {
         path: DataPath,
         management: Mailbox<Management>,
         fleet: FleetHandle,
+        workers: Workers,
         paths: Paths,
     ) -> Self {
         let (membership, sessions) = (OnceLock::new(), Arc::default());
-        let common = Common { management, fleet, paths, membership, sessions };
+        let common = Common { management, fleet, workers, paths, membership, sessions };
         Self { common: Arc::new(common), path: Arc::new(path) }
     }
 
@@ -92,6 +95,7 @@ impl Gateway {
     /// Registers the handlers for cluster messages to the default partition group.
     pub(crate) fn register(&self, handlers: &mut Handlers) {
         self.path.register(handlers);
+        self.common.workers.register(handlers);
     }
 
     #[cfg(test)]
@@ -199,6 +203,12 @@ impl Gateway {
     #[must_use]
     pub fn fleet(&self) -> &FleetHandle {
         &self.common.fleet
+    }
+
+    /// The workers of the fleet, and the rules for their job types.
+    #[must_use]
+    pub fn workers(&self) -> &Workers {
+        &self.common.workers
     }
 
     /// A snapshot of all actors. Never waits for an actor.

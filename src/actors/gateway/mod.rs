@@ -22,4 +22,7 @@ pub use crate::session::control::ConnectionControl;
 pub use crate::session::handle::{JobDeliveries, OpenCall, SessionHandle};
 pub use crate::session::lifetime::ConnectionLimits;
 pub use crate::topology::{MemberOptions, StartError};
+pub use crate::workers::handle::{MemberOutcome, RuleRequest, Workers};
+pub use beegate_routing::job_rules::{Rule, RuleKind};
 pub use beegate_routing::management::{ManagementError, Refusal};
+pub use beegate_routing::workers::{JobTypeName, JobTypeReport, LIMITS as WORKER_LIMITS, Report};

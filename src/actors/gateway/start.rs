@@ -21,6 +21,7 @@ use crate::runtime::watchdog;
 use crate::shared::{Shared, ViewChanged};
 use crate::submitter::Submitter;
 use crate::topology::{self, Joined, MemberOptions, StartError};
+use crate::workers::handle::Workers;
 use beegate_config::{self as config, Config};
 use beegate_metrics as metrics;
 use beegate_model::ClusterView;
@@ -168,9 +169,10 @@ fn assemble(
     let (submitter, jobs) = commands(shared, &connector, &messenger);
     let management = management::start(shared, messenger.clone());
     let fleet = fleet::start(shared, membership.clone(), &advertised);
+    let workers = Workers::start(shared, messenger.clone(), fleet.clone());
     let services = Services { connector, messenger, fleet: fleet.clone() };
     let path = services.data_path(shared.clone(), submitter, jobs.clone());
-    let gateway = Gateway::new(path, management, fleet, paths.clone());
+    let gateway = Gateway::new(path, management, fleet, workers, paths.clone());
     if let Some(membership) = membership {
         gateway.joined(membership);
     }

@@ -9,7 +9,7 @@
 //! With a large capacity, the keys are spread over several actors on different data threads.
 
 mod gauges;
-mod mac;
+pub(crate) mod mac;
 mod peers;
 mod relay;
 
@@ -203,11 +203,12 @@ impl Idempotency {
     pub async fn create(
         &self,
         key: IdempotencyKey,
+        fingerprint: Fingerprint,
         command: Command,
         permits: Permits,
     ) -> CommandResult {
         let timeout = command.timeout.unwrap_or(self.shared.config().cluster.request_timeout);
-        let response = self.create_within(key, command, timeout).await;
+        let response = self.create_within(key, fingerprint, command, timeout).await;
         drop(permits);
         response
     }
@@ -215,10 +216,10 @@ impl Idempotency {
     async fn create_within(
         &self,
         key: IdempotencyKey,
+        fingerprint: Fingerprint,
         command: Command,
         timeout: Duration,
     ) -> CommandResult {
-        let fingerprint = Fingerprint::of(&command);
         let (before_us, shard) = (self.peers.before_us(&key), self.shard(&key));
         let request = RelayRequest { key, fingerprint, command: Some(command) };
         for owner in before_us {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::jobs::job_return::JobReturner;
-use crate::jobs::polling::{self, Activate, JobActivation, JobsAvailable};
+use crate::jobs::polling::{self, JobActivation, JobsAvailable};
 use crate::jobs::queue::{CallerLeft, DeliveryQueue, JobCaller};
 use crate::jobs::streams::{self, JobStreamActor, Open, Recreate};
 use crate::runtime::mailbox::Mailbox;
@@ -12,9 +12,6 @@ use crate::submitter::Submitter;
 use beegate_model::{ActivateJobs, DEFAULT_GROUP, StreamJobs};
 use beegate_net::{Handlers, Message, Messenger, Responder};
 use beegate_wire::events::{JOBS_AVAILABLE, decode_jobs_available};
-
-/// How many deliveries of a poll may wait for its client.
-const POLL_CAPACITY: usize = 16;
 
 /// The actor that serves a poll or job stream.
 #[derive(Debug)]
@@ -47,7 +44,7 @@ impl Jobs {
     pub fn start(shared: &Shared, submitter: Submitter, messenger: Messenger) -> Self {
         let returner = JobReturner::new(submitter.clone());
         let activation = polling::Shards::start(shared, &submitter, &returner);
-        let streams = streams::Shards::start(shared, &messenger, &returner);
+        let streams = streams::Shards::start(shared, &messenger, &returner, &activation);
         Self { activation, streams, group: Arc::clone(shared.group()) }
     }
 
@@ -131,10 +128,7 @@ impl Jobs {
         thread: usize,
         queue: DeliveryQueue,
     ) -> JobActor {
-        let actor = self.activation.of(&poll.job_type);
-        let caller = JobCaller::new(queue, POLL_CAPACITY, polling::KIND);
-        actor.send(Activate { poll, thread, caller });
-        JobActor::Polling(actor.clone())
+        JobActor::Polling(self.activation.activate(poll, Some(thread), queue).clone())
     }
 
     /// Opens a job stream for which up to `window` jobs may be queued.

@@ -60,6 +60,12 @@ impl JobReturn {
         Self { key, retries: job.retries, lease_token, pause: Millis(0) }
     }
 
+    /// The job.
+    #[must_use]
+    pub fn key(&self) -> Key {
+        self.key
+    }
+
     /// Sets the retry backoff.
     #[must_use]
     pub fn after(self, pause: Millis) -> Self {
@@ -149,6 +155,7 @@ impl JobReturner {
                 count.fetch_add(1, Relaxed);
             }
             let key = job.key;
+            self.0.submitter.shared().workers().returned(key);
             let report = move |response| {
                 if let Err(error) = response {
                     log::warn!("event=job_not_given_back key={key} cause=\"{error}\"");

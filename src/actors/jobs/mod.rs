@@ -6,6 +6,7 @@ pub mod job_return;
 pub mod polling;
 pub mod queue;
 pub mod streams;
+mod tenants;
 
 pub(crate) use handle::JobActor;
 pub use handle::Jobs;

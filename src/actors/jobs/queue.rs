@@ -57,6 +57,18 @@ impl DeliveryQueue {
         result
     }
 
+    /// Queues a delivery. If the call was cancelled or `capacity` deliveries are queued, the
+    /// delivery is dropped, which returns its jobs.
+    pub fn push(&self, delivery: JobDelivery, capacity: usize) {
+        let _rejected = self.update(|inner| {
+            if inner.cancelled || inner.deliveries.len() >= capacity {
+                return Some(delivery);
+            }
+            inner.deliveries.push_back(delivery);
+            None
+        });
+    }
+
     /// Takes the next delivery or the error; `None` once the call has ended.
     pub fn poll_next(&self, cx: &Context<'_>) -> Poll<Option<Result<JobDelivery, GatewayError>>> {
         let mut inner = self.lock();
@@ -131,13 +143,11 @@ impl JobCaller {
     /// Queues a delivery. If the call was cancelled or the queue is full, the delivery is dropped,
     /// which returns its jobs.
     pub fn send(&self, delivery: JobDelivery) {
-        let _rejected = self.queue.update(|inner| {
-            if inner.cancelled || inner.deliveries.len() >= self.capacity {
-                return Some(delivery);
-            }
-            inner.deliveries.push_back(delivery);
-            None
-        });
+        self.queue.push(delivery, self.capacity);
+    }
+
+    pub(super) fn queue(&self) -> &DeliveryQueue {
+        &self.queue
     }
 
     /// How many deliveries the queue holds.

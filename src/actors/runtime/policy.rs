@@ -25,5 +25,7 @@ pub const IDEMPOTENCY: Policy = ESSENTIAL;
 pub const MANAGEMENT: Policy = Policy::Always(RESTART);
 /// Policy of the fleet: commands do not need it.
 pub const FLEET: Policy = Policy::Always(RESTART);
+/// Policy of the timers of workers and job rules.
+pub const WORKERS: Policy = Policy::Always(RESTART);
 /// Policy of leader connections.
 pub const LEADER_CONNECTION: Policy = Policy::Always(RECONNECT);

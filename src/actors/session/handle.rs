@@ -27,12 +27,16 @@ use crate::jobs::queue::{DeliveryQueue, EndReason};
 use crate::paths::DataPath;
 use crate::runtime::mailbox::Mailbox;
 use crate::ticket::{Holder, ReplyTo, Responded, Ticket};
+use crate::workers::recorder::intended_outcome;
+use crate::workers::trace;
 use beegate_error::GatewayError;
 use beegate_metrics::connections::Connections;
 use beegate_model::{ActivateJobs, Command, DispatchInfo, Millis, Reply, StreamJobs};
-use beegate_request_log::Client;
+use beegate_request_log::{Client, current};
 use beegate_routing::IdempotencyKey;
+use beegate_routing::idempotency::Fingerprint;
 use beegate_routing::quota::Use;
+use beegate_routing::workers::{ClientRef, Mode, Presence, WorkerRef};
 
 /// A client's session. Cheap to clone, and usable from any thread.
 #[derive(Clone, Debug)]
@@ -121,18 +125,31 @@ impl SessionHandle {
     /// dispatched.
     pub async fn execute_traced(
         &self,
-        command: Command,
+        mut command: Command,
         tenant: Option<&str>,
     ) -> (Result<Reply, GatewayError>, DispatchInfo) {
+        self.store_trace_context(&mut command);
         let (_held, permits) = match self.admit(&command, tenant) {
             Ok(admitted) => admitted,
             Err(error) => return (Err(error), DispatchInfo::default()),
         };
         let (caller, response) = oneshot::channel();
+        let outcome = intended_outcome(&command);
         self.submit(command, permits, caller);
         // A ticket responds even when it is dropped, so a closed channel is a bug.
         let bug = GatewayError::ActorRestarted { actor: "gateway", partition: None };
-        response.await.unwrap_or((Err(bug), DispatchInfo::default()))
+        let (response, dispatch) = response.await.unwrap_or((Err(bug), DispatchInfo::default()));
+        if let Some(outcome) = outcome {
+            let shared = &self.path().shared;
+            shared.workers().finished(shared.group(), outcome, &response, &dispatch);
+        }
+        (response, dispatch)
+    }
+
+    fn store_trace_context(&self, command: &mut Command) {
+        if let Some(variable) = self.path().shared.workers().trace_variable() {
+            trace::store(variable, command);
+        }
     }
 
     /// Executes a creation at most once per idempotency key. Without `idempotency.enabled` the key
@@ -141,17 +158,22 @@ impl SessionHandle {
         &self,
         key: &[u8],
         principal: Option<&str>,
-        command: Command,
+        mut command: Command,
         tenant: Option<&str>,
     ) -> (Result<Reply, GatewayError>, DispatchInfo) {
         let creations = &self.path().creations;
         if !creations.is_enabled() {
             return self.execute_traced(command, tenant).await;
         }
+        // A retry has another trace context, and is still the same creation.
+        let fingerprint = Fingerprint::of(&command);
+        self.store_trace_context(&mut command);
         let admitted = IdempotencyKey::new(principal, key)
             .and_then(|key| Ok((key, self.admit(&command, tenant)?)));
         let response = match admitted {
-            Ok((key, (_held, permits))) => creations.create(key, command, permits).await,
+            Ok((key, (_held, permits))) => {
+                creations.create(key, fingerprint, command, permits).await
+            }
             Err(error) => Err(error),
         };
         let partition = response.as_ref().ok().map(|reply| reply.partition);
@@ -184,18 +206,49 @@ impl SessionHandle {
 
     /// Polls for jobs. The deliveries end when the poll is complete.
     #[must_use]
-    pub fn activate_jobs(&self, poll: ActivateJobs) -> JobDeliveries {
+    pub fn activate_jobs(&self, mut poll: ActivateJobs) -> JobDeliveries {
         let tenants = poll.tenant_ids.iter().map(String::as_str);
         let held = self.quota(QuotaUse::Work(Use::Call), tenants);
-        self.open_job_call(JobRequest::Poll(poll), held)
+        let presence = self.record(Mode::Polling, &poll.job_type, &poll.worker, &poll.tenant_ids);
+        trace::fetch(self.path().shared.workers().trace_variable(), &mut poll.fetch_variables);
+        self.open_job_call(JobRequest::Poll(poll), held, presence)
     }
 
     /// Opens a job stream.
     #[must_use]
-    pub fn stream_jobs(&self, stream: StreamJobs) -> JobDeliveries {
+    pub fn stream_jobs(&self, mut stream: StreamJobs) -> JobDeliveries {
         let tenants = stream.tenant_ids.iter().map(String::as_str);
         let held = self.quota(QuotaUse::Work(Use::Stream), tenants);
-        self.open_job_call(JobRequest::Stream(stream), held)
+        let StreamJobs { job_type, worker, tenant_ids, .. } = &stream;
+        let presence = self.record(Mode::Streaming, job_type, worker, tenant_ids);
+        trace::fetch(self.path().shared.workers().trace_variable(), &mut stream.fetch_variables);
+        self.open_job_call(JobRequest::Stream(stream), held, presence)
+    }
+
+    /// Lists the worker of a poll or stream.
+    fn record(
+        &self,
+        mode: Mode,
+        job_type: &str,
+        name: &str,
+        tenants: &[String],
+    ) -> Option<Presence> {
+        let (shared, info) = (&self.path().shared, &self.inner.state.info);
+        let worker = WorkerRef { physical_tenant: shared.group(), job_type, name };
+        let certificate = info.principal.as_ref().map(|principal| &*principal.name);
+        let peer = info.peer.map(|peer| peer.ip().to_canonical());
+        // A proxy sends the calls of several clients over one connection.
+        current(|call| {
+            let client = ClientRef {
+                mode,
+                frontend: info.frontend,
+                address: call.and_then(|call| call.forwarded_for).or(peer),
+                caller: self.caller.as_deref().or(certificate),
+                library: call.and_then(|call| call.user_agent()),
+                tenants,
+            };
+            shared.workers().opened(worker, client)
+        })
     }
 
     /// Admits a call that no broker receives. It counts against its caller's quota until the
@@ -236,6 +289,7 @@ impl SessionHandle {
         &self,
         request: JobRequest,
         held: Result<Held, GatewayError>,
+        presence: Option<Presence>,
     ) -> JobDeliveries {
         let (session, queue) = (Arc::clone(&self.inner), DeliveryQueue::default());
         let id = session.next_call.fetch_add(1, Relaxed);
@@ -257,7 +311,7 @@ impl SessionHandle {
                 Held::default()
             }
         };
-        JobDeliveries { session, id, queue, _held }
+        JobDeliveries { session, id, queue, presence, _held }
     }
 
     /// Admits a command. It holds the returned quota and permits until its response.
@@ -302,6 +356,7 @@ pub struct JobDeliveries {
     session: Arc<OpenSession>,
     id: CallId,
     queue: DeliveryQueue,
+    presence: Option<Presence>,
     _held: Held,
 }
 
@@ -339,5 +394,8 @@ impl Drop for JobDeliveries {
         // Not left to the actor: no job may be activated for this call from now on.
         self.queue.cancel(None);
         self.session.mailbox.send(Message::Ended(self.id));
+        if let Some(presence) = self.presence.take() {
+            presence.close(self.session.path.shared.clock().now());
+        }
     }
 }

@@ -97,6 +97,8 @@ pub(super) struct Facts<'a> {
     pub(super) memory_free: Option<f64>,
     /// Unreachable contact points, each with the reason.
     pub(super) unreachable: Vec<String>,
+    /// Whether the fleet's job rules are known.
+    pub(super) has_job_rules: bool,
 }
 
 /// The state of the delayed indicators, and the liveness thresholds.
@@ -279,6 +281,10 @@ impl Health {
                 report.status = Status::Down;
                 Some("the cluster configuration has not arrived yet".to_owned())
             }
+            _ if report.status.is_ok() && !facts.has_job_rules => {
+                report.status = Status::Down;
+                Some("the fleet's job rules have not arrived yet".to_owned())
+            }
             _ if report.status.is_ok() => None,
             Phase::Starting => Some("the gateway is starting".to_owned()),
             Phase::Announcing | Phase::Draining => Some("the gateway is shutting down".to_owned()),
@@ -330,7 +336,14 @@ mod tests {
 
     fn facts(view: &ClusterView, now: i64) -> Facts<'_> {
         let (phase, memory_free) = (Phase::Started, Some(0.5));
-        Facts { now: Millis(now), phase, view, memory_free, unreachable: Vec::new() }
+        Facts {
+            now: Millis(now),
+            phase,
+            view,
+            memory_free,
+            unreachable: Vec::new(),
+            has_job_rules: true,
+        }
     }
 
     #[test]
@@ -403,6 +416,8 @@ mod tests {
         );
         let healthy = view(&[Some(PartitionHealth::Healthy)]);
         assert_eq!(because(&facts(&healthy, 0)), "");
+        let without_rules = Facts { has_job_rules: false, ..facts(&healthy, 0) };
+        assert_eq!(because(&without_rules), "the fleet's job rules have not arrived yet");
         let unconfigured = ClusterView { awaits_configuration: true, ..healthy };
         assert_eq!(health.ready(&facts(&unconfigured, 0)).status, Status::Down);
         assert_eq!(

@@ -2,8 +2,8 @@
 //! cluster, and the monitoring port (9600) with health checks and metrics.
 //!
 //! They read the snapshots that actors publish and never wait for an actor. The exception is the
-//! management operations under `/actuator`, which have their own deadlines. `docs/admin.md`
-//! describes the JSON.
+//! management operations under `/actuator`, which have their own deadlines, as do the
+//! requests to other gateways about workers and job rules. `docs/admin.md` describes the JSON.
 
 mod access;
 mod actors;
@@ -17,6 +17,7 @@ mod fleet;
 mod gateway_metrics;
 mod health;
 mod job_streams;
+mod job_types;
 mod leaders;
 mod listen;
 mod loggers;
@@ -31,6 +32,7 @@ mod responses;
 mod sessions;
 mod tap;
 mod testing;
+mod workers;
 
 use std::io;
 use std::sync::Arc;
@@ -159,6 +161,9 @@ const INDEX: &[(&str, &str)] = &[
     ("/partitions", "each partition: leader, requests in flight, latency, errors"),
     ("/sessions", "client connections with their open requests, busiest first"),
     ("/sessions/{id}", "DELETE ends this session and closes its connection"),
+    ("/workers", "job types and their workers in the whole fleet: ?job_type=, ?scope=local"),
+    ("/job-types", "the pauses and limits of job types"),
+    ("/job-types/{type}/…", "POST pause or resume; PUT or DELETE limit: see docs/workers.md"),
     ("/quotas", "quota usage of clients and tenants, most refused first"),
     ("/cluster", "members, partitions and leaders, each with the age and source of the fact"),
     ("/cluster/gateways", "the fleet as clients discover it: ?client=, ?rack=, ?format=plain"),
@@ -186,6 +191,9 @@ async fn guarded(
 
 async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>) -> HttpResponse {
     let Admin { gateway, observations, slow_log, tap_payloads, overview, .. } = admin.as_ref();
+    if request.path().starts_with(job_types::PREFIX) {
+        return job_types::handle(&request, payload, gateway).await;
+    }
     let payload = match loggers::handle(&request, payload, true).await {
         Ok(response) => return response,
         Err(payload) => payload,
@@ -234,6 +242,8 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
         "/gateway" => json(&overview.snapshot(gateway)),
         "/partitions" => json(&partitions::all(gateway)),
         "/sessions" => json(&sessions::all(gateway)),
+        "/workers" => workers::all(&request, gateway).await,
+        "/job-types" => job_types::all(gateway),
         "/quotas" => json(&gateway.quotas()),
         "/requests/slow" => requests::slow(gateway, slow_log),
         "/cluster/gateways" => fleet::gateways(&request, &admin.fleet),

@@ -220,6 +220,7 @@ impl Monitoring {
             phase: self.lifecycle.phase(),
             view: &view,
             memory_free,
+            has_job_rules: self.gateway.workers().has_rules(),
             unreachable: match view.brokers.is_empty() {
                 true => self.gateway.unreachable_contact_points(),
                 false => Vec::new(),

@@ -163,7 +163,7 @@ impl Jobs {
     }
 
     /// Encodes one message per job. A job that is too large or cannot be converted to JSON is
-    /// rejected, and the broker leaves it to polls.
+    /// returned. A pushed one is left to polls; one that was polled for the stream loses a retry.
     fn write_pushed(&self, jobs: &[ActivatedJob], out: &mut Vec<u8>) -> (Vec<Returned>, String) {
         let (mut returned, mut reason) = (Vec::new(), String::new());
         for (index, job) in jobs.iter().enumerate() {
@@ -182,7 +182,7 @@ impl Jobs {
                 }
             };
             out.truncate(message);
-            returned.push(Returned::at_once(index));
+            returned.push(Returned { index, pause: OVERSIZED_PAUSE, fault: Some(reason.clone()) });
         }
         (returned, reason)
     }

@@ -24,3 +24,4 @@ pub(crate) mod rest;
 pub(crate) mod threads;
 pub(crate) mod tls;
 pub(crate) mod tracing;
+pub(crate) mod workers;

@@ -14,6 +14,7 @@ pub struct Tracing {
     pub parent_based: bool,
     pub service_name: String,
     pub resource_attributes: Vec<String>,
+    pub context_variable: String,
 }
 
 impl Tracing {

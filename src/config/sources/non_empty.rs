@@ -105,10 +105,13 @@ mod tests {
         "rest.tls.certificate_chain_file",
         "rest.tls.client_ca_file",
         "rest.tls.private_key_file",
+        "tracing.context_variable",
         "tracing.otlp_endpoint",
         "tracing.otlp_headers",
         "tracing.resource_attributes",
         "tracing.service_name",
+        "workers.limits",
+        "workers.paused",
     ];
 
     /// Whether the key's type (number, duration, size or boolean) already rejects an empty value.

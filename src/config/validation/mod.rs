@@ -24,6 +24,7 @@ impl Config {
         self.validate_limits(&mut errors);
         errors.extend(self.quotas.client_overrides().err());
         errors.extend(self.quotas.tenant_overrides().err());
+        errors.extend(self.workers.rules().err());
         self.validate_documents(&mut errors);
         self.validate_logs(&mut errors);
         self.validate_tls(&mut errors);

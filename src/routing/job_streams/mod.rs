@@ -71,6 +71,11 @@ impl JobStreams {
         self.next_id
     }
 
+    /// An id for a client that is not part of any stream.
+    pub fn unregistered_client(&mut self) -> ClientId {
+        ClientId(self.next())
+    }
+
     /// Adds a client to the stream with these parameters. `fresh` is the id to use for a new
     /// stream.
     pub fn open(

@@ -19,6 +19,8 @@
 //!   waits until its timeout, and fails only if a partition is still overloaded.
 //! - **A slow partition delays no other.** A poll queries a few partitions concurrently, and
 //!   continues without one that does not respond within a second. Late jobs are still delivered.
+//! - **Rules hold.** Every request passes the [`Gate`](crate::job_rules::Gate). Polls that it holds
+//!   back wait as if there were no jobs.
 //!
 //! Clients see the behaviour of command-api §4: every poll makes a pass over all partitions, a pass
 //! that finds jobs completes the poll, and the timeout starts after the first empty pass. The JVM

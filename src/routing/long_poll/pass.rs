@@ -5,6 +5,7 @@ use super::poll::{Poll, Request};
 use super::queue::{Clock, Queue, QueueKey};
 use super::scheduler::{LongPolls, RESPONSE_TIMEOUT};
 use super::types::{Output, Wait};
+use crate::job_rules::Admission;
 use beegate_model::{Millis, PartitionId};
 
 /// Maximum number of queues without polls that are retained for their partition state.
@@ -16,7 +17,7 @@ impl LongPolls {
         let Some(poll) = self.polls.get(&id) else { return };
         let overloaded = self.queues.get(&poll.queue).is_some_and(|queue| {
             let mut state = self.ring.iter().filter_map(|p| queue.partitions.get(p));
-            state.any(|state| state.is_exhausted())
+            queue.held_until <= now && state.any(|state| state.is_exhausted())
         });
         let wants_jobs = poll.remaining > 0 && poll.delivered == 0;
         let output = if overloaded && wants_jobs {
@@ -41,6 +42,9 @@ impl LongPolls {
         let clock = self.clock(now);
         let Some(poll) = self.polls.get_mut(&id) else { return false };
         let Some(queue) = self.queues.get_mut(&poll.queue) else { return false };
+        if poll.wait != Wait::Never && queue.held_until > now {
+            return false;
+        }
         let Some(partition) = next_eligible(poll, queue, &self.ring, clock) else {
             return false;
         };
@@ -55,11 +59,28 @@ impl LongPolls {
             let eligible = self.ring.iter().filter(|p| queue.is_eligible(**p, clock)).count();
             queue.parked.reserve(poll.params, eligible)
         };
+        let (key, wanted) = (&poll.queue, max_jobs.saturating_add(for_others));
+        let permit = match self.gate.admit(&key.job_type, &key.tenant_ids, wanted, now) {
+            Admission::Free => None,
+            Admission::Permit(permit) => {
+                queue.last_admitted = self.next_id;
+                Some(permit)
+            }
+            Admission::Wait(until) => {
+                queue.held_until = until;
+                queue.parked.release(poll.params, for_others);
+                poll.todo.push_front(partition);
+                return false;
+            }
+        };
+        let granted = permit.as_ref().map_or(wanted, |permit| permit.jobs);
+        let own = max_jobs.min(granted);
+        queue.parked.release(poll.params, for_others - (granted - own));
         poll.requests += 1;
-        poll.requested += max_jobs;
+        poll.requested += own;
         queue.state_mut(partition).in_flight += 1;
         queue.requests += 1;
-        let max_jobs = max_jobs.saturating_add(for_others);
+        let (max_jobs, for_others) = (granted, granted - own);
         let request = Request {
             queue: poll.queue.clone(),
             poll: id,
@@ -70,6 +91,7 @@ impl LongPolls {
             epoch: queue.epoch_of(partition),
             at: now,
             overdue: false,
+            permit,
         };
         let activation = ActivationId(self.next());
         self.requests.insert(activation, request);

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use super::ids::PollId;
 use super::queue::QueueKey;
 use super::types::Wait;
+use crate::job_rules::Permit;
 use beegate_model::{Millis, PartitionId};
 
 /// Maximum number of concurrent requests for one poll.
@@ -91,6 +92,8 @@ pub(super) struct Request {
     pub(super) at: Millis,
     /// Whether its poll has stopped waiting for it. Its jobs are still delivered.
     pub(super) overdue: bool,
+    /// Its bounds, if a rule applies.
+    pub(super) permit: Option<Box<Permit>>,
 }
 
 #[cfg(test)]

@@ -54,6 +54,14 @@ pub(super) struct Clock {
 pub(super) struct EmptyResponse {
     pub(super) epoch: u64,
     pub(super) sent_at: Millis,
+    /// When a tenant that a rule excluded from the request may be requested again.
+    pub(super) complete_at: Millis,
+}
+
+impl EmptyResponse {
+    fn trusted_until(self, probe: Millis) -> Millis {
+        (self.sent_at + probe).min(self.complete_at)
+    }
 }
 
 /// The state of one partition for this queue.
@@ -123,6 +131,10 @@ pub(super) struct Queue {
     pub(super) wake_at: Option<Millis>,
     /// Last time a poll used it.
     pub(super) used_at: Millis,
+    /// Until this time, a pause or a limit admits no request.
+    pub(super) held_until: Millis,
+    /// The last request that a limit admitted, so that the queues under one limit take turns.
+    pub(super) last_admitted: u64,
 }
 
 impl Queue {
@@ -136,7 +148,7 @@ impl Queue {
         let state = self.partitions.get(&partition).and_then(|state| state.empty);
         state.is_some_and(|e| {
             let is_stale = e.epoch != self.epoch_of(partition);
-            !is_stale && e.sent_at >= since && clock.now < e.sent_at + clock.probe
+            !is_stale && e.sent_at >= since && clock.now < e.trusted_until(clock.probe)
         })
     }
 
@@ -148,7 +160,8 @@ impl Queue {
     /// Whether a waiting poll should query the partition now.
     pub(super) fn is_eligible(&self, partition: PartitionId, clock: Clock) -> bool {
         let state = self.partitions.get(&partition).copied().unwrap_or_default();
-        !state.is_busy()
+        self.held_until <= clock.now
+            && !state.is_busy()
             && state.retry_at <= clock.now
             && !self.is_empty(partition, Millis(i64::MIN), clock)
     }
@@ -169,9 +182,9 @@ impl Queue {
         let times = ring.iter().filter_map(|partition| {
             let state = self.partitions.get(partition).filter(|state| state.in_flight == 0)?;
             let empty = state.empty.filter(|e| e.epoch == self.epoch_of(*partition));
-            let trusted_until = empty.map_or(Millis(i64::MIN), |e| e.sent_at + probe);
+            let trusted_until = empty.map_or(Millis(i64::MIN), |e| e.trusted_until(probe));
             Some(trusted_until.max(state.retry_at))
         });
-        times.min()
+        times.min().map(|at| at.max(self.held_until)).filter(|at| at.0 < i64::MAX)
     }
 }

@@ -1,11 +1,13 @@
 //! The scheduler's inputs and timers.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::ids::{ActivationId, PollId};
 use super::poll::{Poll, Request};
 use super::queue::{Clock, EmptyResponse, PartitionState, Queue, QueueKey};
 use super::types::{NewPoll, Output, PartitionResponse, Settings, Share};
+use crate::job_rules::{Gate, Permit};
 use beegate_model::{Millis, PartitionId};
 
 /// Extra time that a timed-out poll waits for a response in flight.
@@ -37,7 +39,8 @@ pub struct LongPolls {
     pub(super) request_timers: BTreeSet<(Millis, ActivationId)>,
     pub(super) wakes: BTreeSet<(Millis, QueueKey)>,
     pub(super) idle: usize,
-    next_id: u64,
+    pub(super) gate: Arc<Gate>,
+    pub(super) next_id: u64,
 }
 
 impl LongPolls {
@@ -60,6 +63,7 @@ impl LongPolls {
             request_timers: BTreeSet::new(),
             wakes: BTreeSet::new(),
             idle: 0,
+            gate: Arc::default(),
             next_id: id,
         }
     }
@@ -67,6 +71,26 @@ impl LongPolls {
     /// Changes the settings for future polls and requests.
     pub fn set_settings(&mut self, settings: Settings) {
         self.settings = settings;
+    }
+
+    /// Applies new rules. Earlier empty responses are discarded, because their requests may have
+    /// left out a tenant.
+    pub fn set_gate(&mut self, gate: Arc<Gate>, now: Millis, out: &mut Vec<Output>) {
+        self.gate = gate;
+        for queue in self.queues.values_mut() {
+            queue.held_until = Millis(0);
+            queue.epoch += 1;
+        }
+        let keys: Vec<QueueKey> = self.queues.keys().cloned().collect();
+        for key in keys {
+            self.wake(&key, now, out);
+        }
+    }
+
+    /// The permit of a request that a rule applies to. It may restrict the request's tenants, and
+    /// must be charged for each job before [`LongPolls::responded`].
+    pub fn permit(&mut self, request: ActivationId) -> Option<&mut Permit> {
+        self.requests.get_mut(&request)?.permit.as_deref_mut()
     }
 
     /// Number of open polls.
@@ -210,8 +234,10 @@ impl LongPolls {
         now: Millis,
         out: &mut Vec<Output>,
     ) -> Vec<Share> {
-        let Some(request) = self.take_request(request) else { return Vec::new() };
+        let Some(mut request) = self.take_request(request) else { return Vec::new() };
         self.record_response(&request, response, now);
+        // Unused tokens must be back before the next request.
+        request.permit = None;
         let alive = self.polls.contains_key(&request.poll);
         let shares = match response {
             PartitionResponse::Jobs { count, truncated } if count > 0 => {
@@ -260,6 +286,10 @@ impl LongPolls {
         let repeated = self.polls.get(&request.poll).map_or(0, |poll| poll.empty_truncations);
         let Some(queue) = self.queues.get_mut(&request.queue) else { return };
         queue.requests = queue.requests.saturating_sub(1);
+        let complete_at = request.permit.as_ref().map_or(Millis(i64::MAX), |it| it.complete_at);
+        if request.permit.is_some() {
+            queue.held_until = Millis(0);
+        }
         let state = queue.state_mut(request.partition);
         match response {
             PartitionResponse::Jobs { count, truncated } => {
@@ -270,8 +300,11 @@ impl LongPolls {
                 let full = count > 0 && (truncated || count >= requested);
                 state.full_responses =
                     if full { state.full_responses.saturating_add(1) } else { 0 };
-                state.empty = (!full && !truncated)
-                    .then_some(EmptyResponse { epoch: request.epoch, sent_at: request.at });
+                state.empty = (!full && !truncated).then_some(EmptyResponse {
+                    epoch: request.epoch,
+                    sent_at: request.at,
+                    complete_at,
+                });
                 if truncated && count == 0 && repeated >= MAX_EMPTY_TRUNCATIONS {
                     state.failed(false, now);
                 }
@@ -435,13 +468,25 @@ impl LongPolls {
             self.request_timers.remove(&(at, id));
             self.overdue(id, now, out);
         }
-        while let Some((at, key)) = self.wakes.first().filter(|(at, _)| *at <= now).cloned() {
-            self.wakes.remove(&(at, key.clone()));
+        while self.wakes.first().is_some_and(|(at, _)| *at <= now) {
+            for key in self.take_due_queues(now) {
+                self.wake(&key, now, out);
+            }
+        }
+    }
+
+    /// The queues whose timer is due, starting with the one that a limit admitted least recently.
+    fn take_due_queues(&mut self, now: Millis) -> Vec<QueueKey> {
+        let mut due = Vec::new();
+        while self.wakes.first().is_some_and(|(at, _)| *at <= now) {
+            let Some((_, key)) = self.wakes.pop_first() else { break };
             if let Some(queue) = self.queues.get_mut(&key) {
                 queue.wake_at = None;
+                due.push((queue.last_admitted, key));
             }
-            self.wake(&key, now, out);
         }
+        due.sort_by_key(|(last_admitted, _)| *last_admitted);
+        due.into_iter().map(|(_, key)| key).collect()
     }
 
     /// Continues the poll without this response, so that a slow partition delays no other.

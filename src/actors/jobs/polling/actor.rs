@@ -6,17 +6,19 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use actix::{Actor, Context, Handler, Supervised};
 
-use super::batch::{command, is_exhausted, poll_params, read};
+use super::batch::{command, is_exhausted, poll_params, read, restricted};
 use super::gauges::Gauges;
 use super::wait::wait;
 use crate::jobs::delivery::{ActivatedJob, Delivered, JobDelivery};
 use crate::jobs::job_return::{JobReturn, JobReturner, NOT_SENT, ReturnReason};
 use crate::jobs::queue::{CallerLeft, JobCaller};
+use crate::jobs::tenants;
 use crate::runtime::alarm::Alarm;
 use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::shared::{Retire, Shared, ViewChanged};
 use crate::submitter::Submitter;
 use crate::ticket::{CommandResult, ReplyTo};
+use crate::workers::rules::GateChanged;
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_metrics::polls::{WaitingPolls, Waits};
@@ -25,7 +27,9 @@ use beegate_model::{
 };
 use beegate_routing::long_poll::{
     ActivationId, LongPolls, NewPoll, Output, PartitionResponse, PollId, QueueKey, Settings, Share,
+    Wait,
 };
+use beegate_routing::workers::WorkerRef;
 use beegate_runtime::clock::whole_millis;
 use beegate_wire::Address;
 
@@ -42,8 +46,8 @@ const INCARNATION_SHIFT: u32 = 48;
 pub struct Activate {
     /// The request.
     pub poll: ActivateJobs,
-    /// The data thread of its client.
-    pub thread: usize,
+    /// The data thread of its client; `None` if it polls on behalf of a job stream.
+    pub thread: Option<usize>,
     /// Receives the jobs.
     pub caller: JobCaller,
 }
@@ -155,7 +159,9 @@ impl JobActivation {
             alarm: Alarm::default(),
             parts,
         };
-        let activations = actor.update_partitions();
+        let (mut activations, shared) = (actor.update_partitions(), &actor.parts.shared);
+        let (gate, now) = (shared.job_rules().gate(shared.group()), shared.clock().now());
+        actor.polls.set_gate(gate, now, &mut activations);
         debug_assert!(activations.is_empty(), "nothing is activated without polls");
         actor
     }
@@ -207,9 +213,13 @@ impl JobActivation {
             return out;
         }
         let config = self.parts.shared.config();
-        let queue = QueueKey::new(&request.job_type, &request.tenant_ids)
-            .for_caller(&request.authorization);
-        let wait = wait(&config.long_polling, request.request_timeout_ms);
+        let ActivateJobs { tenant_ids, extra_properties, authorization, .. } = &request;
+        let tenants = tenants::effective(tenant_ids, extra_properties, authorization);
+        let queue = QueueKey::new(&request.job_type, &tenants).for_caller(authorization);
+        let (thread, wait) = match thread {
+            Some(thread) => (thread, wait(&config.long_polling, request.request_timeout_ms)),
+            None => (self.parts.thread, Wait::For(Millis(request.request_timeout_ms))),
+        };
         let new =
             NewPoll { queue, params: poll_params(&request), max_jobs: request.max_jobs, wait };
         match self.polls.arrive(new, self.now(), &mut out) {
@@ -255,7 +265,11 @@ impl JobActivation {
                 match open {
                     Some(open) => {
                         let thread = thread.unwrap_or(open.thread);
-                        self.activate(activation, poll, &open.request, partition, max_jobs, thread);
+                        let tenants =
+                            self.polls.permit(activation).and_then(|it| it.tenants.take());
+                        let restricted = tenants.map(|tenants| restricted(&open.request, tenants));
+                        let request = restricted.as_ref().unwrap_or(&open.request);
+                        self.activate(activation, poll, request, partition, max_jobs, thread);
                     }
                     None => self.withdraw(activation, poll, out),
                 }
@@ -330,6 +344,9 @@ impl JobActivation {
         match outcome {
             Ok((mut jobs, truncated)) => {
                 jobs.why = ReturnReason::NotSent;
+                if let Some(permit) = self.polls.permit(activation) {
+                    jobs.jobs.iter().for_each(|job| permit.charge(&job.record.tenant_id));
+                }
                 let response = PartitionResponse::Jobs { count: jobs.jobs.len(), truncated };
                 let shares = self.polls.responded(activation, response, now, &mut out);
                 self.distribute(jobs, &shares);
@@ -414,6 +431,9 @@ impl JobActivation {
 
 /// Sends jobs to the client of a poll.
 fn deliver(parts: &Arc<ActivationParts>, poll: PollId, open: &mut Open, jobs: Vec<ActivatedJob>) {
+    let ActivateJobs { job_type, worker: name, timeout_ms, .. } = &open.request;
+    let worker = WorkerRef { physical_tenant: parts.shared.group(), job_type, name };
+    parts.shared.workers().activated(worker, &jobs, *timeout_ms);
     let returns: Arc<[JobReturn]> = jobs.iter().map(JobReturn::from).collect();
     let (parts, mailbox) = (parts.clone(), parts.mailbox.clone());
     let on_unconfirmed = parts.returner.on_unconfirmed(returns.clone());
@@ -501,6 +521,7 @@ impl Handler<Mail<JobsAvailable>> for JobActivation {
     fn handle(&mut self, mail: Mail<JobsAvailable>, context: &mut Self::Context) {
         let JobsAvailable { job_type, sender } = mail.open();
         self.parts.gauges.notifications.fetch_add(1, Relaxed);
+        self.parts.shared.workers().announced(self.parts.shared.group(), &job_type);
         let mut out = Vec::new();
         self.polls.notified(&job_type, &self.led_by(&sender), self.now(), &mut out);
         self.perform(out, context);
@@ -513,6 +534,16 @@ impl Handler<Mail<ViewChanged>> for JobActivation {
     fn handle(&mut self, mail: Mail<ViewChanged>, context: &mut Self::Context) {
         let ViewChanged = mail.open();
         let out = self.update_partitions();
+        self.perform(out, context);
+    }
+}
+
+impl Handler<Mail<GateChanged>> for JobActivation {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<GateChanged>, context: &mut Self::Context) {
+        let (GateChanged(gate), mut out) = (mail.open(), Vec::new());
+        self.polls.set_gate(gate, self.now(), &mut out);
         self.perform(out, context);
     }
 }

@@ -5,6 +5,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use bytes::Bytes;
 
 use crate::jobs::delivery::ActivatedJob;
+use crate::jobs::tenants::TENANT_FILTER;
 use beegate_error::GatewayError;
 use beegate_model::{ActivateJobs, Authorization, ErrorCode, Key, Reply};
 use beegate_wire::record::{JobBatchRecord, Record as _, with_properties};
@@ -31,6 +32,13 @@ pub(super) fn command(request: &ActivateJobs, max_jobs: i32) -> (Bytes, Authoriz
     };
     let record = with_properties(&record.to_bytes(), &request.extra_properties).expect("a record");
     (record, request.authorization.clone())
+}
+
+/// The request for only these tenants.
+pub(super) fn restricted(request: &ActivateJobs, tenant_ids: Vec<String>) -> ActivateJobs {
+    let mut request = ActivateJobs { tenant_ids, ..request.clone() };
+    request.extra_properties.retain(|(name, _)| *name != TENANT_FILTER);
+    request
 }
 
 /// A hash that is equal for polls that may receive each other's jobs.

@@ -4,9 +4,10 @@
 
 use std::sync::Arc;
 
-use super::actor::{ActivationParts, JobActivation, KIND, Reconfigured};
+use super::actor::{Activate, ActivationParts, JobActivation, KIND, Reconfigured};
 use super::gauges::{Gauges, Totals};
 use crate::jobs::job_return::JobReturner;
+use crate::jobs::queue::{DeliveryQueue, JobCaller};
 use crate::runtime::cell::Observe;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::policy::JOB_ACTIVATION;
@@ -15,6 +16,10 @@ use crate::runtime::supervise;
 use crate::shared::{Shared, ViewChanged};
 use crate::submitter::Submitter;
 use beegate_metrics::polls::WaitingPolls;
+use beegate_model::ActivateJobs;
+
+/// How many deliveries of a poll may wait for its client.
+const POLL_CAPACITY: usize = 16;
 
 /// The mailboxes of the job activation actors. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -60,7 +65,24 @@ impl Shards {
         shared.on_view(move |_| followers.all().for_each(|one| one.send(ViewChanged)));
         let followers = shards.clone();
         shared.on_config(move |_| followers.all().for_each(|one| one.send(Reconfigured)));
+        let followers = shards.clone();
+        shared.job_rules().subscribe(shared.group(), move |changed| {
+            followers.all().for_each(|one| one.send(changed.clone()));
+        });
         shards
+    }
+
+    /// Starts a poll for a client on this data thread, or without one on behalf of a job stream.
+    /// Returns the actor that serves it.
+    pub(crate) fn activate(
+        &self,
+        poll: ActivateJobs,
+        thread: Option<usize>,
+        queue: DeliveryQueue,
+    ) -> &Mailbox<JobActivation> {
+        let actor = self.of(&poll.job_type);
+        actor.send(Activate { poll, thread, caller: JobCaller::new(queue, POLL_CAPACITY, KIND) });
+        actor
     }
 
     /// The actor that owns this job type.

@@ -11,18 +11,23 @@ use rand::RngExt as _;
 use uuid::Uuid;
 
 use super::delivery::{Pushed, delivery};
-use super::ids::fresh_id;
+use super::feed::Feed;
 use super::messages::{REMOVE, REMOVE_ALL, blocked, encoded, failure, gone};
+use crate::jobs::delivery::ActivatedJob;
 use crate::jobs::job_return::{JobReturn, JobReturner, NOT_SENT, ReturnReason};
+use crate::jobs::polling;
 use crate::jobs::queue::{CallerLeft, JobCaller};
 use crate::runtime::alarm::Alarm;
 use crate::runtime::counter::Counted;
 use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::shared::{BrokerEvent, Retire, Shared};
+use crate::workers::rules::GateChanged;
 use beegate_error::GatewayError;
-use beegate_model::{BrokerId, MemberId, Millis, Release, StreamErrorCode, StreamJobs};
+use beegate_model::{BrokerId, Key, MemberId, Millis, Release, StreamErrorCode, StreamJobs};
 use beegate_net::{Messenger, Responder};
-use beegate_routing::job_streams::{ClientId, Effect, JobStreams, PushId, Routed, Window};
+use beegate_routing::job_rules::Gate;
+use beegate_routing::job_streams::{ClientId, Effect, JobStreams, PushId, Routed};
+use beegate_routing::workers::WorkerRef;
 use beegate_runtime::random;
 use beegate_wire::Address;
 use beegate_wire::record::JobPush;
@@ -85,6 +90,15 @@ struct Settled {
     returns: JobReturn,
 }
 
+/// A client of a job stream.
+pub(super) struct Client {
+    pub(super) stream: StreamJobs,
+    pub(super) caller: JobCaller,
+    /// Whether brokers push jobs to it, which they do unless a rule covers it.
+    pub(super) pushed: bool,
+    pub(super) feed: Option<Feed>,
+}
+
 /// An actor's last published status.
 pub(super) type Published = Arc<ArcSwap<serde_json::Value>>;
 
@@ -97,6 +111,7 @@ pub(super) struct JobStreamParts {
     pub(super) shared: Shared,
     pub(super) messenger: Messenger,
     pub(super) returner: JobReturner,
+    pub(super) polls: polling::Shards,
     pub(super) observed: Published,
     pub(super) incarnations: Arc<AtomicU64>,
     /// The number of clients of all actors.
@@ -116,7 +131,8 @@ pub(super) struct Ending {
 pub struct JobStreamActor {
     pub(super) parts: JobStreamParts,
     pub(super) streams: JobStreams,
-    pub(super) clients: BTreeMap<ClientId, JobCaller>,
+    pub(super) clients: BTreeMap<ClientId, Box<Client>>,
+    pub(super) gate: Arc<Gate>,
     /// One guard per client, counting it in `open`.
     pub(super) counted: Vec<Counted>,
     /// Jobs that wait for a client. If none becomes free, the push is rejected.
@@ -149,6 +165,7 @@ impl JobStreamActor {
         let incarnation = parts.incarnations.fetch_add(1, Relaxed);
         let waiting_bytes = Arc::clone(&parts.waiting_bytes);
         let mut actor = Self {
+            gate: parts.shared.job_rules().gate(parts.shared.group()),
             parts,
             streams: JobStreams::with_ids_from(incarnation << INCARNATION_SHIFT)
                 .sharing(waiting_bytes),
@@ -189,8 +206,7 @@ impl JobStreamActor {
     }
 
     fn open(&mut self, open: Open) -> Vec<Effect> {
-        let limits = self.parts.shared.config().limits.clone();
-        let limit = limits.job_streams;
+        let limit = self.parts.shared.config().limits.job_streams;
         let Some(counted) = Counted::count_up_to(&self.parts.open, limit as u64) else {
             open.caller.fail(GatewayError::Overloaded {
                 limit: "limits.job_streams",
@@ -200,14 +216,8 @@ impl JobStreamActor {
         };
         self.counted.push(counted);
         let mut out = Vec::new();
-        let client = self.streams.open(
-            open.stream,
-            fresh_id(self.parts.shared.group(), self.parts.shard),
-            Window { jobs: open.caller.capacity(), bytes: limits.pushed_bytes },
-            self.now(),
-            &mut out,
-        );
-        self.clients.insert(client, open.caller);
+        let Open { stream, caller } = open;
+        self.add_client(Client { stream, caller, pushed: false, feed: None }, &mut out);
         out
     }
 
@@ -293,11 +303,16 @@ impl JobStreamActor {
     fn deliver(&self, client: ClientId, push: PushId, job: JobPush) {
         let mailbox = self.parts.mailbox.clone();
         let settle = move |taken, returns| mailbox.send(Settled { push, client, taken, returns });
-        let delivery = delivery(job, &self.parts.returner, settle);
-        match self.clients.get(&client) {
-            Some(caller) => caller.send(delivery),
-            None => drop(delivery),
-        }
+        let job = ActivatedJob { key: Key(job.key), record: job.record };
+        let Some(client) = self.clients.get(&client) else {
+            return drop(delivery(job, &self.parts.returner, settle));
+        };
+        let (shared, stream) = (&self.parts.shared, &client.stream);
+        let (job_type, name) = (stream.job_type.as_str(), stream.worker.as_str());
+        let worker = WorkerRef { physical_tenant: shared.group(), job_type, name };
+        shared.workers().activated(worker, std::slice::from_ref(&job), stream.timeout_ms);
+        // The window bounds the pushes; polled deliveries in the queue must not displace them.
+        client.caller.queue().push(delivery(job, &self.parts.returner, settle), usize::MAX);
     }
 
     fn settled(&mut self, settled: Settled) -> Vec<Effect> {
@@ -306,10 +321,13 @@ impl JobStreamActor {
         let broker_waits = self.streams.settled(push, taken, self.now(), &mut out);
         if !taken {
             match self.responders.remove(&push).filter(|_| broker_waits) {
-                Some(responder) => responder.reply(gone()),
+                Some(responder) => {
+                    self.parts.shared.workers().returned(returns.key());
+                    responder.reply(gone());
+                }
                 None => self.parts.returner.jobs(ReturnReason::NotSent, [returns], NOT_SENT),
             }
-            if self.clients.get(&client).is_some_and(JobCaller::is_gone) {
+            if self.clients.get(&client).is_some_and(|client| client.caller.is_gone()) {
                 self.close(client, &mut out);
             }
         }
@@ -349,7 +367,7 @@ impl JobStreamActor {
         let mut out = self.join_discovered(now);
         if now >= self.next_sweep && std::mem::take(&mut self.callers_left) {
             self.next_sweep = now + SWEEP;
-            let gone = self.clients.iter().filter(|(_, caller)| caller.is_gone());
+            let gone = self.clients.iter().filter(|(_, client)| client.caller.is_gone());
             let gone: Vec<ClientId> = gone.map(|(client, _)| *client).collect();
             for client in gone {
                 self.close(client, &mut out);
@@ -368,8 +386,8 @@ impl JobStreamActor {
         ending.next = now + Millis(random::rng().random_range(pause / 2..pause * 3 / 2));
         let last: Vec<ClientId> = self.clients.keys().take(ending.batch).copied().collect();
         for client in last {
-            if let Some(caller) = self.clients.remove(&client) {
-                caller.complete();
+            if let Some(client) = self.clients.remove(&client) {
+                client.caller.complete();
             }
             self.close(client, out);
         }
@@ -480,6 +498,17 @@ impl Handler<Mail<Readiness>> for JobStreamActor {
     fn handle(&mut self, mail: Mail<Readiness>, context: &mut Self::Context) {
         let effects = self.follow(mail.open());
         self.finish(effects, context);
+    }
+}
+
+impl Handler<Mail<GateChanged>> for JobStreamActor {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<GateChanged>, context: &mut Self::Context) {
+        let (GateChanged(gate), mut out) = (mail.open(), Vec::new());
+        self.gate = gate;
+        self.apply_gate(&mut out);
+        self.finish(out, context);
     }
 }
 

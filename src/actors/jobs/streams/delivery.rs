@@ -4,7 +4,6 @@ use uuid::Uuid;
 
 use crate::jobs::delivery::{ActivatedJob, Delivered, JobDelivery};
 use crate::jobs::job_return::{JobReturn, JobReturner};
-use beegate_model::Key;
 use beegate_net::Responder;
 use beegate_wire::record::JobPush;
 
@@ -21,11 +20,10 @@ pub(super) struct Pushed {
 /// `settle` is called once, with whether the client's transport accepted the job and with what is
 /// needed to return it.
 pub(super) fn delivery(
-    job: JobPush,
+    job: ActivatedJob,
     returner: &JobReturner,
     settle: impl FnOnce(bool, JobReturn) + Send + 'static,
 ) -> JobDelivery {
-    let job = ActivatedJob { key: Key(job.key), record: job.record };
     let returns = JobReturn::from(&job);
     let on_unconfirmed = returner.on_unconfirmed([returns.clone()].into());
     let on_delivered = move |delivered| {

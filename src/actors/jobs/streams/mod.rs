@@ -9,7 +9,9 @@
 
 mod actor;
 mod brokers;
+mod clients;
 mod delivery;
+mod feed;
 mod ids;
 mod messages;
 mod shards;

@@ -14,6 +14,7 @@ use super::ids::shard_of;
 use super::messages::failure;
 use super::status::Totals;
 use crate::jobs::job_return::JobReturner;
+use crate::jobs::polling;
 use crate::runtime::cell::Observe;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::policy::JOB_ACTIVATION;
@@ -36,7 +37,12 @@ pub struct Shards {
 impl Shards {
     /// Starts the actors.
     #[must_use]
-    pub fn start(shared: &Shared, messenger: &Messenger, returner: &JobReturner) -> Self {
+    pub fn start(
+        shared: &Shared,
+        messenger: &Messenger,
+        returner: &JobReturner,
+        polls: &polling::Shards,
+    ) -> Self {
         let executors = shared.spawner().cluster();
         let published: Vec<Published> = executors.iter().map(|_| Arc::default()).collect();
         let (open, waiting_bytes) = (Arc::default(), Arc::default());
@@ -46,7 +52,7 @@ impl Shards {
             let (shared, messenger, returner) =
                 (shared.clone(), messenger.clone(), returner.unshared());
             let (observed, open) = (Arc::clone(&published[shard]), Arc::clone(&open));
-            let waiting_bytes = Arc::clone(&waiting_bytes);
+            let (waiting_bytes, polls) = (Arc::clone(&waiting_bytes), polls.clone());
             supervise::start(&executors[shard], cell, supervision, move |mailbox| {
                 let incarnations = Arc::default();
                 JobStreamActor::new(JobStreamParts {
@@ -56,6 +62,7 @@ impl Shards {
                     shared,
                     messenger,
                     returner,
+                    polls,
                     observed,
                     incarnations,
                     open,
@@ -68,6 +75,10 @@ impl Shards {
         let first = start(0, actors.clone(), Arc::new(Totals(published.clone())));
         actors.insert(0, first.clone());
         shared.on_broker(move |event| first.send(event.clone()));
+        let followers = actors.clone();
+        shared.job_rules().subscribe(shared.group(), move |changed| {
+            followers.iter().for_each(|one| one.send(changed.clone()));
+        });
         Self { actors: actors.into(), open }
     }
 

@@ -56,6 +56,17 @@ impl JobStreamActor {
                 "confirmed_by": self.streams.confirmed_by(id).map(MemberId::to_string).collect::<Vec<_>>(),
             })
         });
+        let polled =
+            self.clients.iter().filter(|(_, client)| !client.pushed).map(|(id, client)| {
+                let shape = &client.stream;
+                json!({
+                    "id": uuid::Uuid::from_u64_pair(self.parts.shard as u64, id.0).to_string(),
+                    "type": shape.job_type, "worker": shape.worker, "clients": 1, "brokers": 0,
+                    "timeout_ms": shape.timeout_ms, "fetch_variables": shape.fetch_variables,
+                    "tenants": shape.tenant_ids, "confirmed_by": [], "polled": true,
+                })
+            });
+        let streams = streams.chain(polled).take(LISTED_MAX);
         self.parts.observed.store(Arc::new(json!({
             "streams": self.streams.len(),
             "clients": self.clients.len(),

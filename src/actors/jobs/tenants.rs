@@ -1,0 +1,26 @@
+//! The tenants whose jobs a poll or stream may get, for the job rules.
+
+use std::borrow::Cow;
+
+use bytes::Bytes;
+
+use beegate_model::{ANY_TENANT, Authorization, Release};
+use beegate_wire::record::AuthInfo;
+
+/// The property that makes brokers use all tenants of the caller in place of the requested ones.
+pub(super) const TENANT_FILTER: &str = "tenantFilter";
+
+/// The requested tenants, or with a tenant filter those of the caller; [`ANY_TENANT`] if only the
+/// brokers know them.
+pub(super) fn effective<'a>(
+    requested: &'a [String],
+    properties: &[(&str, Bytes)],
+    caller: &Authorization,
+) -> Cow<'a, [String]> {
+    if !properties.iter().any(|(name, _)| *name == TENANT_FILTER) {
+        return requested.into();
+    }
+    let assigned = AuthInfo::parse(caller.for_release(Release::NEWEST)).and_then(|it| it.tenants());
+    let assigned = assigned.ok().filter(|tenants| !tenants.is_empty());
+    assigned.unwrap_or_else(|| vec![ANY_TENANT.to_owned()]).into()
+}

@@ -1,0 +1,141 @@
+//! The admin port's handle to the workers and job rules of the fleet.
+
+use std::sync::Arc;
+
+use futures::future::join_all;
+
+use super::actor::{self, Changed, WorkersActor};
+use super::metrics::Metrics;
+use super::peers::{PeerError, Peers};
+use super::rules::rule;
+use crate::fleet::FleetHandle;
+use crate::runtime::mailbox::Mailbox;
+use crate::shared::Shared;
+use beegate_config::JobRule;
+use beegate_fleet::FleetMember;
+use beegate_net::{Handlers, Messenger};
+use beegate_routing::job_rules::{Rule, Source, TooManyRules};
+use beegate_routing::workers::Report;
+
+/// Reads workers and changes rules. Cheap to clone; never waits for an actor.
+#[derive(Clone, Debug)]
+pub struct Workers {
+    shared: Shared,
+    peers: Peers,
+    actor: Mailbox<WorkersActor>,
+}
+
+/// How a gateway of the fleet responded.
+#[derive(Clone, Debug)]
+pub struct MemberOutcome {
+    /// Its name.
+    pub member_id: String,
+    /// Whether it is this gateway.
+    pub own: bool,
+    /// Why it gave no usable response.
+    pub error: Option<String>,
+}
+
+/// An operator's change to a rule.
+#[derive(Clone, Debug)]
+pub struct RuleRequest {
+    /// The rule. For a removal, only its names and whether it has a rate matter.
+    pub rule: JobRule,
+    /// Whether to remove the rule instead of setting it.
+    pub remove: bool,
+    /// The operator's address.
+    pub by: Option<String>,
+    /// The operator's note.
+    pub reason: Option<String>,
+}
+
+impl MemberOutcome {
+    fn of(member: FleetMember, error: Option<&PeerError>) -> Self {
+        let (member_id, error) = (member.announcement.member_id, error.map(PeerError::to_string));
+        Self { member_id, own: false, error }
+    }
+}
+
+impl Workers {
+    /// Starts the actor.
+    pub(crate) fn start(shared: &Shared, messenger: Messenger, fleet: FleetHandle) -> Self {
+        let mut changes = fleet.changes();
+        let peers = Peers::new(shared.clone(), messenger, fleet);
+        let actor = actor::start(shared, &peers);
+        let mailbox = actor.clone();
+        shared.workers().on_observations(move || mailbox.send(Changed::Observations));
+        let mailbox = actor.clone();
+        shared.on_config(move |_| mailbox.send(Changed::Rules));
+        let mailbox = actor.clone();
+        shared.spawner().control().spawn(move || async move {
+            while changes.changed().await.is_ok() {
+                mailbox.send(Changed::Rules);
+            }
+        });
+        let (workers, rules) = (Arc::clone(shared.workers()), Arc::clone(shared.job_rules()));
+        shared.metrics().add(Arc::new(Metrics { workers, rules }));
+        Self { shared: shared.clone(), peers, actor }
+    }
+
+    /// Registers the handlers for requests of other gateways.
+    pub(crate) fn register(&self, handlers: &mut Handlers) {
+        let actor = self.actor.clone();
+        self.peers.register(handlers, move || actor.send(Changed::Rules));
+    }
+
+    fn own_outcome(&self) -> MemberOutcome {
+        let member_id = self.peers.own_name().unwrap_or_default();
+        MemberOutcome { member_id, own: true, error: None }
+    }
+
+    /// The workers of the fleet or of this gateway alone, and the gateways that were asked.
+    pub async fn report(&self, whole_fleet: bool) -> (Report, Vec<MemberOutcome>) {
+        let members = if whole_fleet { self.peers.others() } else { Vec::new() };
+        let responses = join_all(members.iter().map(|one| self.peers.report_of(one))).await;
+        let (mut reports, mut outcomes) = (vec![self.peers.own_report()], vec![self.own_outcome()]);
+        for (member, response) in members.into_iter().zip(responses) {
+            outcomes.push(MemberOutcome::of(member, response.as_ref().err()));
+            reports.extend(response);
+        }
+        (Report::merge(reports), outcomes)
+    }
+
+    /// The rules in effect.
+    #[must_use]
+    pub fn rules(&self) -> Vec<Rule> {
+        let own = self.peers.own_name();
+        let named =
+            |rule: &Rule| Rule { gateway: rule.gateway.clone().or(own.clone()), ..rule.clone() };
+        self.shared.job_rules().read(|rules| rules.active().map(named).collect())
+    }
+
+    /// Whether the fleet's rules are known. Until then, no job is activated.
+    #[must_use]
+    pub fn has_rules(&self) -> bool {
+        self.shared.job_rules().read(|rules| rules.is_loaded())
+    }
+
+    /// Applies a change here and sends it to the other gateways. One that does not respond gets it
+    /// with a later exchange.
+    ///
+    /// # Errors
+    /// [`TooManyRules`].
+    pub async fn change(&self, request: RuleRequest) -> Result<Vec<MemberOutcome>, TooManyRules> {
+        let RuleRequest { rule: stated, remove, by: set_by, reason } = request;
+        let gateway = self.peers.own_name();
+        let rule = Rule { gateway, set_by, reason, ..rule(stated, Source::Admin) };
+        let rules = self.shared.job_rules();
+        match remove {
+            true => rules.update(|rules, now| rules.remove(rule, now)),
+            false => rules.update(|rules, now| rules.set(rule, now))?,
+        }
+        self.actor.send(Changed::Rules);
+        let send = async |member: FleetMember| {
+            let update = rules.read(|rules| rules.update_for(&member.announcement.member_id));
+            let response = self.peers.exchange(&member, update).await;
+            MemberOutcome::of(member, response.as_ref().err())
+        };
+        let others = join_all(self.peers.others().into_iter().map(send)).await;
+        Ok(std::iter::once(self.own_outcome()).chain(others).collect())
+    }
+}

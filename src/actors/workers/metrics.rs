@@ -1,0 +1,96 @@
+//! The metrics of this gateway's workers and of the job rules.
+
+use std::sync::Arc;
+
+use super::recorder::Recorder;
+use super::rules::Rules;
+use beegate_metrics::{Exposition, Kind, Source};
+use beegate_model::{DEFAULT_GROUP, Millis, PHYSICAL_TENANT};
+use beegate_routing::workers::{Ledger, Series};
+
+const CALLS: &str = "beegate_worker_open_calls";
+const JOBS: &str = "beegate_worker_jobs_total";
+const IN_PROGRESS: &str = "beegate_worker_jobs_in_progress";
+const LAST_SEEN: &str = "beegate_worker_last_seen_timestamp_seconds";
+const WITHOUT_WORKER: &str = "beegate_job_type_without_worker";
+const PAUSED: &str = "beegate_job_type_paused";
+const LIMIT: &str = "beegate_job_type_limit_jobs_per_second";
+
+type Labels<'a> = Vec<(&'a str, &'a str)>;
+
+pub(super) struct Metrics {
+    pub(super) workers: Arc<Recorder>,
+    pub(super) rules: Arc<Rules>,
+}
+
+fn labels<'a>(job_type: &'a str, group: &'a str, more: Option<(&'a str, &'a str)>) -> Labels<'a> {
+    let group = (group != DEFAULT_GROUP).then_some((PHYSICAL_TENANT, group));
+    [Some(("type", job_type)), more, group].into_iter().flatten().collect()
+}
+
+fn with<'a>(labels: &Labels<'a>, name: &'a str, value: &'a str) -> Labels<'a> {
+    labels.iter().copied().chain([(name, value)]).collect()
+}
+
+fn expose_workers(ledger: &Ledger, now: Millis, out: &mut Exposition) {
+    let labelled = ledger.series().into_iter().map(|(name, series)| {
+        // No job type is empty, so the others cannot collide with a worker.
+        let (job_type, group, worker) = name
+            .map_or(("", DEFAULT_GROUP, "other"), |(of, worker)| {
+                (of.job_type.as_str(), of.physical_tenant.as_str(), worker)
+            });
+        (labels(job_type, group, Some(("worker", worker))), series)
+    });
+    let workers: Vec<(Labels<'_>, Series)> = labelled.collect();
+    out.family(CALLS, Kind::Gauge, "Open polls and job streams of a worker.");
+    for (labels, series) in &workers {
+        out.sample(CALLS, &with(labels, "mode", "polling"), series.polls);
+        out.sample(CALLS, &with(labels, "mode", "streaming"), series.streams);
+    }
+    out.family(JOBS, Kind::Counter, "Jobs of a worker, by what happened to them.");
+    for (labels, Series { jobs, .. }) in &workers {
+        for (event, count) in [
+            ("activated", jobs.activated),
+            ("completed", jobs.completed),
+            ("failed", jobs.failed),
+            ("error_thrown", jobs.errors_thrown),
+            ("timed_out", jobs.timed_out),
+            ("returned", jobs.returned),
+        ] {
+            out.sample(JOBS, &with(labels, "event", event), count);
+        }
+    }
+    out.family(IN_PROGRESS, Kind::Gauge, "Jobs of a worker that have no result yet.");
+    for (labels, series) in &workers {
+        out.sample(IN_PROGRESS, labels, series.jobs.in_progress);
+    }
+    out.family(LAST_SEEN, Kind::Gauge, "When a worker last had a poll, a stream or a result.");
+    for (labels, series) in workers.iter().filter(|(_, series)| series.last_seen > Millis(0)) {
+        out.sample(LAST_SEEN, labels, series.last_seen.0 / 1000);
+    }
+    let help = "Whether brokers announced jobs that no worker of this gateway has asked for.";
+    out.family(WITHOUT_WORKER, Kind::Gauge, help);
+    for (name, flagged) in ledger.without_worker(now) {
+        let labels = labels(&name.job_type, &name.physical_tenant, None);
+        out.sample(WITHOUT_WORKER, &labels, u8::from(flagged));
+    }
+}
+
+impl Source for Metrics {
+    fn expose(&self, out: &mut Exposition) {
+        self.workers.collect(|ledger, now| expose_workers(ledger, now, out));
+        let rules: Vec<_> = self.rules.read(|rules| rules.active().cloned().collect());
+        let families = [
+            (PAUSED, "1 for each paused job type.", false),
+            (LIMIT, "The fleet-wide limit of a job type.", true),
+        ];
+        for (family, help, is_limit) in families {
+            out.family(family, Kind::Gauge, help);
+            for rule in rules.iter().filter(|rule| rule.jobs_per_second.is_some() == is_limit) {
+                let (scope, value) = (&rule.scope, rule.jobs_per_second.unwrap_or(1.0));
+                let tenant = scope.tenant.as_deref().map(|tenant| ("tenant", tenant));
+                out.sample(family, &labels(&scope.job_type, &scope.physical_tenant, tenant), value);
+            }
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! Requests about workers and rules between the gateways of a fleet.
+//!
+//! Messages are JSON followed by the seal of `fleet.secret`. Rules are exchanged only with a valid
+//! seal. Reports and results are also exchanged in a fleet that admits unauthenticated members.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::join_all;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::fleet::FleetHandle;
+use crate::idempotency::mac::{MessageAuth, RequestTag};
+use crate::shared::Shared;
+use beegate_fleet::FleetMember;
+use beegate_model::Millis;
+use beegate_net::{Handlers, Message, Messenger, RequestError, Responder};
+use beegate_routing::job_rules::Exchange;
+use beegate_routing::workers::{JobResult, Report};
+use beegate_wire::Address;
+
+const RULES: &str = "beegate-job-rules";
+const REPORT: &str = "beegate-workers";
+const RESULTS: &str = "beegate-job-results";
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Why another gateway gave no usable response.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PeerError {
+    #[error("rules spread only between gateways that have the same fleet.secret")]
+    NoSecret,
+    #[error("its release does not have this feature")]
+    Unsupported,
+    #[error("no response: {0}")]
+    NoResponse(String),
+    #[error("invalid response: {0}")]
+    Invalid(String),
+}
+
+/// The other gateways. Cheap to clone.
+#[derive(Clone, Debug)]
+pub(super) struct Peers {
+    shared: Shared,
+    messenger: Messenger,
+    fleet: FleetHandle,
+    auth: MessageAuth,
+}
+
+fn encode(message: &impl Serialize) -> Bytes {
+    serde_json::to_vec(message).expect("messages have only strings as keys").into()
+}
+
+/// Ignores the seal after the JSON.
+fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
+    T::deserialize(&mut serde_json::Deserializer::from_slice(bytes)).map_err(|it| it.to_string())
+}
+
+impl Peers {
+    pub(super) fn new(shared: Shared, messenger: Messenger, fleet: FleetHandle) -> Self {
+        let auth = MessageAuth::new(shared.clone(), messenger.endpoint().advertised().clone());
+        Self { shared, messenger, fleet, auth }
+    }
+
+    /// This gateway's name in the fleet, once it serves clients.
+    pub(super) fn own_name(&self) -> Option<String> {
+        let view = self.fleet.view();
+        view.members.iter().find(|one| one.own).map(|own| own.announcement.member_id.clone())
+    }
+
+    pub(super) fn others(&self) -> Vec<FleetMember> {
+        self.fleet.view().members.iter().filter(|one| !one.own).cloned().collect()
+    }
+
+    fn needs_seal(&self, subject: &str) -> bool {
+        let fleet = &self.shared.config().fleet;
+        let is_open = fleet.secret.is_empty() || fleet.admit_unauthenticated;
+        subject == RULES || fleet.cluster_id.is_empty() || !is_open
+    }
+
+    async fn request<T: DeserializeOwned>(
+        &self,
+        member: &FleetMember,
+        subject: &str,
+        message: Bytes,
+    ) -> Result<T, PeerError> {
+        let view = self.shared.view_owned();
+        let known = view.members.iter().find(|known| known.id == member.gossip_id);
+        let address = known.and_then(|known| known.address.parse::<Address>().ok());
+        let address = address.ok_or_else(|| PeerError::NoResponse("it has left".to_owned()))?;
+        let request = self.auth.sign_request(subject, &address, message);
+        let tag = RequestTag::of(&request);
+        let response = match self.messenger.request(&address, subject, request, TIMEOUT).await {
+            Ok(response) => response,
+            Err(RequestError::NoHandler { .. }) => return Err(PeerError::Unsupported),
+            Err(error) => return Err(PeerError::NoResponse(error.to_string())),
+        };
+        if self.needs_seal(subject) {
+            let verified = self.auth.check_response(&tag, &response);
+            verified.map_err(|why| PeerError::Invalid(format!("its sender {why}")))?;
+        }
+        decode(&response).map_err(PeerError::Invalid)
+    }
+
+    /// Sends a request about rules, and applies the response.
+    pub(super) async fn exchange(
+        &self,
+        with: &FleetMember,
+        request: Exchange,
+    ) -> Result<(), PeerError> {
+        let own = self.own_name().filter(|_| with.authenticated).ok_or(PeerError::NoSecret)?;
+        let response = self.request(with, RULES, encode(&(own, request))).await;
+        let name = &with.announcement.member_id;
+        self.shared.job_rules().update(|rules, now| {
+            if let Err(PeerError::Unsupported) = response {
+                rules.unsupported(name);
+            }
+            response.map(|response| rules.responded(name, response, now))
+        })
+    }
+
+    pub(super) fn own_report(&self) -> Report {
+        let name = self.own_name().unwrap_or_default();
+        self.shared.workers().collect(|ledger, now| ledger.report(&name, now))
+    }
+
+    pub(super) async fn report_of(&self, member: &FleetMember) -> Result<Report, PeerError> {
+        self.request(member, REPORT, encode(&())).await
+    }
+
+    /// Sends the results of jobs that another gateway may have activated.
+    pub(super) async fn forward(&self, results: Vec<JobResult>) {
+        let message = encode(&(self.shared.clock().now(), results));
+        let send = async |member: FleetMember| {
+            if let Err(error) = self.request::<()>(&member, RESULTS, message.clone()).await {
+                let id = member.announcement.member_id;
+                log::debug!("event=job_results_not_forwarded id={id} cause=\"{error}\"");
+            }
+        };
+        join_all(self.others().into_iter().map(send)).await;
+    }
+
+    /// Registers the handlers. `rules_received` is called after each request about rules.
+    pub(super) fn register(
+        &self,
+        handlers: &mut Handlers,
+        rules_received: impl Fn() + Send + Sync + 'static,
+    ) {
+        self.serve(handlers, RULES, move |this, (from, request): (String, Exchange)| {
+            let response =
+                this.shared.job_rules().update(|rules, now| rules.respond(&from, request, now));
+            rules_received();
+            response
+        });
+        self.serve(handlers, REPORT, |this, (): ()| this.own_report());
+        self.serve(handlers, RESULTS, |this, (sent_at, results): (Millis, Vec<JobResult>)| {
+            this.shared.workers().forwarded(results, sent_at);
+        });
+    }
+
+    fn serve<Q: DeserializeOwned, R: Serialize>(
+        &self,
+        handlers: &mut Handlers,
+        subject: &'static str,
+        respond: impl Fn(&Self, Q) -> R + Send + Sync + 'static,
+    ) {
+        let this = self.clone();
+        handlers.on(subject, move |message: Message, responder: Responder| {
+            if this.needs_seal(subject)
+                && let Err(why) = this.auth.check(&message)
+            {
+                return responder.error(format!("the sender {why}"));
+            }
+            match decode(&message.payload) {
+                Ok(request) => {
+                    let (tag, response) =
+                        (RequestTag::of(&message.payload), respond(&this, request));
+                    responder.reply(this.auth.sign_response(&tag, encode(&response)));
+                }
+                Err(error) => responder.error(format!("unreadable request: {error}")),
+            }
+        });
+    }
+}

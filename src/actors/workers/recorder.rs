@@ -1,0 +1,243 @@
+//! Records polls, streams, activations and results on the thread that sees them.
+//!
+//! Each thread appends to its own observations. Another thread takes their lock only to collect
+//! them, about once per second (ADR 0014).
+
+use std::fmt;
+use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::trace;
+use crate::jobs::delivery::ActivatedJob;
+use beegate_config::Config;
+use beegate_error::GatewayError;
+use beegate_metrics::PerThread;
+use beegate_model::{Command, CommandKind, DispatchInfo, Key, Millis, RejectionType, Reply};
+use beegate_request_log::{JobSpan, RequestLog, Trace};
+use beegate_routing::workers::{
+    ClientRef, JobResult, Ledger, Observations, Outcome, Presence, TracedJob, WorkerRef,
+};
+use beegate_runtime::clock::Clock;
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::Reader;
+use beegate_wire::record::{JobRecord, Record as _};
+
+/// The observations of all threads, and the ledger that they are collected into.
+pub(crate) struct Recorder {
+    threads: PerThread<Mutex<Observations>>,
+    ledger: Mutex<Ledger>,
+    retention: AtomicI64,
+    /// Tells the actor that there is something to collect.
+    wake: OnceLock<Box<dyn Fn() + Send + Sync>>,
+    trace_variable: Option<String>,
+    request_log: Arc<RequestLog>,
+    clock: Clock,
+}
+
+impl fmt::Debug for Recorder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Recorder").finish_non_exhaustive()
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// What a command does to its job if it succeeds.
+pub(crate) fn intended_outcome(command: &Command) -> Option<(Key, Outcome)> {
+    let outcome = match command.kind {
+        CommandKind::CompleteJob => Outcome::Completed,
+        CommandKind::FailJob => Outcome::Failed,
+        CommandKind::ThrowError => Outcome::ErrorThrown,
+        CommandKind::UpdateJobTimeout | CommandKind::UpdateJob => {
+            let timeout = JobRecord::from_bytes(&command.value).ok()?.timeout;
+            (timeout > 0).then_some(Outcome::Extended(Millis(timeout)))?
+        }
+        _ => return None,
+    };
+    Some((command.key, outcome))
+}
+
+/// The type and worker of a job record. Brokers write both early, so the rest is not read.
+fn type_and_worker(record: &Bytes) -> Result<Option<(&str, &str)>, DecodeError> {
+    let (mut reader, mut job_type, mut worker) = (Reader::new(record), None, None);
+    for _ in 0..reader.map()? {
+        match reader.str_bytes()? {
+            b"type" => job_type = Some(reader.str()?),
+            b"worker" => worker = Some(reader.str()?),
+            _ => reader.skip()?,
+        }
+        if job_type.is_some() && worker.is_some() {
+            break;
+        }
+    }
+    Ok(job_type.filter(|job_type| !job_type.is_empty()).zip(worker))
+}
+
+impl Recorder {
+    pub(crate) fn new(config: &Config, request_log: Arc<RequestLog>, clock: Clock) -> Self {
+        let variable = &config.tracing.context_variable;
+        Self {
+            threads: PerThread::default(),
+            ledger: Mutex::new(Ledger::new(!config.fleet.cluster_id.is_empty())),
+            retention: Millis::from(config.workers.retention).0.into(),
+            wake: OnceLock::new(),
+            trace_variable: (!variable.is_empty()).then(|| variable.clone()),
+            request_log,
+            clock,
+        }
+    }
+
+    pub(crate) fn reconfigure(&self, config: &Config) {
+        self.retention.store(Millis::from(config.workers.retention).0, Relaxed);
+    }
+
+    /// Only the first call has an effect.
+    pub(super) fn on_observations(&self, wake: impl Fn() + Send + Sync + 'static) {
+        self.wake.get_or_init(|| Box::new(wake));
+    }
+
+    /// The variable that carries the trace context, if one is configured.
+    pub(crate) fn trace_variable(&self) -> Option<&str> {
+        self.trace_variable.as_deref()
+    }
+
+    fn record<T>(&self, record: impl FnOnce(&mut Observations) -> T) -> T {
+        let mut observations = lock(self.threads.local());
+        let is_first = observations.is_empty();
+        let recorded = record(&mut observations);
+        drop(observations);
+        if let Some(wake) = self.wake.get().filter(|_| is_first) {
+            wake();
+        }
+        recorded
+    }
+
+    /// Records a new poll or stream.
+    pub(crate) fn opened(&self, worker: WorkerRef<'_>, client: ClientRef<'_>) -> Option<Presence> {
+        let now = self.clock.now();
+        self.record(|observations| observations.opened(worker, client, now))
+    }
+
+    /// Records a broker's notification that jobs are available.
+    pub(crate) fn announced(&self, physical_tenant: &str, job_type: &str) {
+        let now = self.clock.now();
+        self.record(|observations| observations.announced(physical_tenant, job_type, now));
+    }
+
+    /// Records jobs before they are handed to their worker.
+    pub(crate) fn activated(&self, worker: WorkerRef<'_>, jobs: &[ActivatedJob], timeout_ms: i64) {
+        let now = self.clock.now();
+        let jobs = jobs.iter().map(|job| (job.key, self.trace_activation(worker, job, now)));
+        self.record(|observations| observations.activated(worker, jobs, Millis(timeout_ms), now));
+    }
+
+    /// Exports the activation of a job whose trace is sampled, and returns its context.
+    fn trace_activation(
+        &self,
+        to: WorkerRef<'_>,
+        job: &ActivatedJob,
+        at: Millis,
+    ) -> Option<Box<str>> {
+        let traceparent = trace::traceparent(self.trace_variable()?, &job.record.variables)?;
+        let trace = self.request_log.sampled(Trace::parse(traceparent.as_bytes())?)?;
+        self.request_log.export_job(JobSpan {
+            trace,
+            operation: "activate",
+            failed: false,
+            key: job.key,
+            job_type: to.job_type.to_owned(),
+            worker: to.name.to_owned(),
+            time: at,
+            duration: Duration::ZERO,
+        });
+        // Later versions of the header may append anything.
+        traceparent.get(..Trace::LENGTH).map(Box::from)
+    }
+
+    /// Records the response to a command with an [`intended_outcome`].
+    pub(crate) fn finished(
+        &self,
+        physical_tenant: &str,
+        (key, outcome): (Key, Outcome),
+        response: &Result<Reply, GatewayError>,
+        dispatch: &DispatchInfo,
+    ) {
+        let (outcome, names) = match response {
+            Ok(reply) => (outcome, type_and_worker(&reply.value).ok().flatten()),
+            Err(GatewayError::Rejected { rejection: RejectionType::NotFound, .. }) => {
+                (Outcome::Gone, None)
+            }
+            Err(_) => return,
+        };
+        let took = dispatch.queue.unwrap_or_default() + dispatch.broker_time.unwrap_or_default();
+        let micros = u32::try_from(took.as_micros()).unwrap_or(u32::MAX);
+        let result = JobResult { key, outcome, at: self.clock.now() - took.into(), micros };
+        let worker = names.map(|(job_type, name)| WorkerRef { physical_tenant, job_type, name });
+        self.record(|observations| observations.finished(result, worker));
+    }
+
+    /// Records that a job goes back to its broker.
+    pub(crate) fn returned(&self, key: Key) {
+        let result = JobResult { key, outcome: Outcome::Returned, at: self.clock.now(), micros: 0 };
+        self.record(|observations| observations.finished(result, None));
+    }
+
+    /// Records results that another gateway sent at `sent_at`, by its clock.
+    pub(super) fn forwarded(&self, results: Vec<JobResult>, sent_at: Millis) {
+        let skew = self.clock.now() - sent_at;
+        let results = results.into_iter().map(|it| JobResult { at: it.at + skew, ..it });
+        self.record(|observations| results.for_each(|result| observations.forwarded(result)));
+    }
+
+    /// Brings the ledger up to date and passes it to `read`, with the current time.
+    pub(super) fn collect<T>(&self, read: impl FnOnce(&mut Ledger, Millis) -> T) -> T {
+        let mut ledger = lock(&self.ledger);
+        let now = self.clock.now();
+        let mut observed: Vec<_> =
+            self.threads.iter().map(|one| lock(one).take_results()).collect();
+        observed.extend(self.threads.iter().map(|one| lock(one).take_rest()));
+        for job in ledger.collect(observed, Millis(self.retention.load(Relaxed)), now) {
+            self.trace_result(job);
+        }
+        read(&mut ledger, now)
+    }
+
+    fn trace_result(&self, TracedJob { traceparent, job_type, worker, result }: TracedJob) {
+        let (operation, failed) = match result.outcome {
+            Outcome::Completed => ("complete", false),
+            Outcome::Failed => ("fail", true),
+            Outcome::ErrorThrown => ("throw error", false),
+            Outcome::TimedOut => ("time out", true),
+            Outcome::Returned => ("return", false),
+            Outcome::Gone | Outcome::Extended(_) => return,
+        };
+        let Some(trace) = Trace::parse(traceparent.as_bytes()) else { return };
+        let (key, time, duration) =
+            (result.key, result.at, Duration::from_micros(result.micros.into()));
+        let span = JobSpan { trace, operation, failed, key, job_type, worker, time, duration };
+        self.request_log.export_job(span);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recorded_replies_of_a_real_broker_name_the_type_and_the_worker() {
+        for recording in [
+            include_str!("../../../tests/vectors/command/grpc/complete-job.rsp.hex"),
+            include_str!("../../../tests/vectors/command/grpc/fail-job.rsp.hex"),
+        ] {
+            let bytes = Bytes::from(harness::unhex(recording));
+            let first = bytes.windows(9).position(|name| name == b"\xa8deadline").unwrap();
+            // The record has more than 15 properties, so its header has three bytes.
+            assert_eq!(type_and_worker(&bytes.slice(first - 3..)), Ok(Some(("vec-job", "w1"))));
+        }
+    }
+}

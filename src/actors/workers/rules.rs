@@ -1,0 +1,140 @@
+//! The job rules of this gateway, shared by the admin port, the other gateways and the job actors.
+
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use beegate_config::{Config, JobRule};
+use beegate_model::{DEFAULT_GROUP, Millis};
+use beegate_request_log::{RequestLog, iso_time, plain_text};
+use beegate_routing::job_rules::{Gate, JobRules, Rule, RuleChange, Scope, Source};
+use beegate_runtime::clock::Clock;
+
+/// The rules have changed for a job actor's physical tenant.
+#[derive(Clone, Debug)]
+pub(crate) struct GateChanged(pub(crate) Arc<Gate>);
+
+type Listener = Box<dyn Fn(GateChanged) + Send + Sync>;
+
+struct State {
+    rules: JobRules,
+    /// Each with its physical tenant.
+    listeners: Vec<(Arc<str>, Listener)>,
+}
+
+/// The rules behind a lock. Job actors hold their own [`Gate`] and do not take it per job.
+pub(crate) struct Rules {
+    state: Mutex<State>,
+    request_log: Arc<RequestLog>,
+    clock: Clock,
+}
+
+impl fmt::Debug for Rules {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Rules").finish_non_exhaustive()
+    }
+}
+
+/// Converts a rule as the configuration and the admin port state it.
+pub(super) fn rule(stated: JobRule, source: Source) -> Rule {
+    let JobRule { job_type, tenant, physical_tenant, rate, until } = stated;
+    let physical_tenant = physical_tenant.unwrap_or_else(|| DEFAULT_GROUP.to_owned());
+    Rule {
+        scope: Scope { physical_tenant, job_type, tenant },
+        jobs_per_second: rate,
+        expires_at: until.map(Millis),
+        source,
+        gateway: None,
+        set_by: None,
+        reason: None,
+    }
+}
+
+impl Rules {
+    pub(crate) fn new(config: &Config, request_log: Arc<RequestLog>, clock: Clock) -> Self {
+        let shares = !config.fleet.cluster_id.is_empty() && !config.fleet.secret.is_empty();
+        let state = State { rules: JobRules::new(shares, clock.now()), listeners: Vec::new() };
+        let rules = Self { state: Mutex::new(state), request_log, clock };
+        rules.reconfigure(config);
+        rules
+    }
+
+    pub(crate) fn reconfigure(&self, config: &Config) {
+        match config.workers.rules() {
+            Ok(stated) => self.update(|rules, _| {
+                let configured = stated.into_iter().map(|one| rule(one, Source::Configuration));
+                rules.configure(configured.collect());
+            }),
+            Err(error) => log::error!("event=job_rules_not_configured cause={error:?}"),
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn read<T>(&self, read: impl FnOnce(&JobRules) -> T) -> T {
+        read(&self.lock().rules)
+    }
+
+    /// Changes the rules. When this returns, the new gates are in the job actors' mailboxes.
+    pub(super) fn update<T>(&self, change: impl FnOnce(&mut JobRules, Millis) -> T) -> T {
+        let (mut state, now) = (self.lock(), self.clock.now());
+        let result = change(&mut state.rules, now);
+        if let Some(changes) = state.rules.refresh(now) {
+            for (group, listener) in &state.listeners {
+                listener(GateChanged(Arc::new(state.rules.gate(group, now))));
+            }
+            changes.iter().for_each(|change| self.log(change));
+        }
+        result
+    }
+
+    /// The current gate of a physical tenant.
+    pub(crate) fn gate(&self, group: &str) -> Arc<Gate> {
+        Arc::new(self.lock().rules.gate(group, self.clock.now()))
+    }
+
+    /// Calls `listener` with the current gate of a physical tenant and with each new one. It must
+    /// not block.
+    pub(crate) fn subscribe(
+        &self,
+        group: &Arc<str>,
+        listener: impl Fn(GateChanged) + Send + Sync + 'static,
+    ) {
+        let mut state = self.lock();
+        listener(GateChanged(Arc::new(state.rules.gate(group, self.clock.now()))));
+        state.listeners.push((Arc::clone(group), Box::new(listener)));
+    }
+
+    fn log(&self, change: &RuleChange) {
+        let (event, rule) = match change {
+            RuleChange::Started(rule) => ("job_rule_started", rule),
+            RuleChange::Removed(rule) => ("job_rule_removed", rule),
+            RuleChange::Expired(rule) => ("job_rule_expired", rule),
+        };
+        let kind = if rule.jobs_per_second.is_some() { "limit" } else { "pause" };
+        let source = if rule.source == Source::Admin { "admin" } else { "configuration" };
+        let group = Some(&rule.scope.physical_tenant).filter(|group| *group != DEFAULT_GROUP);
+        let fields = [
+            ("rule", Some(kind.to_owned())),
+            ("job_type", Some(rule.scope.job_type.clone())),
+            ("physical_tenant", group.cloned()),
+            ("tenant", rule.scope.tenant.clone()),
+            ("jobs_per_second", rule.jobs_per_second.map(|rate| rate.to_string())),
+            ("expires_at", rule.expires_at.map(iso_time)),
+            ("source", Some(source.to_owned())),
+            ("gateway", rule.gateway.clone()),
+            ("set_by", rule.set_by.clone()),
+            ("reason", rule.reason.clone()),
+        ];
+        let fields: Vec<_> =
+            fields.into_iter().filter_map(|(name, it)| Some((name, it?))).collect();
+        let mut line = String::new();
+        for (name, value) in &fields {
+            line.extend([" ", name, "="]);
+            plain_text(&mut line, value);
+        }
+        log::info!("event={event}{line}");
+        self.request_log.audit(event, fields);
+    }
+}

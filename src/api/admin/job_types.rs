@@ -1,0 +1,209 @@
+//! `/job-types`: pauses, resumes and throttles job types for the whole fleet.
+
+use actix_web::http::{Method, StatusCode, header};
+use actix_web::web::{Payload, Query};
+use actix_web::{HttpRequest, HttpResponse};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::actors::decoded;
+use super::management::body;
+use super::responses::{json as json_response, problem};
+use crate::http::Miss;
+use beegate_actors::gateway::{Gateway, MemberOutcome, Rule, RuleKind, RuleRequest};
+use beegate_config::{JobRule, parse_duration};
+use beegate_model::{DEFAULT_GROUP, Frontend, Millis};
+use beegate_request_log::{About, Client, Headers, Operation, Short, Status, iso_time};
+
+pub(super) const PREFIX: &str = "/job-types/";
+const REASON_MAX: usize = 256;
+const DURATION_MAX: Millis = Millis(366 * 86_400_000);
+
+/// What a request does.
+#[derive(Clone, Copy)]
+struct Action {
+    kind: RuleKind,
+    remove: bool,
+    operation: Operation,
+}
+
+impl Action {
+    fn of(method: &Method, name: &str) -> Result<Self, Miss> {
+        let (kind, remove, verb, name) = match (name, method.as_str()) {
+            ("pause", "POST") => (RuleKind::Pause, false, "POST", "/job-types/{type}/pause"),
+            ("resume", "POST") => (RuleKind::Pause, true, "POST", "/job-types/{type}/resume"),
+            ("limit", "POST") => (RuleKind::Limit, false, "POST", "/job-types/{type}/limit"),
+            ("limit", "PUT") => (RuleKind::Limit, false, "PUT", "/job-types/{type}/limit"),
+            ("limit", "DELETE") => (RuleKind::Limit, true, "DELETE", "/job-types/{type}/limit"),
+            ("pause" | "resume", _) => return Err(Miss::Method { allowed: vec![Method::POST] }),
+            ("limit", _) => {
+                return Err(Miss::Method {
+                    allowed: vec![Method::PUT, Method::POST, Method::DELETE],
+                });
+            }
+            _ => return Err(Miss::NotFound),
+        };
+        Ok(Self { kind, remove, operation: Operation { verb, name, waits: false, changes: true } })
+    }
+}
+
+/// The options of a change, from the query or a JSON body.
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Options {
+    tenant: Option<String>,
+    physical_tenant: Option<String>,
+    jobs_per_second: Option<f64>,
+    duration: Option<String>,
+    reason: Option<String>,
+}
+
+impl Options {
+    fn parse(query: &str, body: &[u8]) -> Result<Self, String> {
+        match (query, body.trim_ascii()) {
+            (query, b"" | b"{}") => {
+                Query::from_query(query).map(Query::into_inner).map_err(|it| it.to_string())
+            }
+            ("", body) => serde_json::from_slice(body).map_err(|it| format!("invalid body: {it}")),
+            _ => Err("send the options either in the query or in the body".to_owned()),
+        }
+    }
+
+    fn request(self, job_type: String, action: Action, now: Millis) -> Result<RuleRequest, String> {
+        let Self { tenant, physical_tenant, jobs_per_second, duration, reason } = self;
+        let rate = match (action.kind, action.remove, jobs_per_second) {
+            (RuleKind::Limit, false, None) => return Err("jobs_per_second is missing".to_owned()),
+            (RuleKind::Limit, false, rate) => rate,
+            (_, _, Some(_)) => return Err("jobs_per_second is only for setting a limit".to_owned()),
+            // A removal names the kind of rule by having a rate.
+            (RuleKind::Limit, true, None) => Some(1.0),
+            (RuleKind::Pause, _, None) => None,
+        };
+        let duration = duration.as_deref().map(parse_duration).transpose()?.map(Millis::from);
+        if duration.is_some() && action.remove {
+            return Err("duration is only for setting a pause or a limit".to_owned());
+        }
+        if duration.is_some_and(|time| time < Millis(1_000) || time > DURATION_MAX) {
+            return Err("duration must be between 1s and 366d, with a unit such as 15m".to_owned());
+        }
+        if reason.as_ref().is_some_and(|reason| reason.len() > REASON_MAX) {
+            return Err(format!("reason must not be longer than {REASON_MAX} bytes"));
+        }
+        let until = duration.map(|time| (now + time).0);
+        let rule = JobRule { job_type, tenant, physical_tenant, rate, until };
+        rule.check()?;
+        Ok(RuleRequest { rule, remove: action.remove, by: None, reason })
+    }
+}
+
+pub(super) fn rule_json(rule: &Rule, now: Millis) -> Value {
+    let mut value = json!(rule);
+    value["kind"] = json!(rule.kind());
+    value["expires_at"] = json!(rule.expires_at.map(iso_time));
+    value["expires_in_ms"] = json!(rule.expires_at.map(|at| (at - now).0.max(0)));
+    value
+}
+
+/// The gateways that were asked. `success` names the field that says whether one responded.
+pub(super) fn gateways(outcomes: &[MemberOutcome], success: &str) -> Vec<Value> {
+    let entry = |MemberOutcome { member_id, own, error }: &MemberOutcome| json!({ "member_id": member_id, "own": own, success: error.is_none(), "error": error });
+    outcomes.iter().map(entry).collect()
+}
+
+fn rules(gateway: &Gateway, job_type: Option<&str>) -> Vec<Value> {
+    let mut rules = gateway.workers().rules();
+    rules.retain(|rule| job_type.is_none_or(|job_type| job_type == rule.scope.job_type));
+    rules.iter().map(|rule| rule_json(rule, gateway.now())).collect()
+}
+
+/// `/job-types`: the rules in effect.
+pub(super) fn all(gateway: &Gateway) -> HttpResponse {
+    json_response(&json!({ "rules": rules(gateway, None) }))
+}
+
+/// Handles a path that starts with [`PREFIX`].
+pub(super) async fn handle(
+    request: &HttpRequest,
+    payload: Payload,
+    gateway: &Gateway,
+) -> HttpResponse {
+    let path = request.path().strip_prefix(PREFIX).unwrap_or_default();
+    let Some((job_type, name)) =
+        path.rsplit_once('/').and_then(|(it, name)| Some((decoded(it)?, name)))
+    else {
+        return Miss::NotFound.response(request);
+    };
+    let action = match Action::of(request.method(), name) {
+        Ok(action) => action,
+        Err(miss) => return miss.response(request),
+    };
+    let user_agent = request.headers().get(header::USER_AGENT).map(header::HeaderValue::as_bytes);
+    let client = Client::new(0, request.peer_addr(), None);
+    let headers = Headers { user_agent, ..Headers::default() };
+    let mut entry = gateway.request_log().begin(&client, Frontend::Rest, action.operation, headers);
+    entry.note().about = Some(About::JobType(Short::new(&job_type)));
+    let options = match body(payload).await {
+        Ok(body) => Options::parse(request.query_string(), &body),
+        Err(refused) => {
+            let response = refused.response(request);
+            entry.end(Status::Http(response.status().as_u16()));
+            return response;
+        }
+    };
+    let response = match options.and_then(|it| it.request(job_type, action, gateway.now())) {
+        Ok(change) => {
+            entry.note().tenant = change.rule.tenant.as_deref().map(Short::new);
+            let by = request.peer_addr().map(|peer| peer.ip().to_canonical().to_string());
+            apply(RuleRequest { by, ..change }, action, gateway).await.unwrap_or_else(|detail| {
+                problem(request.path(), StatusCode::CONFLICT, "Conflict", detail)
+            })
+        }
+        Err(detail) => problem(request.path(), StatusCode::BAD_REQUEST, "Bad Request", detail),
+    };
+    entry.end(Status::Http(response.status().as_u16()));
+    response
+}
+
+async fn apply(
+    change: RuleRequest,
+    action: Action,
+    gateway: &Gateway,
+) -> Result<HttpResponse, String> {
+    let stated = change.rule.clone();
+    let outcomes = gateway.workers().change(change).await.map_err(|error| error.to_string())?;
+    if action.remove {
+        check_removed(&stated, action.kind, gateway)?;
+    }
+    let rules = rules(gateway, Some(&stated.job_type));
+    let gateways = gateways(&outcomes, "applied");
+    Ok(json_response(&json!({ "job_type": stated.job_type, "rules": rules, "gateways": gateways })))
+}
+
+/// Fails if another rule has the effect that the operator wanted to end.
+fn check_removed(stated: &JobRule, kind: RuleKind, gateway: &Gateway) -> Result<(), String> {
+    let group = stated.physical_tenant.as_deref().unwrap_or(DEFAULT_GROUP);
+    let remains = |rule: &Rule| {
+        let covers = rule.scope.tenant == stated.tenant
+            || (kind == RuleKind::Pause && rule.scope.tenant.is_none());
+        let is_same_type =
+            rule.scope.job_type == stated.job_type && rule.scope.physical_tenant == group;
+        is_same_type && rule.kind() == kind && covers
+    };
+    let Some(rule) = gateway.workers().rules().into_iter().find(remains) else { return Ok(()) };
+    let (job_type, member) = (&stated.job_type, rule.gateway.unwrap_or_default());
+    Err(match kind {
+        _ if rule.scope.tenant != stated.tenant => {
+            format!("'{job_type}' is still paused for all tenants; resume it without a tenant")
+        }
+        RuleKind::Pause => {
+            format!(
+                "'{job_type}' is still paused by workers.paused in the configuration of {member}"
+            )
+        }
+        RuleKind::Limit => {
+            format!(
+                "'{job_type}' is still limited by workers.limits in the configuration of {member}"
+            )
+        }
+    })
+}

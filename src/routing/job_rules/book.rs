@@ -1,0 +1,95 @@
+//! The rules set on the admin ports of a fleet: a replicated map in which the last write wins.
+//!
+//! A rule that has ended stays in the map for a day, so that a gateway that missed its removal
+//! cannot bring it back.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::rule::{Rule, RuleKind, Scope};
+use beegate_model::Millis;
+
+/// Maximum number of rules set on the admin port, and of ended ones that are retained.
+pub const RULES_MAX: usize = 1_000;
+const RETAIN_ENDED: Millis = Millis(24 * 3_600_000);
+
+/// There are [`RULES_MAX`] rules already.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("there are {RULES_MAX} rules already; remove one first")]
+pub struct TooManyRules;
+
+/// The last write to a rule.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Write {
+    pub(super) rule: Rule,
+    /// Later than every write to this rule that its gateway had seen, whatever the clocks say.
+    at: Millis,
+    removed: bool,
+}
+
+impl Write {
+    /// When the rule ended, if it has.
+    pub(super) fn ended(&self, now: Millis) -> Option<Millis> {
+        if self.removed { Some(self.at) } else { self.rule.expires_at.filter(|at| *at <= now) }
+    }
+
+    fn version(&self) -> (Millis, &Option<String>, bool) {
+        (self.at, &self.rule.gateway, self.removed)
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Book(BTreeMap<(Scope, RuleKind), Write>);
+
+impl Book {
+    pub(super) fn writes(&self) -> impl Iterator<Item = &Write> {
+        self.0.values()
+    }
+
+    pub(super) fn active(&self, now: Millis) -> impl Iterator<Item = &Rule> {
+        self.writes().filter(move |write| write.ended(now).is_none()).map(|write| &write.rule)
+    }
+
+    pub(super) fn set(&mut self, rule: Rule, now: Millis) -> Result<(), TooManyRules> {
+        let replaces = self.0.get(&rule.key()).is_some_and(|old| old.ended(now).is_none());
+        if !replaces && self.active(now).count() >= RULES_MAX {
+            return Err(TooManyRules);
+        }
+        self.write(rule, false, now);
+        Ok(())
+    }
+
+    /// Records the removal even if the rule is unknown here, because it may be on its way.
+    pub(super) fn remove(&mut self, rule: Rule, now: Millis) {
+        self.write(rule, true, now);
+    }
+
+    fn write(&mut self, rule: Rule, removed: bool, now: Millis) {
+        let key = rule.key();
+        let at = self.0.get(&key).map_or(now, |old| now.max(old.at + Millis(1)));
+        self.0.insert(key, Write { rule, at, removed });
+    }
+
+    /// Adopts the writes that are newer than ours. Returns whether there was one.
+    pub(super) fn merge(&mut self, writes: Vec<Write>) -> bool {
+        let mut changed = false;
+        for write in writes {
+            let key = write.rule.key();
+            if self.0.get(&key).is_none_or(|old| old.version() < write.version()) {
+                self.0.insert(key, write);
+                changed = true;
+            }
+        }
+        changed
+    }
+
+    /// Drops the oldest of the ended rules.
+    pub(super) fn prune(&mut self, now: Millis) {
+        let mut ends: Vec<Millis> = self.writes().filter_map(|write| write.ended(now)).collect();
+        ends.sort_unstable_by(|a, b| b.cmp(a));
+        let surplus = ends.get(RULES_MAX).copied().unwrap_or(Millis(i64::MIN));
+        let cutoff = surplus.max(now - RETAIN_ENDED);
+        self.0.retain(|_, write| write.ended(now).is_none_or(|at| at > cutoff));
+    }
+}

@@ -1,0 +1,304 @@
+//! The rules in effect on one gateway, and their exchange with the other gateways.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::book::{Book, RULES_MAX, TooManyRules, Write};
+use super::bucket::Bucket;
+use super::gate::{Gate, Restriction};
+use super::rule::{Rule, RuleKind, Scope};
+use beegate_model::Millis;
+
+/// How often a gateway asks for tokens.
+const TOKEN_INTERVAL: Millis = Millis(250);
+/// How often it compares its rules with each peer, and the addition per peer in a large fleet.
+const SYNC_INTERVAL: Millis = Millis(1_000);
+const SYNC_INTERVAL_PER_PEER: i64 = 20;
+/// After it has found the brokers, a new gateway gives gossip this long to reveal its peers.
+const DISCOVERY: Millis = Millis(1_000);
+/// It waits this long for peers that do not respond.
+const LOAD_TIMEOUT: Millis = Millis(5_000);
+/// How long after a rule has ended streams of its job type still poll for the backlog.
+const BACKLOG: Millis = Millis(3_600_000);
+
+/// A request or response between two gateways.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Exchange {
+    /// The revision of the sender's rules.
+    revision: i64,
+    /// The revision of the receiver's rules that the sender has.
+    known: Option<i64>,
+    /// Whether the sender has the fleet's rules.
+    loaded: bool,
+    /// The sender's rules, unless the receiver has this revision.
+    rules: Option<(Vec<Write>, Vec<Rule>)>,
+    /// The tokens that a request asks for, or that a response gives.
+    tokens: Vec<(Scope, f64)>,
+}
+
+#[derive(Debug, Default)]
+struct Peer {
+    /// The revision of its rules that we have.
+    revision: Option<i64>,
+    /// The revision of our rules that it has.
+    known: Option<i64>,
+    configured: Vec<Rule>,
+    /// Whether it is a release without rules.
+    unsupported: bool,
+    suspect: bool,
+}
+
+/// A change of the rules in effect.
+#[derive(Clone, Debug, PartialEq)]
+pub enum RuleChange {
+    /// The rule applies from now on, possibly in place of another.
+    Started(Rule),
+    /// The rule was removed.
+    Removed(Rule),
+    /// The rule has expired.
+    Expired(Rule),
+}
+
+/// The rules of a gateway. Call [`JobRules::refresh`] after every input.
+#[derive(Debug, Default)]
+pub struct JobRules {
+    book: Book,
+    configured: Vec<Rule>,
+    revision: i64,
+    peers: BTreeMap<String, Peer>,
+    loaded: bool,
+    brokers_found: Option<Millis>,
+    next_sync: Millis,
+    next_tokens: Millis,
+    active: BTreeMap<(Scope, RuleKind), Rule>,
+    buckets: BTreeMap<Scope, Arc<Bucket>>,
+    /// When a rule last ended, by physical tenant and job type.
+    ended: BTreeMap<(String, String), Millis>,
+    /// The value of `loaded` and the latest end of a rule when the gates were last derived.
+    published: (bool, Option<Millis>),
+}
+
+impl JobRules {
+    /// Creates it without rules. A gateway that `shares` rules with a fleet activates no jobs until
+    /// it has loaded them.
+    #[must_use]
+    pub fn new(shares: bool, now: Millis) -> Self {
+        // A restarted gateway must not repeat a revision.
+        Self { revision: now.0.saturating_mul(1_000), loaded: !shares, ..Self::default() }
+    }
+
+    /// Whether the fleet's rules are known.
+    #[must_use]
+    pub fn is_loaded(&self) -> bool {
+        self.loaded
+    }
+
+    /// The rules in effect.
+    pub fn active(&self) -> impl Iterator<Item = &Rule> {
+        self.active.values()
+    }
+
+    /// Adds or replaces a rule from the admin port.
+    ///
+    /// # Errors
+    /// [`TooManyRules`].
+    pub fn set(&mut self, rule: Rule, now: Millis) -> Result<(), TooManyRules> {
+        self.revision += 1;
+        self.book.set(rule, now)
+    }
+
+    /// Removes the admin port's rule that has the scope and kind of `rule`.
+    pub fn remove(&mut self, rule: Rule, now: Millis) {
+        self.revision += 1;
+        self.book.remove(rule, now);
+    }
+
+    /// Replaces the rules from this gateway's configuration.
+    pub fn configure(&mut self, rules: Vec<Rule>) {
+        if rules != self.configured {
+            (self.configured, self.next_sync) = (rules, Millis(0));
+            self.revision += 1;
+        }
+    }
+
+    /// Sets the other gateways, each with whether gossip suspects that it has failed.
+    pub fn set_peers(&mut self, peers: &[(&str, bool)], has_brokers: bool, now: Millis) {
+        self.peers.retain(|name, _| peers.iter().any(|(peer, _)| peer == name));
+        for (name, suspect) in peers {
+            self.peers.entry((*name).to_owned()).or_default().suspect = *suspect;
+        }
+        if has_brokers {
+            self.brokers_found.get_or_insert(now);
+        }
+    }
+
+    /// Records that a peer is a release without rules. It gets no share of a limit.
+    pub fn unsupported(&mut self, peer: &str) {
+        if let Some(peer) = self.peers.get_mut(peer) {
+            *peer = Peer { unsupported: true, suspect: peer.suspect, ..Peer::default() };
+        }
+    }
+
+    /// The requests that are due, each with the peer to send it to.
+    pub fn requests(&mut self, now: Millis) -> Vec<(String, Exchange)> {
+        let sync = now >= self.next_sync;
+        if !sync && now < self.next_tokens {
+            return Vec::new();
+        }
+        self.next_tokens = now + TOKEN_INTERVAL;
+        if sync {
+            let interval = Millis(SYNC_INTERVAL_PER_PEER * self.peers.len() as i64);
+            self.next_sync = now + interval.max(SYNC_INTERVAL);
+        }
+        let deficits = self.buckets.iter().map(|(scope, one)| (scope.clone(), one.deficit(now)));
+        let tokens: Vec<_> = deficits.filter(|(_, tokens)| *tokens > 0.0).collect();
+        let due = sync || !self.loaded || !tokens.is_empty();
+        let request = |name: &String| (name.clone(), self.exchange(name, tokens.clone()));
+        self.peers.keys().filter(|_| due).map(request).collect()
+    }
+
+    /// A request that brings a peer up to date.
+    #[must_use]
+    pub fn update_for(&self, peer: &str) -> Exchange {
+        self.exchange(peer, Vec::new())
+    }
+
+    /// Handles a peer's request, and returns the response.
+    pub fn respond(&mut self, peer: &str, mut request: Exchange, now: Millis) -> Exchange {
+        let give = |(scope, wanted): (Scope, f64)| {
+            let given = self.buckets.get(&scope)?.give(wanted, now);
+            (given > 0.0).then_some((scope, given))
+        };
+        let tokens = request.tokens.drain(..).filter_map(give).collect();
+        self.merge(peer, request);
+        self.exchange(peer, tokens)
+    }
+
+    /// Handles a peer's response.
+    pub fn responded(&mut self, peer: &str, response: Exchange, now: Millis) {
+        for (scope, tokens) in &response.tokens {
+            if let Some(bucket) = self.buckets.get(scope) {
+                bucket.receive(*tokens, now);
+            }
+        }
+        self.merge(peer, response);
+    }
+
+    fn exchange(&self, peer: &str, tokens: Vec<(Scope, f64)>) -> Exchange {
+        let peer = self.peers.get(peer);
+        let is_current = peer.is_some_and(|peer| peer.known == Some(self.revision));
+        let rules = || (self.book.writes().cloned().collect(), self.configured.clone());
+        Exchange {
+            revision: self.revision,
+            known: peer.and_then(|peer| peer.revision),
+            loaded: self.loaded,
+            rules: (!is_current).then(rules),
+            tokens,
+        }
+    }
+
+    fn merge(&mut self, name: &str, message: Exchange) {
+        let peer = self.peers.entry(name.to_owned()).or_default();
+        (peer.known, peer.unsupported) = (message.known, false);
+        if let Some((writes, mut configured)) = message.rules {
+            configured.iter_mut().for_each(|rule| rule.gateway = Some(name.to_owned()));
+            (peer.revision, peer.configured) = (Some(message.revision), configured);
+            self.revision += i64::from(self.book.merge(writes));
+        }
+        self.loaded |= message.loaded && peer.revision == Some(message.revision);
+    }
+
+    /// When [`JobRules::refresh`] and [`JobRules::requests`] are due next.
+    #[must_use]
+    pub fn next_deadline(&self, now: Millis) -> Option<Millis> {
+        let expiries = self.active().filter_map(|rule| rule.expires_at);
+        let has_peers = !self.peers.is_empty();
+        let sync = has_peers.then_some(self.next_sync);
+        let tokens = (has_peers && !self.buckets.is_empty()).then_some(self.next_tokens);
+        let loading = (!self.loaded).then_some(now + TOKEN_INTERVAL);
+        expiries.chain(sync).chain(tokens).chain(loading).min()
+    }
+
+    /// Derives the rules in effect. Returns their changes, or `None` if the gates stay the same.
+    pub fn refresh(&mut self, now: Millis) -> Option<Vec<RuleChange>> {
+        let heard_all = self.peers.values().all(|peer| peer.revision.is_some() || peer.unsupported);
+        let wait = if heard_all { DISCOVERY } else { LOAD_TIMEOUT };
+        self.loaded |= self.brokers_found.is_some_and(|at| now >= at + wait);
+        self.book.prune(now);
+        let active = self.effective(now);
+        let before = std::mem::replace(&mut self.active, active);
+        let started = self.active.iter().filter(|(key, rule)| before.get(key) != Some(rule));
+        let mut changes: Vec<_> = started.map(|(_, it)| RuleChange::Started(it.clone())).collect();
+        for (key, rule) in before {
+            if !self.active.contains_key(&key) {
+                self.ended.insert((key.0.physical_tenant, key.0.job_type), now);
+                let end =
+                    if rule.is_expired(now) { RuleChange::Expired } else { RuleChange::Removed };
+                changes.push(end(rule));
+            }
+        }
+        self.ended.retain(|_, at| now < *at + BACKLOG);
+        while self.ended.len() > RULES_MAX {
+            self.ended.pop_first();
+        }
+        self.update_buckets(now);
+        let last_end = self.book.writes().filter_map(|write| write.ended(now)).max();
+        let published = std::mem::replace(&mut self.published, (self.loaded, last_end));
+        (published != self.published || !changes.is_empty()).then_some(changes)
+    }
+
+    /// A rule from the admin port takes precedence; among configurations the lowest limit wins.
+    fn effective(&self, now: Millis) -> BTreeMap<(Scope, RuleKind), Rule> {
+        let mut active = BTreeMap::<_, Rule>::new();
+        let of_peers = self.peers.values().flat_map(|peer| &peer.configured);
+        for rule in self.configured.iter().chain(of_peers).filter(|rule| !rule.is_expired(now)) {
+            let known = active.entry(rule.key()).or_insert_with(|| rule.clone());
+            if rule.jobs_per_second < known.jobs_per_second {
+                known.clone_from(rule);
+            }
+        }
+        active.extend(self.book.active(now).map(|rule| (rule.key(), rule.clone())));
+        active
+    }
+
+    fn update_buckets(&mut self, now: Millis) {
+        let sharing = self.peers.values().filter(|peer| !peer.suspect && !peer.unsupported);
+        let gateways = 1 + sharing.count();
+        let mut before = std::mem::take(&mut self.buckets);
+        for rule in self.active.values() {
+            let Some(rate) = rule.jobs_per_second else { continue };
+            let new = || Arc::new(Bucket::new(rate, now));
+            let bucket = before.remove(&rule.scope).unwrap_or_else(new);
+            bucket.configure(rate, gateways, now);
+            self.buckets.insert(rule.scope.clone(), bucket);
+        }
+    }
+
+    /// The gate of a physical tenant.
+    #[must_use]
+    pub fn gate(&self, physical_tenant: &str, now: Millis) -> Gate {
+        let mut gate = Gate { closed: !self.loaded, ..Gate::default() };
+        for (scope, kind) in self.active.keys() {
+            let is_paused = self.active.contains_key(&(scope.clone(), RuleKind::Pause));
+            let is_shadowed = *kind == RuleKind::Limit && is_paused;
+            if scope.physical_tenant == physical_tenant && !is_shadowed {
+                let bucket = self.buckets.get(scope).filter(|_| !is_paused).cloned();
+                let restriction = Restriction { tenant: scope.tenant.clone(), bucket };
+                gate.types.entry(scope.job_type.clone()).or_default().push(restriction);
+            }
+        }
+        // The book also knows of rules that ended before this gateway started.
+        let written = self.book.writes().filter_map(|write| {
+            let scope = &write.rule.scope;
+            Some((&scope.physical_tenant, &scope.job_type, write.ended(now)?))
+        });
+        let seen = self.ended.iter().map(|((group, job_type), at)| (group, job_type, *at));
+        for (_, job_type, at) in written.chain(seen).filter(|end| end.0 == physical_tenant) {
+            let until = gate.backlogs.entry(job_type.clone()).or_default();
+            *until = (at + BACKLOG).max(*until);
+        }
+        gate
+    }
+}

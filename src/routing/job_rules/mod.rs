@@ -1,0 +1,26 @@
+//! Pausing and throttling job types, for one gateway or a whole fleet.
+//!
+//! ```text
+//! admin port, configuration, peers ─▶ JobRules ─▶ Gate ─▶ the long polling scheduler
+//! ```
+//!
+//! [`JobRules`] holds the rules and exchanges them with the other gateways. It derives a [`Gate`],
+//! which the scheduler consults before each activation request. Job streams that a rule covers are
+//! served by polling, so there is no other enforcement point.
+//!
+//! A limit is a token bucket on each gateway that fills with an equal share of the rate. A gateway
+//! that needs more takes the spare tokens of the others. Tokens are only ever moved, so a lost
+//! message or a failed gateway lowers the fleet's rate and cannot raise it.
+
+mod book;
+mod bucket;
+mod fleet;
+mod gate;
+mod rule;
+#[cfg(test)]
+mod tests;
+
+pub use book::{RULES_MAX, TooManyRules};
+pub use fleet::{Exchange, JobRules, RuleChange};
+pub use gate::{Admission, Gate, Permit};
+pub use rule::{Rule, RuleKind, Scope, Source};

@@ -1,0 +1,162 @@
+//! Tests of rules, gates and their exchange. `tests/simulation/job_rules.rs` runs whole fleets.
+
+use beegate_model::{ANY_TENANT, DEFAULT_GROUP, DEFAULT_TENANT, Millis};
+
+use super::*;
+
+fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
+    let (physical_tenant, job_type) = (DEFAULT_GROUP.to_owned(), "t".to_owned());
+    Rule {
+        scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
+        jobs_per_second,
+        expires_at: None,
+        source: Source::Admin,
+        gateway: None,
+        set_by: None,
+        reason: None,
+    }
+}
+
+fn alone(rules: &[Rule]) -> JobRules {
+    let mut all = JobRules::new(false, Millis(0));
+    rules.iter().for_each(|rule| all.set(rule.clone(), Millis(0)).unwrap());
+    all.refresh(Millis(0));
+    all
+}
+
+fn admit(rules: &JobRules, tenants: &[&str], now: i64) -> Admission {
+    let tenants: Vec<String> = tenants.iter().map(|tenant| (*tenant).to_owned()).collect();
+    rules.gate(DEFAULT_GROUP, Millis(now)).admit("t", &tenants, 100, Millis(now))
+}
+
+fn permit(admission: Admission) -> Box<Permit> {
+    match admission {
+        Admission::Permit(permit) => permit,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn exchange(from: (&str, &mut JobRules), to: (&str, &mut JobRules), now: i64) {
+    let wire = |it: Exchange| serde_json::from_value(serde_json::json!(it)).unwrap();
+    let response = to.1.respond(from.0, wire(from.1.update_for(to.0)), Millis(now));
+    from.1.responded(to.0, wire(response), Millis(now));
+    from.1.refresh(Millis(now));
+    to.1.refresh(Millis(now));
+}
+
+#[test]
+fn a_pause_covers_its_type_tenant_and_physical_tenant_only() {
+    let rules = alone(&[rule(Some("a"), None)]);
+    assert!(matches!(admit(&rules, &["a"], 0), Admission::Wait(_)));
+    assert!(matches!(admit(&rules, &["b"], 0), Admission::Free));
+    assert!(matches!(admit(&rules, &[], 0), Admission::Free));
+    assert_eq!(permit(admit(&rules, &["a", "b", "a"], 0)).tenants, Some(vec!["b".to_owned()]));
+    assert!(matches!(admit(&rules, &[ANY_TENANT], 0), Admission::Wait(_)));
+    let a = ["a".to_owned()];
+    assert!(!rules.gate(DEFAULT_GROUP, Millis(0)).restricts("other", &a));
+    assert!(!rules.gate("billing", Millis(0)).restricts("t", &a));
+    let default = alone(&[rule(Some(DEFAULT_TENANT), None)]);
+    assert!(matches!(admit(&default, &[], 0), Admission::Wait(_)));
+}
+
+#[test]
+fn a_limit_starts_empty_bursts_for_a_second_and_charges_only_activated_jobs() {
+    let rules = alone(&[rule(None, Some(10.0))]);
+    assert!(matches!(admit(&rules, &["a"], 0), Admission::Wait(Millis(100))));
+    let mut first = permit(admit(&rules, &["a"], 60_000));
+    assert_eq!(first.jobs, 10);
+    assert!(matches!(admit(&rules, &["b"], 60_000), Admission::Wait(_)));
+    (0..3).for_each(|_| first.charge("a"));
+    drop(first);
+    assert_eq!(permit(admit(&rules, &["b"], 60_000)).jobs, 7);
+}
+
+#[test]
+fn a_tenant_without_tokens_does_not_hold_up_the_others() {
+    let rules = alone(&[rule(Some("a"), Some(1.0))]);
+    let mut both = permit(admit(&rules, &["a", "b"], 1_000));
+    assert_eq!((both.jobs, &both.tenants), (1, &None));
+    both.charge("a");
+    drop(both);
+    let rest = permit(admit(&rules, &["a", "b"], 1_500));
+    assert_eq!((rest.jobs, rest.complete_at), (100, Millis(2_000)));
+    assert_eq!(rest.tenants, Some(vec!["b".to_owned()]));
+}
+
+#[test]
+fn a_limit_outlasts_a_pause_that_expires() {
+    let pause = Rule { expires_at: Some(Millis(5_000)), ..rule(None, None) };
+    let mut rules = alone(&[pause.clone(), rule(None, Some(2.0))]);
+    assert!(matches!(admit(&rules, &[], 4_000), Admission::Wait(_)));
+    assert_eq!(rules.next_deadline(Millis(0)), Some(Millis(5_000)));
+    assert_eq!(rules.refresh(Millis(4_999)), None);
+    assert_eq!(rules.refresh(Millis(5_000)), Some(vec![RuleChange::Expired(pause)]));
+    assert_eq!(permit(admit(&rules, &[], 5_000)).jobs, 2);
+    let gate = rules.gate(DEFAULT_GROUP, Millis(5_000));
+    assert!(gate.may_have_backlog("t", Millis(6_000)));
+    assert!(!gate.may_have_backlog("t", Millis(4_000_000)));
+}
+
+#[test]
+fn a_removal_wins_over_a_stale_copy_and_a_clock_that_is_ahead() {
+    let [mut a, mut b, mut stale] = [(); 3].map(|()| alone(&[]));
+    a.set(rule(None, None), Millis(90_000)).unwrap();
+    exchange(("a", &mut a), ("b", &mut b), 0);
+    exchange(("a", &mut a), ("stale", &mut stale), 0);
+    assert_eq!(stale.active().count(), 1);
+    b.remove(rule(None, None), Millis(1));
+    exchange(("stale", &mut stale), ("b", &mut b), 2);
+    exchange(("a", &mut a), ("stale", &mut stale), 3);
+    assert_eq!([&a, &b, &stale].map(|rules| rules.active().count()), [0; 3]);
+}
+
+#[test]
+fn a_configured_rule_holds_while_its_gateway_is_a_member() {
+    let (mut a, mut b) = (alone(&[]), alone(&[]));
+    let configured = |rate| Rule { source: Source::Configuration, ..rule(None, Some(rate)) };
+    let rates = |rules: &JobRules| rules.active().map(|it| it.jobs_per_second).collect::<Vec<_>>();
+    a.configure(vec![configured(5.0)]);
+    b.configure(vec![configured(9.0)]);
+    exchange(("a", &mut a), ("b", &mut b), 0);
+    assert_eq!((rates(&a), rates(&b)), (vec![Some(5.0)], vec![Some(5.0)]));
+    b.set_peers(&[], true, Millis(1));
+    b.refresh(Millis(1));
+    assert_eq!(rates(&b), [Some(9.0)]);
+    b.set(rule(None, Some(50.0)), Millis(2)).unwrap();
+    b.refresh(Millis(2));
+    assert_eq!(rates(&b), [Some(50.0)]);
+}
+
+#[test]
+fn a_new_gateway_activates_nothing_until_it_has_the_rules() {
+    let is_open = |rules: &mut JobRules, now| {
+        rules.refresh(Millis(now));
+        matches!(admit(rules, &[], now), Admission::Free)
+    };
+    let joined = |peers: &[(&str, bool)]| {
+        let mut rules = JobRules::new(true, Millis(0));
+        assert!(!is_open(&mut rules, 60_000), "no broker, so the fleet is unknown");
+        rules.set_peers(peers, true, Millis(60_000));
+        rules
+    };
+    let mut first = joined(&[]);
+    assert!(!is_open(&mut first, 60_999) && is_open(&mut first, 61_000));
+    let mut unanswered = joined(&[("first", false)]);
+    assert!(!is_open(&mut unanswered, 64_999) && is_open(&mut unanswered, 65_000));
+    let mut second = joined(&[("first", false)]);
+    exchange(("second", &mut second), ("first", &mut first), 60_001);
+    assert!(is_open(&mut second, 60_001));
+}
+
+#[test]
+fn the_number_of_rules_is_bounded() {
+    let mut rules = alone(&[]);
+    let numbered = |number: usize| rule(Some(&number.to_string()), None);
+    (0..RULES_MAX).for_each(|number| rules.set(numbered(number), Millis(0)).unwrap());
+    assert_eq!(rules.set(numbered(RULES_MAX), Millis(0)), Err(TooManyRules));
+    assert_eq!(rules.set(numbered(0), Millis(0)), Ok(()));
+    (0..3 * RULES_MAX).for_each(|number| rules.remove(numbered(number), Millis(number as i64)));
+    rules.refresh(Millis(5_000));
+    let sent = serde_json::json!(rules.update_for("peer"));
+    assert_eq!(sent["rules"][0].as_array().map(Vec::len), Some(RULES_MAX));
+}

@@ -1,0 +1,316 @@
+//! One gateway's workers, and the jobs that it activated and that have no result yet.
+//!
+//! Brokers do not report timeouts. A job counts as timed out if no result for it arrives before its
+//! deadline. A result may pass another gateway, so gateways forward the results of jobs that they
+//! did not activate.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use super::observations::{Activation, Calls, JOBS_MAX, JobResult, Observations, Outcome, Worker};
+use super::report::{
+    Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Mode, Report,
+    WorkerReport, is_without_worker,
+};
+use super::table::Table;
+use beegate_model::{Key, Millis};
+
+/// Maximum number of workers with their own metric series.
+pub const SERIES_MAX: usize = 200;
+/// In a fleet, a result may take this long to arrive from another gateway.
+const FORWARDING: Millis = Millis(5_000);
+
+#[derive(Debug)]
+struct TypeState {
+    name: JobTypeName,
+    announced: Option<Millis>,
+    asked: Option<Millis>,
+}
+
+#[derive(Debug)]
+struct WorkerState {
+    worker: Arc<Worker>,
+    jobs: JobCounts,
+    has_series: bool,
+}
+
+#[derive(Debug)]
+struct ClientState {
+    worker: u64,
+    client: Client,
+    open: usize,
+}
+
+/// The metrics of one worker.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Series {
+    /// Its open polls.
+    pub polls: usize,
+    /// Its open streams.
+    pub streams: usize,
+    /// When it was last seen.
+    pub last_seen: Millis,
+    /// Its jobs.
+    pub jobs: JobCounts,
+}
+
+/// The end of a job that has a trace context.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TracedJob {
+    /// The context.
+    pub traceparent: Box<str>,
+    /// The job's type.
+    pub job_type: String,
+    /// Its worker.
+    pub worker: String,
+    /// How it ended.
+    pub result: JobResult,
+}
+
+/// The workers of one gateway.
+#[derive(Debug, Default)]
+pub struct Ledger {
+    in_fleet: bool,
+    types: Table<TypeState>,
+    workers: Table<WorkerState>,
+    clients: Table<ClientState>,
+    open: Vec<Arc<Calls>>,
+    /// By key and deadline, because a job can be activated again before its result is collected.
+    jobs: BTreeMap<(Key, Millis), Activation>,
+    /// The jobs of the workers without a series.
+    others: JobCounts,
+    series: usize,
+    to_forward: Vec<JobResult>,
+    truncated_at: Option<Millis>,
+}
+
+impl Ledger {
+    /// An empty ledger.
+    #[must_use]
+    pub fn new(in_fleet: bool) -> Self {
+        Self { in_fleet, ..Self::default() }
+    }
+
+    /// Applies observations, and drops what was not seen for `retention`. Returns the traced jobs
+    /// that have ended.
+    pub fn collect(
+        &mut self,
+        mut observed: Vec<Observations>,
+        retention: Millis,
+        now: Millis,
+    ) -> Vec<TracedJob> {
+        let mut traced = Vec::new();
+        observed.iter_mut().for_each(|one| self.add_activity(one));
+        self.update_calls(now);
+        let mut results: Vec<_> = observed.iter().flat_map(|one| &one.results).collect();
+        results.sort_by_key(|(result, _)| result.at);
+        for (result, forwarded) in results {
+            let forwards = self.in_fleet && !forwarded && result.outcome != Outcome::Returned;
+            if !self.settle(*result, &mut traced) && forwards && self.to_forward.len() < JOBS_MAX {
+                self.to_forward.push(*result);
+            }
+        }
+        if observed.iter().any(|one| one.lost_results) {
+            // Missing a timeout is better than reporting a false one.
+            self.jobs.clear();
+        }
+        self.expire(now, &mut traced);
+        self.trim(now - retention, now);
+        traced
+    }
+
+    fn touch_type(&mut self, id: u64, name: &JobTypeName, at: Millis) -> &mut TypeState {
+        self.types.touch(id, at, || TypeState { name: name.clone(), announced: None, asked: None })
+    }
+
+    fn touch_worker(&mut self, worker: &Arc<Worker>, at: Millis) {
+        self.touch_type(worker.type_id, &worker.job_type, at);
+        let (jobs, has_series) = (JobCounts::default(), false);
+        let new = || WorkerState { worker: Arc::clone(worker), jobs, has_series };
+        let state = self.workers.touch(worker.id, at, new);
+        if !state.has_series && self.series < SERIES_MAX {
+            state.has_series = true;
+            self.series += 1;
+        }
+    }
+
+    fn count(&mut self, worker: u64, jobs: JobCounts) {
+        let Some(row) = self.workers.0.get_mut(&worker) else { return };
+        row.value.jobs.add(&jobs);
+        if !row.value.has_series {
+            self.others.add(&jobs);
+        }
+    }
+
+    fn add_activity(&mut self, observed: &mut Observations) {
+        for activity in observed.workers.values() {
+            self.touch_worker(&activity.worker, activity.at);
+            self.count(activity.worker.id, activity.jobs);
+        }
+        for (id, (name, at)) in &observed.announced {
+            let state = self.touch_type(*id, name, *at);
+            state.announced = state.announced.max(Some(*at));
+        }
+        self.open.extend(std::mem::take(&mut observed.calls).into_values());
+        for job in observed.activations.drain(..).take(JOBS_MAX.saturating_sub(self.jobs.len())) {
+            self.jobs.insert((job.key, job.deadline), job);
+        }
+    }
+
+    fn update_calls(&mut self, now: Millis) {
+        self.clients.values_mut().for_each(|client| client.open = 0);
+        for calls in std::mem::take(&mut self.open) {
+            let (open, worker) = (Arc::strong_count(&calls) - 1, &calls.worker);
+            let at = if open > 0 { now } else { Millis(calls.last_seen.load(Relaxed)) };
+            self.touch_worker(worker, at);
+            let job_type = self.touch_type(worker.type_id, &worker.job_type, at);
+            job_type.asked = job_type.asked.max(Some(at));
+            let new = || ClientState { worker: worker.id, client: calls.client.clone(), open: 0 };
+            self.clients.touch(calls.id, at, new).open += open;
+            if open > 0 {
+                self.open.push(calls);
+            }
+        }
+    }
+
+    /// Applies a result to the activation that was running at its time, if there is one.
+    fn settle(&mut self, result: JobResult, traced: &mut Vec<TracedJob>) -> bool {
+        let running = (result.key, result.at)..=(result.key, Millis(i64::MAX));
+        let id = self.jobs.range(running).next().map(|(id, _)| *id);
+        let Some(job) = id.and_then(|id| self.jobs.remove(&id)) else { return false };
+        match result.outcome {
+            Outcome::Extended(timeout) => {
+                let deadline = result.at + timeout;
+                self.jobs.insert((job.key, deadline), Activation { deadline, ..job });
+                return true;
+            }
+            Outcome::Returned => {
+                self.count(job.worker, JobCounts { returned: 1, ..JobCounts::default() });
+            }
+            Outcome::TimedOut => {
+                self.count(job.worker, JobCounts { timed_out: 1, ..JobCounts::default() });
+            }
+            _ => {}
+        }
+        if let (Some(traceparent), Some(row)) = (job.traceparent, self.workers.0.get(&job.worker)) {
+            let worker = &row.value.worker;
+            let (job_type, worker) = (worker.job_type.job_type.clone(), worker.name.clone());
+            traced.push(TracedJob { traceparent, job_type, worker, result });
+        }
+        true
+    }
+
+    fn grace(&self) -> Millis {
+        if self.in_fleet { FORWARDING } else { Millis(1) }
+    }
+
+    fn expire(&mut self, now: Millis, traced: &mut Vec<TracedJob>) {
+        let cutoff = now - self.grace();
+        let overdue: Vec<_> = self.jobs.keys().filter(|(_, at)| *at <= cutoff).copied().collect();
+        for (key, at) in overdue {
+            self.settle(JobResult { key, outcome: Outcome::TimedOut, at, micros: 0 }, traced);
+        }
+    }
+
+    fn trim(&mut self, cutoff: Millis, now: Millis) {
+        let mut truncated = self.types.trim(cutoff, LIMITS.job_types);
+        self.workers.0.retain(|_, row| self.types.0.contains_key(&row.value.worker.type_id));
+        truncated |= self.workers.trim(cutoff, LIMITS.workers);
+        self.clients.0.retain(|_, row| self.workers.0.contains_key(&row.value.worker));
+        truncated |= self.clients.trim(cutoff, LIMITS.clients);
+        self.truncated_at =
+            truncated.then_some(now).or(self.truncated_at.filter(|at| *at >= cutoff));
+        self.series = self.workers.0.values().filter(|row| row.value.has_series).count();
+    }
+
+    /// When the next traced job times out, which needs a collection even if nothing else happens.
+    #[must_use]
+    pub fn next_deadline(&self) -> Option<Millis> {
+        let traced = self.jobs.values().filter(|job| job.traceparent.is_some());
+        traced.map(|job| job.deadline + self.grace()).min()
+    }
+
+    /// Removes the results that other gateways need.
+    pub fn take_results_to_forward(&mut self) -> Vec<JobResult> {
+        std::mem::take(&mut self.to_forward)
+    }
+
+    /// Each worker's counts, including the jobs in progress.
+    fn job_counts(&self) -> BTreeMap<u64, JobCounts> {
+        let mut counts: BTreeMap<_, _> =
+            self.workers.0.iter().map(|(id, row)| (*id, row.value.jobs)).collect();
+        for job in self.jobs.values() {
+            counts.entry(job.worker).and_modify(|counts| counts.in_progress += 1);
+        }
+        counts
+    }
+
+    /// The report of this gateway, whose name is `gateway`.
+    #[must_use]
+    pub fn report(&self, gateway: &str, now: Millis) -> Report {
+        let age = |at: Millis| (now - at).0.max(0);
+        let mut clients = BTreeMap::<u64, Vec<ClientReport>>::new();
+        for row in self.clients.0.values() {
+            clients.entry(row.value.worker).or_default().push(ClientReport {
+                client: row.value.client.clone(),
+                gateway: gateway.to_owned(),
+                open_calls: row.value.open,
+                last_seen_ms_ago: age(row.last_seen),
+            });
+        }
+        let mut workers = BTreeMap::<u64, Vec<WorkerReport>>::new();
+        for ((id, row), jobs) in self.workers.0.iter().zip(self.job_counts().into_values()) {
+            workers.entry(row.value.worker.type_id).or_default().push(WorkerReport {
+                name: row.value.worker.name.clone(),
+                last_seen_ms_ago: age(row.last_seen),
+                jobs,
+                clients: clients.remove(id).unwrap_or_default(),
+                ..WorkerReport::default()
+            });
+        }
+        let job_types = self.types.0.iter().map(|(id, row)| JobTypeReport {
+            name: row.value.name.clone(),
+            announced_ms_ago: row.value.announced.map(age),
+            asked_ms_ago: row.value.asked.map(age),
+            workers: workers.remove(id).unwrap_or_default(),
+            ..JobTypeReport::default()
+        });
+        let truncated = self.truncated_at.is_some();
+        Report::merge([Report { job_types: job_types.collect(), truncated }])
+    }
+
+    /// Each job type, with whether this gateway knows of jobs that no worker asks for.
+    #[must_use]
+    pub fn without_worker(&self, now: Millis) -> BTreeMap<&JobTypeName, bool> {
+        let age = |at: Option<Millis>| at.map(|at| (now - at).0);
+        let types = self.types.0.values().map(|row| &row.value);
+        types.map(|it| (&it.name, is_without_worker(age(it.announced), age(it.asked)))).collect()
+    }
+
+    /// The metrics of the workers that have a series, and under `None` the sum of the others.
+    #[must_use]
+    pub fn series(&self) -> BTreeMap<Option<(&JobTypeName, &str)>, Series> {
+        let label = |id: &u64| {
+            let state = self.workers.0.get(id).map(|row| &row.value).filter(|it| it.has_series)?;
+            Some((&state.worker.job_type, state.worker.name.as_str()))
+        };
+        let mut all = BTreeMap::from([(None, Series { jobs: self.others, ..Series::default() })]);
+        for ((id, row), jobs) in self.workers.0.iter().zip(self.job_counts().into_values()) {
+            let series = all.entry(label(id)).or_default();
+            series.last_seen = series.last_seen.max(row.last_seen);
+            match row.value.has_series {
+                true => series.jobs.add(&jobs),
+                false => series.jobs.in_progress += jobs.in_progress,
+            }
+        }
+        for ClientState { worker, client, open } in self.clients.0.values().map(|row| &row.value) {
+            let series = all.entry(label(worker)).or_default();
+            match client.mode {
+                Mode::Polling => series.polls += open,
+                Mode::Streaming => series.streams += open,
+            }
+        }
+        all
+    }
+}

@@ -1,0 +1,283 @@
+//! What one thread has seen of workers since the ledger last collected it.
+//!
+//! Names are copied once per collection, so recording a job allocates nothing.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
+
+use serde::{Deserialize, Serialize};
+
+use super::report::{Client, JobCounts, JobTypeName, Mode};
+use beegate_model::{Frontend, Key, Millis};
+
+/// Names are cut off after this many bytes.
+pub const NAME_MAX: usize = 256;
+/// Maximum number of tenants that are listed for a client.
+const TENANTS_MAX: usize = 16;
+/// Maximum number of names of each kind, and of jobs, between two collections.
+const NAMES_MAX: usize = 20_000;
+pub(super) const JOBS_MAX: usize = 100_000;
+
+fn id(value: &impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(value)
+}
+
+fn shortened(name: &str) -> String {
+    match name.len() {
+        ..=NAME_MAX => name.to_owned(),
+        _ => {
+            let end = (0..=NAME_MAX).rfind(|end| name.is_char_boundary(*end)).unwrap_or(0);
+            format!("{}…", name.get(..end).unwrap_or_default())
+        }
+    }
+}
+
+fn type_name(physical_tenant: &str, job_type: &str) -> JobTypeName {
+    JobTypeName { job_type: shortened(job_type), physical_tenant: physical_tenant.to_owned() }
+}
+
+/// A worker, as a request or a job names it.
+#[derive(Clone, Copy, Debug, Hash)]
+pub struct WorkerRef<'a> {
+    /// The physical tenant.
+    pub physical_tenant: &'a str,
+    /// The job type.
+    pub job_type: &'a str,
+    /// The worker's name.
+    pub name: &'a str,
+}
+
+/// A [`Client`], borrowed from its call.
+#[derive(Clone, Copy, Debug, Hash)]
+#[allow(missing_docs, reason = "the fields are those of `Client`")]
+pub struct ClientRef<'a> {
+    pub mode: Mode,
+    pub frontend: Frontend,
+    pub address: Option<IpAddr>,
+    pub caller: Option<&'a str>,
+    pub library: Option<&'a str>,
+    pub tenants: &'a [String],
+}
+
+impl ClientRef<'_> {
+    fn owned(self) -> Client {
+        Client {
+            mode: self.mode,
+            protocol: if self.frontend == Frontend::Grpc { "grpc" } else { "rest" }.to_owned(),
+            address: self.address,
+            caller: self.caller.map(shortened),
+            library: self.library.map(shortened),
+            tenants: self.tenants.iter().take(TENANTS_MAX).map(|one| shortened(one)).collect(),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Worker {
+    pub(super) id: u64,
+    pub(super) type_id: u64,
+    pub(super) job_type: JobTypeName,
+    pub(super) name: String,
+}
+
+/// The calls that one client opened between two collections. Each open one holds a reference.
+#[derive(Debug)]
+pub(super) struct Calls {
+    pub(super) id: u64,
+    pub(super) worker: Arc<Worker>,
+    pub(super) client: Client,
+    pub(super) last_seen: AtomicI64,
+}
+
+/// Counts a poll or stream as open until it is dropped.
+#[derive(Debug)]
+pub struct Presence(Arc<Calls>);
+
+impl Presence {
+    /// Ends the call.
+    pub fn close(self, now: Millis) {
+        self.0.last_seen.store(now.0, Relaxed);
+    }
+}
+
+/// What happened to an activated job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Outcome {
+    /// It was completed.
+    Completed,
+    /// It failed.
+    Failed,
+    /// It threw a BPMN error.
+    ErrorThrown,
+    /// The worker did not receive it.
+    Returned,
+    /// It no longer exists, for example because its instance was cancelled.
+    Gone,
+    /// It has this new timeout.
+    Extended(Millis),
+    /// Its deadline has passed.
+    TimedOut,
+}
+
+/// The outcome of a command for a job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JobResult {
+    /// The job.
+    pub key: Key,
+    /// What happened to it.
+    pub outcome: Outcome,
+    /// When the command was received.
+    pub at: Millis,
+    /// How long it took, in microseconds.
+    pub micros: u32,
+}
+
+#[derive(Debug)]
+pub(super) struct Activation {
+    pub(super) key: Key,
+    pub(super) deadline: Millis,
+    pub(super) worker: u64,
+    pub(super) traceparent: Option<Box<str>>,
+}
+
+#[derive(Debug)]
+pub(super) struct Activity {
+    pub(super) worker: Arc<Worker>,
+    pub(super) jobs: JobCounts,
+    pub(super) at: Millis,
+}
+
+/// One thread's observations.
+#[derive(Debug, Default)]
+pub struct Observations {
+    pub(super) workers: BTreeMap<u64, Activity>,
+    pub(super) calls: BTreeMap<u64, Arc<Calls>>,
+    pub(super) announced: BTreeMap<u64, (JobTypeName, Millis)>,
+    pub(super) activations: Vec<Activation>,
+    /// Each with whether another gateway sent it.
+    pub(super) results: Vec<(JobResult, bool)>,
+    /// Whether results were dropped.
+    pub(super) lost_results: bool,
+}
+
+impl Observations {
+    /// Whether there is nothing to collect.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.workers.is_empty() && self.announced.is_empty() && self.results.is_empty()
+    }
+
+    /// Moves the results out. Take those of all threads before the rest, so that no result is
+    /// collected before the activation of its job.
+    #[must_use]
+    pub fn take_results(&mut self) -> Self {
+        let (results, lost_results) = (self.results.drain(..).collect(), self.lost_results);
+        self.lost_results = false;
+        Self { results, lost_results, ..Self::default() }
+    }
+
+    /// Moves everything but the results out.
+    #[must_use]
+    pub fn take_rest(&mut self) -> Self {
+        Self {
+            workers: std::mem::take(&mut self.workers),
+            calls: std::mem::take(&mut self.calls),
+            announced: std::mem::take(&mut self.announced),
+            // The list keeps its capacity for the next jobs.
+            activations: self.activations.drain(..).collect(),
+            ..Self::default()
+        }
+    }
+
+    fn activity(&mut self, worker: WorkerRef<'_>, now: Millis) -> Option<&mut Activity> {
+        let worker_id = id(&worker);
+        if self.workers.len() >= NAMES_MAX && !self.workers.contains_key(&worker_id) {
+            return None;
+        }
+        let activity = self.workers.entry(worker_id).or_insert_with(|| {
+            let WorkerRef { physical_tenant, job_type, name } = worker;
+            let worker = Worker {
+                id: worker_id,
+                type_id: id(&(physical_tenant, job_type)),
+                job_type: type_name(physical_tenant, job_type),
+                name: shortened(name),
+            };
+            Activity { worker: Arc::new(worker), jobs: JobCounts::default(), at: now }
+        });
+        activity.at = activity.at.max(now);
+        Some(activity)
+    }
+
+    /// Records a new poll or stream.
+    pub fn opened(
+        &mut self,
+        worker: WorkerRef<'_>,
+        client: ClientRef<'_>,
+        now: Millis,
+    ) -> Option<Presence> {
+        // Brokers reject an empty type.
+        if worker.job_type.is_empty() {
+            return None;
+        }
+        let worker = Arc::clone(&self.activity(worker, now)?.worker);
+        let id = id(&(worker.id, client));
+        if self.calls.len() >= NAMES_MAX && !self.calls.contains_key(&id) {
+            return None;
+        }
+        let new = || Calls { id, worker, client: client.owned(), last_seen: now.0.into() };
+        Some(Presence(Arc::clone(self.calls.entry(id).or_insert_with(|| Arc::new(new())))))
+    }
+
+    /// Records a broker's notification that jobs are available.
+    pub fn announced(&mut self, physical_tenant: &str, job_type: &str, now: Millis) {
+        if self.announced.len() < NAMES_MAX {
+            let known = self.announced.entry(id(&(physical_tenant, job_type)));
+            known.or_insert_with(|| (type_name(physical_tenant, job_type), now)).1 = now;
+        }
+    }
+
+    /// Records jobs that are on their way to a worker, each with its trace context, if any.
+    pub fn activated(
+        &mut self,
+        worker: WorkerRef<'_>,
+        jobs: impl ExactSizeIterator<Item = (Key, Option<Box<str>>)>,
+        timeout: Millis,
+        now: Millis,
+    ) {
+        let Some(activity) = self.activity(worker, now) else { return };
+        activity.jobs.activated += jobs.len() as u64;
+        let (worker, deadline) = (activity.worker.id, now + timeout);
+        let jobs = jobs.take(JOBS_MAX.saturating_sub(self.activations.len()));
+        let activation = |(key, traceparent)| Activation { key, deadline, worker, traceparent };
+        self.activations.extend(jobs.map(activation));
+    }
+
+    /// Records a result, and counts it for the worker that the broker's reply names.
+    pub fn finished(&mut self, result: JobResult, worker: Option<WorkerRef<'_>>) {
+        if let Some(Activity { jobs, .. }) = worker.and_then(|it| self.activity(it, result.at)) {
+            match result.outcome {
+                Outcome::Completed => jobs.completed += 1,
+                Outcome::Failed => jobs.failed += 1,
+                Outcome::ErrorThrown => jobs.errors_thrown += 1,
+                _ => {}
+            }
+        }
+        self.push_result(result, false);
+    }
+
+    /// Records a result that another gateway received.
+    pub fn forwarded(&mut self, result: JobResult) {
+        self.push_result(result, true);
+    }
+
+    fn push_result(&mut self, result: JobResult, forwarded: bool) {
+        match self.results.len() < JOBS_MAX {
+            true => self.results.push((result, forwarded)),
+            false => self.lost_results = true,
+        }
+    }
+}

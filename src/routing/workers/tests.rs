@@ -1,0 +1,143 @@
+//! Tests of the ledger and of merged reports.
+
+use beegate_model::{Frontend, Key, Millis};
+
+use super::*;
+
+const HOUR: Millis = Millis(3_600_000);
+
+struct Gateway {
+    seen: Observations,
+    ledger: Ledger,
+}
+
+fn worker<'a>(job_type: &'a str, name: &'a str) -> WorkerRef<'a> {
+    WorkerRef { physical_tenant: "default", job_type, name }
+}
+
+impl Gateway {
+    fn new(in_fleet: bool) -> Self {
+        Self { seen: Observations::default(), ledger: Ledger::new(in_fleet) }
+    }
+
+    fn open(&mut self, worker: WorkerRef<'_>, now: i64) -> Presence {
+        let (mode, frontend, library) = (Mode::Polling, Frontend::Grpc, Some("zbctl"));
+        let client =
+            ClientRef { mode, frontend, address: None, caller: None, library, tenants: &[] };
+        self.seen.opened(worker, client, Millis(now)).unwrap()
+    }
+
+    fn activate(&mut self, name: &str, keys: &[i64], now: i64) {
+        let jobs = keys.iter().map(|key| (Key(*key), None));
+        self.seen.activated(worker("t", name), jobs, Millis(1_000), Millis(now));
+    }
+
+    fn finish(&mut self, name: &str, key: i64, outcome: Outcome, now: i64) {
+        let result = JobResult { key: Key(key), outcome, at: Millis(now), micros: 0 };
+        self.seen.finished(result, Some(worker("t", name)));
+    }
+
+    fn report(&mut self, now: i64) -> Report {
+        let observed = vec![self.seen.take_results(), self.seen.take_rest()];
+        assert!(self.seen.is_empty());
+        self.ledger.collect(observed, HOUR, Millis(now));
+        self.ledger.report("g", Millis(now))
+    }
+}
+
+#[test]
+fn only_jobs_without_a_result_before_their_deadline_time_out() {
+    let mut gateway = Gateway::new(false);
+    gateway.activate("w", &[1, 2, 3, 4, 5, 6, 7], 0);
+    gateway.finish("w", 1, Outcome::Completed, 10);
+    gateway.finish("w", 2, Outcome::Failed, 10);
+    gateway.finish("w", 3, Outcome::ErrorThrown, 10);
+    gateway.finish("w", 4, Outcome::Returned, 10);
+    gateway.finish("w", 5, Outcome::Gone, 10);
+    gateway.finish("w", 6, Outcome::Extended(Millis(5_000)), 10);
+    let expected = JobCounts {
+        activated: 7,
+        completed: 1,
+        failed: 1,
+        errors_thrown: 1,
+        timed_out: 1,
+        returned: 1,
+        in_progress: 1,
+    };
+    assert_eq!(gateway.report(2_000).job_types[0].jobs, expected);
+    assert_eq!(gateway.report(6_000).job_types[0].jobs.timed_out, 2);
+}
+
+#[test]
+fn a_timeout_counts_for_the_worker_that_had_the_job() {
+    let mut gateway = Gateway::new(false);
+    gateway.activate("slow", &[1], 0);
+    gateway.activate("fast", &[1], 1_200);
+    gateway.finish("fast", 1, Outcome::Completed, 1_300);
+    let workers = &gateway.report(9_000).job_types[0].workers;
+    let timeouts: Vec<_> = workers.iter().map(|it| (&*it.name, it.jobs.timed_out)).collect();
+    assert_eq!(timeouts, [("fast", 0), ("slow", 1)]);
+}
+
+#[test]
+fn a_result_at_another_gateway_is_counted_once_and_is_no_timeout() {
+    let (mut a, mut b) = (Gateway::new(true), Gateway::new(true));
+    a.activate("w", &[1, 2], 0);
+    b.finish("w", 1, Outcome::Completed, 900);
+    assert_eq!(a.report(1_500).job_types[0].jobs.timed_out, 0);
+    b.report(1_900);
+    b.ledger.take_results_to_forward().into_iter().for_each(|result| a.seen.forwarded(result));
+    let fleet = Report::merge([a.report(9_000), b.report(9_000)]);
+    let expected = JobCounts { activated: 2, completed: 1, timed_out: 1, ..JobCounts::default() };
+    assert_eq!((fleet.job_types[0].workers.len(), fleet.job_types[0].jobs), (1, expected));
+    assert_eq!(a.ledger.take_results_to_forward(), []);
+}
+
+#[test]
+fn a_job_type_is_flagged_while_no_gateway_has_a_worker_for_it() {
+    let (mut a, mut b) = (Gateway::new(true), Gateway::new(true));
+    let flagged = |a: &mut Gateway, b: &mut Gateway, now| {
+        Report::merge([a.report(now), b.report(now)]).job_types[0].without_worker
+    };
+    a.seen.announced("default", "t", Millis(0));
+    assert!(flagged(&mut a, &mut b, 1));
+    let poll = b.open(worker("t", "w"), 2);
+    assert!(!flagged(&mut a, &mut b, 60_000));
+    poll.close(Millis(61_000));
+    assert!(!flagged(&mut a, &mut b, 90_000), "no job was announced since");
+    b.open(worker("t", "w"), 91_000).close(Millis(91_000));
+    a.seen.announced("default", "t", Millis(92_000));
+    assert!(!flagged(&mut a, &mut b, 93_000), "the worker may be between two polls");
+    assert!(flagged(&mut a, &mut b, 101_000));
+}
+
+#[test]
+fn a_worker_that_left_stays_until_the_retention_ends() {
+    let mut gateway = Gateway::new(false);
+    let poll = gateway.open(worker("t", "w"), 0);
+    let state = |report: Report| {
+        let worker = report.job_types.first()?.workers.first()?;
+        Some((worker.connected, worker.last_seen_ms_ago))
+    };
+    assert_eq!(state(gateway.report(2 * HOUR.0)), Some((true, 0)));
+    poll.close(Millis(3 * HOUR.0));
+    assert_eq!(state(gateway.report(4 * HOUR.0)), Some((false, HOUR.0)));
+    assert_eq!(state(gateway.report(4 * HOUR.0 + 1)), None);
+}
+
+#[test]
+fn a_flood_of_names_is_bounded_and_displaces_no_connected_worker() {
+    let mut gateway = Gateway::new(false);
+    let _real = gateway.open(worker("real", "w"), 0);
+    gateway.report(0);
+    let long = "ä".repeat(NAME_MAX);
+    let _open: Vec<_> = (0..3 * LIMITS.workers)
+        .map(|n| gateway.open(worker(&(n % 1_500).to_string(), &format!("{n}{long}")), 1))
+        .collect();
+    let report = gateway.report(2);
+    let workers: Vec<_> = report.job_types.iter().flat_map(|one| &one.workers).collect();
+    assert_eq!((report.job_types.len(), workers.len()), (LIMITS.job_types, LIMITS.workers));
+    assert!(report.truncated && workers.iter().any(|worker| worker.name == "w"));
+    assert!(workers.iter().all(|worker| worker.name.len() <= NAME_MAX + '…'.len_utf8()));
+    assert!(gateway.ledger.series().len() <= SERIES_MAX + 1);
+}

@@ -1,0 +1,133 @@
+//! Workers and rules in a fleet of three processes.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use harness::eventually;
+use harness::process::{Broker, Process, complete};
+use serde_json::{Value, json};
+
+use crate::support::{
+    DEPLOYED, QUIET, Worker, change, connected, create, get, poll, stream, until,
+};
+
+const SECRET: &str = "the secret of this fleet";
+
+async fn member(broker: &Arc<Broker>, name: &str, secret: &str) -> Process {
+    let (name, sealed) = (format!("fleet.member_id={name}"), format!("fleet.secret={secret}"));
+    let mut settings = vec!["fleet.cluster_id=workers", "drain.delay=0s", &name];
+    settings.extend((!secret.is_empty()).then_some(sealed.as_str()));
+    Process::with_broker(Arc::clone(broker), &settings).await
+}
+
+async fn sees(gateway: &Process, members: usize) {
+    until(gateway, "/fleet", |it| it["members"].as_array().map(Vec::len) == Some(members)).await;
+}
+
+async fn fleet(broker: &Arc<Broker>, size: usize, secret: &str) -> Vec<Process> {
+    let mut gateways = Vec::new();
+    for number in 0..size {
+        gateways.push(member(broker, &format!("g{number}"), secret).await);
+    }
+    for gateway in &gateways {
+        sees(gateway, size).await;
+    }
+    gateways
+}
+
+fn states(body: &Value, field: &str) -> Vec<bool> {
+    body["gateways"].as_array().unwrap().iter().map(|one| one[field] == true).collect()
+}
+
+/// The time that these workers need for five seconds' worth of jobs is within 20 % of that.
+async fn assert_rate(workers: &[&Worker], limit: usize) {
+    let total = || workers.iter().map(|worker| worker.count()).sum::<usize>();
+    let begin = total();
+    eventually("the first burst is over", || total() >= begin + 2 * limit).await;
+    let (began, begin) = (Instant::now(), total());
+    eventually("more jobs arrive", || total() >= begin + 5 * limit).await;
+    let rate = (total() - begin) as f64 / began.elapsed().as_secs_f64();
+    println!("{rate:.1} jobs/s with a limit of {limit}");
+    assert!((rate / limit as f64 - 1.0).abs() <= 0.2, "{rate} jobs/s with a limit of {limit}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_limit_holds_for_three_gateways_wherever_the_workers_are() {
+    let gateways = fleet(&Broker::start(), 3, SECRET).await;
+    gateways[0].deploy("mail").await;
+    create(&gateways[0], "mail", 400).await;
+    let body = change(&gateways[0], "PUT", "mail/limit", json!({ "jobs_per_second": 20 })).await;
+    assert_eq!(states(&body, "applied"), [true; 3]);
+    let streaming = Worker::streaming(&gateways[2], stream("mail", "s")).await;
+    assert_rate(&[&streaming], 20).await;
+    let first = Worker::polling(&gateways[0], poll("mail", "p")).await;
+    let second = Worker::polling(&gateways[1], poll("mail", "p")).await;
+    assert_rate(&[&streaming, &first, &second], 20).await;
+    assert!(first.count() > 10 && second.count() > 10, "{} {}", first.count(), second.count());
+    change(&gateways[1], "DELETE", "mail/limit", json!({})).await;
+    assert_eq!(get(&gateways[2], "/job-types").await, json!({ "rules": [] }));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pause_survives_a_rolling_restart_and_does_not_reach_or_come_from_strangers() {
+    let broker = Broker::start();
+    let mut gateways = fleet(&broker, 3, SECRET).await;
+    let stranger = member(&broker, "stranger", "another secret, as long").await;
+    until(&gateways[0], "/fleet", |it| it["ignored"]["unproven"] == 1).await;
+    change(&stranger, "POST", "foreign/pause", json!({})).await;
+    change(&gateways[0], "POST", "mail/pause", json!({})).await;
+    gateways[0].deploy("mail").await;
+    let mut workers = Vec::new();
+    for (number, gateway) in gateways.iter_mut().enumerate() {
+        gateway.signal("TERM");
+        gateway.ended().await;
+        *gateway = member(&broker, &format!("new-{number}"), SECRET).await;
+        let rules = get(gateway, "/job-types").await;
+        assert_eq!(rules["rules"].as_array().map(Vec::len), Some(1), "{rules}");
+        workers.push(Worker::streaming(gateway, stream("mail", "w")).await);
+    }
+    connected(&gateways[0], "mail", 3).await;
+    create(&gateways[1], "mail", 5).await;
+    tokio::time::sleep(QUIET).await;
+    let total = || workers.iter().map(Worker::count).sum::<usize>();
+    assert_eq!(total(), 0);
+    assert_eq!(get(&stranger, "/job-types").await["rules"][1], Value::Null);
+    change(&gateways[2], "POST", "mail/resume", json!({})).await;
+    eventually("the backlog arrives", || total() >= DEPLOYED + 5).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_secret_the_list_covers_the_fleet_and_rules_stay_local() {
+    let gateways = fleet(&Broker::start(), 3, "").await;
+    gateways[0].deploy("mail").await;
+    let request = beegate::api::grpc::proto::ActivateJobsRequest {
+        timeout: 4_000,
+        max_jobs_to_activate: 2,
+        ..poll("mail", "w")
+    };
+    let mut responses =
+        gateways[0].client().await.activate_jobs(request).await.unwrap().into_inner();
+    let key = responses.message().await.unwrap().unwrap().jobs[0].key;
+    while responses.message().await.unwrap().is_some() {}
+    complete(&mut gateways[1].client().await, key).await.unwrap();
+    let jobs = |body: &Value| body["job_types"][0]["jobs"].clone();
+    let body = until(&gateways[2], "/workers", |it| jobs(it)["in_progress"] == 0).await;
+    let counts = ["activated", "completed", "timed_out"].map(|name| jobs(&body)[name].as_u64());
+    assert_eq!(counts, [2, 1, 1].map(Some), "{body}");
+    assert_eq!(body["job_types"][0]["workers"][0]["clients"][0]["gateway"], "g0");
+    let local = get(&gateways[2], "/workers?scope=local").await;
+    assert!(
+        local["job_types"][0]["workers"][0].is_null() && local["gateways"][1].is_null(),
+        "{local}"
+    );
+
+    let body = change(&gateways[0], "POST", "mail/pause", json!({})).await;
+    assert_eq!(states(&body, "applied"), [true, false, false]);
+    assert!(body["gateways"][1]["error"].as_str().unwrap().contains("fleet.secret"), "{body}");
+    assert_eq!(get(&gateways[1], "/job-types").await, json!({ "rules": [] }));
+
+    gateways[1].signal("STOP");
+    let body = get(&gateways[0], "/workers").await;
+    assert_eq!(states(&body, "responded"), [true, false, true], "{body}");
+    assert_eq!(body["gateways"][1]["member_id"], "g1");
+}

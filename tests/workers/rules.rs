@@ -1,0 +1,159 @@
+//! Pauses and limits on one gateway.
+
+use beegate::api::grpc::proto as pb;
+use harness::process::{Process, creation};
+use harness::{Retry, eventually};
+use serde_json::{Value, json};
+
+use crate::support::{
+    DEPLOYED, QUIET, Worker, change, connected, create, get, poll, registered, send, stream, until,
+};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pause_holds_back_polls_and_streams_without_errors_or_lost_retries() {
+    let gateway = Process::embedded("").await;
+    let polling = Worker::polling(&gateway, poll("mail", "polling")).await;
+    let streaming = Worker::streaming(&gateway, stream("mail", "streaming")).await;
+    registered(&gateway).await;
+    change(&gateway, "POST", "mail/pause", json!({})).await;
+    gateway.deploy("mail").await;
+    create(&gateway, "mail", 100).await;
+    let other = Worker::polling(&gateway, poll("other", "w")).await;
+    gateway.deploy("other").await;
+    other.receives(DEPLOYED).await;
+    for wait in [-1, QUIET.as_millis() as i64] {
+        let request = json!({ "type": "mail", "timeout": 1_000, "maxJobsToActivate": 9, "requestTimeout": wait });
+        let response = send("POST", format!("{}/v2/jobs/activation", gateway.rest), request).await;
+        assert_eq!(response, (200, json!({ "jobs": [] })));
+    }
+    assert_eq!((polling.count(), streaming.count()), (0, 0));
+    assert_eq!(gateway.metric("beegate_job_type_paused{type=\"mail\"}").await, 1);
+
+    drop(polling);
+    connected(&gateway, "mail", 1).await;
+    change(&gateway, "POST", "mail/resume", json!({})).await;
+    streaming.receives(100 + DEPLOYED).await;
+    assert!(streaming.jobs().iter().all(|job| job.retries == 3 && job.worker == "streaming"));
+    registered(&gateway).await;
+    create(&gateway, "mail", 3).await;
+    until(&gateway, "/actors/job-streams", |it| it["observed"]["accepted"].as_u64() > Some(0))
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rule_expires_and_a_stream_that_opens_later_gets_the_backlog() {
+    let folder = tempfile::tempdir().unwrap();
+    let audit = folder.path().join("audit.log");
+    let config = format!(
+        "[audit_log]\nenabled = true\nformat = \"json\"\nfile = {audit:?}\n[workers]\nlimits = [\"x rate=7\"]"
+    );
+    let gateway = Process::embedded(&config).await;
+    change(&gateway, "POST", "mail/pause", json!({ "duration": "2s", "reason": "SMTP is\ndown" }))
+        .await;
+    gateway.deploy("mail").await;
+    gateway.logged("event=job_rule_expired").await;
+    Worker::streaming(&gateway, stream("mail", "late")).await.receives(DEPLOYED).await;
+
+    let lines = || -> Vec<Value> {
+        let text = std::fs::read_to_string(&audit).unwrap();
+        text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+    };
+    let find = |method: &str, job_type: &str| {
+        lines().into_iter().find(|line| line["method"] == method && line["job_type"] == job_type)
+    };
+    eventually("the expiry is in the audit log", || find("job_rule_expired", "mail").is_some())
+        .await;
+    assert_eq!(find("POST /job-types/{type}/pause", "mail").unwrap()["status"], "200");
+    let started = find("job_rule_started", "mail").unwrap();
+    assert_eq!(
+        (&started["reason"], &started["set_by"]),
+        (&json!("SMTP is\ndown"), &json!("127.0.0.1"))
+    );
+    assert_eq!(find("job_rule_started", "x").unwrap()["source"], "configuration");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_tenants_pause_leaves_the_other_tenants_of_a_worker_alone() {
+    let gateway = Process::embedded("[multi_tenancy]\nenabled = true").await;
+    let tenant_ids = vec!["a".to_owned(), "b".to_owned()];
+    let request = pb::StreamActivatedJobsRequest {
+        tenant_ids: tenant_ids.clone(),
+        ..stream("one-task-job", "w")
+    };
+    let worker = Worker::streaming(&gateway, request).await;
+    registered(&gateway).await;
+    change(&gateway, "POST", "one-task-job/pause?tenant=a", json!({})).await;
+    let mut client = gateway.client().await;
+    for tenant_id in tenant_ids {
+        let content = include_bytes!("../interop/resources/one_task.bpmn").as_slice().into();
+        let resources = vec![pb::Resource { name: "one.bpmn".to_owned(), content }];
+        let deployment = pb::DeployResourceRequest { resources, tenant_id: tenant_id.clone() };
+        client.deploy_resource(deployment).await.unwrap();
+        let request =
+            pb::CreateProcessInstanceRequest { tenant_id, ..creation("one-task", String::new()) };
+        for _ in 0..4 {
+            let mut retry = Retry::default();
+            while client.create_process_instance(request.clone()).await.is_err() {
+                retry.pause("the partition has no deployment").await;
+            }
+        }
+    }
+    worker.receives(4).await;
+    tokio::time::sleep(QUIET).await;
+    let tenants = || worker.jobs().into_iter().map(|job| job.tenant_id).collect::<String>();
+    assert_eq!(tenants(), "bbbb");
+    change(&gateway, "POST", "one-task-job/resume", json!({ "tenant": "a" })).await;
+    worker.receives(8).await;
+    assert_eq!(tenants(), "bbbbaaaa");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_configured_pause_ends_with_a_reload_and_not_on_the_admin_port() {
+    let gateway = Process::embedded("[workers]\npaused = [\"mail\"]").await;
+    let worker = Worker::polling(&gateway, poll("mail", "w")).await;
+    gateway.deploy("mail").await;
+    let (status, body) =
+        send("POST", format!("{}/job-types/mail/resume", gateway.admin), json!({})).await;
+    assert!(status == 409 && body["detail"].as_str().unwrap().contains("workers.paused"), "{body}");
+    tokio::time::sleep(QUIET).await;
+    assert_eq!(worker.count(), 0);
+    gateway.rewrite("");
+    gateway.signal("HUP");
+    worker.receives(DEPLOYED).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn invalid_and_foreign_requests_change_nothing() {
+    let gateway = Process::embedded("").await;
+    let long = format!("{}/pause", "x".repeat(257));
+    for (method, path, options, status, detail) in [
+        ("PUT", "t/limit", json!({}), 400, "jobs_per_second is missing"),
+        ("PUT", "t/limit", json!({ "jobs_per_second": 0 }), 400, "pause the job type"),
+        ("PUT", "t/limit?jobs_per_second=NaN", json!({}), 400, "between 0.001 and"),
+        ("POST", "t/pause", json!({ "tennant": "a" }), 400, "unknown field `tennant`"),
+        ("POST", "t/pause", json!({ "duration": "10" }), 400, "with a unit"),
+        ("POST", "t/pause", json!({ "jobs_per_second": 1 }), 400, "only for setting a limit"),
+        ("POST", "t/pause?tenant=a", json!({ "reason": "r" }), 400, "either in the query or"),
+        ("POST", &long, json!({}), 400, "1 to 256 bytes"),
+        ("GET", "t/pause", json!({}), 405, ""),
+        ("POST", "t/stop", json!({}), 404, ""),
+    ] {
+        let (got, body) =
+            send(method, format!("{}/job-types/{path}", gateway.admin), options).await;
+        assert!(got == status && body.to_string().contains(detail), "{path}: {got} {body}");
+    }
+    let foreign = reqwest::Client::new().post(format!("{}/job-types/t/pause", gateway.admin));
+    assert_eq!(
+        foreign.header("origin", "https://evil.example").send().await.unwrap().status(),
+        403
+    );
+    assert_eq!(get(&gateway, "/job-types").await, json!({ "rules": [] }));
+    let body = change(&gateway, "POST", "io.camunda:a%2Fb%20%C3%A4/pause", json!({})).await;
+    assert_eq!(body["rules"][0]["job_type"], "io.camunda:a/b ä");
+
+    let guarded = Process::start(&["admin.token=0123456789abcdef"]).await;
+    assert_eq!(
+        send("POST", format!("{}/job-types/t/pause", guarded.admin), json!({})).await.0,
+        401
+    );
+}
