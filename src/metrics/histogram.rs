@@ -127,6 +127,14 @@ impl Distribution {
         self.sum_ns = self.sum_ns.wrapping_add(other.sum_ns);
     }
 
+    /// The observations that were added after an earlier snapshot.
+    #[must_use]
+    pub fn since(&self, earlier: &Self) -> Self {
+        let counts = self.counts.iter().zip(&earlier.counts);
+        let counts = counts.map(|(now, then)| now.saturating_sub(*then)).collect();
+        Self { bounds: self.bounds, counts, sum_ns: self.sum_ns.wrapping_sub(earlier.sum_ns) }
+    }
+
     /// Number of observations.
     #[must_use]
     pub fn count(&self) -> u64 {

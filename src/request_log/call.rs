@@ -103,6 +103,7 @@ pub fn tenant(name: &str) {
 pub(super) struct Writer {
     pub sinks: Arc<Sinks>,
     pub calls: AtomicU64,
+    pub outages: AtomicU64,
 }
 
 /// A call in progress.
@@ -186,6 +187,9 @@ impl Call {
         let Some(entry) = &mut self.entry else { return };
         (entry.status, entry.total, entry.time) = (status, total, time);
         self.writer.calls.fetch_add(1, Relaxed);
+        if status.is_outage() {
+            self.writer.outages.fetch_add(1, Relaxed);
+        }
         self.writer.sinks.ended(entry);
     }
 }

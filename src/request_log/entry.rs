@@ -62,6 +62,17 @@ impl Status {
         }
     }
 
+    /// Whether the gateway or the cluster failed the call or refused it under load.
+    #[must_use]
+    pub fn is_outage(self) -> bool {
+        match self {
+            // UNKNOWN, DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, ABORTED, INTERNAL, UNAVAILABLE.
+            Self::Grpc(code) => matches!(code, 2 | 4 | 8 | 10 | 13 | 14),
+            Self::Http(code) => code == 429 || (code >= 500 && code != 501),
+            Self::Cancelled => false,
+        }
+    }
+
     /// Whether the call succeeded.
     #[must_use]
     pub fn is_success(self) -> bool {

@@ -71,9 +71,19 @@ impl RequestLog {
         operation: Operation,
         headers: Headers<'_>,
     ) -> Call {
-        let new = || Writer { sinks: Arc::clone(&self.sinks), calls: AtomicU64::new(0) };
+        let new = || Writer {
+            sinks: Arc::clone(&self.sinks),
+            calls: AtomicU64::new(0),
+            outages: AtomicU64::new(0),
+        };
         let writer = Arc::clone(self.writers.local_or(new));
         Call::new(writer, Arc::clone(client), frontend, operation, headers)
+    }
+
+    /// The number of finished calls, and of those that [failed](Status::is_outage).
+    #[must_use]
+    pub fn totals(&self) -> (u64, u64) {
+        (self.writers.sum(|writer| &writer.calls), self.writers.sum(|writer| &writer.outages))
     }
 
     /// Waits a few seconds at most for queued lines to be written.

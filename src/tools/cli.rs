@@ -11,8 +11,8 @@ use super::connection::{AdminClient, Client};
 use super::output::print;
 use super::search::Listing;
 use super::{
-    check, convert, deploy, dev, events, health, incidents, instances, jobs, password, publish,
-    resolve, run, start, status, tasks, verify,
+    check, convert, deploy, dev, events, health, incidents, instances, job_types, jobs, password,
+    publish, resolve, run, start, status, tasks, verify, workers,
 };
 use beegate_config::{Loader, Preset};
 
@@ -120,6 +120,12 @@ pub enum Task {
     Events(events::EventsArguments),
     /// Shows the brokers and partitions behind a gateway (beegate or the JVM gateway).
     Status(status::StatusArguments),
+    /// Lists the job types and workers of a gateway's fleet.
+    #[command(alias = "worker")]
+    Workers(workers::WorkersArguments),
+    /// Pauses, resumes and throttles job types for all workers.
+    #[command(alias = "job-type")]
+    JobTypes(job_types::JobTypesArguments),
     /// Checks that a gateway and its cluster work for a client. Read-only by default.
     Verify(verify::VerifyArguments),
     /// Checks whether the local gateway with this configuration is ready; for containers.
@@ -173,6 +179,12 @@ impl Task {
             }
             Self::Status(it) => {
                 Client::run(&it.gateway, loader, async |c| status::run(it, c).await)
+            }
+            Self::Workers(it) => {
+                AdminClient::run(&it.admin, loader, async |c| workers::run(it, c).await)
+            }
+            Self::JobTypes(it) => {
+                AdminClient::run(it.admin(), loader, async |c| job_types::run(it, c).await)
             }
             Self::Verify(it) => {
                 Client::run(&it.gateway, loader, async |c| Ok(verify::run(it, c).await))

@@ -18,6 +18,7 @@ pub mod health;
 mod hints;
 mod incidents;
 mod instances;
+mod job_types;
 mod jobs;
 pub mod models;
 pub mod output;
@@ -32,6 +33,7 @@ mod tasks;
 mod variables;
 mod verify;
 pub mod watch;
+mod workers;
 
 pub use error::BAD_CONFIGURATION;
 pub use hints::usage;

@@ -1,6 +1,8 @@
 //! Tests of the list of workers and of job rules, with gateways as processes.
 
+mod commands;
 mod fleet;
 mod listing;
 mod rules;
 mod support;
+mod trace;

@@ -4,13 +4,14 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 
-use beegate_model::{ANY_TENANT, Authorization, Release};
+use beegate_model::{Authorization, Release};
+use beegate_routing::job_rules::UNKNOWN_TENANTS;
 use beegate_wire::record::AuthInfo;
 
 /// The property that makes brokers use all tenants of the caller in place of the requested ones.
 pub(super) const TENANT_FILTER: &str = "tenantFilter";
 
-/// The requested tenants, or with a tenant filter those of the caller; [`ANY_TENANT`] if only the
+/// The requested tenants, or with a tenant filter those of the caller; [`UNKNOWN_TENANTS`] if only the
 /// brokers know them.
 pub(super) fn effective<'a>(
     requested: &'a [String],
@@ -22,5 +23,5 @@ pub(super) fn effective<'a>(
     }
     let assigned = AuthInfo::parse(caller.for_release(Release::NEWEST)).and_then(|it| it.tenants());
     let assigned = assigned.ok().filter(|tenants| !tenants.is_empty());
-    assigned.unwrap_or_else(|| vec![ANY_TENANT.to_owned()]).into()
+    assigned.unwrap_or_else(|| vec![UNKNOWN_TENANTS.to_owned()]).into()
 }

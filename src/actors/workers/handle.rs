@@ -1,12 +1,13 @@
 //! The admin port's handle to the workers and job rules of the fleet.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures::future::join_all;
 
 use super::actor::{self, Changed, WorkersActor};
 use super::metrics::Metrics;
-use super::peers::{PeerError, Peers};
+use super::peers::{AdminPort, PeerError, Peers};
 use super::rules::rule;
 use crate::fleet::FleetHandle;
 use crate::runtime::mailbox::Mailbox;
@@ -34,6 +35,8 @@ pub struct MemberOutcome {
     pub own: bool,
     /// Why it gave no usable response.
     pub error: Option<String>,
+    /// The URL of its admin port, in a report, if that is reachable from this machine.
+    pub admin_url: Option<String>,
 }
 
 /// An operator's change to a rule.
@@ -52,7 +55,7 @@ pub struct RuleRequest {
 impl MemberOutcome {
     fn of(member: FleetMember, error: Option<&PeerError>) -> Self {
         let (member_id, error) = (member.announcement.member_id, error.map(PeerError::to_string));
-        Self { member_id, own: false, error }
+        Self { member_id, own: false, error, admin_url: None }
     }
 }
 
@@ -83,9 +86,14 @@ impl Workers {
         self.peers.register(handlers, move || actor.send(Changed::Rules));
     }
 
+    /// Lets the other gateways link to this admin port. Only the first call has an effect.
+    pub fn set_admin_port(&self, address: SocketAddr, tls: bool) {
+        self.peers.admin.get_or_init(|| AdminPort { address, tls });
+    }
+
     fn own_outcome(&self) -> MemberOutcome {
         let member_id = self.peers.own_name().unwrap_or_default();
-        MemberOutcome { member_id, own: true, error: None }
+        MemberOutcome { member_id, own: true, error: None, admin_url: None }
     }
 
     /// The workers of the fleet or of this gateway alone, and the gateways that were asked.
@@ -94,8 +102,10 @@ impl Workers {
         let responses = join_all(members.iter().map(|one| self.peers.report_of(one))).await;
         let (mut reports, mut outcomes) = (vec![self.peers.own_report()], vec![self.own_outcome()]);
         for (member, response) in members.into_iter().zip(responses) {
-            outcomes.push(MemberOutcome::of(member, response.as_ref().err()));
-            reports.extend(response);
+            let outcome = MemberOutcome::of(member, response.as_ref().err());
+            let (report, admin_url) = response.unwrap_or_default();
+            outcomes.push(MemberOutcome { admin_url, ..outcome });
+            reports.push(report);
         }
         (Report::merge(reports), outcomes)
     }

@@ -3,12 +3,14 @@
 //! Messages are JSON followed by the seal of `fleet.secret`. Rules are exchanged only with a valid
 //! seal. Reports and results are also exchanged in a fleet that admits unauthenticated members.
 
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use crate::fleet::FleetHandle;
 use crate::idempotency::mac::{MessageAuth, RequestTag};
@@ -38,6 +40,19 @@ pub(super) enum PeerError {
     Invalid(String),
 }
 
+/// Where a gateway's admin port listens.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct AdminPort {
+    pub(super) address: SocketAddr,
+    pub(super) tls: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+struct MemberReport {
+    report: Report,
+    admin: Option<AdminPort>,
+}
+
 /// The other gateways. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(super) struct Peers {
@@ -45,6 +60,7 @@ pub(super) struct Peers {
     messenger: Messenger,
     fleet: FleetHandle,
     auth: MessageAuth,
+    pub(super) admin: Arc<OnceLock<AdminPort>>,
 }
 
 fn encode(message: &impl Serialize) -> Bytes {
@@ -59,7 +75,7 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
 impl Peers {
     pub(super) fn new(shared: Shared, messenger: Messenger, fleet: FleetHandle) -> Self {
         let auth = MessageAuth::new(shared.clone(), messenger.endpoint().advertised().clone());
-        Self { shared, messenger, fleet, auth }
+        Self { shared, messenger, fleet, auth, admin: Arc::default() }
     }
 
     /// This gateway's name in the fleet, once it serves clients.
@@ -78,16 +94,20 @@ impl Peers {
         subject == RULES || fleet.cluster_id.is_empty() || !is_open
     }
 
+    fn address(&self, member: &FleetMember) -> Result<Address, PeerError> {
+        let view = self.shared.view();
+        let known = view.members.iter().find(|known| known.id == member.gossip_id);
+        let address = known.and_then(|known| known.address.parse().ok());
+        address.ok_or_else(|| PeerError::NoResponse("it has left".to_owned()))
+    }
+
     async fn request<T: DeserializeOwned>(
         &self,
         member: &FleetMember,
         subject: &str,
         message: Bytes,
     ) -> Result<T, PeerError> {
-        let view = self.shared.view_owned();
-        let known = view.members.iter().find(|known| known.id == member.gossip_id);
-        let address = known.and_then(|known| known.address.parse::<Address>().ok());
-        let address = address.ok_or_else(|| PeerError::NoResponse("it has left".to_owned()))?;
+        let address = self.address(member)?;
         let request = self.auth.sign_request(subject, &address, message);
         let tag = RequestTag::of(&request);
         let response = match self.messenger.request(&address, subject, request, TIMEOUT).await {
@@ -124,8 +144,24 @@ impl Peers {
         self.shared.workers().collect(|ledger, now| ledger.report(&name, now))
     }
 
-    pub(super) async fn report_of(&self, member: &FleetMember) -> Result<Report, PeerError> {
-        self.request(member, REPORT, encode(&())).await
+    /// A gateway's report, and the URL of its admin port if that is reachable from here.
+    pub(super) async fn report_of(
+        &self,
+        member: &FleetMember,
+    ) -> Result<(Report, Option<String>), PeerError> {
+        let MemberReport { report, admin } = self.request(member, REPORT, encode(&())).await?;
+        let host = self.address(member)?.host;
+        let url = admin.and_then(|AdminPort { address, tls }| {
+            let is_local = host == self.messenger.endpoint().advertised().host;
+            let authority = match address.ip() {
+                ip if ip.is_loopback() && !is_local => return None,
+                ip if !ip.is_unspecified() => address.to_string(),
+                _ if host.contains(':') => format!("[{host}]:{}", address.port()),
+                _ => format!("{host}:{}", address.port()),
+            };
+            Some(format!("{}://{authority}/", if tls { "https" } else { "http" }))
+        });
+        Ok((report, url))
     }
 
     /// Sends the results of jobs that another gateway may have activated.
@@ -152,7 +188,10 @@ impl Peers {
             rules_received();
             response
         });
-        self.serve(handlers, REPORT, |this, (): ()| this.own_report());
+        self.serve(handlers, REPORT, |this, (): ()| MemberReport {
+            report: this.own_report(),
+            admin: this.admin.get().copied(),
+        });
         self.serve(handlers, RESULTS, |this, (sent_at, results): (Millis, Vec<JobResult>)| {
             this.shared.workers().forwarded(results, sent_at);
         });

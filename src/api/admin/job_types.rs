@@ -104,12 +104,6 @@ pub(super) fn rule_json(rule: &Rule, now: Millis) -> Value {
     value
 }
 
-/// The gateways that were asked. `success` names the field that says whether one responded.
-pub(super) fn gateways(outcomes: &[MemberOutcome], success: &str) -> Vec<Value> {
-    let entry = |MemberOutcome { member_id, own, error }: &MemberOutcome| json!({ "member_id": member_id, "own": own, success: error.is_none(), "error": error });
-    outcomes.iter().map(entry).collect()
-}
-
 fn rules(gateway: &Gateway, job_type: Option<&str>) -> Vec<Value> {
     let mut rules = gateway.workers().rules();
     rules.retain(|rule| job_type.is_none_or(|job_type| job_type == rule.scope.job_type));
@@ -175,7 +169,8 @@ async fn apply(
         check_removed(&stated, action.kind, gateway)?;
     }
     let rules = rules(gateway, Some(&stated.job_type));
-    let gateways = gateways(&outcomes, "applied");
+    let entry = |MemberOutcome { member_id, own, error, .. }| json!({ "member_id": member_id, "own": own, "applied": error.is_none(), "error": error });
+    let gateways: Vec<_> = outcomes.into_iter().map(entry).collect();
     Ok(json_response(&json!({ "job_type": stated.job_type, "rules": rules, "gateways": gateways })))
 }
 

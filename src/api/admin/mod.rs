@@ -16,6 +16,7 @@ mod drain;
 mod fleet;
 mod gateway_metrics;
 mod health;
+mod history;
 mod job_streams;
 mod job_types;
 mod leaders;
@@ -83,6 +84,7 @@ pub fn serve_admin(
         slow_log,
         tap_payloads,
         overview,
+        history: history::History::start(&gateway),
         fleet,
     });
     let access = Data::new(access::Access::new(&config.admin));
@@ -92,7 +94,11 @@ pub fn serve_admin(
     });
     let address = (config.admin.host.as_str(), config.admin.port);
     let tls = HttpTls::load("admin", "admin.tls", &config.admin.tls, &registry)?;
-    listen::serve(application, address, tls, &gateway)
+    let listening = listen::serve(application, address, tls, &gateway)?;
+    if let Some(address) = listening.addresses.first() {
+        gateway.workers().set_admin_port(*address, config.admin.tls.enabled);
+    }
+    Ok(listening)
 }
 
 /// An extra endpoint that exposes another part of the process.
@@ -143,6 +149,7 @@ struct Admin {
     slow_log: SlowLog,
     tap_payloads: bool,
     overview: overview::Overview,
+    history: history::History,
     fleet: Fleet,
 }
 
@@ -158,6 +165,7 @@ const INDEX: &[(&str, &str)] = &[
     ("/actors/{name}", "one actor, by percent-encoded name"),
     ("/actuator/…", "management operations of the JVM gateway: see docs/admin.md"),
     ("/gateway", "this process: version, uptime, limits and their usage"),
+    ("/history", "request rate, errors and latency of the last ten minutes"),
     ("/partitions", "each partition: leader, requests in flight, latency, errors"),
     ("/sessions", "client connections with their open requests, busiest first"),
     ("/sessions/{id}", "DELETE ends this session and closes its connection"),
@@ -240,6 +248,7 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
         tap::PATH => tap::tap(&request, gateway, *tap_payloads),
         "/actors" => json(&with_aliases(path, json!(actors::all(gateway, request.query_string())))),
         "/gateway" => json(&overview.snapshot(gateway)),
+        "/history" => json(&admin.history.snapshot(gateway.now())),
         "/partitions" => json(&partitions::all(gateway)),
         "/sessions" => json(&sessions::all(gateway)),
         "/workers" => workers::all(&request, gateway).await,

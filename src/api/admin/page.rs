@@ -6,7 +6,7 @@ use crate::assets::{Page, files, respond};
 
 const PAGE: Page = Page(files!(
     "page": "page.html", "main.js", "gateway.js", "cluster.js", "fleet.js", "clients.js", "requests.js",
-    "settings.js"
+    "settings.js", "problems.js", "charts.js", "workers.js", "admin.css"
 ));
 
 /// Whether the request is for the page rather than for data.
@@ -23,6 +23,6 @@ pub(super) fn handle(request: &HttpRequest) -> Option<HttpResponse> {
 mod tests {
     #[test]
     fn the_page_is_complete_and_small() {
-        crate::assets::check(&super::PAGE, 60_000);
+        crate::assets::check(&super::PAGE, 100_000);
     }
 }

@@ -6,9 +6,11 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::job_types::{gateways, rule_json};
+use super::job_types::rule_json;
 use super::responses::{json as json_response, problem};
-use beegate_actors::gateway::{Gateway, JobTypeName, JobTypeReport, Report, Rule, WORKER_LIMITS};
+use beegate_actors::gateway::{
+    Gateway, JobTypeName, JobTypeReport, MemberOutcome, Report, Rule, WORKER_LIMITS,
+};
 
 #[derive(Default, Deserialize, PartialEq)]
 #[serde(rename_all = "snake_case")]
@@ -36,6 +38,16 @@ struct JobType {
 fn name(rule: &Rule) -> JobTypeName {
     let (job_type, physical_tenant) = (&rule.scope.job_type, &rule.scope.physical_tenant);
     JobTypeName { job_type: job_type.clone(), physical_tenant: physical_tenant.clone() }
+}
+
+fn member(MemberOutcome { member_id, own, error, admin_url }: MemberOutcome) -> serde_json::Value {
+    json!({
+        "member_id": member_id,
+        "own": own,
+        "responded": error.is_none(),
+        "error": error,
+        "admin_url": admin_url,
+    })
 }
 
 /// Responds within the timeout of the requests to other gateways.
@@ -67,7 +79,7 @@ pub(super) async fn all(request: &HttpRequest, gateway: &Gateway) -> HttpRespons
     let job_types: Vec<_> = report.job_types.into_iter().filter(wanted).map(with_rules).collect();
     json_response(&json!({
         "job_types": job_types,
-        "gateways": gateways(&outcomes, "responded"),
+        "gateways": outcomes.into_iter().map(member).collect::<Vec<_>>(),
         "truncated": report.truncated,
         "limits": WORKER_LIMITS,
     }))

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::bucket::{Bucket, WAIT_MIN};
-use beegate_model::{ANY_TENANT, DEFAULT_TENANT, Millis};
+use beegate_model::{DEFAULT_TENANT, Millis};
 
+/// Stands for the tenants of a request if only the brokers know them.
+pub const UNKNOWN_TENANTS: &str = "*";
 const NEVER: Millis = Millis(i64::MAX);
 
 /// What a rule means for one tenant of a job type, or for all of them.
@@ -20,7 +22,7 @@ impl Restriction {
     /// Whether it covers every job that a request for these tenants may get. If the request's
     /// tenants are unknown, that has to be assumed.
     fn covers_all(&self, tenants: &[String]) -> bool {
-        self.tenant.is_none() || tenants.iter().any(|tenant| tenant == ANY_TENANT)
+        self.tenant.is_none() || tenants.iter().any(|tenant| tenant == UNKNOWN_TENANTS)
     }
 
     fn applies_to(&self, tenants: &[String]) -> bool {
@@ -33,7 +35,7 @@ impl Restriction {
 
 /// Decides how many jobs may be activated. The default admits everything.
 ///
-/// An empty list of tenants means the default tenant, and [`ANY_TENANT`] that they are unknown.
+/// An empty list of tenants means the default tenant.
 #[derive(Clone, Debug, Default)]
 pub struct Gate {
     /// Whether all job types wait, because the fleet's rules are not known yet.

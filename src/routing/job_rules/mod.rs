@@ -22,5 +22,5 @@ mod tests;
 
 pub use book::{RULES_MAX, TooManyRules};
 pub use fleet::{Exchange, JobRules, RuleChange};
-pub use gate::{Admission, Gate, Permit};
+pub use gate::{Admission, Gate, Permit, UNKNOWN_TENANTS};
 pub use rule::{Rule, RuleKind, Scope, Source};

@@ -1,6 +1,6 @@
 //! Tests of rules, gates and their exchange. `tests/simulation/job_rules.rs` runs whole fleets.
 
-use beegate_model::{ANY_TENANT, DEFAULT_GROUP, DEFAULT_TENANT, Millis};
+use beegate_model::{DEFAULT_GROUP, DEFAULT_TENANT, Millis};
 
 use super::*;
 
@@ -51,7 +51,7 @@ fn a_pause_covers_its_type_tenant_and_physical_tenant_only() {
     assert!(matches!(admit(&rules, &["b"], 0), Admission::Free));
     assert!(matches!(admit(&rules, &[], 0), Admission::Free));
     assert_eq!(permit(admit(&rules, &["a", "b", "a"], 0)).tenants, Some(vec!["b".to_owned()]));
-    assert!(matches!(admit(&rules, &[ANY_TENANT], 0), Admission::Wait(_)));
+    assert!(matches!(admit(&rules, &[UNKNOWN_TENANTS], 0), Admission::Wait(_)));
     let a = ["a".to_owned()];
     assert!(!rules.gate(DEFAULT_GROUP, Millis(0)).restricts("other", &a));
     assert!(!rules.gate("billing", Millis(0)).restricts("t", &a));

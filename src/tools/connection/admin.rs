@@ -53,7 +53,6 @@ impl AdminClient {
     }
 
     /// Sends a request and returns the JSON response.
-    #[allow(dead_code, reason = "for commands that read the admin port")]
     pub(crate) async fn request(
         &self,
         method: Method,

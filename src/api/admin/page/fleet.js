@@ -1,6 +1,6 @@
 // The gateways of this fleet.
 
-import { $, code, num, rows, state, text } from './dom.js';
+import { $, code, link, make, num, rows, state, text } from './dom.js';
 import { NONE, count, span } from './format.js';
 import { show } from './gateway.js';
 
@@ -19,13 +19,20 @@ function note({ cluster_id: id, members, internal_load_balancing: internal, igno
   return `Fleet ${id}, ${members.length} gateways. ${balancing}${left.length ? ` Ignored: ${left.join(', ')}.` : ''}`;
 }
 
+/** The admin URLs of the other gateways. One that stops responding keeps its link. */
+const urls = new Map();
+
+function name({ member_id: id }) {
+  return urls.has(id) ? link(urls.get(id), id, 'code') : code(id);
+}
+
 function fleet(view) {
   if (!view) return;
   text($('fleet-note'), note(view));
   rows($('fleet-rows'), view.members.map((member) => ({
     key: member.member_id,
     cells: [
-      code(member.member_id), status(member), code(member.rack || NONE), code(member.grpc), code(member.rest || NONE), member.version,
+      name(member), status(member), code(member.rack || NONE), code(member.grpc), code(member.rest || NONE), member.version,
       num(count(member.load.connections)), num(count(member.load.streams)), num(count(member.load.polls)), num(count(member.load.in_flight)),
       num(member.own ? NONE : `${span(member.age_ms)} ago`),
     ],
@@ -37,3 +44,13 @@ function fleet(view) {
 }
 
 show(['/fleet'], 1, fleet);
+show(['/workers'], 1, ({ gateways }) => {
+  for (const { member_id: id, admin_url: url } of gateways) if (/^https?:/.test(url)) urls.set(id, url);
+  const others = gateways.filter((one) => urls.has(one.member_id)).map((one) => one.member_id).sort();
+  const links = $('other-gateways');
+  links.hidden = others.length === 0;
+  const content = JSON.stringify(others.map((id) => [id, urls.get(id)]));
+  if (links.dataset.content === content) return;
+  links.dataset.content = content;
+  links.replaceChildren('Other gateways:', ...others.flatMap((id) => [' ', make('a', { href: urls.get(id) }, id)]));
+});

@@ -1,0 +1,97 @@
+//! `/history`: request rate, errors and broker latency of the last minutes, for the page's charts.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use beegate_actors::gateway::Gateway;
+use beegate_metrics::histogram::Distribution;
+use beegate_metrics::requests::RequestCounts;
+use beegate_model::Millis;
+
+const INTERVAL: Duration = Duration::from_secs(5);
+/// Ten minutes.
+const POINTS_MAX: usize = 120;
+
+/// The figures of one interval, which ended at `time`.
+#[derive(Clone, Copy, Debug, Serialize)]
+struct Point {
+    time: Millis,
+    requests_per_second: f64,
+    errors_per_second: f64,
+    /// Calls and connections that a gateway-wide limit refused.
+    refused_per_second: f64,
+    p50_ms: Option<f64>,
+    p99_ms: Option<f64>,
+}
+
+/// The counters since the start.
+struct Totals {
+    time: Millis,
+    requests: u64,
+    errors: u64,
+    refused: u64,
+    latency: Distribution,
+}
+
+impl Totals {
+    fn of(gateway: &Gateway) -> Self {
+        let mut commands = RequestCounts::default();
+        gateway
+            .request_counts()
+            .iter()
+            .flat_map(|(_, rows)| rows)
+            .for_each(|row| commands.add(row));
+        let (requests, errors) = gateway.request_log().totals();
+        let refused = gateway.limits().iter().map(|limit| limit.refused).sum();
+        Self { time: gateway.now(), requests, errors, refused, latency: commands.latency }
+    }
+
+    fn since(&self, earlier: &Self) -> Point {
+        let seconds = (self.time - earlier.time).0.max(1) as f64 / 1000.0;
+        let rate = |now: u64, then: u64| now.saturating_sub(then) as f64 / seconds;
+        let latency = self.latency.since(&earlier.latency);
+        Point {
+            time: self.time,
+            requests_per_second: rate(self.requests, earlier.requests),
+            errors_per_second: rate(self.errors, earlier.errors),
+            refused_per_second: rate(self.refused, earlier.refused),
+            p50_ms: latency.estimate_ms(0.5),
+            p99_ms: latency.estimate_ms(0.99),
+        }
+    }
+}
+
+/// The most recent points, oldest first.
+#[derive(Clone, Debug, Default)]
+pub(super) struct History(Arc<Mutex<VecDeque<Point>>>);
+
+impl History {
+    /// Samples on the operator thread for as long as that runs.
+    pub(super) fn start(gateway: &Gateway) -> Self {
+        let history = Self::default();
+        let (points, sampled) = (Arc::clone(&history.0), gateway.clone());
+        gateway.thread_for_operator().executor.spawn(move || async move {
+            let mut earlier = Totals::of(&sampled);
+            loop {
+                tokio::time::sleep(INTERVAL).await;
+                let totals = Totals::of(&sampled);
+                let mut points = points.lock().unwrap_or_else(PoisonError::into_inner);
+                if points.len() == POINTS_MAX {
+                    points.pop_front();
+                }
+                points.push_back(totals.since(&earlier));
+                earlier = totals;
+            }
+        });
+        history
+    }
+
+    pub(super) fn snapshot(&self, now: Millis) -> Value {
+        let points = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        json!({ "now": now, "interval_ms": Millis::from(INTERVAL), "points": *points })
+    }
+}

@@ -1,0 +1,72 @@
+"""Starts beegate processes on free loopback ports, for tests that need several or must signal them."""
+
+import json
+import os
+import socket
+import subprocess
+import time
+import urllib.request
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any
+
+TIMEOUT = 60
+
+
+def free_port() -> int:
+    with socket.socket() as one:
+        one.bind(("127.0.0.1", 0))
+        return one.getsockname()[1]
+
+
+def request(url: str, body: Any = None, headers: dict[str, str] | None = None) -> Any:
+    """Sends a GET, or a POST with a body, and returns the JSON response, if any."""
+    data = None if body is None else json.dumps(body).encode()
+    message = urllib.request.Request(url, data, {"Content-Type": "application/json", **(headers or {})})
+    with urllib.request.urlopen(message, timeout=TIMEOUT) as response:
+        return json.loads(response.read() or "null")
+
+
+@dataclass
+class Gateway:
+    process: subprocess.Popen[bytes]
+    grpc: str
+    rest: str
+    admin: str
+    # The address at which other gateways join its embedded broker.
+    contact: str
+
+
+@contextmanager
+def gateway(*settings: str) -> Iterator[Gateway]:
+    """Runs the binary in BEEGATE_BINARY until the block ends, and yields once it is ready."""
+    ports = {name: free_port() for name in ("grpc", "rest", "monitoring", "admin", "cluster")}
+    internal = free_port()
+    own = [f"{name}.{key}" for name, port in ports.items() for key in ("host=127.0.0.1", f"port={port}")]
+    own += ["broker.command_port=0", f"broker.internal_port={internal}", "limits.max_queue_time=0s", "log.level=error"]
+    arguments = [word for setting in [*own, *settings] for word in ("--set", setting)]
+    process = subprocess.Popen([os.environ["BEEGATE_BINARY"], *arguments], env={}, cwd="/")
+    url = lambda name: f"http://127.0.0.1:{ports[name]}"
+    try:
+        deadline = time.monotonic() + TIMEOUT
+        while True:
+            try:
+                request(f"{url('monitoring')}/ready")
+                break
+            except OSError:
+                if process.poll() is not None or time.monotonic() > deadline:
+                    raise
+                time.sleep(0.05)
+        yield Gateway(process, f"127.0.0.1:{ports['grpc']}", url("rest"), url("admin"), f"127.0.0.1:{internal}")
+    finally:
+        process.kill()
+        process.wait()
+
+
+def member(broker: Gateway, name: str) -> list[str]:
+    """The settings of a fleet member in front of the embedded broker of another process."""
+    return [
+        f"cluster.initial_contact_points={broker.contact}", "fleet.cluster_id=test", f"fleet.member_id={name}",
+        "fleet.secret=only for this test",
+    ]

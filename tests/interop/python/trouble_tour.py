@@ -1,0 +1,129 @@
+"""Tests the admin page of a fleet in trouble: job types without workers, pauses, and a frozen broker.
+
+BEEGATE_BINARY is the binary to start. Screenshots go to BEEGATE_ARTIFACTS.
+"""
+
+import signal
+import threading
+import time
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+import grpc
+from browser import Browser
+from launcher import TIMEOUT, Gateway, gateway, member, request
+from page_checks import CONTRAST, OVERFLOW, STRUCTURE
+from pages import ARTIFACTS, HOSTILE, Page, check, eventually
+from pyzeebe.proto import gateway_pb2 as pb
+from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
+
+JOB = "one-task-job"
+PARTITIONS = 12
+PROCESS = (Path(__file__).resolve().parent.parent / "resources" / "one_task.bpmn").read_bytes()
+
+
+def create(stub: GatewayStub, stop: threading.Event) -> None:
+    while not stop.wait(0.2):
+        with suppress(grpc.RpcError):
+            stub.CreateProcessInstance(pb.CreateProcessInstanceRequest(bpmnProcessId="one-task", version=-1))
+
+
+def work(stub: GatewayStub) -> None:
+    with suppress(grpc.RpcError):
+        for job in stub.StreamActivatedJobs(pb.StreamActivatedJobsRequest(type=JOB, worker=HOSTILE, timeout=60_000)):
+            stub.CompleteJob(pb.CompleteJobRequest(jobKey=job.key))
+
+
+def shows(page: Page, id: str, text: str) -> None:
+    eventually(f"#{id} shows '{text}'", lambda: text in page.text(id), TIMEOUT)
+
+
+def workers(page: Page, other: Gateway, stub: GatewayStub) -> None:
+    shows(page, "problems", f"No worker for {JOB}")
+    threading.Thread(target=work, args=(stub,), daemon=True).start()
+    shows(page, "worker-rows", HOSTILE)
+    eventually("a worker at another gateway ends it", lambda: "No worker" not in page.text("problems"), TIMEOUT)
+    check(page.browser.run("return window.pwned === undefined"), "a worker's name stays text")
+    link = page.browser.run("return document.querySelector('#other-gateways a').href")
+    check(link == f"{other.admin}/", "a link leads to the other gateway", link)
+
+
+def rules(page: Page, other: Gateway) -> None:
+    kinds = lambda: [(rule["kind"], rule["jobs_per_second"]) for rule in request(f"{other.admin}/job-types")["rules"]]
+    page.focus("#type-rows button")
+    page.browser.press("ENTER")
+    page.browser.dialog("accept")
+    shows(page, "problems", f"Paused: {JOB}")
+    shows(page, "rule-state", "is paused.")
+    check(kinds() == [("pause", None)], "the button pauses the job type at the other gateway, too", kinds())
+    page.focus("#rule-type")
+    page.browser.write(JOB)
+    page.browser.press("TAB", "L", "TAB", "2", ".", "5", "ENTER")
+    shows(page, "rule-rows", "limited to 2.5/s")
+    page.browser.run("document.getElementById('workers').scrollIntoView({ behavior: 'instant' })")
+    page.browser.screenshot(ARTIFACTS / "trouble-workers.png", whole=False)
+    for left in ([("limit", 2.5)], []):
+        page.focus("#rule-rows button")
+        page.browser.press("ENTER")
+        eventually("a button removes a rule", lambda: kinds() == left and page.rows("rule-rows") == len(left), TIMEOUT)
+
+
+def figures(page: Page) -> None:
+    drawn = "return ['rate', 'errors', 'latency'].map((id) => document.querySelector(`#chart-${id} path`).getAttribute('d'))"
+    eventually("all charts have a line", lambda: all("L" in (d or "") for d in page.browser.run(drawn)), TIMEOUT)
+    page.browser.run("[...document.querySelectorAll('#actor-rows button')].find((b) => /^leader/.test(b.textContent)).click()")
+    for table in ("partition-rows", "actor-rows"):
+        names = page.browser.run(f"return [...document.querySelectorAll('#{table} th')].map((th) => th.textContent)")
+        numbers = [int(name.split()[1].rstrip(",")) for name in names if name.lower().startswith("partition ")]
+        check(numbers == sorted(numbers) and PARTITIONS in numbers, f"#{table} has the partitions in order", numbers)
+
+
+def frozen(page: Page, broker: Gateway) -> None:
+    broker.process.send_signal(signal.SIGSTOP)
+    shows(page, "problems", "Broker 0 does not respond")
+    check("Next: Check the broker's process" in page.text("problems"), "with the next step", page.text("problems"))
+    page.browser.run("window.scrollTo({ top: 0, behavior: 'instant' })")
+    bottom = page.browser.run("return document.querySelector('#problem-list li').getBoundingClientRect().bottom")
+    check(bottom < 400, "at the top of the first screen", bottom)
+    is_red = lambda: "serving" not in page.text("facts") and f"{PARTITIONS} of {PARTITIONS}" not in page.text("facts")
+    eventually("the overview does not claim that all is well", is_red, TIMEOUT)
+    page.browser.screenshot(ARTIFACTS / "trouble-frozen.png", whole=False)
+    shows(page, "problems", "requests failed in the last minute")
+    for scheme in ("dark", "light"):
+        page.browser.prefer(color_scheme=scheme)
+        time.sleep(0.3)  # Controls change their colours gradually.
+        check(not (poor := page.browser.run(CONTRAST)), f"problems are legible in the {scheme} theme", poor[:5])
+        page.browser.screenshot(ARTIFACTS / f"trouble-failing-{scheme}.png", whole=False)
+    check(not (wrong := page.browser.run(STRUCTURE)), "the structure is in order", wrong)
+    page.browser.size(360, 740)
+    check(not (wide := page.browser.run(OVERFLOW)), "nothing is wider than a phone", wide)
+    broker.process.send_signal(signal.SIGCONT)
+    shows(page, "facts", f"{PARTITIONS} of {PARTITIONS}")
+    eventually("the problem goes away", lambda: "does not respond" not in page.text("problems"), TIMEOUT)
+
+
+def main() -> None:
+    ARTIFACTS.mkdir(parents=True, exist_ok=True)
+    with ExitStack() as stack:
+        broker = stack.enter_context(gateway(f"broker.partitions={PARTITIONS}"))
+        settings = lambda name: [*member(broker, name), "cluster.request_timeout=3s"]
+        first, second = [stack.enter_context(gateway(*settings(name))) for name in ("first", "second")]
+        stubs = [GatewayStub(stack.enter_context(grpc.insecure_channel(one.grpc))) for one in (first, second)]
+        browser = stack.enter_context(Browser(ARTIFACTS / "chromedriver-trouble.log"))
+        page = Page(browser, "trouble")
+        browser.size(1400, 900)
+        browser.open(f"{first.admin}/")
+        shows(page, "verdict", "No problems")
+        stubs[0].DeployResource(pb.DeployResourceRequest(resources=[pb.Resource(name="a.bpmn", content=PROCESS)]))
+        stop = threading.Event()
+        stack.callback(stop.set)
+        threading.Thread(target=create, args=(stubs[0], stop), daemon=True).start()
+        workers(page, second, stubs[1])
+        rules(page, second)
+        figures(page)
+        frozen(page, broker)
+        page.quiet("at the end")
+
+
+if __name__ == "__main__":
+    main()
