@@ -18,7 +18,7 @@ async fn a_job_carries_the_context_of_its_creation_only_if_that_is_enabled() {
         ("[tracing]\ncontext_variable = \"context\"", json!({ "other": 1 }), stored),
         ("[tracing]\ncontext_variable = \"context\"", own.clone(), own),
     ] {
-        let gateway = Process::embedded(config).await;
+        let gateway = Process::embedded(&format!("[idempotency]\nenabled = true\n{config}")).await;
         gateway.deploy("t").await;
         let mut keys = Vec::new();
         // A retry is a new span, but the same creation.
