@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use super::connection::{Client, GatewayOptions};
 use super::error::CallError;
 use super::output::{field, field_table, json_line, print, print_json, table};
-use super::search::{Search, open_jobs, open_tasks};
+use super::search::{Search, not_ended, open_tasks};
 use super::variables;
 
 /// The maximum number of elements, variables, jobs and so on.
@@ -65,8 +65,8 @@ pub(super) async fn run(
 
 impl Waits {
     pub(super) async fn fetch(client: &Client, key: i64) -> Result<Self, CallError> {
-        let open = async |path: &str, sort: &str, field: &str, states: Value| {
-            let filter = json!({"processInstanceKey": key.to_string(), field: states});
+        let open = async |path: &str, sort: &str, field: &str, condition: Value| {
+            let filter = json!({"processInstanceKey": key.to_string(), field: condition});
             Search { path, filter, sort, limit: LIMIT }.send(client).await.map(|found| found.items)
         };
         let path = &format!("process-instances/{key}/incidents/search");
@@ -74,7 +74,7 @@ impl Waits {
         let incidents = Search { path, filter, sort: "creationTime", limit: LIMIT };
         Ok(Self {
             incidents: incidents.send(client).await?.items,
-            jobs: open("jobs/search", "jobKey", "state", open_jobs()).await?,
+            jobs: open("jobs/search", "jobKey", "endTime", not_ended()).await?,
             user_tasks: open("user-tasks/search", "creationDate", "state", open_tasks()).await?,
             message_subscriptions: open(
                 "message-subscriptions/search",

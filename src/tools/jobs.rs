@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::connection::{Client, GatewayOptions, TenantOption};
 use super::error::CallError;
 use super::output::{json_line, print, printable, warn};
-use super::search::{Search, open_jobs};
+use super::search::{Search, not_ended};
 use super::variables;
 use beegate_config::parse_duration;
 use beegate_proto::gateway::{ActivateJobsRequest, ActivatedJob, CompleteJobRequest};
@@ -56,7 +56,7 @@ pub(super) async fn run(arguments: &JobsArguments, client: &Client) -> Result<Ex
 async fn peek(arguments: &JobsArguments, client: &Client) -> Result<ExitCode, CallError> {
     let filter = json!({
         "type": arguments.job_type,
-        "state": open_jobs(),
+        "endTime": not_ended(),
         "tenantId": arguments.tenant.named(),
     });
     let limit = arguments.max.unsigned_abs() as usize;

@@ -12,10 +12,10 @@ use super::output::{field_table, print, print_json, warn};
 /// Items per request.
 const PAGE: usize = 100;
 
-/// The filter for jobs that are neither completed nor canceled. 8.8 has no `$notIn` for states.
-pub(super) fn open_jobs() -> Value {
-    let states = ["CREATED", "FAILED", "TIMED_OUT", "RETRIES_UPDATED", "ERROR_THROWN", "MIGRATED"];
-    json!({"$in": states})
+/// The filter on `endTime` for jobs that are neither completed nor canceled. A list of states would
+/// not do: each release has more, and refuses those that it does not know.
+pub(super) fn not_ended() -> Value {
+    json!({"$exists": false})
 }
 
 /// The filter for user tasks that are neither completed nor canceled.

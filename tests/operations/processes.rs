@@ -134,6 +134,21 @@ fn incidents_tasks_and_jobs_are_listed_while_they_are_open() {
     assert_eq!(fields(&dev.json("tasks --all"), "state"), ["CANCELED"]);
 }
 
+#[tokio::test]
+async fn a_job_stays_listed_whatever_happens_to_it_before_its_end() {
+    let (dev, _folder) = started(&[("a.bpmn", service("a"))]);
+    dev.ok("start a");
+    let key = dev.json("jobs a --hold 1h")["key"].as_str().expect("a key").to_owned();
+    let (client, job) = (reqwest::Client::new(), format!("{}/v2/jobs/{key}", dev.address("rest")));
+    for request in [
+        client.patch(&job).json(&json!({"changeset": {"timeout": 7_200_000}})),
+        client.post(format!("{job}/failure")).json(&json!({"retries": 0})),
+    ] {
+        assert_eq!(request.send().await.expect("a response").status(), 204);
+        assert_eq!(fields(&dev.json("jobs"), "jobKey"), [key.as_str()]);
+    }
+}
+
 #[test]
 fn deploy_and_check_take_the_same_folders_and_locate_errors() {
     let (dev, folder) = (Dev::start(&[]), Folder::new());
