@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::connection::{Client, GatewayOptions};
 use super::error::CallError;
+use super::explanation;
 use super::output::{field, field_table, json_line, print, print_json, table};
 use super::search::{Search, not_ended, open_tasks};
 use super::variables;
@@ -38,6 +39,8 @@ pub(super) struct Description {
     pub(super) variables: Map<String, Value>,
     /// The variables of its elements, by element instance key.
     local_variables: Map<String, Value>,
+    /// Only the embedded broker has one.
+    explanation: Option<Value>,
 }
 
 /// What an instance is waiting for.
@@ -128,7 +131,15 @@ impl Description {
             _ => Map::new(),
         };
         let waits = Waits::fetch(client, key).await?;
-        Ok(Self { instance, element_instances, waits, variables, local_variables: scopes })
+        let explanation = explanation::fetch(client, key).await?;
+        Ok(Self {
+            instance,
+            element_instances,
+            waits,
+            variables,
+            local_variables: scopes,
+            explanation,
+        })
     }
 
     fn text(&self) -> String {
@@ -158,6 +169,7 @@ impl Description {
         field_table(&mut out, columns, &self.element_instances);
         self.waits.write(&mut out);
         self.write_variables(&mut out);
+        explanation::write(&mut out, self.explanation.as_ref());
         out
     }
 

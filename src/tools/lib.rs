@@ -13,6 +13,7 @@ mod describe;
 pub mod dev;
 mod error;
 pub mod events;
+mod explanation;
 mod fleet;
 pub mod health;
 mod hints;

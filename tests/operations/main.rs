@@ -7,6 +7,7 @@ mod defaults;
 mod dev;
 mod dev_process;
 mod embedded;
+mod explanations;
 mod exposition;
 mod idle;
 mod jvm_metrics;
