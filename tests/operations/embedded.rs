@@ -1,4 +1,4 @@
-//! The binary with its embedded broker: seeding and `beegate events`.
+//! The binary with its embedded broker: its start, seeding and `beegate events`.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Stdio};
@@ -82,4 +82,57 @@ async fn events_are_printed_as_text_and_as_records() {
         run(beegate().args(["events", "--address", address(&gateway.monitoring)]));
     assert_eq!(code, 2);
     assert!(error.contains("has no events"), "{error}");
+}
+
+/// The binary with a data directory, on free ports.
+fn with_data(data: &std::path::Path) -> std::process::Command {
+    let mut command = beegate();
+    command.arg("--data").arg(data);
+    for table in ["grpc", "rest", "monitoring", "admin", "cluster"] {
+        command.args(["--set", &format!("{table}.host=127.0.0.1")]);
+        command.args(["--set", &format!("{table}.port=0")]);
+    }
+    command.args(["--set", "broker.command_port=0", "--set", "broker.internal_port=0"]);
+    command
+}
+
+#[test]
+fn a_failed_first_start_with_a_seed_leaves_nothing_behind() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (seed, data) = (folder.path().join("seed.json"), folder.path().join("data"));
+    let list = serde_json::json!({
+        "deploy": [MODEL],
+        "start": [{"process": "order"}, {"process": "unknown"}],
+    });
+    std::fs::write(&seed, list.to_string()).expect("written");
+    for _ in 0..2 {
+        let (code, _, errors) = run(with_data(&data).arg("--seed").arg(&seed));
+        assert!(code != 0 && errors.contains("none of the files has this process"), "{errors}");
+        assert!(!data.exists());
+    }
+}
+
+#[tokio::test]
+async fn the_first_request_after_the_start_finds_the_partitions() {
+    for _ in 0..10 {
+        let folder = tempfile::tempdir().expect("a folder");
+        let port = harness::ports::free(1).expect("a port")[0];
+        let mut command = with_data(folder.path());
+        command.args(["--set", &format!("rest.port={port}")]).stderr(Stdio::null());
+        let mut gateway = command.spawn().expect("starts");
+        let url = format!("http://127.0.0.1:{port}/v2/messages/publication");
+        let client = reqwest::Client::new();
+        let status = harness::soon(async {
+            loop {
+                let request = client.post(&url).header("content-type", "application/json");
+                match request.body(r#"{"name": "m", "correlationKey": "k"}"#).send().await {
+                    Ok(response) => break response.status(),
+                    Err(_) => tokio::task::yield_now().await,
+                }
+            }
+        });
+        let status = status.await;
+        gateway.kill().and_then(|()| gateway.wait()).expect("ends");
+        assert_eq!(status, 200);
+    }
 }

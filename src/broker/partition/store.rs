@@ -13,9 +13,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crc32fast::hash as crc32;
 use rusqlite::config::DbConfig;
 use rusqlite::types::Type;
-use rusqlite::{Connection, ErrorCode, TransactionBehavior, params};
+use rusqlite::{Connection, ErrorCode, Row, TransactionBehavior, params};
 
 use super::entry::{CLOCK, Entry};
 use beegate_engine::CodecError;
@@ -34,7 +35,9 @@ const TABLES: &str = "
 const UPGRADE: &str = "
     ALTER TABLE about ADD COLUMN needs_wal INTEGER NOT NULL DEFAULT 0;
     ALTER TABLE about ADD COLUMN compacted INTEGER NOT NULL DEFAULT 0;
-    CREATE TABLE entries (collection TEXT, id TEXT, fields TEXT NOT NULL,
+    ALTER TABLE snapshot ADD COLUMN checksum INTEGER;
+    ALTER TABLE history ADD COLUMN checksum INTEGER;
+    CREATE TABLE entries (collection TEXT, id TEXT, fields TEXT NOT NULL, checksum INTEGER,
         PRIMARY KEY (collection, id)) STRICT;";
 /// The size of the WAL, in pages, at which it is checkpointed: 32 MiB.
 const WAL_PAGES: i64 = 8192;
@@ -267,8 +270,8 @@ impl Store {
         for write in writes {
             match write {
                 Write::Events(events) => {
-                    let insert = "INSERT INTO history (moments) VALUES (?)";
-                    change.prepare_cached(insert)?.execute(params![events])?;
+                    let insert = "INSERT INTO history (moments, checksum) VALUES (?, ?)";
+                    change.prepare_cached(insert)?.execute(params![events, crc32(events)])?;
                     history_bytes += events.len();
                 }
                 Write::Entries(entries) => write_entries(&change, entries)?,
@@ -321,7 +324,7 @@ impl Drop for Store {
 }
 
 fn write_entries(database: &Connection, entries: &[Entry]) -> rusqlite::Result<()> {
-    let mut put = database.prepare_cached("INSERT OR REPLACE INTO entries VALUES (?, ?, ?)")?;
+    let mut put = database.prepare_cached("INSERT OR REPLACE INTO entries VALUES (?, ?, ?, ?)")?;
     let mut delete =
         database.prepare_cached("DELETE FROM entries WHERE collection = ? AND id = ?")?;
     for Entry { table, id, fields } in entries {
@@ -329,7 +332,7 @@ fn write_entries(database: &Connection, entries: &[Entry]) -> rusqlite::Result<(
             Some(fields) => {
                 let fields = serde_json::to_string(fields)
                     .map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
-                put.execute(params![table, id, fields])?
+                put.execute(params![table, id, fields, crc32(fields.as_bytes())])?
             }
             None => delete.execute(params![table, id])?,
         };
@@ -345,7 +348,10 @@ fn write_snapshot(database: &Connection, snapshot: &Snapshot) -> rusqlite::Resul
     database.execute("UPDATE about SET compacted = ?", [snapshot.position.cast_signed()])?;
     database.execute("DELETE FROM snapshot", [])?;
     for row in snapshot.state.chunks(ROW_BYTES) {
-        database.execute("INSERT INTO snapshot (entities) VALUES (?)", [row])?;
+        database.execute(
+            "INSERT INTO snapshot (entities, checksum) VALUES (?, ?)",
+            params![row, crc32(row)],
+        )?;
     }
     let size = "SELECT coalesce(sum(length(moments)), 0) FROM history";
     database.query_row(size, [], |row| row.get(0)).map(|size: i64| size.unsigned_abs() as usize)
@@ -431,26 +437,50 @@ fn check(
     Ok(format)
 }
 
+/// The first column of a row, checked against the second. Rows written in format 1 have no checksum.
+fn verified<'a>(row: &'a Row<'_>) -> rusqlite::Result<&'a [u8]> {
+    let bytes = row.get_ref(0)?.as_bytes()?;
+    match row.get::<_, Option<u32>>(1)? {
+        Some(checksum) if checksum != crc32(bytes) => Err(corrupt("a checksum does not match")),
+        _ => Ok(bytes),
+    }
+}
+
+/// Reads all pages of a database, and fails if one is corrupt.
+pub fn check_pages(database: &Connection) -> rusqlite::Result<()> {
+    let result: String = database.query_row("PRAGMA quick_check(1)", [], |row| row.get(0))?;
+    if result == "ok" { Ok(()) } else { Err(corrupt(&result.replace('\n', " "))) }
+}
+
+fn corrupt(message: &str) -> rusqlite::Error {
+    let code = rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_CORRUPT);
+    rusqlite::Error::SqliteFailure(code, Some(message.to_owned()))
+}
+
 fn read(database: &Connection, format: u32) -> rusqlite::Result<StoredState> {
-    let rows = |query| {
-        let mut select = database.prepare(query)?;
-        let rows = select.query_map([], |row| row.get::<_, Vec<u8>>(0))?;
+    check_pages(database)?;
+    let checksum = if format > 1 { "checksum" } else { "NULL" };
+    let rows = |table, column| {
+        let query = format!("SELECT {column}, {checksum} FROM {table} ORDER BY number");
+        let mut select = database.prepare(&query)?;
+        let rows = select.query_map([], |row| verified(row).map(<[u8]>::to_vec))?;
         rows.collect::<rusqlite::Result<Vec<_>>>()
     };
     let mut stored = StoredState {
-        snapshot: rows("SELECT entities FROM snapshot ORDER BY number")?.concat(),
-        history: rows("SELECT moments FROM history ORDER BY number")?,
+        snapshot: rows("snapshot", "entities")?.concat(),
+        history: rows("history", "moments")?,
         ..StoredState::default()
     };
     if format > 1 {
         let compacted = database.query_row("SELECT compacted FROM about", [], |row| row.get(0));
         stored.compacted = i64::unsigned_abs(compacted?);
-        let mut select = database.prepare("SELECT collection, id, fields FROM entries")?;
+        let mut select =
+            database.prepare("SELECT fields, checksum, collection, id FROM entries")?;
         let entries = select.query_map([], |row| {
-            let fields = serde_json::from_str(row.get_ref(2)?.as_str()?).map_err(|error| {
-                rusqlite::Error::FromSqlConversionFailure(2, Type::Text, error.into())
+            let fields = serde_json::from_slice(verified(row)?).map_err(|error| {
+                rusqlite::Error::FromSqlConversionFailure(0, Type::Text, error.into())
             })?;
-            Ok(Entry { table: row.get(0)?, id: row.get(1)?, fields: Some(fields) })
+            Ok(Entry { table: row.get(2)?, id: row.get(3)?, fields: Some(fields) })
         })?;
         stored.entries = entries.collect::<rusqlite::Result<_>>()?;
     }

@@ -15,7 +15,7 @@ use rusqlite::{Connection, ErrorCode, OpenFlags};
 
 use super::readers::CONNECTIONS;
 use super::schema::{self, FORMAT};
-use crate::partition::store::StoreError;
+use crate::partition::store::{StoreError, check_pages};
 use beegate_model::PartitionId;
 use beegate_runtime::random;
 
@@ -93,7 +93,7 @@ impl Database {
 
 fn writer(path: &Path, synchronous: &str) -> rusqlite::Result<Connection> {
     let database = Connection::open(path)?;
-    check(&database)?;
+    check_pages(&database)?;
     database.pragma_update(None, "synchronous", synchronous)?;
     database.pragma_update(None, "journal_mode", "WAL")?;
     // Checkpoint the WAL at 32 MiB. Most pages are rewritten many times before then.
@@ -113,16 +113,6 @@ fn reader(path: &Path) -> rusqlite::Result<Connection> {
     // The first read opens the WAL.
     database.pragma_query_value(None, "user_version", |_| Ok(()))?;
     Ok(database)
-}
-
-/// Reads all pages of a database, and fails if one is corrupt.
-fn check(database: &Connection) -> rusqlite::Result<()> {
-    let result: String = database.query_row("PRAGMA quick_check(1)", [], |row| row.get(0))?;
-    if result == "ok" {
-        return Ok(());
-    }
-    let corrupt = rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_CORRUPT);
-    Err(rusqlite::Error::SqliteFailure(corrupt, Some(result.replace('\n', " "))))
 }
 
 /// Whether an error means that the file's content is damaged.

@@ -13,6 +13,20 @@ use super::tables::{CLUSTER_VARIABLES, VARIABLES};
 /// Maximum number of characters of a variable's value in search results.
 const VALUE_CHARS_MAX: usize = 8191;
 
+/// Maximum size of the text in a page.
+const PAGE_BYTES: usize = 128 << 20;
+
+/// How much of each item a page has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Detail {
+    /// Long values of variables are truncated.
+    Shortened,
+    /// All fields of a search result, in full.
+    Whole,
+    /// Also the fields that only a lookup has.
+    Lookup,
+}
+
 /// An item with its sort values.
 type Item = (Map<String, Json>, Vec<Value>);
 
@@ -64,12 +78,9 @@ pub fn search(
     let mut count = database.prepare_cached(&sql)?;
     let values = from.values.iter().chain(&requested.values);
     let total: i64 = count.query_row(params_from_iter(values), |row| row.get(0))?;
-    let mut rows = page(database, &Rows { table, from, within: requested }, &order, false)?;
     let has_values = [VARIABLES.name, CLUSTER_VARIABLES.name].contains(&table.name);
-    if has_values {
-        rows.iter_mut()
-            .for_each(|(item, _)| if full_values { mark_whole(item) } else { shorten(item) });
-    }
+    let detail = if has_values && !full_values { Detail::Shortened } else { Detail::Whole };
+    let rows = page(database, &Rows { table, from, within: requested }, &order, detail)?;
     let end = |row: Option<&Item>| row.map(|(_, by)| cursor(by));
     Ok(json!({
         "page": {
@@ -101,8 +112,7 @@ pub fn empty() -> Json {
 pub fn one(database: &Connection, table: &Table, key: Value) -> QueryResult<Option<Json>> {
     let own = Condition::new(format!("t.\"{}\" = ?", table.key), [key]);
     let order = SearchRequest::default().order(table)?;
-    let mut found = page(database, &Rows::of(table, own), &order, true)?;
-    found.iter_mut().for_each(|(item, _)| mark_whole(item));
+    let mut found = page(database, &Rows::of(table, own), &order, Detail::Lookup)?;
     Ok(found.pop().map(|(item, _)| item.into()))
 }
 
@@ -112,7 +122,7 @@ pub fn one(database: &Connection, table: &Table, key: Value) -> QueryResult<Opti
 /// A database error.
 pub fn items(database: &Connection, table: &Table, within: Condition) -> QueryResult<Vec<Json>> {
     let order = SearchRequest::default().order(table)?.unlimited();
-    let found = page(database, &Rows::of(table, within), &order, false)?;
+    let found = page(database, &Rows::of(table, within), &order, Detail::Whole)?;
     Ok(found.into_iter().map(|(item, _)| item.into()).collect())
 }
 
@@ -127,7 +137,7 @@ fn shorten(item: &mut Map<String, Json>) {
     if let Some(Json::String(value)) = item.get_mut("value")
         && let Some((end, _)) = value.char_indices().nth(VALUE_CHARS_MAX)
     {
-        value.truncate(end);
+        *value = value[..end].to_owned();
     }
 }
 
@@ -136,11 +146,12 @@ fn page(
     database: &Connection,
     rows: &Rows<'_>,
     order: &Order,
-    is_lookup: bool,
+    detail: Detail,
 ) -> QueryResult<Vec<Item>> {
     let Rows { table, from, within } = rows;
     let is_visible = |visibility| {
-        visibility == Visibility::Always || is_lookup && visibility == Visibility::Lookup
+        visibility == Visibility::Always
+            || detail == Detail::Lookup && visibility == Visibility::Lookup
     };
     let columns: Vec<_> =
         table.columns.iter().filter(|column| is_visible(column.visibility)).collect();
@@ -158,13 +169,28 @@ fn page(
     let width = select.column_count();
     let mut rows =
         select.query(params_from_iter(from.values.iter().chain(&values).chain(&window)))?;
-    let mut found = Vec::new();
+    let (mut found, mut bytes) = (Vec::new(), 0);
     while let Some(row) = rows.next()? {
         let mut item = Map::new();
         for (at, column) in columns.iter().enumerate() {
             item.insert(column.name.to_owned(), to_json(column.kind, row.get(at)?));
         }
         let by = (columns.len()..width).map(|at| row.get(at)).collect::<Result<Vec<_>, _>>()?;
+        if detail == Detail::Shortened {
+            shorten(&mut item)
+        } else {
+            mark_whole(&mut item)
+        }
+        let sorted_by = by.iter().map(|it| if let Value::Text(text) = it { text.len() } else { 0 });
+        bytes +=
+            item.values().filter_map(Json::as_str).map(str::len).chain(sorted_by).sum::<usize>();
+        if bytes > PAGE_BYTES {
+            let (limit, fitting) = (PAGE_BYTES >> 20, found.len());
+            return Err(format!(
+                "the page exceeds {limit} MiB; set `page.limit` to at most {fitting}"
+            )
+            .into());
+        }
         found.push((item, by));
     }
     if order.is_backwards() {

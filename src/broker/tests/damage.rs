@@ -39,7 +39,10 @@ async fn a_missing_empty_or_corrupt_partition_file_is_refused() {
     let (_, stopped) = directories().await;
     let whole = fs::read(stopped.path().join("partition-2.db")).unwrap();
     let other = fs::read(stopped.path().join("partition-3.db")).unwrap();
+    let mut changed = whole.clone();
+    changed[whole.windows(6).position(|bytes| bytes == b"charge").unwrap()] = b'k';
     for (file, content, expected) in [
+        ("partition-2.db", Some(&changed[..]), "is damaged (a checksum does not match)"),
         ("partition-1.db", None, "partition-1.db is missing"),
         ("partition-3.db", None, "partition-3.db is missing"),
         ("partition-2.db", Some(&whole[..0]), "partition-2.db is empty"),
