@@ -47,6 +47,13 @@ const real = window.fetch;
 window.fetch = (url, ...rest) => (String(url).endsWith('expression/evaluation')
   ? Promise.resolve(Response.json({ detail: 'It requires 8.9.' }, { status: 501 })) : real(url, ...rest));
 """
+FAIL_ONCE = """
+const real = window.fetch;
+window.fetch = () => {
+  window.fetch = real;
+  return Promise.resolve(Response.json({}, { status: 503 }));
+};
+"""
 
 
 def post(path: str, body: dict[str, Any]) -> Any:
@@ -117,9 +124,9 @@ def completes_jobs(page: Page) -> None:
     page.browser.open(f"{REST}/#tasks")
     eventually("tasks that run as jobs are listed", lambda: page.rows("tasks-rows") == 2)
     check("editors" in page.text("tasks-rows"), "with their candidates")
-    for which, reader, score in (("mine", "Ada", "450"), ("unassigned", "Bo", "7")):
-        page.focus("#tasks-which")
-        page.browser.press("\ue015")  # Down.
+    for which, reader, score in (("mine", "Ada", "450"), ("free", "Bo", "7")):
+        page.browser.open(f"{REST}/#tasks?show={which}")
+        page.live()
         is_listed = lambda: page.rows("tasks-rows") == 1 and ("demo" in page.text("tasks-rows")) == (which == "mine")
         eventually(f"one of them is {which}", is_listed)
         press(page, "#tasks-rows", "Read it")
@@ -132,8 +139,6 @@ def completes_jobs(page: Page) -> None:
         page.browser.press("ENTER")
         eventually("a valid form completes the job", lambda: page.browser.run("return location.hash") == "#tasks")
     eventually("computed values are submitted", lambda: variable("marks") == ["Ada:900", "Bo:14"])
-    page.focus("#tasks-which")
-    page.browser.press("\ue011")  # Home.
 
 
 def runs_no_script(page: Page) -> None:
@@ -250,13 +255,19 @@ def previews_and_degrades(page: Page) -> None:
     width = "return document.querySelector('.document img')?.naturalWidth"
     eventually("a document is previewed", lambda: page.browser.run(width))
     page.quiet("before the invalid expressions")
+    page.browser.run(FAIL_ONCE)
+    page.browser.run(SHOW_FORM, [{"type": "checkbox", "key": "done", "readonly": "=1 > 2"}], {})
+    shows(page, "a failed evaluation is reported", "task-fields", "could not be evaluated")
+    read = "return window.form.read().catch((error) => error.message)"
+    check("now been loaded" in page.browser.run(read), "a form that the user has not seen is not submitted")
+    check(page.browser.run(read) == '{"done":false}', "until the next attempt")
     name = {"type": "textfield", "key": "name", "label": "For {{who}}"}
     page.browser.run(SHOW_FORM, [{**name, "conditional": {"hide": "=1 +"}}], {"who": "Ada"})
     shows(page, "an invalid expression is reported", "task-fields", "“1 +” is invalid")
     check("For Ada" in page.text("task-fields"), "and hides nothing")
     page.browser.console()  # 400 is an error to the console.
     page.browser.run(WITHOUT_FEEL)
-    page.browser.run(SHOW_FORM, [name], {})
+    page.browser.run(SHOW_FORM, [name], {"who": "Bo"})
     shows(page, "without FEEL, texts are shown as they are", "task-fields", "For {{who}}")
     page.browser.run(SHOW_FORM, [{**name, "conditional": {"hide": "=done"}}], {"name": "Bo", "other": 1})
     shows(page, "and a form with conditions is edited as JSON", "task-fields", "It requires 8.9.")
@@ -275,6 +286,10 @@ def pages_through_both_kinds(page: Page) -> None:
     press(page, "#tasks-pager", "Next")
     shows(page, "the next page follows", "tasks-pager", "26 to 30 of 30")
     check(len({*first, *page.browser.run(links)}) == 30, "and no task is listed twice")
+    page.browser.open(f"{REST}/#tasks?show=completed")
+    eventually("completed tasks are listed", lambda: page.rows("tasks-rows") == 3)
+    page.browser.open(f"{REST}/#tasks?before=2020-01-01T00:00:00Z")
+    shows(page, "both kinds are filtered by time", "tasks-rows", "No matching tasks.")
 
 
 def main() -> None:

@@ -5,6 +5,8 @@ import { query } from './api.js';
 /** Results by request. Most expressions do not read the field that the user is changing. */
 const results = new Map();
 const RESULTS_MAX = 5000;
+/** Requests wait here, in turn. In the browser's own queue, those of a long list would time out. */
+const queues = Array.from({ length: 6 }, () => Promise.resolve());
 /** Responses that mean that this cluster evaluates no expressions for this user. */
 const REFUSALS = [403, 404, 405, 501];
 
@@ -13,8 +15,10 @@ export class FeelUnavailable extends Error {}
 
 export const isExpression = (value) => typeof value === 'string' && value.startsWith('=');
 
-/** Makes the next evaluations fresh, for expressions such as `now()`. */
-export const forgetResults = () => results.clear();
+/** Forgets the results that depend on more than their variables. */
+export function forgetResults() {
+  for (const key of results.keys()) if (/\b(now|today|uuid|random number|camunda\.vars)\b/.test(key)) results.delete(key);
+}
 
 async function request(body) {
   try {
@@ -33,8 +37,8 @@ export function evaluate(source, context) {
   const key = JSON.stringify(body);
   if (!results.has(key)) {
     if (results.size >= RESULTS_MAX) results.clear();
-    const result = request(JSON.parse(key));
-    result.catch(() => results.delete(key));
+    const result = queues.shift().then(() => request(JSON.parse(key)));
+    queues.push(result.catch(() => results.delete(key)));
     results.set(key, result);
   }
   return results.get(key);

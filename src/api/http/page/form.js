@@ -225,9 +225,15 @@ class Form {
   async read() {
     await this.#updating;
     if (this.#fallback) return this.#fallback.read();
+    // If the first evaluation failed, the user has not seen the fields yet.
+    const wasShown = this.#root !== undefined;
     forgetResults();
-    this.#showsAllErrors = true;
-    await this.#update(true);
+    this.#showsAllErrors = wasShown;
+    await this.#update(wasShown).catch((error) => {
+      this.#failed(error);
+      throw error;
+    });
+    if (!wasShown) throw new Error('The form has now been loaded. Fill it in, and submit it again.');
     const invalid = this.#validate();
     if (invalid.length > 0) {
       const [{ node, view, errors }] = invalid;

@@ -1,6 +1,6 @@
 // The dialog that starts a process instance.
 
-import { send, withJson } from './api.js';
+import { send, tenantOf, withJson } from './api.js';
 import { extension } from './bpmn.js';
 import { openDialog } from './dialog.js';
 import { $, make } from './dom.js';
@@ -12,25 +12,28 @@ import { loadForm } from './user-tasks.js';
 /** Loads the form of the process's plain start event, as `loadForm` does. */
 async function startForm(definition) {
   const { processDefinitionKey: key, processDefinitionId: id } = definition;
-  const signal = new AbortController().signal;
-  const model = await modelOf(definition, signal);
+  const model = await modelOf(definition);
   const start = [...model.elements.values()].find((one) => one.kind === 'startEvent' && one.inside === id && !one.event);
   const form = start && extension(start.xml, 'formDefinition');
-  return loadForm({ model, reference: form?.getAttribute('formKey'), path: form?.hasAttribute('formId') && `process-definitions/${key}/form` }, signal);
+  return loadForm({ model, reference: form?.getAttribute('formKey'), path: form?.hasAttribute('formId') && `process-definitions/${key}/form` });
 }
+
+// Other dialogs rely on the browser's validation. The event may arrive after the dialog was reopened.
+$('dialog').addEventListener('close', () => {
+  if (!$('dialog').open) $('dialog-form').noValidate = false;
+});
 
 /** Prompts for the initial variables, starts an instance and navigates to it. */
 export async function openStartDialog(definition) {
-  const { processDefinitionKey: key, processDefinitionId: id, name, tenantId } = definition;
+  const { processDefinitionKey: key, processDefinitionId: id, name } = definition;
   const storageKey = `beegate-variables ${id}`;
   const { schema, note } = await startForm(definition).catch((error) => ({ note: `The form could not be loaded: ${error.message}` }));
   const fields = schema ? formFields(schema, {}) : jsonField('Variables, as JSON', indented(sessionStorage.getItem(storageKey) ?? '{}'));
   $('dialog-form').noValidate = true;
-  $('dialog').addEventListener('close', () => $('dialog-form').removeAttribute('novalidate'), { once: true });
   let starting = null;
   const start = async () => {
     const variables = await fields.read();
-    const made = await send('POST', 'process-instances', withJson({ processDefinitionKey: key, tenantId }, 'variables', variables));
+    const made = await send('POST', 'process-instances', withJson({ processDefinitionKey: key, ...tenantOf(definition) }, 'variables', variables));
     sessionStorage.setItem(storageKey, variables);
     location.hash = `#instances/${made.processInstanceKey}`;
   };

@@ -1,13 +1,14 @@
-// The view of open user tasks.
+// The view of user tasks.
 
 import { $, buttons, free, link, make, num, rows, text } from './dom.js';
+import { timeRange } from './address.js';
 import { send } from './api.js';
 import { heading } from './heading.js';
 import { reload } from './live.js';
 import { buttonAction } from './notice.js';
 import { pager } from './pager.js';
 import { when } from './times.js';
-import { openTasks } from './user-tasks.js';
+import { findTasks } from './user-tasks.js';
 
 const STORAGE_KEY = 'beegate-me';
 const pages = pager($('tasks-pager'), 25);
@@ -21,7 +22,8 @@ const claim = (task) => buttonAction(() => send('POST', `user-tasks/${task.id}/a
 
 async function refresh(signal) {
   const which = $('tasks-which').value;
-  const found = await openTasks({ mine: me(), free: null }[which], pages.wanted(), signal);
+  const filter = { ended: { completed: 'COMPLETED', canceled: 'CANCELED' }[which], assignee: { mine: me(), free: null }[which], created: timeRange() };
+  const found = await findTasks(filter, pages.wanted(), signal);
   pages.got(found);
   text(note, found.note);
   rows($('tasks-rows'), found.items.map((one) => ({
@@ -29,9 +31,9 @@ async function refresh(signal) {
     cells: [
       link(`#tasks/${one.id}`, one.name), link(`#instances/${one.processInstanceKey}`, one.processName),
       free(one.assignee), free(one.candidates.join(', ') || null), when(one.dueDate), num(one.priority), when(one.creationDate),
-      one.assignee || one.jobKey ? '–' : buttons(['Claim', claim(one)]),
+      one.assignee || one.jobKey || !one.isOpen ? '–' : buttons(['Claim', claim(one)]),
     ],
-  })), which === 'open' ? 'No open tasks. Tasks come from the user tasks of running instances.' : 'No matching tasks.');
+  })), which === 'open' && !filter.created ? 'No open tasks. Tasks come from the user tasks of running instances.' : 'No matching tasks.');
 }
 
 $('tasks-me').value = localStorage.getItem(STORAGE_KEY) ?? 'demo';
@@ -43,6 +45,7 @@ $('tasks-form').addEventListener('change', () => {
 });
 
 export function open() {
+  pages.reset();
   heading('tasks-h', 'Tasks');
   return refresh;
 }

@@ -12,9 +12,6 @@ const EMBEDDED = 'camunda-forms:bpmn:';
 const LIMIT = 1000;
 /** How many candidates for an element's scope are asked at once. */
 const BATCH = 20;
-const OPEN_JOBS = { type: USER_TASK_TYPE, state: OPEN, retries: { $gt: 0 } };
-
-export const taskLink = (job) => `#tasks/${JOB}${job.jobKey}`;
 
 const header = (job, name) => job.customHeaders?.[`io.camunda.zeebe:${name}`];
 
@@ -49,8 +46,9 @@ export async function getTask(id, signal) {
 }
 
 /** A page of the jobs of user tasks. `note` says what is missing from it. */
-async function openJobs(assignee, from, limit, signal) {
-  const find = (page) => search('jobs', { filter: OPEN_JOBS, sort: [{ field: 'jobKey', order: 'DESC' }], page }, signal);
+async function findJobs({ ended, assignee, created }, from, limit, signal) {
+  const filter = { type: USER_TASK_TYPE, creationTime: created, ...(ended ? { state: ended } : { state: OPEN, retries: { $gt: 0 } }) };
+  const find = (page) => search('jobs', { filter, sort: [{ field: 'jobKey', order: 'DESC' }], page }, signal);
   try {
     if (assignee === undefined) return await find({ from, limit });
     // The assignee is a header, by which jobs cannot be searched.
@@ -59,20 +57,22 @@ async function openJobs(assignee, from, limit, signal) {
     const note = page.totalItems > items.length ? `Of the tasks that run as jobs, only the newest ${LIMIT} were searched for their assignee.` : '';
     return { items: matches.slice(from, from + limit), page: { totalItems: matches.length }, note };
   } catch (error) {
-    if (![403, 404, 405].includes(error.status)) throw error;
+    if (![400, 403, 404, 405].includes(error.status)) throw error;
     return { items: [], page: { totalItems: 0 }, note: `Tasks that run as jobs are not listed, because jobs cannot be searched: ${error.message}` };
   }
 }
 
 /**
- * A page of open tasks, newest first, in the form of a search response. `assignee` is a name, null
- * for unassigned tasks, or undefined for all. A cursor counts the earlier tasks of each kind.
+ * A page of tasks, newest first, in the form of a search response. `wanted` may have the state in
+ * which they `ended` (else they are open), an `assignee` (null for none) and a `created` range.
+ * A cursor counts the earlier tasks of each kind.
  */
-export async function openTasks(assignee, { limit, after: [fromTask, fromJobs] = [0, 0] }, signal) {
-  const filter = { state: 'CREATED', assignee: assignee === null ? { $exists: false } : assignee };
+export async function findTasks(wanted, { limit, after: [fromTask, fromJobs] = [0, 0] }, signal) {
+  const { ended, assignee, created } = wanted;
+  const filter = { state: ended ?? 'CREATED', creationDate: created, assignee: assignee === null ? { $exists: false } : assignee };
   const [tasks, jobs] = await Promise.all([
     search('user-tasks', { filter, sort: [{ field: 'creationDate', order: 'DESC' }], page: { from: fromTask, limit } }, signal),
-    openJobs(assignee, fromJobs, limit, signal),
+    findJobs(wanted, fromJobs, limit, signal),
   ]);
   const items = [];
   let [taskCount, jobCount] = [0, 0];
