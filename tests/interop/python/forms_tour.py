@@ -32,7 +32,7 @@ BUTTON = """
 const found = [...document.querySelectorAll(`${arguments[0]} :is(button, a)`)]
   .find((one) => (one.ariaLabel ?? one.textContent) === arguments[1] && one.checkVisibility());
 found?.focus();
-return Boolean(found);
+return found === document.activeElement;
 """
 SHOW_FORM = """
 return import('/page/form.js').then(({ formFields }) => {
@@ -192,6 +192,8 @@ def drills_down(page: Page) -> None:
     press(page, "#notice", "See its instance")
     badge = "#instance-diagram [data-for='{}'] .incidents"
     eventually("a collapsed sub-process shows the incident inside it", lambda: exists(page, badge.format("closing")))
+    counted = page.browser.run("return document.querySelector(arguments[0]).textContent", badge.format("closing"))
+    check(counted == "! 1", "and counts it once", counted)
     looks(page, "diagram")
     at = "return document.activeElement.dataset.id ?? `open ${document.activeElement.dataset.opens}`"
     page.focus("#instance-diagram [tabindex='0']")

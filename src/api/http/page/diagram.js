@@ -161,7 +161,9 @@ class Diagram {
     const { elements } = this.#model;
     if (!elements.get(id).holds || bounds.open) return own;
     const inner = [...this.#counts.values()].filter((one) => one.incidents && ancestors(elements, one.elementId).includes(id));
-    return { ...own, incidents: inner.reduce((sum, one) => sum + one.incidents, own.incidents ?? 0) };
+    // A cluster may already count an incident at the sub-processes around it.
+    const atLeaves = inner.filter((one) => !elements.get(one.elementId).holds).reduce((sum, one) => sum + one.incidents, 0);
+    return { ...own, incidents: Math.max(atLeaves, own.incidents ?? 0, ...inner.map((one) => one.incidents)) };
   }
 
   #paint() {

@@ -41,7 +41,8 @@ async function html({ content }) {
 const title = (label) => make('div', { class: 'name' }, firstLine(label));
 
 function frame({ label, url }) {
-  return [title(label), url ? externalLink(firstLine(url), `Open ${firstLine(url)} in a new tab`) : 'No content to show.'];
+  const link = externalLink(firstLine(url), `Open ${firstLine(url)} in a new tab`);
+  return [title(label), link.href ? link : 'No content to show.'];
 }
 
 function documentItem(reference) {

@@ -18,7 +18,7 @@ const POLL_GRACE = 10000;
 /** A worker that has completed nothing for this long is considered gone. */
 const WORKER_TIMEOUT = 60000;
 
-const waiting = { state: OPEN, retries: { $gt: 0 } };
+const waiting = { ...OPEN, retries: { $gt: 0 } };
 
 async function findTypes(signal) {
   for (let round = 0; round < ROUNDS; round += 1) {

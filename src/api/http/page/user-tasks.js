@@ -34,7 +34,7 @@ async function fromJob(job, signal) {
   return {
     ...job, model, id: JOB + job.jobKey, name: nameOf(job.elementId), processName: nameOf(job.processDefinitionId),
     assignee: header(job, 'assignee'), dueDate: header(job, 'dueDate'), creationDate: job.creationTime, priority: null,
-    candidates: [...names(header(job, 'candidateGroups')), ...names(header(job, 'candidateUsers'))], isOpen: OPEN.$in.includes(job.state) && job.retries > 0,
+    candidates: [...names(header(job, 'candidateGroups')), ...names(header(job, 'candidateUsers'))], isOpen: !job.endTime && job.state !== 'ERROR_THROWN' && job.retries > 0,
   };
 }
 
@@ -47,7 +47,7 @@ export async function getTask(id, signal) {
 
 /** A page of the jobs of user tasks. `note` says what is missing from it. */
 async function findJobs({ ended, assignee, created }, from, limit, signal) {
-  const filter = { type: USER_TASK_TYPE, creationTime: created, ...(ended ? { state: ended } : { state: OPEN, retries: { $gt: 0 } }) };
+  const filter = { type: USER_TASK_TYPE, creationTime: created, ...(ended ? { state: ended } : { ...OPEN, retries: { $gt: 0 } }) };
   const find = (page) => search('jobs', { filter, sort: [{ field: 'jobKey', order: 'DESC' }], page }, signal);
   try {
     if (assignee === undefined) return await find({ from, limit });

@@ -9,8 +9,8 @@ import { buttonAction } from './notice.js';
 import { due, since } from './times.js';
 
 const LIMIT = 50;
-/** States of jobs that are not done yet. */
-export const OPEN = { $in: ['CREATED', 'TIMED_OUT', 'RETRIES_UPDATED', 'TIMEOUT_UPDATED', 'PRIORITY_UPDATED', 'MIGRATED', 'FAILED'] };
+/** The filter for jobs that are not done yet. It lists no open states, because they differ between versions. */
+export const OPEN = { endTime: { $exists: false }, state: { $neq: 'ERROR_THROWN' } };
 /** The job type of user tasks that are implemented by job workers. */
 export const USER_TASK_TYPE = 'io.camunda.zeebe:userTask';
 
@@ -69,7 +69,7 @@ async function searchWaits(processInstanceKey, elements, explains, signal) {
   const at = { ...own, elementInstanceKey: { $in: elements.map((one) => one.elementInstanceKey) } };
   const items = async (what, filter) => (await search(what, { filter, page: { limit: 4 * LIMIT } }, signal)).items;
   const [jobs, messages, tasks, called, incidents, timers] = await Promise.all([
-    items('jobs', { ...at, state: OPEN }), items('message-subscriptions', { ...at, messageSubscriptionState: { $neq: 'DELETED' } }),
+    items('jobs', { ...at, ...OPEN }), items('message-subscriptions', { ...at, messageSubscriptionState: { $neq: 'DELETED' } }),
     items('user-tasks', { ...own, state: 'CREATED' }), items('process-instances', { parentProcessInstanceKey: processInstanceKey }),
     items('incidents', { ...own, state: 'ACTIVE' }), explains ? items('timers', at) : null,
   ]);
