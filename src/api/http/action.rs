@@ -11,6 +11,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 
 use super::connection::Connection;
+use super::documents::handler::decoded;
 use super::endpoint::{Action, OCTETS, Translate, WriteResponse};
 use super::forward;
 use super::frontend::Frontend;
@@ -40,6 +41,19 @@ static IDEMPOTENCY_KEYS: [HeaderName; 2] = {
 
 /// The names and values of a path's variables.
 pub(super) type Names = Vec<(&'static str, String)>;
+
+/// The key in a path, and all of its decoded variables.
+pub(super) fn named(variables: [Option<(&'static str, &str)>; 2]) -> Result<(Key, Names), Problem> {
+    let (mut key, mut all) = (Key::NONE, Vec::new());
+    for (name, value) in variables.into_iter().flatten() {
+        if name.ends_with("Key") {
+            let invalid = || format!("Failed to convert '{name}' with value: '{value}'");
+            key = Key(value.parse().map_err(|_| Problem::bad_request(invalid()))?);
+        }
+        all.push((name, decoded(value)?));
+    }
+    Ok((key, all))
+}
 
 /// A request whose body has been read.
 pub(super) struct Call<'a> {
@@ -89,6 +103,7 @@ impl Call<'_> {
             cluster: &self.gateway().view(),
             id_pattern: &self.frontend.id_pattern,
             exact: self.frontend.exact,
+            embedded: self.frontend.embedded,
         })
     }
 

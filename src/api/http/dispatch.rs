@@ -14,7 +14,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::Either;
 
-use super::action::{Call, Names, session};
+use super::action::{Call, Names, named, session};
 use super::body::{BodyError, announced_length};
 use super::charset;
 use super::connection::Connection;
@@ -23,11 +23,15 @@ use super::endpoint::{Action, Body};
 use super::fallback::{filter_issue, options};
 use super::forward::{Access, ForwardError, Forwarded, Forwarder, RequestBody, Target};
 use super::frontend::{Frontend, LocalFrontend};
+use super::internal::Api;
+use super::links;
+use super::mcp;
 use super::media;
 use super::multipart;
 use super::page;
 use super::problem::Problem;
 use super::router::Found;
+use super::searches;
 use super::unauthenticated;
 use crate::call::{self, Caller, Guard};
 use crate::physical_tenant;
@@ -157,6 +161,13 @@ async fn guarded(
         Ok(route) => route,
         Err(problem) => return unrouted(problem),
     };
+    // After routing, because `rest.forward_paths` may lead to the real applications.
+    if matches!(route, Route::Local(None))
+        && !frontend.exact
+        && let Some(redirect) = links::redirect(request, &frontend.base)
+    {
+        return redirect;
+    }
     // The JVM gateway also checks the physical tenant before the credentials.
     let tenant = frontend.router.tenant(path).as_bytes();
     let physical_tenant = match physical_tenant::find(&frontend.gateway, Some(tenant)) {
@@ -304,6 +315,9 @@ async fn forward(
             (RequestBody::Streamed(payload), announced_length(request.headers()).unwrap_or(0))
         };
         note(|note| (note.request_bytes, note.key) = (length, target.key));
+        if let (true, RequestBody::Buffered(body)) = (forwarder.routes.is_mcp(&target), &body) {
+            return Ok(mcp::respond(&Api { request, frontend, caller }, body).await);
+        }
         let open = session.enter().map_err(Problem::from)?;
         let peer = client(request, frontend).peer;
         forwarder.forward(Forwarded { request, target: &target, caller, peer, body, open }).await
@@ -348,6 +362,13 @@ async fn respond(
     if let Action::Documents(action) = found.endpoint.action {
         let id = found.variables[0].map(|(_, value)| value);
         return documents::respond(request, payload, frontend, caller, action, id).await;
+    }
+    if matches!(found.endpoint.action, Action::OpenApi) && frontend.embedded {
+        // Boxed, so that commands do not carry its state.
+        return match Box::pin(searches::document(&Api { request, frontend, caller })).await {
+            Ok(document) => HttpResponse::Ok().json(document),
+            Err(problem) => failed(problem, frontend, path),
+        };
     }
     let (key, named) = match named(found.variables) {
         Ok(named) => named,
@@ -394,19 +415,6 @@ async fn respond(
         response_format,
     };
     call.run().await.unwrap_or_else(|problem| failed(problem, frontend, path))
-}
-
-/// The key in a path, and all of its decoded variables.
-fn named(variables: [Option<(&'static str, &str)>; 2]) -> Result<(Key, Names), Problem> {
-    let (mut key, mut all) = (Key::NONE, Vec::new());
-    for (name, value) in variables.into_iter().flatten() {
-        if name.ends_with("Key") {
-            let invalid = || format!("Failed to convert '{name}' with value: '{value}'");
-            key = Key(value.parse().map_err(|_| Problem::bad_request(invalid()))?);
-        }
-        all.push((name, documents::decoded(value)?));
-    }
-    Ok((key, all))
 }
 
 fn failed(problem: Problem, frontend: &Frontend, path: &str) -> HttpResponse {

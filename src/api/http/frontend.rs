@@ -63,6 +63,8 @@ pub(super) struct Frontend {
     pub(super) jobs_max: usize,
     /// Respond exactly as the JVM gateway of 8.6 does (`compatibility.exact`).
     pub(super) exact: bool,
+    /// Whether the embedded broker serves the searches.
+    pub(super) embedded: bool,
     pub(super) id_pattern: IdPattern,
     /// `rest.keys`.
     keys: Keys,
@@ -127,6 +129,7 @@ impl Frontend {
             body_timeout: config.abuse.body_timeout,
             jobs_max: config.grpc.max_message_size,
             exact,
+            embedded: config.rest.reads_embedded,
             id_pattern: config.rest.id_pattern.clone(),
             // 8.6 has no string keys, and clients of the embedded broker expect numbers.
             keys: match config.rest.keys {

@@ -32,6 +32,8 @@ pub(super) struct Input<'a> {
     pub(super) id_pattern: &'a IdPattern,
     /// `compatibility.exact`.
     pub(super) exact: bool,
+    /// Whether the cluster is the embedded broker.
+    pub(super) embedded: bool,
 }
 
 impl<'a> Input<'a> {
@@ -125,6 +127,12 @@ impl From<FieldError> for Problem {
             }
         })
     }
+}
+
+/// The constant among `known` that a request's value names, in any case. Any other value is returned
+/// unchanged, for its error message.
+pub(super) fn constant<'k>(value: String, known: impl IntoIterator<Item = &'k str>) -> String {
+    known.into_iter().find(|known| known.eq_ignore_ascii_case(&value)).map_or(value, str::to_owned)
 }
 
 fn read<'a, T: FromJson<'a>>(body: &'a [u8]) -> Result<T, Unreadable> {

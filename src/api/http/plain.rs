@@ -59,7 +59,8 @@ pub(super) enum Type {
     Id(IdRule),
     Number,
     Bool,
-    Strings,
+    /// A list of constants in lower case, which a request may write in any case.
+    LowerCaseConstants,
 }
 
 /// A field that must be present and not empty.
@@ -92,8 +93,9 @@ impl Field {
             }
             Type::Number => (property_bytes(&i32::from_json(json)?), false),
             Type::Bool => (property_bytes(&bool::from_json(json)?), false),
-            Type::Strings => {
-                let strings = Vec::<String>::from_json(json)?;
+            Type::LowerCaseConstants => {
+                let mut strings = Vec::<String>::from_json(json)?;
+                strings.iter_mut().for_each(|constant| constant.make_ascii_lowercase());
                 (property_bytes(&strings), strings.is_empty())
             }
         };
@@ -191,7 +193,7 @@ mod tests {
 
     const FIELDS: &[Field] = &[
         required("name", Type::String),
-        required("types", Type::Strings),
+        required("types", Type::LowerCaseConstants),
         optional("retries", Type::Number),
         optional("tag", Type::NullIfEmpty),
     ];
@@ -212,12 +214,13 @@ mod tests {
             cluster: &ClusterView::default(),
             id_pattern: &Config::defaults().rest.id_pattern,
             exact: false,
+            embedded: false,
         })
     }
 
     #[test]
     fn fields_and_path_become_properties_and_the_response_shows_them() {
-        let command = translate(r#"{"types":["t"],"name":"n","tag":"","x":1}"#).unwrap();
+        let command = translate(r#"{"types":["T"],"name":"n","tag":"","x":1}"#).unwrap();
         let expected = b"\x86\xa8tenantId\xa1a\xa7someKey\x05\xa5scope\xa6TENANT\xa4name\xa1n\
                          \xa5types\x91\xa1t\xa3tag\xa0";
         assert_eq!(command.value, expected[..]);

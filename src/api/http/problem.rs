@@ -73,8 +73,8 @@ impl Problem {
         o.string("title", &self.title);
     }
 
-    /// The response; `path` is the request's path without its query.
-    pub(crate) fn response(&self, path: &str) -> HttpResponse {
+    /// The problem document; `path` is the request's path without its query.
+    pub(super) fn body(&self, path: &str) -> String {
         let mut body = String::with_capacity(128);
         let written = object(&mut body, Style::PLAIN, |o| {
             o.string("type", "about:blank");
@@ -88,11 +88,16 @@ impl Problem {
             Ok(())
         });
         debug_assert_eq!(written, Ok(()), "strings and numbers are always writable");
+        body
+    }
+
+    /// The response with that document.
+    pub(crate) fn response(&self, path: &str) -> HttpResponse {
         let mut response = HttpResponse::build(self.status);
         if let Some(seconds) = self.retry_after {
             response.insert_header((header::RETRY_AFTER, seconds.to_string()));
         }
-        response.content_type("application/problem+json").body(body)
+        response.content_type("application/problem+json").body(self.body(path))
     }
 }
 

@@ -19,6 +19,7 @@ use tokio::net::TcpListener;
 
 use super::caller;
 use super::handle::Search;
+use super::openapi;
 use super::request::{ApiRequest, ApiResponse, BODY_BYTES};
 use crate::time::Time;
 use beegate_auth::core::caller_header;
@@ -68,6 +69,9 @@ async fn respond(
     let Some(path) = path.and_then(|path| path.strip_prefix("/v2/")).map(str::to_owned) else {
         return problem_at("/", 404, "NOT_FOUND", "There is no such path");
     };
+    if path == "openapi.json" {
+        return response(200, "application/json", openapi::describe().to_string());
+    }
     let instance = format!("/v2/{path}");
     let problem = |status, title: &str, detail: &str| problem_at(&instance, status, title, detail);
     let query = request.uri().query().unwrap_or_default();

@@ -15,15 +15,15 @@ const STEPS: &str = "(SELECT type AS jobType, worker, 'created' AS step, creatio
     UNION ALL SELECT type, worker, 'completed', endTime FROM jobs WHERE state = 'COMPLETED' \
     UNION ALL SELECT type, worker, 'failed', date FROM \"job-failures\")";
 
-static BY_TYPE: Table = derived(
+pub static BY_TYPE: Table = derived(
     "jobType",
     &[text("jobType"), object("created"), object("completed"), object("failed"), number("workers")],
 );
-static BY_WORKER: Table =
+pub static BY_WORKER: Table =
     derived("worker", &[text("worker"), object("created"), object("completed"), object("failed")]);
-static BY_TIME: Table =
+pub static BY_TIME: Table =
     derived("time", &[date("time"), object("created"), object("completed"), object("failed")]);
-static BY_ERROR: Table = derived(
+pub static BY_ERROR: Table = derived(
     "place",
     &[
         text("place").visibility(Visibility::Never),

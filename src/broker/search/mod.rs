@@ -30,6 +30,8 @@ mod incidents;
 mod job_statistics;
 mod limits;
 mod mirror;
+mod keys;
+mod openapi;
 mod paging;
 mod permissions;
 mod plan;

@@ -14,7 +14,7 @@ use super::request::ApiRequest;
 use super::tables::{MESSAGE_SUBSCRIPTIONS, PROCESS_INSTANCES};
 
 /// A process with the active instances of all its versions.
-static BY_PROCESS: Table = derived(
+pub static BY_PROCESS: Table = derived(
     "processDefinitionId",
     &[
         text("processDefinitionId"),
@@ -27,7 +27,7 @@ static BY_PROCESS: Table = derived(
 );
 
 /// A version of a process with its active instances.
-static BY_VERSION: Table = derived(
+pub static BY_VERSION: Table = derived(
     "processDefinitionKey",
     &[
         text("processDefinitionId"),
@@ -41,7 +41,7 @@ static BY_VERSION: Table = derived(
 );
 
 /// A version of a process with the message subscriptions of its instances.
-static BY_SUBSCRIPTIONS: Table = derived(
+pub static BY_SUBSCRIPTIONS: Table = derived(
     "processDefinitionKey",
     &[
         text("processDefinitionId"),
@@ -53,13 +53,13 @@ static BY_SUBSCRIPTIONS: Table = derived(
 );
 
 /// An error with the number of process instances it blocks.
-static BY_ERROR: Table = derived(
+pub static BY_ERROR: Table = derived(
     "errorMessage",
     &[number("errorHashCode"), text("errorMessage"), number("activeInstancesWithErrorCount")],
 );
 
 /// A version of a process with the number of instances that one error blocks.
-static OF_ERROR: Table = derived(
+pub static OF_ERROR: Table = derived(
     "processDefinitionKey",
     &[
         text("processDefinitionId"),

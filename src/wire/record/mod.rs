@@ -47,10 +47,11 @@ pub use job::{
 pub use message::{MessageCorrelationRecord, MessageRecord};
 pub use process_instance::{
     ActivateInstruction, BusinessIdRecord, CreationInstructions, CreationLabels,
-    MappingInstruction, ModificationByElement, MoveInstruction, ProcessInstanceCreationRecord,
-    ProcessInstanceMigrationRecord, ProcessInstanceModificationRecord, ProcessInstanceRecord,
-    ProcessInstanceResultRecord, RuntimeInstruction, StartInstruction, TerminateByElement,
-    TerminateInstruction, VariableInstruction,
+    CreationVersionTag, MappingInstruction, ModificationByElement, MoveInstruction,
+    ProcessInstanceCreationRecord, ProcessInstanceMigrationRecord,
+    ProcessInstanceModificationRecord, ProcessInstanceRecord, ProcessInstanceResultRecord,
+    RuntimeInstruction, StartInstruction, TerminateByElement, TerminateInstruction,
+    VariableInstruction,
 };
 pub use property::{Property, Record, Symbol};
 pub use signal::SignalRecord;

@@ -94,6 +94,11 @@ record! {
         business_id: String = "businessId" or String::new();
     }
 
+    /// The version tag in a creation record. Only the embedded broker reads it.
+    pub struct CreationVersionTag {
+        version_tag: String = "versionTag" or String::new();
+    }
+
     /// An instruction that takes effect while a new process instance runs (8.8).
     pub struct RuntimeInstruction {
         instruction_type: Symbol = "type" or Symbol::Borrowed("TERMINATE_PROCESS_INSTANCE");

@@ -14,6 +14,7 @@ mod request;
 mod response;
 mod route;
 mod table;
+mod unsupported;
 mod upstreams;
 
 use std::io;
@@ -244,9 +245,9 @@ impl Forwarder {
         if accept.contains("text/event-stream") || target.path.contains(RESOURCE_METADATA) {
             headers.remove(ACCEPT_ENCODING);
         }
-        let query = request.uri().query().map(|query| format!("?{query}")).unwrap_or_default();
+        let query = target.query.as_ref().map(|query| format!("?{query}")).unwrap_or_default();
         Ok(Prepared {
-            method: request.method().as_str().parse()?,
+            method: target.method.as_str().parse()?,
             path_and_query: format!("{}{query}", target.path),
             headers,
             body,

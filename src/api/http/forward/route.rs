@@ -9,7 +9,7 @@ use super::super::problem::Problem;
 use super::super::router::{Found, Router};
 use super::super::v2;
 use super::path::{is_under, normalise};
-use super::table;
+use super::{table, unsupported};
 use crate::call::CallKind;
 use crate::physical_tenant;
 use beegate_config::{BasePath, Config, DocumentStore};
@@ -18,6 +18,9 @@ use beegate_request_log::Operation;
 
 /// OAuth protected resource metadata (RFC 9728), by which MCP clients find the identity provider.
 pub(super) const RESOURCE_METADATA: &str = "/.well-known/oauth-protected-resource";
+
+/// The path of the MCP server.
+const MCP: &str = "/mcp/cluster";
 
 /// The prefixes that are always forwarded. The first match counts.
 const PREFIXES: [(&str, &str, Access); 6] = [
@@ -57,8 +60,10 @@ pub(in crate::http) enum Access {
 /// Where and how one request is forwarded.
 #[derive(Debug)]
 pub(in crate::http) struct Target {
+    pub(super) method: Method,
     /// The normalised path, without `rest.base_path`.
     pub(super) path: String,
+    pub(super) query: Option<String>,
     pub(in crate::http) access: Access,
     /// Whether the request changes nothing and may therefore be sent twice.
     pub(super) safe: bool,
@@ -67,6 +72,23 @@ pub(in crate::http) struct Target {
     pub(in crate::http) operation: Operation,
     /// The key in the path, for the request log.
     pub(in crate::http) key: Option<Key>,
+}
+
+impl Target {
+    /// The target of a request that the gateway makes itself. It has no metrics or log entry of its
+    /// own, and is sent once unless it is a GET.
+    pub(in crate::http) fn internal(method: Method, path: &str, query: Option<&str>) -> Self {
+        Self {
+            safe: method.is_safe(),
+            method,
+            path: path.to_owned(),
+            query: query.map(str::to_owned),
+            access: Access::Gateway,
+            index: 0,
+            operation: Operation::unknown("other"),
+            key: None,
+        }
+    }
 }
 
 /// Method and `uri` label of the metrics rows that follow those of [`v2::ENDPOINTS`].
@@ -109,11 +131,17 @@ impl Routes {
         cookies.any(|cookie| cookie.trim_ascii_start().starts_with(SESSION_COOKIE.as_bytes()))
     }
 
+    /// Whether a target is the MCP server of the embedded broker, which the gateway implements.
+    pub(in crate::http) fn is_mcp(&self, target: &Target) -> bool {
+        self.table_only && target.path == MCP
+    }
+
     /// The target of a request, or `None` if the gateway responds itself. `found` is the row that the
     /// path matches as it was sent. For a browser `session`, served endpoints are forwarded too.
     ///
     /// # Errors
-    /// The path cannot be normalised, or looks like a table row but leads elsewhere.
+    /// The path cannot be normalised, or looks like a table row but leads elsewhere, or is an
+    /// operation that the embedded broker does not support.
     pub(in crate::http) fn resolve(
         &self,
         router: &Router,
@@ -124,7 +152,11 @@ impl Routes {
         let in_table = found.is_some_and(|found| found.endpoint.is_forwarded());
         let served = !session && found.is_some_and(|found| self.is_served(found));
         let path = self.base.within(request.path());
-        let Some(path) = path.filter(|_| !served && (in_table || !self.table_only)) else {
+        if let Some(path) = path.filter(|_| self.table_only && !served) {
+            unsupported::check(request.method(), physical_tenant::strip_prefix(path))?;
+        }
+        let is_known = in_table || path == Some(MCP);
+        let Some(path) = path.filter(|_| !served && (is_known || !self.table_only)) else {
             return Ok(None);
         };
         let path = normalise(path).ok_or_else(|| {
@@ -134,7 +166,10 @@ impl Routes {
             None if in_table => {
                 Err(Problem::new(StatusCode::NOT_FOUND, "NOT_FOUND", "No such path"))
             }
-            target => Ok(target),
+            target => {
+                let query = request.uri().query().map(str::to_owned);
+                Ok(target.map(|target| Target { query, ..target }))
+            }
         }
     }
 
@@ -159,7 +194,7 @@ impl Routes {
         }
         let safe = match row.map(|row| row.endpoint.action) {
             Some(Action::Forward { changes }) => !changes,
-            _ if self.table_only => return None,
+            _ if self.table_only && path != MCP => return None,
             _ => method.is_safe() || (method == Method::POST && path.ends_with("/search")),
         };
         let (index, name) = match &row {
@@ -176,7 +211,9 @@ impl Routes {
             _ => path,
         };
         Some(Target {
+            method: method.clone(),
             path: path.to_owned(),
+            query: None,
             access: if session { Access::Open } else { access },
             safe,
             index,
@@ -209,7 +246,8 @@ impl Routes {
 
     /// The methods that are forwarded for a request's path, for CORS preflights.
     pub(in crate::http) fn methods(&self, path: &str) -> Option<Vec<Method>> {
-        let path = normalise(self.base.within(path).filter(|_| !self.table_only)?)?;
+        let path = self.base.within(path).filter(|path| !self.table_only || *path == MCP);
+        let path = normalise(path?)?;
         self.prefix(&path)?;
         METHODS.iter().map(|name| name.parse().ok()).collect()
     }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::super::ids::IdRule;
-use super::super::input::Input;
+use super::super::input::{Input, constant};
 use super::super::json::{Object, request};
 use super::super::problem::{Problem, Violations};
 use beegate_model::{Command, Key, PartitionId, Release, Reply, Route};
@@ -78,7 +78,11 @@ fn write(input: &Input<'_>, mut properties: Vec<(&str, Bytes)>) -> Result<Comman
         [request.owner_id, request.owner_type, request.resource_id, request.resource_type]
             .map(Option::unwrap_or_default);
     let property_name = request.resource_property_name.filter(|name| !name.is_empty());
-    let permissions = request.permission_types.unwrap_or_default();
+    let owner_type = constant(owner_type, OWNER_TYPES.split(' '));
+    let resource_type = constant(resource_type, RESOURCE_TYPES.split(' '));
+    let permissions = request.permission_types.unwrap_or_default().into_iter();
+    let permissions: Vec<_> =
+        permissions.map(|permission| constant(permission, PERMISSION_TYPES.split(' '))).collect();
 
     let mut violations = Violations::default();
     let pattern = input.id_pattern;

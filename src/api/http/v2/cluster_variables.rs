@@ -1,7 +1,7 @@
 //! `/v2/cluster-variables` (8.9). A path with a tenant addresses that tenant's variables.
 
 use super::super::ids::IdRule;
-use super::super::input::Input;
+use super::super::input::{Input, constant};
 use super::super::json::{
     FromJson, Object, Unreadable, Variables, document, for_each_field, request,
 };
@@ -72,9 +72,10 @@ fn write(input: &Input<'_>, name: &str, request: WriteRequest<'_>) -> Result<Com
         None => violations.missing("value"),
     }
     let mut fields = input.versioned();
-    match request.kind.as_deref() {
+    let kind = request.kind.map(|kind| constant(kind, ["JSON", "SECRET_REFERENCE"]));
+    match kind.as_deref() {
         None | Some("JSON") => {}
-        Some("SECRET_REFERENCE") => fields.string("kind", Release::V8_10, request.kind),
+        Some("SECRET_REFERENCE") => fields.string("kind", Release::V8_10, kind),
         Some(other) => violations.value("kind", other, "JSON or SECRET_REFERENCE"),
     }
     if let Some(RawJson(json)) = request.metadata {

@@ -1,6 +1,6 @@
 //! `/v2/jobs`.
 
-use super::super::input::Input;
+use super::super::input::{Input, constant};
 use super::super::json::{Array, Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
 use crate::call::UserTask;
@@ -111,6 +111,7 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
         Some(_) => {}
     }
     let filter = request.tenant_filter.filter(|_| !input.exact);
+    let filter = filter.map(|filter| constant(filter, ["PROVIDED", "ASSIGNED"]));
     let assigned = filter.as_deref() == Some("ASSIGNED");
     if let Some(other) = filter.filter(|filter| !assigned && filter != "PROVIDED") {
         violations.value("tenantFilter", other, "PROVIDED or ASSIGNED");

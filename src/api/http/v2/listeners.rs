@@ -13,7 +13,7 @@ const FIELDS: &[Field] = &[
     required("id", Type::Id(Pattern)),
     required("type", Type::Id(Pattern)),
     optional("retries", Type::Number),
-    required("eventTypes", Type::Strings),
+    required("eventTypes", Type::LowerCaseConstants),
     optional("afterNonGlobal", Type::Bool),
     optional("priority", Type::Number),
 ];

@@ -115,9 +115,11 @@ pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
         [request.process_definition_id.is_some(), request.process_definition_key.is_some()],
     );
     violations.operation_reference(request.operation_reference);
-    // Brokers have no such property, and would start the latest version instead.
-    if request.process_definition_version_tag.is_some() && !input.exact {
-        violations.add("The field 'processDefinitionVersionTag' is not supported");
+    let tag = request.process_definition_version_tag.filter(|_| !input.exact);
+    if let Some(tag) = &tag {
+        let is_numbered = request.process_definition_key.is_some()
+            || request.process_definition_version.is_some_and(|version| version >= 0);
+        check_version_tag(input, tag, is_numbered, &mut violations);
     }
     violations.check()?;
     about(About::Process, request.process_definition_id.as_deref().unwrap_or_default());
@@ -146,6 +148,7 @@ pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
     let runtime = runtime.into_iter().map(runtime_instruction).collect::<Result<_, _>>()?;
     fields.list("runtimeInstructions", Release::V8_8, runtime);
     fields.list("tags", Release::V8_8, request.tags.unwrap_or_default());
+    fields.string("versionTag", Release::V8_10, tag);
     fields.business_id_of_creation(request.business_id);
     let command = input.with(fields, input.unkeyed(Route::RoundRobin, &record))?;
     let kind = if awaited { CommandKind::CreateProcessInstanceWithResult } else { command.kind };
@@ -157,6 +160,20 @@ pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
         timeout: timeout.map(Duration::from_millis),
         ..command
     })
+}
+
+fn check_version_tag(input: &Input<'_>, tag: &str, is_numbered: bool, out: &mut Violations) {
+    // Other brokers have no such property, and would start the latest version instead.
+    if !input.embedded {
+        out.add("The field 'processDefinitionVersionTag' is not supported");
+    } else if tag.trim().is_empty() {
+        out.missing("processDefinitionVersionTag");
+    } else if is_numbered {
+        out.add(
+            "Only one of [processDefinitionVersionTag, processDefinitionVersion, \
+             processDefinitionKey] is allowed",
+        );
+    }
 }
 
 fn runtime_instruction(request: Runtime<'_>) -> Result<RuntimeInstruction, Problem> {

@@ -133,6 +133,7 @@ fn with_input(exchange: &Value, check: impl FnOnce(Action, Input<'_>)) {
         cluster: &cluster,
         id_pattern: &config.rest.id_pattern,
         exact: false,
+        embedded: false,
     };
     check(found.endpoint.action, input);
 }

@@ -11,7 +11,8 @@ use beegate_bpmn::ElementIndex;
 use beegate_model::intent::process_instance_creation;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{
-    CreationInstructions, CreationLabels, ProcessInstanceCreationRecord, Record, RuntimeInstruction,
+    CreationInstructions, CreationLabels, CreationVersionTag, ProcessInstanceCreationRecord,
+    Record, RuntimeInstruction,
 };
 
 /// A validated creation command.
@@ -56,7 +57,8 @@ pub fn create_with_result(tx: &mut Transaction<'_>, command: &CommandInput) -> P
 fn validate(tx: &Transaction<'_>, command: &CommandInput) -> Result<Creation, Refusal> {
     let record = ProcessInstanceCreationRecord::from_bytes(&command.value)?;
     let variables = entries(&record.variables)?;
-    let definition = find(tx, &record)?.clone();
+    let definition =
+        find(tx, &record, &CreationVersionTag::from_bytes(&command.value)?.version_tag)?.clone();
     let starts = starts(&definition, &record)?;
     let ends_after = ends_after(&definition, command)?;
     check_size(tx, &record.variables)?;
@@ -94,10 +96,13 @@ fn ends_after(
 pub fn find<'a>(
     tx: &'a Transaction<'_>,
     record: &ProcessInstanceCreationRecord,
+    tag: &str,
 ) -> Result<&'a Arc<Definition>, Refusal> {
     let definitions = &tx.state.definitions;
     let (tenant, id, version) = (&record.tenant_id, &record.bpmn_process_id, record.version);
-    let found = if !id.is_empty() && version < 0 {
+    let found = if !tag.is_empty() {
+        definitions.tagged(tenant, id, tag)
+    } else if !id.is_empty() && version < 0 {
         definitions.latest(tenant, id)
     } else if !id.is_empty() {
         definitions.version(tenant, id, version)
@@ -110,6 +115,8 @@ pub fn find<'a>(
     let missing = || {
         let requested = if id.is_empty() {
             format!("key '{}'", record.process_definition_key)
+        } else if !tag.is_empty() {
+            format!("process ID '{id}' and version tag '{tag}'")
         } else if version < 0 {
             format!("process ID '{id}'")
         } else {

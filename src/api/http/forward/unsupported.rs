@@ -1,0 +1,35 @@
+//! The operations of Camunda's REST API that the embedded broker deliberately does not have.
+
+use actix_web::http::{Method, StatusCode};
+
+use super::super::problem::Problem;
+use super::path::is_under;
+
+/// Path prefixes, each with the feature and what to use instead.
+const PREFIXES: [(&str, &str); 6] = [
+    ("/v2/backups", "backups; stop beegate and copy its data directory"),
+    ("/v2/restore", "restoring backups; start beegate with a copy of its data directory"),
+    ("/v2/mode", "the recovery mode"),
+    ("/v2/exporting", "controlling exporters through this API"),
+    ("/v2/secrets", "secret stores"),
+    ("/cluster/v2", "the API for cluster administrators; see /v2/status and /v2/topology"),
+];
+
+/// Checks a request for the embedded broker.
+///
+/// # Errors
+/// A 501 that names the unsupported feature.
+pub(super) fn check(method: &Method, path: &str) -> Result<(), Problem> {
+    // Searches for agents are valid, and empty.
+    let records_agent = is_under(path, "/v2/agent-instances")
+        && matches!(*method, Method::POST | Method::PATCH)
+        && !path.ends_with("/search");
+    let feature = PREFIXES.iter().find(|(prefix, _)| is_under(path, prefix)).map(|(_, it)| *it);
+    match feature.or(records_agent.then_some("recording agent instances")) {
+        Some(feature) => {
+            let detail = format!("The embedded broker does not support {feature}");
+            Err(Problem::new(StatusCode::NOT_IMPLEMENTED, "UNIMPLEMENTED", detail))
+        }
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,108 @@
+//! Calls of the REST API from inside the gateway, on behalf of the caller of another request. They
+//! take the same path as that caller's own requests, with the same checks and limits.
+
+use actix_web::body::to_bytes_limited;
+use actix_web::http::{Method, StatusCode};
+use actix_web::{HttpRequest, HttpResponse};
+use bytes::Bytes;
+use serde_json::Value as Json;
+
+use super::action::{Call, named, session};
+use super::connection::Connection;
+use super::forward::{self, ForwardError, Forwarded, RequestBody, Target};
+use super::frontend::Frontend;
+use super::media::{self, ResponseFormat};
+use super::problem::Problem;
+use crate::call::Caller;
+use beegate_config::KeyForm;
+use beegate_request_log::note;
+
+/// The maximum size of a response, which is held in memory.
+const RESPONSE_MAX: usize = 16 << 20;
+
+/// The REST API as one caller sees it.
+pub(super) struct Api<'a> {
+    pub(super) request: &'a HttpRequest,
+    pub(super) frontend: &'a Frontend,
+    pub(super) caller: &'a Caller,
+}
+
+/// The status and body of a response.
+#[derive(Debug)]
+pub(super) struct Outcome {
+    pub(super) status: StatusCode,
+    pub(super) body: Bytes,
+}
+
+impl Api<'_> {
+    /// Calls an operation. `target` is its path and query, without the base path. Keys in the
+    /// response are strings.
+    pub(super) async fn call(&self, method: Method, target: &str, body: Option<&Json>) -> Outcome {
+        let (path, query) = target.split_once('?').map_or((target, None), |(p, q)| (p, Some(q)));
+        let body = body.map_or_else(Bytes::new, |body| body.to_string().into());
+        let response = self.execute(method, path, query, body).await;
+        read(response.unwrap_or_else(|problem| problem.response(path)), path).await
+    }
+
+    /// Gets a path from the embedded broker, although the gateway serves that path itself.
+    pub(super) async fn get_from_broker(&self, path: &str) -> Outcome {
+        let response = self.forward(Target::internal(Method::GET, path, None), Bytes::new()).await;
+        read(response.unwrap_or_else(|problem| problem.response(path)), path).await
+    }
+
+    async fn execute(
+        &self,
+        method: Method,
+        path: &str,
+        query: Option<&str>,
+        body: Bytes,
+    ) -> Result<HttpResponse, Problem> {
+        let found = self.frontend.router.lookup_relative(&method, path);
+        let found = found
+            .ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, "NOT_FOUND", "No such path"))?;
+        let (key, named) = named(found.variables)?;
+        // The access and audit logs show what was done, not how it was requested.
+        note(|note| note.operation = found.endpoint.operation());
+        if found.endpoint.is_forwarded() {
+            return self.forward(Target::internal(method, path, query), body).await;
+        }
+        let call = Call {
+            request: self.request,
+            frontend: self.frontend,
+            caller: self.caller,
+            physical_tenant: None,
+            action: found.endpoint.action,
+            key,
+            named,
+            body,
+            parts: Vec::new(),
+            response_format: ResponseFormat { media_type: media::JSON, keys: KeyForm::String },
+        };
+        call.run().await
+    }
+
+    async fn forward(&self, target: Target, body: Bytes) -> Result<HttpResponse, Problem> {
+        let Self { request, frontend, caller } = *self;
+        let forwarder = frontend.forwarder.as_ref().ok_or_else(forward::not_configured)?;
+        let open = session(request, caller, None)?.enter()?;
+        let peer = request.conn_data::<Connection>().and_then(|connection| connection.client.peer);
+        let body = RequestBody::Buffered(body);
+        let forwarded = Forwarded { request, target: &target, caller, peer, body, open };
+        forwarder.forward(forwarded).await.map_err(|error| match error {
+            ForwardError::Problem(problem) => problem,
+            // Only a streamed body can fail.
+            ForwardError::Body(_) => Problem::bad_request("Failed to read request"),
+        })
+    }
+}
+
+async fn read(response: HttpResponse, path: &str) -> Outcome {
+    let status = response.status();
+    let detail = match to_bytes_limited(response.into_body(), RESPONSE_MAX).await {
+        Ok(Ok(body)) => return Outcome { status, body },
+        Ok(Err(error)) => format!("The response broke off: {error}"),
+        Err(_) => format!("The response exceeds {RESPONSE_MAX} bytes; request a smaller page"),
+    };
+    let problem = Problem::new(StatusCode::BAD_GATEWAY, "ABORTED", detail);
+    Outcome { status: problem.status(), body: problem.body(path).into() }
+}

@@ -1,0 +1,103 @@
+//! The Model Context Protocol at `/mcp/cluster`, for the embedded broker. A cluster serves its own.
+//!
+//! The server is stateless: each POST has one JSON-RPC message and gets one JSON response. `tools`
+//! turns a tool call into calls of the REST API, and `schema` derives the tools' parameters from the
+//! OpenAPI document.
+
+mod schema;
+mod tools;
+
+use actix_web::HttpResponse;
+use actix_web::http::header::ALLOW;
+use actix_web::http::{Method, StatusCode};
+use serde_json::{Value as Json, json};
+
+use super::internal::Api;
+use super::{media, searches};
+use tools::TOOLS;
+
+/// The supported versions of the protocol, newest first.
+const VERSIONS: [&str; 3] = ["2025-11-25", "2025-06-18", "2025-03-26"];
+
+const PARSE_ERROR: i32 = -32700;
+const INVALID_REQUEST: i32 = -32600;
+const METHOD_NOT_FOUND: i32 = -32601;
+const INVALID_PARAMS: i32 = -32602;
+const INTERNAL_ERROR: i32 = -32603;
+
+/// A JSON-RPC error: its code and message.
+type Error = (i32, String);
+
+/// Responds to an authenticated request.
+pub(super) async fn respond(api: &Api<'_>, body: &[u8]) -> HttpResponse {
+    // There are no streams to open with GET, and no sessions to end with DELETE.
+    if api.request.method() != Method::POST {
+        return HttpResponse::MethodNotAllowed().insert_header((ALLOW, "POST")).finish();
+    }
+    let refuse = |status, code, message: String| reply(status, &Json::Null, Err((code, message)));
+    let headers = api.request.headers();
+    if media::content_type(headers).is_none_or(|given| given != media::JSON) {
+        let message = "The Content-Type must be application/json".to_owned();
+        return refuse(StatusCode::UNSUPPORTED_MEDIA_TYPE, INVALID_REQUEST, message);
+    }
+    let version = headers.get("mcp-protocol-version");
+    if version.is_some_and(|version| !VERSIONS.iter().any(|known| version == known)) {
+        let message = format!("The supported protocol versions are {}", VERSIONS.join(", "));
+        return refuse(StatusCode::BAD_REQUEST, INVALID_REQUEST, message);
+    }
+    let message: Json = match serde_json::from_slice(body) {
+        Ok(message) => message,
+        Err(error) => return refuse(StatusCode::BAD_REQUEST, PARSE_ERROR, error.to_string()),
+    };
+    match (message["jsonrpc"].as_str(), message["method"].as_str(), message.get("id")) {
+        (Some("2.0"), Some(method), Some(id @ (Json::String(_) | Json::Number(_)))) => {
+            reply(StatusCode::OK, id, execute(api, method, &message["params"]).await)
+        }
+        // A notification.
+        (Some("2.0"), Some(_), None) => HttpResponse::Accepted().finish(),
+        _ => {
+            let message = "Expected one JSON-RPC 2.0 request or notification".to_owned();
+            refuse(StatusCode::BAD_REQUEST, INVALID_REQUEST, message)
+        }
+    }
+}
+
+fn reply(status: StatusCode, id: &Json, outcome: Result<Json, Error>) -> HttpResponse {
+    HttpResponse::build(status).json(match outcome {
+        Ok(result) => json!({"jsonrpc": "2.0", "id": id, "result": result}),
+        Err((code, message)) => {
+            json!({"jsonrpc": "2.0", "id": id, "error": {"code": code, "message": message}})
+        }
+    })
+}
+
+async fn execute(api: &Api<'_>, method: &str, params: &Json) -> Result<Json, Error> {
+    match method {
+        "initialize" => {
+            let requested = VERSIONS.into_iter().find(|known| params["protocolVersion"] == *known);
+            Ok(json!({
+                "protocolVersion": requested.unwrap_or(VERSIONS[0]),
+                "capabilities": {"tools": {}},
+                "serverInfo": {"name": "beegate", "version": env!("CARGO_PKG_VERSION")},
+            }))
+        }
+        "ping" => Ok(json!({})),
+        "tools/list" => {
+            let document = searches::document(api).await;
+            let document = document.map_err(|it| (INTERNAL_ERROR, it.body(api.request.path())))?;
+            let tools = TOOLS.iter().map(|tool| schema::describe(tool, &document));
+            Ok(json!({"tools": Json::from_iter(tools)}))
+        }
+        "tools/call" => {
+            let name = &params["name"];
+            let tool = TOOLS.iter().find(|tool| name == tool.name);
+            let tool = tool.ok_or_else(|| (INVALID_PARAMS, format!("There is no tool {name}")))?;
+            match &params["arguments"] {
+                Json::Object(arguments) => Ok(tool.call(api, arguments.clone()).await),
+                Json::Null => Ok(tool.call(api, serde_json::Map::new()).await),
+                _ => Err((INVALID_PARAMS, "The arguments must be an object".to_owned())),
+            }
+        }
+        _ => Err((METHOD_NOT_FOUND, format!("There is no method '{method}'"))),
+    }
+}
