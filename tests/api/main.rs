@@ -4,6 +4,7 @@ mod admin;
 mod bad_input;
 mod base_path;
 mod deliveries;
+mod embedded_api;
 mod explanations;
 mod fields;
 mod fixture;

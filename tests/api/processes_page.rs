@@ -91,3 +91,23 @@ fn without_credentials_only_the_page_is_public() {
         assert_eq!(page(to, "/v2/topology").await.status, 401);
     });
 }
+
+#[test]
+fn links_to_operate_and_tasklist_lead_to_the_page() {
+    let mut config = config();
+    config.rest.base_path = BasePath::try_from("/zeebe".to_owned()).expect("a path");
+    without_brokers(config, |to, _| async move {
+        for (path, view) in [
+            ("/operate", "processes"),
+            ("/operate/processes?active=true", "processes"),
+            ("/operate/processes/2251799813685249", "instances/2251799813685249"),
+            ("/tasklist/", "tasks"),
+            ("/tasklist/2251799813685250", "tasks/2251799813685250"),
+        ] {
+            let response = page(to, &format!("/zeebe{path}")).await;
+            let location = format!("/zeebe/#{view}");
+            assert_eq!((response.status, response.header("location")), (302, Some(&*location)));
+        }
+        assert_eq!(page(to, "/zeebe/operate/v1/incidents/1").await.status, 404);
+    });
+}

@@ -28,6 +28,7 @@ fn view(path: &str) -> Option<String> {
     Some(match segments[..] {
         // Their APIs are not pages.
         [_, "v1" | "api", ..] => return None,
+        _ if segments.contains(&"..") => return None,
         ["operate", "processes", key, ..] if is_key(key) => format!("instances/{key}"),
         ["operate", ..] => "processes".to_owned(),
         ["tasklist", key, ..] if is_key(key) => format!("tasks/{key}"),

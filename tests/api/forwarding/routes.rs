@@ -213,7 +213,7 @@ fn documents_go_to_the_cluster_unless_a_store_is_chosen() {
 
         (config.documents.store, config.rest.reads_embedded) = (DocumentStore::Auto, true);
         assert!(send(config.clone(), read()).await.body.contains("No such document store"));
-        assert_eq!(send(config, request("GET /v2/backups")).await.status, 404);
+        assert_eq!(send(config, request("GET /v2/backups")).await.status, 501);
         assert_eq!(cluster.count(), 4);
     });
 }

@@ -246,7 +246,8 @@ impl<'a> Check<'a> {
             return Ok(());
         }
         let record = ProcessInstanceCreationRecord::from_bytes(self.value)?;
-        let definition = creation::find(self.tx, &record).map_err(|_| Denial::NotFound)?;
+        // Permissions are the same for all versions, so a version tag does not matter.
+        let definition = creation::find(self.tx, &record, "").map_err(|_| Denial::NotFound)?;
         self.process(definition, CREATE_INSTANCE)
     }
 

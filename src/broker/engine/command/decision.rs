@@ -7,7 +7,7 @@ use crate::decision;
 use crate::state::{DeployedDecision, Event, entries};
 use crate::transaction::Transaction;
 use beegate_model::intent::decision_evaluation;
-use beegate_model::{Key, RejectionType, ValueType};
+use beegate_model::{Key, RejectionType, Release, ValueType};
 use beegate_wire::record::{DecisionEvaluationRecord, Record};
 
 /// DECISION_EVALUATION EVALUATE.
@@ -21,7 +21,10 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         let reason = format!(
             "Expected to evaluate decision '{name}', but no decision found for {by} '{name}'"
         );
-        return reject(RejectionType::InvalidArgument, reason);
+        // Without a chosen release, the broker keeps the code of 8.6.
+        let is_newer = tx.config.release.is_some_and(|release| release >= Release::V8_8);
+        let code = if is_newer { RejectionType::NotFound } else { RejectionType::InvalidArgument };
+        return reject(code, reason);
     };
     let scope = CommandScope { tx, variables: &entries(&record.variables)?, scope: Key::NONE };
     let evaluation = decision::evaluate(tx, &found, &scope);
