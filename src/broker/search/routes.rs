@@ -69,7 +69,7 @@ fn key(text: &str) -> Result<i64, String> {
 
 fn search(database: &Connection, request: &ApiRequest, path: &[&str]) -> QueryResult<Option<Json>> {
     let rows = match *path {
-        [name, .., "search"] if EMPTY.contains(&name) => return Ok(Some(paging::empty())),
+        [name, "search"] if EMPTY.contains(&name) => return Ok(Some(paging::empty())),
         ["groups" | "roles" | "tenants", id, members, "search"] => {
             return directory::members(database, [path[0], id, members], &request.body);
         }

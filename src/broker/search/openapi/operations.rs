@@ -19,13 +19,7 @@ const ELEMENT: &str = "element-instances/{elementInstanceKey}";
 const TASK: &str = "user-tasks/{userTaskKey}";
 
 /// The collections that are always empty.
-const EMPTY: [&str; 5] = [
-    "agent-definitions",
-    "agent-instances",
-    "agent-instances/{agentInstanceKey}/history",
-    "audit-logs",
-    "user-tasks/{userTaskKey}/audit-logs",
-];
+const EMPTY: [&str; 3] = ["agent-instances", "audit-logs", "user-tasks/{userTaskKey}/audit-logs"];
 
 /// The `paths` and `schemas` of all operations, with their successful responses.
 #[must_use]
