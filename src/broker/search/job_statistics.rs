@@ -71,7 +71,11 @@ pub fn rows(by: &str, filter: &mut Map<String, Json>) -> Result<Option<Rows<'sta
     if !["by-types", "by-workers", "time-series", "errors"].contains(&by) {
         return Ok(None);
     }
-    let [from, to] = window(|name| filter.get(name)?.as_str(), ["from", "to"])?;
+    let [from, to] = match by {
+        // Only this filter is optional.
+        "by-types" if filter.is_empty() => [0, i64::MAX],
+        _ => window(|name| filter.get(name)?.as_str(), ["from", "to"])?,
+    };
     filter.remove("from");
     filter.remove("to");
     let mut values = vec![Value::Integer(from), Value::Integer(to)];

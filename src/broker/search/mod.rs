@@ -30,7 +30,6 @@ mod incidents;
 mod job_statistics;
 mod limits;
 mod mirror;
-mod keys;
 mod openapi;
 mod paging;
 mod permissions;

@@ -362,6 +362,11 @@ impl Call<'_> {
                 Failure::Store(StoreError::TooLarge(_)) if exact => {
                     HttpResponse::PayloadTooLarge().finish()
                 }
+                // 8.6 has no detail here, but the newer API requires one.
+                Failure::Store(StoreError::NotFound) if self.keys() == KeyForm::String => {
+                    let detail = "There is no such document";
+                    Problem::new(StatusCode::NOT_FOUND, NOT_FOUND, detail).response(path)
+                }
                 Failure::Store(error) => problem_of(error).response(path),
                 Failure::Upload(MultipartError::Payload(
                     actix_web::error::PayloadError::Overflow,
