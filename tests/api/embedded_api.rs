@@ -247,6 +247,23 @@ async fn a_version_tag_starts_the_newest_version_that_has_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_lease_token_also_has_the_name_of_the_pre_releases() {
+    embedded(|_| {}, async |to| {
+        deploy(to, &task_process("p", "t")).await;
+        for with_lease in [false, true] {
+            post(to, "/v2/process-instances", json!({"processDefinitionId": "p"})).await;
+            let poll = json!({"type": "t", "timeout": 600_000, "maxJobsToActivate": 1, "withLease": with_lease});
+            let job = post(to, "/v2/jobs/activation", poll).await.json()["jobs"][0].take();
+            assert_eq!(job.get("leaseToken"), Some(&job["jobLeaseToken"]), "{job}");
+            assert_eq!(job["leaseToken"].is_string(), with_lease);
+            let path = format!("/v2/jobs/{}/completion", job["jobKey"].as_str().expect("a key"));
+            assert_eq!(post(to, &path, json!({"leaseToken": job["leaseToken"]})).await.status, 204);
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn commands_accept_constants_in_any_case() {
     embedded(|_| {}, async |to| {
         let grant = json!({

@@ -29,6 +29,7 @@ request! {
         result: ResultRequest<'a> = "result";
         business_id: String = "businessId";
         job_lease_token: String = "jobLeaseToken";
+        lease_token: String = "leaseToken";
     }
 
     struct ResultRequest<'a> {
@@ -61,6 +62,7 @@ request! {
         retry_back_off: i64 = "retryBackOff";
         variables: Variables<'a> = "variables";
         job_lease_token: String = "jobLeaseToken";
+        lease_token: String = "leaseToken";
     }
 
     struct ErrorRequest<'a> {
@@ -68,6 +70,7 @@ request! {
         error_message: String = "errorMessage";
         variables: Variables<'a> = "variables";
         job_lease_token: String = "jobLeaseToken";
+        lease_token: String = "leaseToken";
     }
 
     struct UpdateRequest<'a> {
@@ -75,6 +78,7 @@ request! {
         // Added to the API in 8.8, but brokers of 8.6 accept a reference with every command.
         operation_reference: i64 = "operationReference";
         job_lease_token: String = "jobLeaseToken";
+        lease_token: String = "leaseToken";
     }
 
     struct Changeset<'a> {
@@ -184,6 +188,10 @@ pub(in crate::http) fn activated(
         if !record.job_lease_token.is_empty() {
             o.string("jobLeaseToken", &record.job_lease_token);
         }
+        // Its name in the pre-releases of 8.10. SDKs that were generated from those require it.
+        if o.complete() {
+            o.string_or_null("leaseToken", &record.job_lease_token);
+        }
         Ok(())
     })
 }
@@ -213,7 +221,7 @@ pub(super) fn complete(input: &Input<'_>) -> Result<Command, Problem> {
         fields.job_result(&job_result(result)?);
     }
     fields.business_id(Release::V8_10, request.business_id);
-    fields.lease_token(request.job_lease_token);
+    fields.lease_token(request.job_lease_token.or(request.lease_token));
     let record = JobRecord { variables: document(request.variables)?, ..JobRecord::default() };
     input.with(fields, input.keyed(&record))
 }
@@ -269,7 +277,7 @@ pub(super) fn fail(input: &Input<'_>) -> Result<Command, Problem> {
         error_message: request.error_message.unwrap_or_default(),
         ..JobRecord::default()
     };
-    leased(input, request.job_lease_token, &record)
+    leased(input, request.job_lease_token.or(request.lease_token), &record)
 }
 
 pub(super) fn throw_error(input: &Input<'_>) -> Result<Command, Problem> {
@@ -286,7 +294,7 @@ pub(super) fn throw_error(input: &Input<'_>) -> Result<Command, Problem> {
         error_code,
         ..JobRecord::default()
     };
-    leased(input, request.job_lease_token, &record)
+    leased(input, request.job_lease_token.or(request.lease_token), &record)
 }
 
 pub(super) fn update(input: &Input<'_>) -> Result<Command, Problem> {
@@ -314,7 +322,7 @@ pub(super) fn update(input: &Input<'_>) -> Result<Command, Problem> {
         record.changed_attributes.push("priority".to_owned());
     }
     fields.value("priority", Release::V8_10, priority);
-    fields.lease_token(request.job_lease_token);
+    fields.lease_token(request.job_lease_token.or(request.lease_token));
     let command = input.with(fields, input.keyed(&record))?;
     Ok(Command { operation_reference, ..command })
 }
