@@ -156,7 +156,9 @@ pub fn child_completed(tx: &mut Transaction<'_>, child: &Context) -> Result<(), 
             let collected = output.as_ref().and_then(|value| collection_with(tx.state, key, value));
             expression::boolean_after(tx, key, collected.as_slice(), condition)?
         }
-        _ => false,
+        // Without a condition or a worker, it ends with its last child.
+        None => model.worker.is_none() && container.children == 1,
+        Some(_) => false,
     };
     if let Some(value) = output {
         scope::collect_output(tx, key, usize::MAX, expression::bytes(&value));

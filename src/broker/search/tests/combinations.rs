@@ -93,8 +93,14 @@ async fn an_incident_marks_everything_that_it_blocks() {
         assert_eq!(items.len(), found, "{message}");
     }
 
-    let incident = key(&fixture.matching("incidents", json!({})).await[0], "incidentKey");
-    fixture.command(CommandKind::ResolveIncident, incident, JobRecord::default().to_bytes());
+    let incident = fixture.matching("incidents", json!({})).await.remove(0);
+    let retry = JobRecord { retries: 1, ..JobRecord::default() };
+    fixture.command(CommandKind::UpdateJobRetries, key(&incident, "jobKey"), retry.to_bytes());
+    fixture.command(
+        CommandKind::ResolveIncident,
+        key(&incident, "incidentKey"),
+        JobRecord::default().to_bytes(),
+    );
     for collection in ["process-instances", "element-instances"] {
         assert!(fixture.matching(collection, json!({"hasIncident": true})).await.is_empty());
     }

@@ -171,8 +171,8 @@ impl Drop for Failure<'_> {
 
 #[test]
 fn invariants_hold_on_random_models() {
-    match setting("SIM_SEED") {
-        Some(seed) => run(seed),
-        None => (0..setting("SIM_SEEDS").unwrap_or(150)).for_each(run),
-    }
+    let first = setting("SIM_SEED");
+    let count = setting("SIM_SEEDS").unwrap_or(if first.is_some() { 1 } else { 250 });
+    let first = first.unwrap_or(0);
+    (first..first + count).for_each(run);
 }

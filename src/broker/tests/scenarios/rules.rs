@@ -4,8 +4,8 @@ use serde_json::{Value as Json, json};
 
 use super::elements::compensated;
 use super::models::{
-    ad_hoc, boundary, element, escalation, flows, for_each, io, mapped_task, message,
-    on_escalation, on_message, process_with, repeated, start, sub_process, task, throw,
+    ad_hoc, boundary, element, escalation, event_sub_process, flows, for_each, io, mapped_task,
+    message, on_escalation, on_message, process_with, repeated, start, sub_process, task, throw,
 };
 use super::world::{TENANT, World};
 use beegate_model::{CommandKind, Key};
@@ -257,6 +257,15 @@ fn the_variables_of_an_ad_hoc_job_propagate_unless_an_input_mapping_declares_the
         found.map(|(scope, name)| variable(&mut world, scope, name)),
         [json!(2), Json::Null, json!(3)]
     );
+}
+
+#[test]
+fn an_ad_hoc_sub_process_without_a_condition_ends_with_its_event_sub_process() {
+    let handler = event_sub_process("h", false, &on_message("named"), "");
+    let name = io(&[(r#"="news""#, "name")], &[]);
+    let (mut world, _) = started(&ad_hoc("a", &name, &(task("tool", "work") + &handler)), &[]);
+    world.publish("news");
+    assert!(world.check().elements.is_empty());
 }
 
 #[test]
