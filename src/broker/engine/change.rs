@@ -23,6 +23,8 @@ pub struct Record {
     pub position: u64,
     /// The engine's time.
     pub at: Millis,
+    /// The operation reference of the command that caused it.
+    pub operation_reference: Option<i64>,
     /// The change.
     pub change: Change,
 }

@@ -43,6 +43,11 @@ impl Engine {
             return;
         }
         let Self { config, state, streams, history, records } = self;
+        let first = records.len();
+        let operation_reference = match &input {
+            Input::Command(command) => command.operation_reference,
+            _ => None,
+        };
         let mut tx = Transaction::new(config, state, streams, records, out, now);
         match input {
             Input::Command(command) => command::execute(&mut tx, command),
@@ -58,7 +63,8 @@ impl Engine {
         while let Some(step) = tx.next_step() {
             executor::run(&mut tx, step);
         }
-        let batch = tx.finish();
+        let batch = EventBatch { operation_reference, ..tx.finish() };
+        refer(&mut records[first..], operation_reference);
         if !batch.events.is_empty() {
             history.push(batch);
         }
@@ -70,7 +76,11 @@ impl Engine {
         if counter > self.state.keys.next_counter() {
             let event = Event::KeyUsed { key: self.state.keys.key(counter - 1) };
             if self.config.keep_history {
-                self.history.push(EventBatch { at: Millis(0), events: vec![event.clone()] });
+                self.history.push(EventBatch {
+                    at: Millis(0),
+                    operation_reference: None,
+                    events: vec![event.clone()],
+                });
             }
             self.state.apply(event);
         }
@@ -180,6 +190,7 @@ impl Engine {
 
     /// Applies the events of an earlier run.
     pub fn replay(&mut self, batch: EventBatch) {
+        let first = self.records.len();
         for event in batch.events {
             if self.config.keep_records {
                 records::apply(&mut self.state, batch.at, event, &mut self.records);
@@ -187,5 +198,10 @@ impl Engine {
                 self.state.apply(event);
             }
         }
+        refer(&mut self.records[first..], batch.operation_reference);
     }
+}
+
+fn refer(records: &mut [Record], operation_reference: Option<i64>) {
+    records.iter_mut().for_each(|record| record.operation_reference = operation_reference);
 }

@@ -58,7 +58,8 @@ impl State {
 /// Applies an event and appends its records.
 pub fn apply(state: &mut State, at: Millis, event: Event, records: &mut Vec<Record>) {
     let position = state.position + 1;
-    let mut push = |change| records.push(Record { position, at, change });
+    let mut push =
+        |change| records.push(Record { position, at, operation_reference: None, change });
     change(state, &event).into_iter().for_each(&mut push);
     job_records::changes(state, &event, &mut push);
     TriggerStep::all_of(state, &event, |step| push(Change::Trigger(Box::new(step))));
@@ -337,5 +338,10 @@ pub fn all(state: &State, at: Millis, records: &mut Vec<Record>) {
     let position = state.position;
     let triggers = TriggerStep::pending(state).map(|step| Change::Trigger(Box::new(step)));
     let changes = state.entities().filter_map(change).chain(triggers);
-    records.extend(changes.map(|change| Record { position, at, change }));
+    records.extend(changes.map(|change| Record {
+        position,
+        at,
+        operation_reference: None,
+        change,
+    }));
 }

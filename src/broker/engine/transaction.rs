@@ -226,10 +226,15 @@ impl<'a> Transaction<'a> {
         }
         self.evaluated.take().into_iter().for_each(|event| self.emit(event));
         let Self { available, out, now, events, records, explained, state, .. } = self;
-        let record = |change| Record { position: state.position, at: now, change };
+        let record = |change| Record {
+            position: state.position,
+            at: now,
+            operation_reference: None,
+            change,
+        };
         records.extend(explained.into_inner().into_iter().map(record));
         out.extend(available.into_iter().map(|job_type| Output::JobsAvailable { job_type }));
-        EventBatch { at: now, events }
+        EventBatch { at: now, operation_reference: None, events }
     }
 }
 

@@ -29,7 +29,7 @@ pub fn records(partition: PartitionId, record: &Record) -> Vec<Value> {
             "rejectionReason": "",
             "brokerVersion": VERSION,
             "authorizations": {},
-            "operationReference": -1,
+            "operationReference": record.operation_reference.unwrap_or(-1),
             "value": value,
         })
     };

@@ -20,6 +20,7 @@ fn event(position: u64) -> Record {
     Record {
         position,
         at: NOW,
+        operation_reference: None,
         change: Change::DecisionEvaluated { key: Key(position as i64), record: Box::default() },
     }
 }

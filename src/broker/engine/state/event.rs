@@ -34,6 +34,9 @@ pub struct EventBatch {
     pub at: Millis,
     /// The events, in order.
     pub events: Vec<Event>,
+    /// The operation reference of the command.
+    #[serde(default)]
+    pub operation_reference: Option<i64>,
 }
 
 /// A state change. It carries everything needed to apply it, including times. A field named `key`

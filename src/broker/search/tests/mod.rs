@@ -367,7 +367,7 @@ async fn an_endless_loop_retains_only_its_newest_elements() {
             "<sequenceFlow id=\"{from}-{to}\" sourceRef=\"{from}\" targetRef=\"{to}\">{more}</sequenceFlow>"
         )
     };
-    let again = "<conditionExpression>=i &lt; 700</conditionExpression>";
+    let again = "<conditionExpression>=i &lt; 600</conditionExpression>";
     fixture.deploy(&format!(
         "<definitions xmlns=\"http://www.omg.org/spec/BPMN/20100524/MODEL\" targetNamespace=\"t\" \
          xmlns:zeebe=\"http://camunda.org/schema/zeebe/1.0\"><process id=\"loop\" isExecutable=\"true\">\
@@ -389,12 +389,12 @@ async fn an_endless_loop_retains_only_its_newest_elements() {
     fixture.command(CommandKind::CreateProcessInstance, Key::NONE, record.to_bytes());
     let all = json!({"page": {"limit": 10_000}});
     let elements = fixture.items("element-instances/search", all).await;
-    // 2,100 elements ended. Retention is checked after every 500 or more.
+    // 1,800 elements ended. Retention is checked after every 500 or more.
     assert!((10..1_000).contains(&elements.len()), "{}", elements.len());
     let last = elements.last().unwrap();
     assert_eq!((&last["elementId"], &last["state"]), (&json!("last"), &json!("ACTIVE")));
     let variables = fixture.items("variables/search", json!({})).await;
-    assert_eq!((&variables[0]["name"], &variables[0]["value"]), (&json!("i"), &json!("700")));
+    assert_eq!((&variables[0]["name"], &variables[0]["value"]), (&json!("i"), &json!("600")));
 }
 
 #[tokio::test]

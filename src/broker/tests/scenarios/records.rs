@@ -234,6 +234,18 @@ fn the_start_subscriptions_of_the_latest_version_are_open() {
 }
 
 #[test]
+fn the_records_of_a_command_have_its_operation_reference() {
+    let mut world = World::new();
+    world.deploy(&[("p.bpmn", &chain("p", &task("a", "work")))]);
+    let instance = world.start("p");
+    exported(&mut world);
+    world.call(CommandKind::CancelProcessInstance, instance, json!({})).unwrap();
+    let references: Vec<_> =
+        exported(&mut world).iter().map(|it| it["operationReference"].as_i64()).collect();
+    assert_eq!(references, [Some(3); 5]);
+}
+
+#[test]
 fn an_agent_definition_is_found() {
     let agent = mapped_task("a", "agent", r#"<zeebe:agentDefinition agentType="aiAgentTask"/>"#);
     let mut world = World::new();

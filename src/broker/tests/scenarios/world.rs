@@ -84,7 +84,7 @@ impl World {
         out
     }
 
-    /// Sends a command. Returns the record of its response, which is empty if that is still to
+    /// Sends a command, with its number as the operation reference. Returns the record of its response, which is empty if that is still to
     /// come, or the reason of its rejection.
     fn send(&mut self, kind: CommandKind, key: Key, value: Bytes) -> Result<Bytes, String> {
         self.requests += 1;
@@ -94,7 +94,7 @@ impl World {
             value_type: kind.value_type(),
             intent: kind.intent(),
             key,
-            operation_reference: None,
+            operation_reference: Some(sent.0 as i64),
             access: Access::of(Tenants::Listed(vec![TENANT.to_owned()])),
             value,
         };
