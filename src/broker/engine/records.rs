@@ -7,7 +7,8 @@ use super::change::{Awaited, Change, Deployment, ElementRef, JobStep, Record};
 use super::explanation::Origin;
 use super::job_records;
 use super::state::{
-    ConditionWait, ElementInstance, Entity, Event, Part, Repetition, SignalWait, State, Timer,
+    ConditionWait, ElementInstance, Entity, Event, JobState, Part, Repetition, SignalWait, State,
+    Timer,
 };
 use super::task_records::TaskStep;
 use super::trigger_records::TriggerStep;
@@ -337,11 +338,27 @@ pub fn all(state: &State, at: Millis, records: &mut Vec<Record>) {
     };
     let position = state.position;
     let triggers = TriggerStep::pending(state).map(|step| Change::Trigger(Box::new(step)));
-    let changes = state.entities().filter_map(change).chain(triggers);
+    let changes = state.entities().filter_map(change).chain(triggers).chain(later_states(state));
     records.extend(changes.map(|change| Record {
         position,
         at,
         operation_reference: None,
         change,
     }));
+}
+
+/// The changes that follow the creation of an entity in [`all`], to reach its current state.
+fn later_states(state: &State) -> impl Iterator<Item = Change> + '_ {
+    state.entities().filter_map(|entity| match entity {
+        Entity::DeletedDefinition(it) => Some(Change::ProcessDeleted(it.key)),
+        Entity::Job(job) => {
+            let step = match job.state {
+                JobState::Failed => JobStep::Failed,
+                JobState::ErrorThrown => JobStep::ErrorThrown,
+                _ => return None,
+            };
+            Some(job_records::step(state, *job, step))
+        }
+        _ => None,
+    })
 }

@@ -4,6 +4,7 @@ mod batches;
 mod combinations;
 mod costs;
 pub mod index;
+mod rebuilds;
 mod requests;
 mod statistics;
 mod tenants;
