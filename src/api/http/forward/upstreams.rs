@@ -48,6 +48,8 @@ pub(super) struct Upstreams {
 pub(super) struct Upstream {
     /// The URL without a trailing slash.
     pub(super) base: String,
+    /// Its name in the log. The path of the embedded broker's URL is a secret.
+    name: String,
     pub(super) client: Client<HttpsConnector<HttpConnector>, Body>,
     probe_timeout: Duration,
     probing: AtomicBool,
@@ -72,6 +74,10 @@ impl Upstreams {
         let upstream = |address: &String| {
             Arc::new(Upstream {
                 base: address.trim_end_matches('/').to_owned(),
+                name: match rest.reads_embedded {
+                    true => "embedded".to_owned(),
+                    false => address.trim_end_matches('/').to_owned(),
+                },
                 client: client.clone(),
                 probe_timeout: rest.reads_timeout.min(PROBE_TIMEOUT),
                 probing: AtomicBool::new(false),
@@ -124,14 +130,14 @@ impl Upstream {
     /// Records that a client's request got a response.
     pub(super) fn succeeded(&self) {
         if std::mem::take(&mut *self.health()).failures > 0 {
-            log::info!("event=reads_address_recovered address={}", self.base);
+            log::info!("event=reads_address_recovered address={}", self.name);
         }
     }
 
     /// Takes the upstream out of the rotation.
     pub(super) fn failed(&self, cause: impl fmt::Display) {
         if self.health().fail(instant()) {
-            log::warn!("event=reads_address_failed address={} cause=\"{cause}\"", self.base);
+            log::warn!("event=reads_address_failed address={} cause=\"{cause}\"", self.name);
         }
     }
 
