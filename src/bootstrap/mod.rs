@@ -22,7 +22,7 @@ use beegate_actors::gateway::Fatal;
 use beegate_actors::gateway::Shutdown;
 use beegate_actors::gateway::{FleetHandle, Gateway, MemberOptions, StartError};
 use beegate_api::admin::{
-    AuthMetrics, EVENTS, Lifecycle, Observation, TestBroker, Time, serve_admin,
+    AuthMetrics, BrokerProblem, EVENTS, Lifecycle, Observation, TestBroker, Time, serve_admin,
     serve_monitoring_reloadable,
 };
 use beegate_api::grpc::{self, GrpcServer};
@@ -499,7 +499,9 @@ fn test_broker(controls: broker::Controls) -> TestBroker {
             let controls = purged.clone();
             Box::pin(async move { controls.purge().await })
         }),
-        problem: Box::new(move || watched.problem()),
+        problem: Box::new(move || {
+            Some(BrokerProblem { reason: watched.problem()?, is_outage: watched.refuses_all() })
+        }),
     }
 }
 

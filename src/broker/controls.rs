@@ -61,6 +61,13 @@ impl Controls {
         })
     }
 
+    /// Whether all partitions that it leads refuse commands.
+    #[must_use]
+    pub fn refuses_all(&self) -> bool {
+        let led = self.context.node.partitions.iter().filter(|it| it.term().is_some());
+        led.map(|partition| partition.refusal().is_some()).reduce(|a, b| a && b).unwrap_or(false)
+    }
+
     /// Changes the clock and returns the new time. With a data directory, the change survives a
     /// restart.
     ///

@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
+use super::testing::BrokerProblem;
 use crate::lifecycle::Phase;
 use beegate_config::Monitoring;
 use beegate_model::{ClusterView, Millis, PartitionHealth, PartitionView};
@@ -135,10 +136,11 @@ pub(super) struct Report {
 }
 
 impl Report {
-    /// Adds a problem of the embedded broker, which at least degrades the status.
-    pub(super) fn with(self, problem: Option<String>) -> Self {
-        let Some(problem) = problem else { return self };
-        Self { status: self.status.min(Status::Degraded), reason: Some(problem), ..self }
+    /// Adds a problem of the embedded broker, without waiting for gossip to report it.
+    pub(super) fn with(self, problem: Option<BrokerProblem>) -> Self {
+        let Some(BrokerProblem { reason, is_outage }) = problem else { return self };
+        let status = if is_outage { Status::Down } else { Status::Degraded };
+        Self { status: self.status.min(status), reason: Some(reason), ..self }
     }
 }
 
@@ -387,6 +389,19 @@ mod tests {
         let details = component.and_then(|c| c.details).expect("details");
         assert_eq!(details["downTime"], "PT2S");
         assert_eq!(details["lastSeenDelegateHealthStatus"]["status"], "DOWN");
+    }
+
+    #[test]
+    fn a_problem_of_the_embedded_broker_counts_at_once() {
+        let view = view(&[Some(PartitionHealth::Healthy)]);
+        let mut health = Health::new(&beegate_config::Config::defaults().monitoring);
+        health.observe(Millis(0), &view);
+        let report = |problem| json!(health.overall(&facts(&view, 0)).with(problem));
+        assert_eq!(report(None)["status"], "UP");
+        for (is_outage, status) in [(false, "DEGRADED"), (true, "DOWN")] {
+            let report = report(Some(BrokerProblem { reason: "full".to_owned(), is_outage }));
+            assert_eq!((&report["status"], &report["reason"]), (&json!(status), &json!("full")));
+        }
     }
 
     #[test]

@@ -50,7 +50,7 @@ pub use auth_metrics::AuthMetrics;
 pub use monitoring::{serve as serve_monitoring, serve_reloadable as serve_monitoring_reloadable};
 
 pub use tap::EVENTS;
-pub use testing::{Pending, TestBroker, Time};
+pub use testing::{BrokerProblem, Pending, TestBroker, Time};
 
 use crate::fleet::Fleet;
 use crate::handshakes::HttpTls;

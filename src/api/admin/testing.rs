@@ -33,6 +33,15 @@ pub enum Time {
 /// An operation in progress. It fails with the reason why the broker cannot store it.
 pub type Pending<T> = Pin<Box<dyn Future<Output = Result<T, String>>>>;
 
+/// A fault of the embedded broker.
+#[derive(Debug)]
+pub struct BrokerProblem {
+    /// What it refuses, and why.
+    pub reason: String,
+    /// Whether it refuses all commands.
+    pub is_outage: bool,
+}
+
 /// The controls of an embedded broker.
 pub struct TestBroker {
     /// Applies an operation to its clock and returns the resulting time.
@@ -40,7 +49,7 @@ pub struct TestBroker {
     /// Deletes all its data and returns the change id.
     pub purge: Box<dyn Fn() -> Pending<i64> + Send + Sync>,
     /// Why it refuses commands or searches at the moment, if it does.
-    pub problem: Box<dyn Fn() -> Option<String> + Send + Sync>,
+    pub problem: Box<dyn Fn() -> Option<BrokerProblem> + Send + Sync>,
 }
 
 impl fmt::Debug for TestBroker {

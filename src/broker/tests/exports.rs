@@ -96,6 +96,7 @@ async fn at_the_backlog_limit_commands_are_refused_and_partitions_are_unhealthy(
     assert!(message.ends_with(&reason), "{message}");
     eventually("no partition is healthy", || healthy() == 0).await;
     assert!(broker.controls().problem().is_some_and(|problem| problem.ends_with(&reason)));
+    assert!(broker.controls().refuses_all());
     broker.components.exporting.set(0);
     eventually("all partitions are healthy", || healthy() == 3).await;
     create(&broker, 1, "o").await;
