@@ -11,6 +11,7 @@ mod page;
 mod peers;
 mod pgo;
 mod shipping;
+mod storage;
 
 use std::process::ExitCode;
 
@@ -56,6 +57,8 @@ cargo xtask <command>
                             stop the processes that `up` started
   faults [--short] [--only NAME] [--ports 30000]
                             kill, suspend and move brokers under load, and check requests and jobs
+  storage [SEED...]         mix kills, full disks, locks and slow exporters under load, and compare
+                            the acknowledged responses with engine, searches and export; needs Linux
   soak [--minutes 10] [--ports 30000]
                             run mixed load against three brokers, and check memory and errors
   figures                   measure startup time, memory, throughput and CPU of the release binary;
@@ -88,6 +91,7 @@ fn main() -> ExitCode {
         ["faults" | "soak", ..] => run(cargo()
             .args(["run", "--quiet", "--package", "beegate-faults", "--"])
             .args(&arguments)),
+        ["storage", seeds @ ..] => storage::run_faults(seeds),
         ["figures"] => figures::run(None),
         ["figures", part @ ("--idle" | "--kept" | "--calls" | "--scaling")] => {
             figures::run(Some(part))

@@ -19,8 +19,10 @@ pub fn broker_in(dir: &Path) -> Result<BrokerHandle, BrokerError> {
 /// A copy of the data directory, as a kill would leave it now.
 pub fn killed(dir: &Path) -> tempfile::TempDir {
     let copy = tempfile::tempdir().unwrap();
-    for entry in fs::read_dir(dir).unwrap() {
-        let entry = entry.unwrap();
+    let mut entries: Vec<_> = fs::read_dir(dir).unwrap().map(Result::unwrap).collect();
+    // Logs last: the broker goes on meanwhile, and search must not be ahead of them.
+    entries.sort_by_key(|entry| entry.file_name().to_string_lossy().starts_with("partition"));
+    for entry in entries {
         fs::copy(entry.path(), copy.path().join(entry.file_name())).unwrap();
     }
     copy

@@ -1,0 +1,14 @@
+//! The seeded fault test of the embedded broker's storage, in `tests/interop/python`.
+
+use std::path::Path;
+
+use anyhow::Result;
+
+use crate::interop::tours::script;
+use crate::{gateway, run};
+
+/// Runs the test with each of these seeds, or with its default one.
+pub fn run_faults(seeds: &[&str]) -> Result<()> {
+    let binary = gateway::build()?;
+    run(script(Path::new("python3"), "storage_faults.py").arg(binary).args(seeds))
+}
