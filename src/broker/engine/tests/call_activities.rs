@@ -145,7 +145,7 @@ fn a_called_process_is_cancelled_with_its_caller_only() {
     // An incident in the called process has the path down to it.
     cluster.fail(job, 0, 0);
     let (incident, ..) = cluster.incidents(1).remove(0);
-    let incident: IncidentRecord = done(&cluster.resolve(incident)).1;
+    let incident: IncidentRecord = done(&cluster.retry(job, incident)).1;
     assert_eq!(incident.element_instance_path.len(), 2);
     assert_eq!(incident.element_instance_path[0][0], parent.0);
     assert_eq!(incident.element_instance_path[1][0], called.0);

@@ -40,7 +40,7 @@ fn listeners_run_in_order_around_the_task() {
     cluster.fail(job, 0, 0);
     let (incident, kind, _) = cluster.incidents(1).remove(0);
     assert_eq!(kind, "EXECUTION_LISTENER_NO_RETRIES");
-    cluster.resolve(incident);
+    cluster.retry(job, incident);
     let (job, _) = cluster.take(1, "second");
     cluster.complete(job, json!({}));
     let (job, record) = cluster.take(1, "work");
@@ -259,7 +259,7 @@ fn a_cancelled_task_waits_for_its_listeners() {
     assert_eq!(rejected(&refused).0, RejectionType::InvalidArgument);
     cluster.fail(job, 0, 0);
     let (incident, ..) = cluster.incidents(1).remove(0);
-    cluster.resolve(incident);
+    cluster.retry(job, incident);
     let (job, _) = cluster.take(1, "canceling");
     cluster.complete(job, json!({}));
     cluster.check_empty();

@@ -200,7 +200,7 @@ fn a_failed_expression_repeats_all_listeners_and_a_failed_job_only_itself() {
     cluster.fail(job, 0, 0);
     let (incident, kind, _) = cluster.incidents(1).remove(0);
     assert_eq!(kind, "TASK_LISTENER_NO_RETRIES");
-    cluster.resolve(incident);
+    cluster.retry(job, incident);
     assert!(cluster.activate(1, "first", 1).is_empty());
     cluster.take(1, "second");
 }

@@ -137,6 +137,13 @@ impl Cluster {
         self.call(partition_of(incident), CommandKind::ResolveIncident, incident, &record)
     }
 
+    /// Gives a failed job a retry and resolves its incident.
+    pub fn retry(&mut self, job: Key, incident: Key) -> Response {
+        let record = JobRecord { retries: 1, ..JobRecord::default() };
+        self.call(partition_of(job), CommandKind::UpdateJobRetries, job, &record);
+        self.resolve(incident)
+    }
+
     pub fn suspend(&mut self, instance: Key) -> Response {
         let record = beegate_wire::record::ProcessInstanceRecord::default();
         let kind = CommandKind::SuspendProcessInstance;
