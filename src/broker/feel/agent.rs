@@ -75,7 +75,9 @@ fn find<'a>(expr: &'a Expr, calls: &mut Vec<&'a Call>) {
         Expr::List(items) | Expr::And(items) | Expr::Or(items) => all(&mut items.iter()),
         Expr::Context(entries) => all(&mut entries.iter().map(|(_, value)| value)),
         Expr::Range(range) => all(&mut [&range.low, &range.high].into_iter()),
-        Expr::Negate(inner) | Expr::InstanceOf(inner, _) => find(inner, calls),
+        Expr::Negate(inner) | Expr::Compare(_, inner) | Expr::InstanceOf(inner, _) => {
+            find(inner, calls)
+        }
         Expr::Chain(first, rest) => {
             all(&mut std::iter::once(&**first).chain(rest.iter().map(|(_, right)| right)));
         }

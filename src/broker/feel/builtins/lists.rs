@@ -1,5 +1,7 @@
 //! List functions.
 
+use beegate_model::Release;
+
 use super::{Builtin, Outcome, builtin, spread, variadic};
 use crate::error::FeelError;
 use crate::eval::evaluator::Evaluator;
@@ -78,12 +80,13 @@ pub(super) const TABLE: &[Builtin] = &[
             _ => None,
         })
     }),
-    builtin("sublist", &[&["list", "start"], &["list", "start position"]], sublist),
+    builtin("sublist", &[&["list", "start"], &["list", "start", "length"]], sublist),
     builtin(
         "sublist",
-        &[&["list", "start", "length"], &["list", "start position", "length"]],
+        &[&["list", "start position"], &["list", "start position", "length"]],
         sublist,
-    ),
+    )
+    .extension(),
     builtin("insert before", &[&["list", "position", "newItem"]], |this, args| {
         let [Value::List(items), Value::Number(at), new] = args else { return Ok(None) };
         this.spend(items.len() + 1)?;
@@ -106,7 +109,8 @@ pub(super) const TABLE: &[Builtin] = &[
         "list replace",
         &[&["list", "position", "newItem"], &["list", "match", "newItem"]],
         list_replace,
-    ),
+    )
+    .extension(),
     variadic("append", &[&["list", "items"]], |this, args| {
         let [Value::List(items), added @ ..] = args else { return Ok(None) };
         this.spend(items.len() + added.len())?;
@@ -141,7 +145,8 @@ pub(super) const TABLE: &[Builtin] = &[
         let size = size.to_int().and_then(|size| usize::try_from(size).ok());
         let Some(size) = size.filter(|size| *size > 0) else { return Ok(None) };
         Ok(Some(Value::list(items.chunks(size).map(|part| Value::list(part.to_vec())).collect())))
-    }),
+    })
+    .since(Release::V8_7),
 ];
 
 /// Compares two values, and charges the budget.

@@ -8,6 +8,8 @@ mod ranges;
 mod strings;
 mod temporal;
 
+use beegate_model::Release;
+
 use crate::error::FeelError;
 use crate::eval::evaluator::Evaluator;
 use crate::model::ast::BuiltinId;
@@ -30,6 +32,24 @@ pub(crate) struct Builtin {
     pub variadic: bool,
     /// Its body.
     pub run: Run,
+    /// The first Camunda release that has it.
+    since: Release,
+}
+
+impl Builtin {
+    const fn since(self, since: Release) -> Builtin {
+        Builtin { since, ..self }
+    }
+
+    /// Marks a function that no Camunda release has.
+    const fn extension(self) -> Builtin {
+        self.since(Release::NEWEST)
+    }
+
+    /// Whether a release has this function. Without a release, all functions exist.
+    pub fn exists_in(&self, release: Option<Release>) -> bool {
+        release.is_none_or(|release| release >= self.since)
+    }
 }
 
 const fn builtin(
@@ -37,7 +57,7 @@ const fn builtin(
     forms: &'static [&'static [&'static str]],
     run: Run,
 ) -> Builtin {
-    Builtin { name, forms, variadic: false, run }
+    Builtin { name, forms, variadic: false, run, since: Release::V8_6 }
 }
 
 const fn variadic(
@@ -45,7 +65,7 @@ const fn variadic(
     forms: &'static [&'static [&'static str]],
     run: Run,
 ) -> Builtin {
-    Builtin { name, forms, variadic: true, run }
+    Builtin { name, forms, variadic: true, run, since: Release::V8_6 }
 }
 
 /// The first argument, if it is a string.

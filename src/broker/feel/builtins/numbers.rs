@@ -1,5 +1,7 @@
 //! Numeric, boolean and conversion functions.
 
+use beegate_model::Release;
+
 use super::{Builtin, Outcome, builtin, strings};
 use crate::error::FeelError;
 use crate::eval::evaluator::Evaluator;
@@ -18,7 +20,8 @@ pub(super) const TABLE: &[Builtin] = &[
         this.budget.weigh(a)?;
         // Compares representations: the same instant in two time zones is not the same value.
         Ok(Some(Value::Bool(a == b)))
-    }),
+    })
+    .extension(),
     builtin("is defined", &[&["value"]], |_, args| {
         Ok(args.first().map(|value| Value::Bool(!value.is_null())))
     }),
@@ -40,7 +43,8 @@ pub(super) const TABLE: &[Builtin] = &[
             &["value", "description", "type", "schema", "options"],
         ],
         |_, args| Ok(args.first().cloned()),
-    ),
+    )
+    .since(Release::V8_8),
     builtin("assert", &[&["value", "condition"], &["value", "condition", "cause"]], assert),
     builtin("string", &[&["from"]], |this, args| {
         let Some(value) = args.first().filter(|value| !value.is_null()) else {
@@ -85,12 +89,8 @@ pub(super) const TABLE: &[Builtin] = &[
             false => Value::from(number.map_f64(f64::sqrt)),
         }))
     }),
-    builtin("log", &[&["number"]], |_, args| {
-        Ok(one(args).and_then(|number| number.map_f64(f64::ln)).map(Value::from))
-    }),
-    builtin("exp", &[&["number"]], |_, args| {
-        Ok(one(args).and_then(|number| number.map_f64(f64::exp)).map(Value::from))
-    }),
+    builtin("log", &[&["number"]], |_, args| finite(args, f64::ln)),
+    builtin("exp", &[&["number"]], |_, args| finite(args, f64::exp)),
     builtin("odd", &[&["number"]], |_, args| Ok(parity(args).map(|rest| (rest == 1).into()))),
     builtin("even", &[&["number"]], |_, args| Ok(parity(args).map(|rest| (rest == 0).into()))),
     builtin("random number", &[&[]], |this, _| {
@@ -102,6 +102,13 @@ pub(super) const TABLE: &[Builtin] = &[
 
 fn one(args: &[Value]) -> Option<Number> {
     args.first()?.as_number()
+}
+
+/// Applies a function to a number. As on the JVM, an infinite result fails the evaluation.
+fn finite(args: &[Value], function: fn(f64) -> f64) -> Outcome {
+    let Some(number) = one(args) else { return Ok(None) };
+    let result = number.map_f64(function).map(Value::from);
+    result.map(Some).ok_or_else(|| FeelError::Failed("The result is not a finite number".into()))
 }
 
 /// The absolute value modulo 2. Returns 2 for a number with a fraction.

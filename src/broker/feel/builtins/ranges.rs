@@ -44,7 +44,8 @@ pub(super) const TABLE: &[Builtin] = &[
             Some(range) => Ok(Some(Value::Range(range.into()))),
             None => this.reject(format!("Failed to parse a range from '{text}'")),
         }
-    }),
+    })
+    .extension(),
 ];
 
 /// Parses a range whose endpoints are literals in ascending order.

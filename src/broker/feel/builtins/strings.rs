@@ -3,9 +3,12 @@
 use std::rc::Rc;
 
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{PAD, STANDARD};
+use base64::engine::{DecodePaddingMode, GeneralPurpose};
 use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
 use beegate_wire::msgpack::{Reader, Writer};
+
+use beegate_model::Release;
 
 use super::{Builtin, Outcome, builtin, text};
 use crate::error::FeelError;
@@ -13,6 +16,13 @@ use crate::eval::evaluator::Evaluator;
 use crate::model::number::Number;
 use crate::model::value::Value;
 use crate::regex::{Captures, Pattern};
+
+/// Like Java's decoder, it does not require padding.
+const LENIENT_BASE64: GeneralPurpose = GeneralPurpose::new(
+    &base64::alphabet::STANDARD,
+    PAD.with_decode_padding_mode(DecodePaddingMode::Indifferent)
+        .with_decode_allow_trailing_bits(true),
+);
 
 pub(super) const TABLE: &[Builtin] = &[
     builtin("contains", &[&["string", "match"]], |_, args| {
@@ -47,7 +57,8 @@ pub(super) const TABLE: &[Builtin] = &[
     }),
     builtin("is blank", &[&["string"]], |_, args| {
         Ok(text(args).map(|text| Value::Bool(text.trim().is_empty())))
-    }),
+    })
+    .since(Release::V8_7),
     builtin("matches", &[&["input", "pattern"], &["input", "pattern", "flags"]], matches),
     builtin(
         "replace",
@@ -69,25 +80,27 @@ pub(super) const TABLE: &[Builtin] = &[
     builtin("from base64", &[&["value"]], |this, args| {
         let Some(text) = text(args) else { return Ok(None) };
         this.spend(text.len())?;
-        match STANDARD.decode(text) {
+        match LENIENT_BASE64.decode(text) {
             Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned().into())),
             Err(_) => this.reject(format!("Invalid Base64 value '{text}'")),
         }
-    }),
+    })
+    .since(Release::V8_10),
     builtin("uuid", &[&[]], |this, _| {
         let bits = u128::from(this.scope.random()) << 64 | u128::from(this.scope.random());
         Ok(Some(
             uuid::Builder::from_random_bytes(bits.to_be_bytes()).into_uuid().to_string().into(),
         ))
     }),
-    builtin("from json", &[&["json"]], from_json),
+    builtin("from json", &[&["json"]], from_json).since(Release::V8_9),
     builtin("to json", &[&["value"]], |this, args| {
         let [value] = args else { return Ok(None) };
         let mut writer = Writer::default();
         value.write(&mut writer, |value| value.iso_text().or_else(|| value.variable_text()));
         this.spend(writer.len())?;
         Ok(msgpack_to_json(&writer.finish()).ok().map(Value::from))
-    }),
+    })
+    .since(Release::V8_9),
 ];
 
 fn from_json(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
@@ -322,7 +335,7 @@ pub(super) fn number_from(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let Some(from) = text(args) else {
         // The standard allows only strings, but a number is returned unchanged.
         return Ok(match args {
-            [Value::Number(number)] => Some(Value::from(*number)),
+            [Value::Number(number)] if this.is_extended() => Some(Value::from(*number)),
             _ => None,
         });
     };

@@ -5,6 +5,7 @@ use jiff::civil;
 use jiff::tz::Offset;
 
 use super::{Builtin, Outcome, builtin, text};
+use crate::error::FeelError;
 use crate::eval::evaluator::Evaluator;
 use crate::model::number::Number;
 use crate::model::temporal::{parse_date, parse_date_time, parse_duration, parse_time};
@@ -21,9 +22,11 @@ pub(super) const TABLE: &[Builtin] = &[
         time,
     ),
     builtin("date and time", &[&["from"], &["date", "time"], &["date", "timezone"]], date_and_time),
-    builtin("duration", &[&["from"]], |_, args| {
+    builtin("duration", &[&["from"]], |this, args| {
         Ok(match args {
-            [value @ (Value::Duration(_) | Value::Months(_))] => Some(value.clone()),
+            [value @ (Value::Duration(_) | Value::Months(_))] if this.is_extended() => {
+                Some(value.clone())
+            }
             args => text(args).and_then(parse_duration),
         })
     }),
@@ -136,12 +139,12 @@ fn date(_: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     })
 }
 
-fn time(_: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
+fn time(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     Ok(match args {
         [Value::String(text)] => {
             Some(Value::from(parse_time(text).map(|(time, zone)| Value::Time(time, zone))))
         }
-        [Value::Time(time, zone)] => Some(Value::Time(*time, zone.clone())),
+        [Value::Time(time, zone)] if this.is_extended() => Some(Value::Time(*time, zone.clone())),
         [Value::DateTime(at, zone)] => Some(Value::Time(at.time(), zone.clone())),
         [Value::Date(_)] => Some(Value::Time(civil::Time::midnight(), Some(Zone::UTC))),
         [hour, minute, second] => clock(hour, minute, second).map(|time| Value::Time(time, None)),
@@ -167,12 +170,14 @@ fn clock(hour: &Value, minute: &Value, second: &Value) -> Option<civil::Time> {
     civil::Time::new(small(hour)?, small(minute)?, small(second)?, nanos).ok()
 }
 
-fn date_and_time(_: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
+fn date_and_time(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     Ok(match args {
         [Value::String(text)] => {
             Some(Value::from(parse_date_time(text).map(|(at, zone)| Value::DateTime(at, zone))))
         }
-        [Value::DateTime(at, zone)] => Some(Value::DateTime(*at, zone.clone())),
+        [Value::DateTime(at, zone)] if this.is_extended() => {
+            Some(Value::DateTime(*at, zone.clone()))
+        }
         [date, Value::Time(time, zone)] => day(date).and_then(|date| {
             let at = date.to_datetime(*time);
             let Some(zone) = zone else { return Some(Value::DateTime(at, None)) };
@@ -184,7 +189,9 @@ fn date_and_time(_: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
                 Some(zone) => zone.moved(*at, name),
                 None => Zone::named(name, *at),
             };
-            there.map(|(at, zone)| Value::DateTime(at, Some(zone)))
+            let unknown = || FeelError::Failed(format!("Unknown time-zone ID: {name}"));
+            let (at, zone) = there.ok_or_else(unknown)?;
+            Some(Value::DateTime(at, Some(zone)))
         }
         _ => None,
     })

@@ -20,6 +20,9 @@ use crate::regex::Pattern;
 
 pub(crate) type Result<T> = std::result::Result<T, FeelError>;
 
+const NO_INPUT: &str =
+    "No input value available. '?' can only be used inside an unary-test expression.";
+
 /// State of one evaluation.
 pub(crate) struct Evaluator<'a> {
     pub scope: &'a dyn Scope,
@@ -81,6 +84,11 @@ impl<'a> Evaluator<'a> {
         }
     }
 
+    /// Whether our extensions of FEEL apply, because no Camunda release is chosen.
+    pub fn is_extended(&self) -> bool {
+        self.scope.release().is_none()
+    }
+
     /// Charges one step.
     pub fn step(&mut self) -> Result<()> {
         self.budget.step()
@@ -116,7 +124,8 @@ impl<'a> Evaluator<'a> {
             Expr::Postfix(base, steps) => self.postfix(base, steps),
             Expr::List(items) => self.list(items),
             Expr::Context(entries) => self.context(entries),
-            Expr::Range(range) => self.range(range),
+            Expr::Range(range) => self.range_or_test(range),
+            Expr::Compare(op, right) => self.compare_input(*op, right),
             Expr::Negate(inner) => self.negate(inner),
             Expr::Chain(first, rest) => self.chain(first, rest),
             Expr::And(terms) => self.junction(terms, false),
@@ -159,14 +168,21 @@ impl<'a> Evaluator<'a> {
     fn name(&mut self, name: &str) -> Result<Value> {
         Ok(match self.lookup(name)? {
             Some(value) => value,
+            None if name == "?" => return Err(FeelError::Failed(NO_INPUT.to_owned())),
             None => self.not_found(name),
         })
+    }
+
+    fn compare_input(&mut self, op: BinaryOp, right: &Expr) -> Result<Value> {
+        let input = self.lookup("?")?.unwrap_or_else(|| self.not_found("?"));
+        let right = self.eval(right)?;
+        self.binary(op, &input, &right)
     }
 
     fn postfix(&mut self, base: &Expr, steps: &[Access]) -> Result<Value> {
         let mut steps = steps.iter().peekable();
         let mut value = match base {
-            Expr::Name(name) => match self.lookup(name)? {
+            Expr::Name(name) if name != "?" => match self.lookup(name)? {
                 Some(value) => value,
                 None => {
                     // An unknown variable yields one warning, not one per path segment.
@@ -258,6 +274,26 @@ impl<'a> Evaluator<'a> {
         self.admit(Value::Context(done))
     }
 
+    /// Evaluates an expression in a position where Camunda allows a range: an argument, a test or
+    /// the domain of a loop.
+    pub fn eval_with_range(&mut self, expr: &Expr) -> Result<Value> {
+        let Expr::Range(range) = expr else { return self.eval(expr) };
+        self.budget.step()?;
+        self.range(range)
+    }
+
+    /// In all other positions, Camunda reads a range as a test of the input.
+    fn range_or_test(&mut self, range: &Range) -> Result<Value> {
+        match self.range(range)? {
+            Value::Range(range) if !self.is_extended() => {
+                let input = self.environment.get("?").cloned().unwrap_or_default();
+                let holds = range.contains(&input);
+                Ok(holds.map_or_else(|| self.not_in_range(&input, &range), Value::Bool))
+            }
+            range => Ok(range),
+        }
+    }
+
     fn range(&mut self, range: &Range) -> Result<Value> {
         let low = self.eval(&range.low)?;
         let high = self.eval(&range.high)?;
@@ -268,7 +304,10 @@ impl<'a> Evaluator<'a> {
 
     fn negate(&mut self, inner: &Expr) -> Result<Value> {
         let value = self.eval(inner)?;
-        Ok(operators::negate(&value).unwrap_or_else(|| self.expected("number", &value)))
+        let is_allowed = self.is_extended() || value.as_number().is_some();
+        Ok(operators::negate(&value)
+            .filter(|_| is_allowed)
+            .unwrap_or_else(|| self.expected("number", &value)))
     }
 
     fn chain(&mut self, first: &Expr, rest: &[(BinaryOp, Expr)]) -> Result<Value> {
@@ -384,7 +423,7 @@ impl<'a> Evaluator<'a> {
             Test::Value(expr) => expr,
         };
         let before = std::mem::take(&mut self.input_read);
-        let expected = self.eval(expr)?;
+        let expected = self.eval_with_range(expr)?;
         let input_read = std::mem::replace(&mut self.input_read, before);
         Ok(match expected {
             // A condition on `?` is the result of the test.

@@ -42,7 +42,10 @@ impl Evaluator<'_> {
         {
             return self.call_defined(&function, call);
         }
-        let Some(builtin) = call.builtin else { return Ok(self.no_function(call)) };
+        let builtin = call.builtin.map(builtins::get);
+        let Some(builtin) = builtin.filter(|it| it.exists_in(self.scope.release())) else {
+            return Ok(self.no_function(call));
+        };
         let arguments = self.arguments(&call.arguments)?;
         for argument in &arguments {
             if let Value::String(text) = argument {
@@ -50,7 +53,7 @@ impl Evaluator<'_> {
             }
         }
         self.reason = None;
-        if let Some(value) = (builtins::get(builtin).run)(self, &arguments)? {
+        if let Some(value) = (builtin.run)(self, &arguments)? {
             return self.admit(value);
         }
         let reason = self.reason.take();
@@ -90,7 +93,13 @@ impl Evaluator<'_> {
     fn arguments(&mut self, written: &[Expr]) -> Result<Vec<Value>> {
         let mut values = Vec::with_capacity(written.len());
         for argument in written {
-            values.push(self.eval(argument)?);
+            values.push(match self.eval_with_range(argument)? {
+                // Camunda has ranges only of numbers and of temporal values.
+                Value::Range(range) if !self.is_extended() && range.low.as_str().is_some() => {
+                    self.expected("number", &range.low)
+                }
+                value => value,
+            });
         }
         Ok(values)
     }

@@ -8,7 +8,6 @@ use super::evaluator::{Evaluator, Result};
 use super::operators;
 use crate::model::ast::{Binding, Expr, Quantifier};
 use crate::model::environment::Local;
-use crate::model::outcome::WarningKind;
 use crate::model::value::Value;
 
 /// Whether a filter expression could be an index that does not depend on the item.
@@ -36,7 +35,12 @@ impl Evaluator<'_> {
         }
         let mut out = Vec::new();
         for (at, item) in items.iter().enumerate() {
-            match self.with(Local::Item(item.clone()), |this| this.eval(filter))? {
+            // Our extension: `[> 3]` tests each item.
+            let local = match filter {
+                Expr::Compare(..) if self.is_extended() => Local::Input(item.clone()),
+                _ => Local::Item(item.clone()),
+            };
+            match self.with(local, |this| this.eval(filter))? {
                 Value::Number(index) if at == 0 => {
                     return Ok(operators::at(&items, index).unwrap_or(Value::Null));
                 }
@@ -105,13 +109,27 @@ impl Evaluator<'_> {
         bindings: &[Binding],
         visit: &mut dyn FnMut(&mut Self) -> Result<bool>,
     ) -> Result<bool> {
-        let mut stop = false;
-        self.each_from(bindings, visit, &mut stop)
+        // Camunda evaluates all domains first, so none of them can use an earlier variable.
+        let mut domains = Vec::new();
+        if !self.is_extended() {
+            for binding in bindings {
+                let domain = self.eval_with_range(&binding.over)?;
+                let is_numeric =
+                    matches!(&domain, Value::Range(it) if it.low.as_number().is_some());
+                if !is_numeric && self.list_or_warn(domain.clone()).is_none() {
+                    return Ok(false);
+                }
+                domains.push(domain);
+            }
+        }
+        self.each_from(bindings, &domains, visit, &mut false)
     }
 
+    /// `domains` has the values of the bindings, if they are already evaluated.
     fn each_from(
         &mut self,
         bindings: &[Binding],
+        domains: &[Value],
         visit: &mut dyn FnMut(&mut Self) -> Result<bool>,
         stop: &mut bool,
     ) -> Result<bool> {
@@ -119,17 +137,18 @@ impl Evaluator<'_> {
             *stop = !visit(self)?;
             return Ok(true);
         };
-        let over = self.eval(&binding.over)?;
+        let (over, domains) = match domains.split_first() {
+            Some((first, rest)) => (first.clone(), rest),
+            None => (self.eval(&binding.over)?, domains),
+        };
         let Some(items) = operators::items(&over) else {
-            self.warn(WarningKind::InvalidType, || {
-                format!("Expected list but found '{}'", over.quoted())
-            });
+            self.expected("list", &over);
             return Ok(false);
         };
         for item in items {
             self.step()?;
             let local = Local::Bound(binding.name.clone(), item);
-            if !self.with(local, |this| this.each_from(inner, visit, stop))? {
+            if !self.with(local, |this| this.each_from(inner, domains, visit, stop))? {
                 return Ok(false);
             }
             if *stop {

@@ -24,6 +24,8 @@ pub(crate) enum Expr {
     Negate(Box<Expr>),
     /// Operators of one precedence, applied from the left; flat for the same reason.
     Chain(Box<Expr>, Vec<(BinaryOp, Expr)>),
+    /// `< 5` as an expression: the left operand is the value under test.
+    Compare(BinaryOp, Box<Expr>),
     /// `a and b and c`.
     And(Vec<Expr>),
     /// `a or b or c`.

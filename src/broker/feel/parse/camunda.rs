@@ -6,7 +6,7 @@
 
 use std::cell::Cell;
 
-use super::lexer::is_blank;
+use super::lexer::{continues_name, is_blank, starts_name};
 use crate::error::FeelError;
 
 /// Maximum recursion. It is above the parser's limit, which gives the better message.
@@ -31,11 +31,6 @@ fn rejected(text: &str, error: &peg::error::ParseError<peg::str::LineCol>) -> Fe
     FeelError::Syntax { message, column: before.chars().count() + 1 }
 }
 
-/// Java's rule for identifiers, applied to UTF-16 units.
-fn starts_name(c: char) -> bool {
-    c <= '\u{ffff}' && (c.is_alphabetic() || matches!(c, '_' | '$'))
-}
-
 peg::parser! {
     grammar grammar(depth: &Cell<usize>) for str {
         pub rule whole_expression() = _ expression() _
@@ -46,8 +41,9 @@ peg::parser! {
 
         rule keyword() = "null" / "true" / "false" / "function" / "in" / "return" / "then"
             / "else" / "satisfies" / "and" / "or"
-        rule letter() = [c if starts_name(c) || c.is_numeric()]
-        rule word() = keyword() letter()+ / !keyword() [c if starts_name(c)] letter()*
+        // Camunda reads UTF-16 units, and no surrogate is a letter.
+        rule letter() = [c if c <= '\u{ffff}' && continues_name(c)]
+        rule word() = keyword() letter()+ / !keyword() &[c if starts_name(c)] letter()+
         rule words() = word() (" "+ word())+
         rule name() = word() / "`" [^'`']+ "`"
         rule property() = "time offset" / name()

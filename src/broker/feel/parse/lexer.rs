@@ -76,12 +76,14 @@ pub(super) fn is_blank(c: char) -> bool {
     c.is_whitespace() || matches!(c, '\u{180e}' | '\u{200b}' | '\u{feff}')
 }
 
-fn starts_name(c: char) -> bool {
-    c.is_alphabetic() || matches!(c, '_' | '$' | '\u{10000}'..='\u{effff}')
+/// As in Java, currency symbols count as letters.
+pub(super) fn starts_name(c: char) -> bool {
+    c.is_alphabetic() || matches!(c, '_' | '$' | '¢'..='¥' | '₠'..='₿' | '\u{10000}'..='\u{effff}')
 }
 
-fn continues_name(c: char) -> bool {
-    c.is_numeric() || starts_name(c)
+/// The ranges add the combining marks of Latin, Indic and Thai scripts.
+pub(super) fn continues_name(c: char) -> bool {
+    c.is_numeric() || starts_name(c) || matches!(c, '\u{300}'..='\u{36f}' | '\u{900}'..='\u{e4e}')
 }
 
 impl<'a> Lexer<'a> {
@@ -118,10 +120,10 @@ impl<'a> Lexer<'a> {
             if self.rest().starts_with("//") {
                 self.take_while(|c| c != '\n');
             } else if self.rest().starts_with("/*") {
-                let Some(len) = self.rest().find("*/") else {
+                let Some(len) = self.rest()[2..].find("*/") else {
                     return self.error("a comment is not closed");
                 };
-                let end = self.pos + len + 2;
+                let end = self.pos + len + 4;
                 while self.pos < end {
                     self.bump();
                 }
@@ -140,8 +142,9 @@ impl<'a> Lexer<'a> {
         if c == '"' {
             return Ok(Token::String(self.string()?));
         }
-        if c == '@' && second == Some('"') {
+        if c == '@' && self.rest()[1..].trim_start_matches(is_blank).starts_with('"') {
             self.bump();
+            self.take_while(is_blank);
             return Ok(Token::At(self.string()?));
         }
         if c == '`' {

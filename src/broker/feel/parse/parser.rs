@@ -301,8 +301,7 @@ impl<'a> Parser<'a> {
     fn comparison(&mut self) -> Result<Expr, FeelError> {
         if let Some(op) = self.comparison_op() {
             // `< 5 or > 10`: the left operand is the value under test.
-            let input = Box::new(Expr::Name("?".to_owned()));
-            return Ok(Expr::Chain(input, vec![(op, self.sum()?)]));
+            return Ok(Expr::Compare(op, Box::new(self.sum()?)));
         }
         let left = self.sum()?;
         if let Some(op) = self.comparison_op() {
@@ -370,7 +369,7 @@ impl<'a> Parser<'a> {
                 steps.push(Access::Call(Box::new(self.call(String::new())?)));
             } else if self.is_sign("[") && !self.closes_range() {
                 self.pos += 1;
-                steps.push(Access::Filter(self.filter()?));
+                steps.push(Access::Filter(self.expression()?));
                 self.expect_sign("]")?;
             } else if steps.is_empty() {
                 return Ok(base);
@@ -388,15 +387,6 @@ impl<'a> Parser<'a> {
             Token::Word(word) => matches!(word.as_str(), "and" | "or" | "then" | "else"),
             _ => false,
         }
-    }
-
-    /// A filter may begin with a comparison: `[> 3]` means `[item > 3]`.
-    fn filter(&mut self) -> Result<Expr, FeelError> {
-        if let Some(op) = self.comparison_op() {
-            let item = Box::new(Expr::Name("item".to_owned()));
-            return Ok(Expr::Chain(item, vec![(op, self.sum()?)]));
-        }
-        self.expression()
     }
 
     /// Parses the name after a dot. Keywords and two-word property names are allowed.

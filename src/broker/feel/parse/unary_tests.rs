@@ -64,56 +64,79 @@ impl Parser<'_> {
 
     /// Parses a test that may be a full condition on `?`.
     fn full_test(&mut self) -> Result<Test, FeelError> {
-        let start = self.pos;
-        if let Some(op) = self.comparison_op() {
-            let test = Test::Compare(op, self.sum()?);
-            let is_complete = matches!(self.peek(), Token::End | Token::Sign(_));
-            if !is_complete || matches!(op, BinaryOp::Equal | BinaryOp::NotEqual) {
-                self.extended_test.get_or_insert(start);
-            }
-            if is_complete {
-                return Ok(test);
-            }
-            // `< 5 or > 10`.
-            self.pos = start;
-        }
+        let (start, is_comparison) = (self.pos, self.is_comparison());
         let expr = self.expression()?;
-        let alone = matches!(expr, Expr::Literal(Value::Bool(_))) && *self.peek() == Token::End;
-        Ok(if alone { Test::Equal(expr) } else { Test::Value(expr) })
+        let is_standard = matches!(
+            expr,
+            Expr::Compare(op, _) if !matches!(op, BinaryOp::Equal | BinaryOp::NotEqual)
+        );
+        if is_comparison && !is_standard {
+            self.extended_test.get_or_insert(start);
+        }
+        Ok(match expr {
+            Expr::Compare(op, right) if is_comparison => Test::Compare(op, *right),
+            expr => self.value_test(expr),
+        })
+    }
+
+    fn is_comparison(&self) -> bool {
+        matches!(self.peek(), Token::Sign("=" | "!=" | "<" | "<=" | ">" | ">="))
     }
 
     /// Parses the right side of `in`.
     pub fn tests(&mut self) -> Result<Vec<Test>, FeelError> {
-        if !self.is_sign("(") {
+        if self.opens_range() || !self.take_sign("(") {
             return Ok(vec![self.test()?]);
         }
-        // `(1..5)` is a range, `(1, 5)` and `(< 1, > 5)` are lists of tests.
-        let start = self.pos;
-        self.pos += 1;
-        let mut tests = vec![self.full_test()?];
-        if self.is_sign("..") {
-            self.pos = start;
-            return Ok(vec![self.test()?]);
-        }
-        while self.take_sign(",") {
-            tests.push(self.full_test()?);
-        }
+        let tests = self.positive()?;
         self.expect_sign(")")?;
         Ok(tests)
     }
 
+    /// As in Camunda, a test that is no comparison or range extends as far as possible:
+    /// `a in b and c` means `a in (b and c)`.
     fn test(&mut self) -> Result<Test, FeelError> {
-        self.nested(|parser| {
-            if let Some(op) = parser.comparison_op() {
-                return Ok(Test::Compare(op, parser.sum()?));
+        if let Some(op) = self.comparison_op() {
+            return self.nested(|parser| Ok(Test::Compare(op, parser.sum()?)));
+        }
+        if self.opens_range() {
+            return Ok(Test::Value(self.primary()?));
+        }
+        let low = self.expression()?;
+        if !self.take_sign("..") {
+            return Ok(self.value_test(low));
+        }
+        let range = Range { low, low_closed: true, high: self.sum()?, high_closed: true };
+        Ok(Test::Value(Expr::Range(Box::new(range))))
+    }
+
+    /// Whether the current token is the opening bracket of a range.
+    fn opens_range(&self) -> bool {
+        if !self.is_sign("(") && !self.is_sign("[") {
+            return self.is_sign("]");
+        }
+        let mut depth = 0;
+        for token in (1..).map(|ahead| self.at(ahead)) {
+            match token {
+                Token::Sign("..") if depth == 0 => return true,
+                Token::Sign(")" | "]" | "}" | ",") if depth == 0 => break,
+                // The dots of `for i in 1..3` do not belong to the bracket.
+                Token::Word(word) if depth == 0 && word == "in" => break,
+                Token::Sign("(" | "[" | "{") => depth += 1,
+                Token::Sign(")" | "]" | "}") => depth -= 1,
+                Token::End => break,
+                _ => {}
             }
-            let low = parser.sum()?;
-            if !parser.take_sign("..") {
-                return Ok(Test::Value(low));
-            }
-            let high = parser.sum()?;
-            let range = Range { low, low_closed: true, high, high_closed: true };
-            Ok(Test::Value(Expr::Range(Box::new(range))))
-        })
+        }
+        false
+    }
+
+    /// A boolean literal at the very end is compared with the input. Any other is a condition.
+    fn value_test(&self, expr: Expr) -> Test {
+        let is_last = *self.peek() == Token::End && self.written(self.pos - 1, self.pos) != ")";
+        match expr {
+            Expr::Literal(Value::Bool(_)) if is_last => Test::Equal(expr),
+            _ => Test::Value(expr),
+        }
     }
 }

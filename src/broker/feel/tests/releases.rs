@@ -1,0 +1,84 @@
+//! What changes when a Camunda release is chosen. The expected values are those of `feel-engine`.
+
+use beegate_model::{Millis, Release};
+
+use crate::{Expression, FeelError, Scope, UnaryTests, Value};
+
+struct Chosen(Option<Release>);
+
+impl Scope for Chosen {
+    fn variable(&self, _: &str) -> Result<Option<Value>, FeelError> {
+        Ok(None)
+    }
+
+    fn release(&self) -> Option<Release> {
+        self.0
+    }
+}
+
+fn evaluate(text: &str, release: Option<Release>) -> String {
+    let expression = Expression::parse_feel(text).unwrap_or_else(|error| panic!("{text}: {error}"));
+    expression.evaluate(&Chosen(release), Millis(0)).expect(text).to_string()
+}
+
+#[test]
+fn extended_syntax_is_not_camundas() {
+    for text in ["1e3", "[1..5].start", "x in 1..5", "for i in 1 + 1 return i", "order(1)", "---1"]
+    {
+        assert!(Expression::parse_feel(text).is_ok(), "{text}");
+        assert!(Expression::parse_camunda(text).is_err(), "{text}");
+    }
+    for text in ["not(1) or true", "[1..2] or [5..6]"] {
+        assert!(UnaryTests::parse_strict(text).is_ok(), "{text}");
+        assert!(UnaryTests::parse_camunda(text).is_err(), "{text}");
+    }
+    let error = Expression::parse_camunda("2 * 1e3").unwrap_err();
+    assert_eq!(error.to_string(), "Camunda does not accept 'e3' at column 6");
+}
+
+#[test]
+fn a_name_of_keywords_does_not_overflow_the_stack() {
+    assert!(Expression::parse_camunda(&"if".repeat(30_000)).is_ok());
+}
+
+#[test]
+fn functions_exist_from_their_release_on() {
+    for (text, before, since, expected) in [
+        (r#"is blank(" ")"#, Release::V8_6, Release::V8_7, "true"),
+        ("fromAi(1)", Release::V8_7, Release::V8_8, "1"),
+        ("to json([1])", Release::V8_8, Release::V8_9, "[1]"),
+        (r#"from base64("YQ")"#, Release::V8_9, Release::V8_10, "a"),
+    ] {
+        assert_eq!(evaluate(text, Some(before)), "null", "{text}");
+        assert_eq!(evaluate(text, Some(since)), expected);
+        assert_eq!(evaluate(text, None), expected);
+    }
+}
+
+#[test]
+fn extensions_apply_only_without_a_release() {
+    for (text, extended, camunda) in [
+        ("list replace([1], 1, 2)", "[2]", "null"),
+        (r#"-@"P1D""#, "-P1D", "null"),
+        ("[1, 2][> 1]", "[2]", "[]"),
+        ("for i in [1], j in [i] return j", "[1]", "[null]"),
+        ("{r: [1..5], x: 3 in r}.x", "true", "false"),
+        ("3 in [[1..5]]", "true", "false"),
+    ] {
+        assert_eq!(evaluate(text, None), extended, "{text}");
+        assert_eq!(evaluate(text, Some(Release::V8_10)), camunda, "{text}");
+    }
+}
+
+#[test]
+fn the_right_side_of_in_extends_as_far_as_possible() {
+    for (text, expected) in [
+        ("5 in [5] or false", "false"),
+        ("(5 in [5]) or false", "true"),
+        ("5 in (5) or false", "true"),
+        ("5 in [1..5] and true", "true"),
+        ("5 in [for i in 4..5 return i][1]", "true"),
+    ] {
+        assert_eq!(evaluate(text, None), expected, "{text}");
+    }
+}
