@@ -4,6 +4,8 @@
 
 use std::fmt;
 
+use beegate_feel::FeelError;
+
 /// Maximum number of findings reported. A generated file can have one for every element.
 const MAX_FINDINGS: usize = 100;
 
@@ -35,6 +37,20 @@ impl From<beegate_xml::XmlError> for BpmnError {
     fn from(error: beegate_xml::XmlError) -> BpmnError {
         BpmnError::Xml { line: error.line, message: error.message }
     }
+}
+
+/// The finding for an attribute with invalid FEEL.
+pub(crate) fn unparsable(text: &str, error: &FeelError) -> String {
+    let excerpt: String = text.trim().trim_start_matches('=').trim().chars().take(200).collect();
+    format!("Failed to parse expression '{excerpt}': {error}")
+}
+
+/// The finding for static text where an expression is required.
+pub(crate) fn not_an_expression(text: &str) -> String {
+    format!(
+        "Expected expression but found static value '{text}'. An expression must start with '=' \
+         (e.g. '={text}')."
+    )
 }
 
 /// All findings in a resource, by element, in the order they were found.

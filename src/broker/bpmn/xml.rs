@@ -11,12 +11,14 @@ const ZEEBE: &str = "http://camunda.org/schema/zeebe/1.0";
 pub(super) trait NodeExt<'a, 'input: 'a> {
     /// The local name, when the node is a BPMN element.
     fn bpmn(&self) -> Option<&'input str>;
+    /// The local name, when the node is a Zeebe extension element.
+    fn zeebe(&self) -> Option<&'input str>;
     /// The BPMN children of this name.
-    fn bpmn_children(&self, name: &'static str) -> impl Iterator<Item = Node<'a, 'input>>;
+    fn bpmn_children(self, name: &'static str) -> impl Iterator<Item = Node<'a, 'input>>;
     /// The Zeebe extension elements of this name.
-    fn zeebe_children(&self, name: &'static str) -> impl Iterator<Item = Node<'a, 'input>>;
+    fn zeebe_children(self, name: &'static str) -> impl Iterator<Item = Node<'a, 'input>>;
     /// All Zeebe extension elements.
-    fn extensions(&self) -> impl Iterator<Item = Node<'a, 'input>>;
+    fn extensions(self) -> impl Iterator<Item = Node<'a, 'input>>;
     /// An attribute that is present and not blank.
     fn filled(&self, name: &str) -> Option<&'a str>;
     /// The id, or the tag name if there is none.
@@ -31,15 +33,20 @@ impl<'a, 'input: 'a> NodeExt<'a, 'input> for Node<'a, 'input> {
         (self.is_element() && name.namespace() == Some(BPMN)).then(|| name.name())
     }
 
-    fn bpmn_children(&self, name: &'static str) -> impl Iterator<Item = Node<'a, 'input>> {
+    fn zeebe(&self) -> Option<&'input str> {
+        let name = self.tag_name();
+        (self.is_element() && name.namespace() == Some(ZEEBE)).then(|| name.name())
+    }
+
+    fn bpmn_children(self, name: &'static str) -> impl Iterator<Item = Node<'a, 'input>> {
         self.children().filter(move |child| child.bpmn() == Some(name))
     }
 
-    fn zeebe_children(&self, name: &'static str) -> impl Iterator<Item = Node<'a, 'input>> {
+    fn zeebe_children(self, name: &'static str) -> impl Iterator<Item = Node<'a, 'input>> {
         self.children().filter(move |child| child.has_tag_name((ZEEBE, name)))
     }
 
-    fn extensions(&self) -> impl Iterator<Item = Node<'a, 'input>> {
+    fn extensions(self) -> impl Iterator<Item = Node<'a, 'input>> {
         self.bpmn_children("extensionElements")
             .flat_map(|extensions| extensions.children())
             .filter(|child| child.is_element() && child.tag_name().namespace() == Some(ZEEBE))

@@ -4,20 +4,16 @@
 //! The tree builder does not recurse, so nesting needs no limit here. The model parsers limit
 //! scopes.
 
+mod error;
+mod schema;
+
 use std::borrow::Cow;
 
 use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use roxmltree::{Document, ParsingOptions};
 
-/// A resource that is not well-formed XML, or is too large.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line}: {message}")]
-pub struct XmlError {
-    /// The line, from 1.
-    pub line: u32,
-    /// The error message.
-    pub message: String,
-}
+pub use error::XmlError;
+pub use schema::Schema;
 
 /// Maximum size of a resource, which is the maximum message size.
 const MAX_BYTES: usize = 4 * 1024 * 1024;

@@ -46,6 +46,18 @@ pub enum TaskEvent {
 }
 
 impl TaskEvent {
+    /// The event with this name in a model. Each also has an older name.
+    pub(crate) fn named(name: &str) -> Option<TaskEvent> {
+        Some(match name {
+            "creating" | "create" => Self::Creating,
+            "assigning" | "assignment" => Self::Assigning,
+            "updating" | "update" => Self::Updating,
+            "completing" | "complete" => Self::Completing,
+            "canceling" | "cancel" => Self::Canceling,
+            _ => return None,
+        })
+    }
+
     /// The event's name in records.
     #[must_use]
     pub fn name(self) -> &'static str {

@@ -70,7 +70,7 @@ pub(super) fn binding(
         None | Some("latest") => Some(Binding::Latest),
         Some("deployment") => Some(Binding::Deployment),
         Some("versionTag") => {
-            let tag = required(reader, node, holder, "versionTag")?;
+            let tag = required(reader, holder, "versionTag")?;
             Some(Binding::VersionTag(tag.to_owned()))
         }
         Some(_) => {
@@ -96,8 +96,8 @@ pub(super) fn script(
         return Some(None);
     }
     let script = script?;
-    let expression = required(reader, node, script, "expression");
-    let result_variable = required(reader, node, script, "resultVariable");
+    let expression = required(reader, script, "expression");
+    let result_variable = required(reader, script, "resultVariable");
     let read = |reader: &mut Reader<'_, '_, '_>| {
         let expression = reader.expression(node.label(), expression?)?;
         let result_variable = result_variable?.to_owned();
@@ -112,8 +112,8 @@ pub(super) fn called_decision(
     node: Node<'_, '_>,
 ) -> Option<Option<ElementKind>> {
     let called = extension(node, "calledDecision")?;
-    let decision_id = required(reader, node, called, "decisionId");
-    let result_variable = required(reader, node, called, "resultVariable");
+    let decision_id = required(reader, called, "decisionId");
+    let result_variable = required(reader, called, "resultVariable");
     let binding = binding(reader, node, called);
     let read = |reader: &mut Reader<'_, '_, '_>| {
         Some(ElementKind::DecisionTask(CalledDecision {
@@ -136,7 +136,7 @@ pub(super) fn call_activity(
         reader.findings.add(node.label(), message);
         return None;
     };
-    let process_id = required(reader, node, called, "processId")?;
+    let process_id = required(reader, called, "processId")?;
     Some(ElementKind::CallActivity(CallActivity {
         process_id: reader.expression(node.label(), process_id)?,
         binding: binding(reader, node, called)?,
@@ -157,7 +157,7 @@ pub(super) fn multi_instance(
         reader.findings.add(node.label(), message);
         return None;
     };
-    let input_collection = required(reader, node, settings, "inputCollection")?;
+    let input_collection = required(reader, settings, "inputCollection")?;
     let input_collection = reader.expression(node.label(), input_collection)?;
     let condition = characteristics.bpmn_children("completionCondition").next();
     let condition = condition.and_then(|condition| condition.text()).map(str::trim);

@@ -24,15 +24,13 @@ pub(super) fn attribute(
 /// Returns an attribute that must be present and not empty.
 pub(super) fn required<'a>(
     reader: &mut Reader<'_, '_, '_>,
-    node: Node<'_, '_>,
     holder: Node<'a, '_>,
     name: &str,
 ) -> Option<&'a str> {
     let value = holder.filled(name);
     if value.is_none() {
-        let path = format!("{} > extensionElements > {}", node.label(), holder.tag_name().name());
         let message = format!("Attribute '{name}' must be present and not empty");
-        reader.findings.add(&path, message);
+        reader.findings.add(&holder.path(), message);
     }
     value
 }

@@ -74,8 +74,9 @@ pub(super) fn start(reader: &mut Reader<'_, '_, '_>, found: &Found<'_, '_>) -> O
             check_interruption(reader, parent, name, inner, interrupting || in_process);
             Some(trigger(reader, node, name, inner, in_event_sub_process)?)
         }
-        Some((name @ ("error" | "escalation"), inner)) if in_event_sub_process => {
-            check_interruption(reader, parent, name, inner, interrupting);
+        Some((name @ ("error" | "escalation"), inner)) => {
+            // Camunda also accepts these as start events of a process, where they never trigger.
+            check_interruption(reader, parent, name, inner, interrupting || in_process);
             Some(trigger(reader, node, name, inner, true)?)
         }
         Some(_) if in_event_sub_process => {

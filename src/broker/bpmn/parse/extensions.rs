@@ -54,11 +54,7 @@ pub(super) fn job_task(
     };
     let retries = definition.filled("retries").unwrap_or(DEFAULT_RETRIES);
     let retries = reader.expression(&path, retries)?;
-    if retries.static_text().is_some_and(|text| text.trim().parse::<i32>().is_err()) {
-        let message = format!("Expected the retries to be a number but found '{}'", retries.text());
-        reader.findings.add(&path, message);
-    }
-    let priority = priority(reader, node);
+    let priority = priority(node);
     let (headers, linked_resources) = (headers(node), linked_resources(node));
     Some(JobTask { task, job_type: job_type?, retries, priority, headers, linked_resources })
 }
@@ -83,26 +79,11 @@ fn linked_resources(node: Node<'_, '_>) -> Vec<LinkedResource> {
 }
 
 /// Parses `zeebe:jobPriorityDefinition` of an element, falling back to that of its process.
-fn priority(reader: &mut Reader<'_, '_, '_>, node: Node<'_, '_>) -> Option<Expression> {
+fn priority(node: Node<'_, '_>) -> Option<Expression> {
     let process = node.ancestors().find(|ancestor| ancestor.bpmn() == Some("process"));
-    let holders = [Some(node), process].into_iter().flatten();
-    let mut found = holders.filter_map(|holder| {
-        let mut all = holder.extensions();
-        Some((holder, all.find(|e| e.tag_name().name() == "jobPriorityDefinition")?))
-    });
-    let (holder, definition) = found.next()?;
-    let path = format!("{} > extensionElements > jobPriorityDefinition", holder.label());
-    let Some(text) = definition.filled("priority") else {
-        reader.findings.add(&path, "Attribute 'priority' must be present and not empty");
-        return None;
-    };
-    let priority = reader.expression(&path, text)?;
-    if priority.static_text().is_some_and(|text| text.trim().parse::<i32>().is_err()) {
-        let message =
-            format!("Expected the priority to be a number but found '{}'", priority.text());
-        reader.findings.add(&path, message);
-    }
-    Some(priority)
+    let mut holders = [Some(node), process].into_iter().flatten();
+    let definition = holders.find_map(|holder| extension(holder, "jobPriorityDefinition"))?;
+    definition.filled("priority").map(unchecked)
 }
 
 /// `zeebe:taskHeaders` of an element.

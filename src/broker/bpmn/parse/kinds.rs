@@ -15,7 +15,9 @@ pub(super) fn read<'a, 'i>(
 ) -> Option<ElementKind> {
     let node = found.node;
     let tag = node.bpmn()?;
-    common(reader, node);
+    if node.filled("id").is_none() {
+        reader.findings.add(node.label(), "Attribute 'id' must be present and not empty");
+    }
     let job = |reader: &mut Reader<'_, 'a, 'i>, kind| {
         Some(ElementKind::JobTask(extensions::job_task(reader, node, kind)?))
     };
@@ -52,18 +54,6 @@ pub(super) fn read<'a, 'i>(
         "intermediateCatchEvent" => events::catch(reader, node),
         "boundaryEvent" => events::boundary(reader, node, graph),
         other => unsupported(reader, node, &format!("Elements of type '{other}'")),
-    }
-}
-
-/// Checks that apply to every element: it needs an id, and standard loops are not supported.
-fn common(reader: &mut Reader<'_, '_, '_>, node: Node<'_, '_>) {
-    if node.filled("id").is_none() {
-        reader.findings.add(node.label(), "Attribute 'id' must be present and not empty");
-    }
-    for child in node.children() {
-        if let Some(name @ "standardLoopCharacteristics") = child.bpmn() {
-            unsupported(reader, node, &format!("Elements of type '{name}'"));
-        }
     }
 }
 

@@ -16,19 +16,11 @@ pub(super) fn task_listeners(
     let mut listeners = Vec::new();
     let Some(holder) = extension(node, "taskListeners") else { return listeners };
     for listener in holder.zeebe_children("taskListener") {
-        let Some(name) = required(reader, node, listener, "eventType") else { continue };
-        let event = match name {
-            // Each event also has an older name.
-            "creating" | "create" => TaskEvent::Creating,
-            "assigning" | "assignment" => TaskEvent::Assigning,
-            "updating" | "update" => TaskEvent::Updating,
-            "completing" | "complete" => TaskEvent::Completing,
-            "canceling" | "cancel" => TaskEvent::Canceling,
-            other => {
-                let message = format!("Task listeners of type '{other}' are not supported");
-                reader.findings.add(node.label(), message);
-                continue;
-            }
+        let Some(name) = required(reader, listener, "eventType") else { continue };
+        let Some(event) = TaskEvent::named(name) else {
+            let message = format!("Task listeners of type '{name}' are not supported");
+            reader.findings.add(&listener.path(), message);
+            continue;
         };
         listeners.extend(one_listener(reader, node, listener).map(|listener| (event, listener)));
     }
@@ -41,7 +33,7 @@ fn one_listener(
     node: Node<'_, '_>,
     listener: Node<'_, '_>,
 ) -> Option<Listener> {
-    let job_type = required(reader, node, listener, "type")?;
+    let job_type = required(reader, listener, "type")?;
     let retries = listener.filled("retries").unwrap_or(extensions::DEFAULT_RETRIES);
     let job_type = reader.expression(node.label(), job_type);
     let retries = reader.expression(node.label(), retries);
@@ -58,8 +50,8 @@ pub(super) fn execution_listeners(
     let Some(holder) = extension(node, "executionListeners") else { return listeners };
     let mut seen = Vec::new();
     for listener in holder.zeebe_children("executionListener") {
-        let event = required(reader, node, listener, "eventType");
-        let job_type = required(reader, node, listener, "type");
+        let event = required(reader, listener, "eventType");
+        let job_type = required(reader, listener, "type");
         let (Some(event), Some(job_type)) = (event, job_type) else { continue };
         if seen.contains(&(event, job_type)) {
             let message = format!(

@@ -49,7 +49,9 @@ pub fn load(xml: &[u8]) -> Result<Vec<Process>, BpmnError> {
 fn read(xml: &[u8], is_new: bool, release: Option<Release>) -> Result<Vec<Process>, BpmnError> {
     let text = beegate_xml::decode(xml)?;
     let document = beegate_xml::parse(&text)?;
-    validate::document(&document)?;
+    if is_new {
+        validate::document(&document)?;
+    }
     let root = document.root_element();
     let mut findings = Findings::default();
     if root.bpmn() != Some("definitions") {
@@ -71,13 +73,10 @@ fn read(xml: &[u8], is_new: bool, release: Option<Release>) -> Result<Vec<Proces
         let reader = Reader { definitions: &definitions, findings: &mut findings, release };
         let process = reader.process(node);
         validate::process(&process, &mut findings);
-        if is_new {
-            validate::new_process(node, &process, &mut findings);
-        }
         processes.push(process);
     }
     if is_new {
-        validate::start_messages(root, &mut findings);
+        validate::new_file(root, &processes, release, &mut findings);
     }
     if ids.is_empty() {
         findings.add("definitions", "Must contain at least one executable process");

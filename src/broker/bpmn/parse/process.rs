@@ -15,7 +15,18 @@ use crate::xml::NodeExt;
 const MAX_SCOPES: usize = 32;
 
 /// Children of a process that are not flow nodes and do not affect execution.
-const IGNORED: [&str; 16] = [
+const IGNORED: [&str; 27] = [
+    "dataInputAssociation",
+    "dataOutputAssociation",
+    "resourceRole",
+    "performer",
+    "humanPerformer",
+    "potentialOwner",
+    "categoryValueRef",
+    "supports",
+    "supportedInterfaceRef",
+    "ioBinding",
+    "correlationSubscription",
     "completionCondition",
     "extensionElements",
     "documentation",

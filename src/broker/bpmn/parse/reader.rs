@@ -6,7 +6,7 @@ use beegate_feel::Expression;
 use beegate_model::Release;
 use roxmltree::Node;
 
-use crate::error::Findings;
+use crate::error::{Findings, not_an_expression, unparsable};
 use crate::model::{ElementIndex, FlowIndex};
 use crate::xml::NodeExt;
 
@@ -68,10 +68,7 @@ impl Reader<'_, '_, '_> {
     pub fn dynamic(&mut self, element: &str, text: &str) -> Option<Expression> {
         let expression = self.expression(element, text)?;
         if expression.is_static() {
-            let message = format!(
-                "Expected expression but found static value '{text}'. An expression must start with '=' (e.g. '={text}')."
-            );
-            self.findings.add(element, message);
+            self.findings.add(element, not_an_expression(text));
             return None;
         }
         Some(expression)
@@ -82,10 +79,7 @@ impl Reader<'_, '_, '_> {
         match Expression::parse_as(text, self.release) {
             Ok(expression) => Some(expression),
             Err(error) => {
-                let excerpt = text.trim().trim_start_matches('=').trim();
-                let excerpt: String = excerpt.chars().take(200).collect();
-                self.findings
-                    .add(element, format!("Failed to parse expression '{excerpt}': {error}"));
+                self.findings.add(element, unparsable(text, &error));
                 None
             }
         }

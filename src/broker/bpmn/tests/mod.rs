@@ -1,5 +1,7 @@
 //! Tests that parse complete resources.
 
+mod releases;
+
 use super::*;
 
 const JOB: &[u8] = include_bytes!("../../../../tests/vectors/resources/cvec-job.bpmn");
@@ -148,7 +150,6 @@ fn every_finding_is_reported() {
     - ERROR: The default flow 'nope' does not exist
 - Element: t > extensionElements > taskDefinition
     - ERROR: Attribute 'type' must be present and not empty
-    - ERROR: Expected the retries to be a number but found 'x'
 - Element: c
     - ERROR: Must have exactly one 'zeebe:calledElement' extension element
 - Element: w

@@ -1,51 +1,178 @@
-//! Rules that apply only to new deployments.
-//!
-//! Camunda rejects these models, but the engine can run them and earlier releases accepted them. A
-//! stored definition is parsed again at every start, so it must not be checked against these rules.
+//! Camunda's rules for the BPMN elements of a new deployment, by release.
 
-use beegate_feel::{Expression, Value, parse_due_date};
+use std::collections::HashSet;
+
+use beegate_model::Release;
 use roxmltree::Node;
 
 use super::process::{duplicates, message_name, triggers, unique_names};
+use super::{attributes, extensions, loops};
 use crate::error::Findings;
-use crate::model::{BUSINESS_ID_CHARS_MAX, ElementIndex, ElementKind, Process, Trigger};
+use crate::model::{ElementIndex, ElementKind, Process, Trigger};
 use crate::xml::NodeExt;
 
-/// Validates an executable process, given as XML and as parsed.
-pub(crate) fn new_process(node: Node<'_, '_>, process: &Process, findings: &mut Findings) {
-    for element in node.descendants() {
-        let Some(tag) = element.bpmn() else { continue };
-        repeated_extensions(element, tag, findings);
-        for extension in element.extensions() {
-            let mut report = |message: String| findings.add(&extension.path(), message);
-            check_extension(element, extension, &mut report);
-        }
-        check_element(element, tag, findings);
+/// Validates a file, given as XML and as its executable processes. Without a chosen release, the
+/// rules of the newest apply.
+pub(crate) fn new_file(
+    root: Node<'_, '_>,
+    processes: &[Process],
+    chosen: Option<Release>,
+    findings: &mut Findings,
+) {
+    let release = chosen.unwrap_or(Release::V8_10);
+    let is_skipped = |node: &Node<'_, '_>| {
+        node.bpmn() == Some("process") && node.attribute("isExecutable") != Some("true")
+    };
+    if chosen.is_some() && root.attribute("targetNamespace").is_none() {
+        findings.add("definitions", "Attribute 'targetNamespace' must be present");
     }
-    let starts = &process.element(ElementIndex::PROCESS).starts;
-    let names = triggers(process, starts).filter_map(message_name).collect();
-    unique_names(names, "message", &process.id, findings);
-    for element in &process.elements {
-        if matches!(element.kind, ElementKind::EventBasedGateway) {
-            let events = element.outgoing.iter().map(|flow| process.flow(*flow).target);
-            unique_conditions(process, &events.collect::<Vec<_>>(), &element.id, findings);
+    let parts = root.children().filter(|node| !is_skipped(node));
+    let flows = root.descendants().filter(|node| node.bpmn() == Some("sequenceFlow"));
+    let flows: HashSet<&str> = flows.filter_map(|flow| flow.attribute("id")).collect();
+    for node in parts.flat_map(|part| part.descendants()) {
+        if node.zeebe().is_some() {
+            let mut report = |message: String| findings.add(&node.path(), message);
+            attributes::check(node, chosen, &mut report);
+        } else if node.bpmn().is_some() {
+            extensions::check(node, release, findings);
+            let problems = [newer_feature(node, release), problem(node, release)];
+            let problems = problems.into_iter().flatten().map(str::to_owned);
+            for problem in problems.chain(listed_flows(node, &flows, chosen.is_some())) {
+                findings.add(&node.path(), problem);
+            }
         }
+    }
+    messages(root, findings);
+    for process in processes {
+        distinct_events(process, findings);
+        if chosen.is_none() {
+            loose_boundaries(process, findings);
+        }
+    }
+    for process in root.bpmn_children("process").filter(|node| !is_skipped(node)) {
+        distinct_links(process, findings);
+    }
+    // Elements that failed to parse have placeholders, which could look like a loop.
+    if findings.is_empty() {
+        loops::check(processes, findings);
     }
 }
 
-/// A message that only starts processes must start a single one of its file.
-pub(crate) fn start_messages(root: Node<'_, '_>, findings: &mut Findings) {
-    let (mut starting, mut others) = (Vec::new(), Vec::new());
+/// Rejects elements that the release does not have yet.
+fn newer_feature(node: Node<'_, '_>, release: Release) -> Option<&'static str> {
+    match node.bpmn()? {
+        "adHocSubProcess" if release < Release::V8_7 => Some(
+            "Elements of type 'AdHocSubProcess' are currently not supported. They need Camunda 8.7.",
+        ),
+        "conditionalEventDefinition" if release < Release::V8_9 => {
+            Some("Event definition of this type is not supported. It needs Camunda 8.9.")
+        }
+        _ => None,
+    }
+}
+
+fn problem(node: Node<'_, '_>, release: Release) -> Option<&'static str> {
+    let has = |name| node.bpmn_children(name).next().is_some();
+    let is_handler = node.attribute("isForCompensation") == Some("true")
+        && node.bpmn().is_some_and(|tag| tag.ends_with("ask"));
+    let is_attached = |other: Node<'_, '_>| other.attribute("attachedToRef") == Some(node.label());
+    let scope = node.parent_element()?;
+    Some(match node.bpmn()? {
+        "boundaryEvent" if has("compensateEventDefinition") && has("outgoing") => {
+            "Compensation boundary events must have a compensation association and no outgoing \
+             sequence flows"
+        }
+        "startEvent"
+            if release >= Release::V8_8
+                && node.attribute("isInterrupting") != Some("false")
+                && scope.attribute("triggeredByEvent") == Some("true")
+                && scope.parent_element()?.bpmn() == Some("adHocSubProcess") =>
+        {
+            "An interrupting event subprocess is not allowed inside an ad-hoc subprocess"
+        }
+        "completionCondition"
+            if scope.bpmn() == Some("adHocSubProcess")
+                && node.text().is_some_and(|text| !text.trim_start().starts_with('=')) =>
+        {
+            "Expected expression but found static value. An expression must start with '='."
+        }
+        "message"
+        | "signal"
+        | "escalation"
+        | "sequenceFlow"
+        | "dataObject"
+        | "dataObjectReference"
+        | "dataStoreReference"
+            if release >= Release::V8_8 && node.attribute("id").is_none() =>
+        {
+            "Element id must be present and not empty."
+        }
+        _ if !is_handler => return None,
+        _ if has("incoming") => "A compensation handler should have no incoming sequence flows",
+        _ if has("outgoing") => "A compensation handler should have no outgoing sequence flows",
+        _ if scope.children().any(is_attached) => {
+            "A compensation handler should have no boundary events"
+        }
+        _ => return None,
+    })
+}
+
+/// Checks the `incoming` and `outgoing` children, by which Camunda finds the flows of a node.
+fn listed_flows(node: Node<'_, '_>, flows: &HashSet<&str>, is_exact: bool) -> Option<String> {
+    match node.bpmn()? {
+        "incoming" | "outgoing" => {
+            let id = node.text().unwrap_or("").trim();
+            (!flows.contains(id)).then(|| format!("The sequence flow '{id}' does not exist"))
+        }
+        "eventBasedGateway" if is_exact && node.bpmn_children("outgoing").count() < 2 => Some(
+            "Event-based gateway must have at least 2 outgoing sequence flows. Each needs an \
+             'outgoing' child element."
+                .to_owned(),
+        ),
+        _ => None,
+    }
+}
+
+/// A message that is used needs a name. One that only starts processes must start a single one.
+fn messages(root: Node<'_, '_>, findings: &mut Findings) {
+    let (mut starting, mut others) = (Vec::new(), HashSet::new());
     for node in root.bpmn_children("process").flat_map(|process| process.descendants()) {
         let Some(message) = node.attribute("messageRef") else { continue };
         let mut around = node.ancestors().skip(1).map(|ancestor| ancestor.bpmn());
         match (around.next().flatten(), around.next().flatten()) {
             (Some("startEvent"), Some("process")) => starting.push(message),
-            _ => others.push(message),
+            _ => drop(others.insert(message)),
+        }
+    }
+    for message in root.bpmn_children("message") {
+        if others.contains(message.label()) && message.filled("name").is_none() {
+            findings.add(message.label(), "Name must be present and not empty");
         }
     }
     for message in duplicates(starting).into_iter().filter(|message| !others.contains(message)) {
         findings.add(message, "A message cannot be referred by more than one start event");
+    }
+}
+
+/// Link names must be unique in the whole process, although a link stays within its scope.
+fn distinct_links(process: Node<'_, '_>, findings: &mut Findings) {
+    let events = process.descendants().filter(|it| it.bpmn() == Some("intermediateCatchEvent"));
+    let links = events.flat_map(|event| event.bpmn_children("linkEventDefinition"));
+    let names = links.filter_map(|link| link.filled("name")).collect();
+    unique_names(names, "intermediate catch link", process.label(), findings);
+}
+
+fn distinct_events(process: &Process, findings: &mut Findings) {
+    let root = process.element(ElementIndex::PROCESS);
+    let names = triggers(process, &root.starts).filter_map(message_name).collect();
+    unique_names(names, "message", &process.id, findings);
+    unique_conditions(process, &root.starts, &process.id, findings);
+    unique_conditions(process, &root.event_sub_processes, &process.id, findings);
+    for element in &process.elements {
+        if matches!(element.kind, ElementKind::EventBasedGateway) {
+            let events = element.outgoing.iter().map(|flow| process.flow(*flow).target);
+            unique_conditions(process, &events.collect::<Vec<_>>(), &element.id, findings);
+        }
     }
 }
 
@@ -67,140 +194,14 @@ fn unique_conditions(
     }
 }
 
-fn count(element: Node<'_, '_>, name: &str) -> usize {
-    element.extensions().filter(|extension| extension.tag_name().name() == name).count()
-}
-
-/// Rejects the extensions that an element of this type may have only once.
-fn repeated_extensions(element: Node<'_, '_>, tag: &str, findings: &mut Findings) {
-    let own: &[&str] = match tag {
-        "process" => &["versionTag"],
-        "serviceTask" | "sendTask" => &["taskHeaders"],
-        "userTask" => &[
-            "userTask",
-            "assignmentDefinition",
-            "formDefinition",
-            "taskHeaders",
-            "taskSchedule",
-            "priorityDefinition",
-            "taskListeners",
-        ],
-        "businessRuleTask" => &["taskHeaders", "calledDecision"],
-        "scriptTask" => &["taskHeaders", "script"],
-        "endEvent" | "intermediateThrowEvent" => &["taskDefinition"],
-        "callActivity" => &["calledElement"],
-        "multiInstanceLoopCharacteristics" => &["loopCharacteristics"],
-        _ => &[],
-    };
-    let all = own.iter().chain(&["ioMapping", "executionListeners"]);
-    for name in all.filter(|name| count(element, name) > 1) {
-        let message = format!(
-            "Must have exactly one 'zeebe:{name}' extension element when exists. Please check \
-             process definition XML and retain only one extension element."
-        );
-        findings.add(&element.path(), message);
-    }
-}
-
-fn check_element(element: Node<'_, '_>, tag: &str, findings: &mut Findings) {
-    let is = |definition| element.bpmn_children(definition).next().is_some();
-    let has = |name| count(element, name) > 0;
-    let holder = element.extensions().find(|it| it.tag_name().name() == "executionListeners");
-    let listeners = || holder.iter().flat_map(|it| it.zeebe_children("executionListener"));
-    let listens = |event| listeners().any(|it| it.attribute("eventType") == Some(event));
-    let message = match tag {
-        "endEvent" if is("errorEventDefinition") && listens("end") => {
-            "Execution listeners of type 'end' are not supported by [error] end events"
-        }
-        "boundaryEvent" if is("compensateEventDefinition") && listeners().next().is_some() => {
-            "Execution listeners of type 'start' and 'end' are not supported by [compensation] \
-             boundary events"
-        }
-        "sequenceFlow" if listeners().next().is_some() => {
-            "Execution listeners are not supported for the 'sequenceFlow' element."
-        }
-        "businessRuleTask" if has("calledDecision") && has("taskDefinition") => {
-            "Must have either one 'zeebe:calledDecision' or one 'zeebe:taskDefinition' extension \
-             element"
-        }
-        "adHocSubProcess"
-            if has("taskDefinition")
-                && element.attribute("cancelRemainingInstances") == Some("false") =>
+/// Camunda 8.6.0 rejects a boundary event that leads nowhere. Later patches and releases accept it.
+fn loose_boundaries(process: &Process, findings: &mut Findings) {
+    for element in process.elements.iter().filter(|element| element.outgoing.is_empty()) {
+        if let ElementKind::BoundaryEvent(boundary) = &element.kind
+            && !matches!(boundary.trigger, Trigger::Compensation(_))
         {
-            "Must not define cancelRemainingInstances in combination with zeebe:taskDefinition."
+            let message = "Must have at least one outgoing sequence flow or association";
+            findings.add(&element.id, message);
         }
-        _ => return,
-    };
-    findings.add(element.label(), message);
-}
-
-fn check_extension(element: Node<'_, '_>, extension: Node<'_, '_>, report: &mut dyn FnMut(String)) {
-    let fixed = |name| extension.filled(name).filter(|text| !text.trim_start().starts_with('='));
-    let name = extension.tag_name().name();
-    if matches!(name, "calledElement" | "calledDecision" | "formDefinition")
-        && extension.filled("versionTag").is_some()
-        && extension.attribute("bindingType") != Some("versionTag")
-    {
-        report("Attribute 'versionTag' may only be used if 'bindingType' is 'versionTag'".into());
-    }
-    match name {
-        "taskListeners" => {
-            let is_empty = extension.zeebe_children("taskListener").next().is_none();
-            if !is_empty && count(element, "userTask") == 0 {
-                report("Task listeners are only allowed on Camunda user tasks.".into());
-            }
-        }
-        "priorityDefinition" => {
-            let is_valid = |text: &&str| text.trim().parse().is_ok_and(|it: u8| it <= 100);
-            if let Some(text) = fixed("priority").filter(|text| !is_valid(text)) {
-                report(format!("Priority must be a number between 0 and 100, but was '{text}'."));
-            }
-        }
-        "taskSchedule" => {
-            let dates = ["dueDate", "followUpDate"].into_iter().filter_map(fixed);
-            for text in dates.filter(|text| parse_due_date(&Value::string(text)).is_err()) {
-                report(format!("Expected a date and time in ISO 8601, but found '{text}'."));
-            }
-        }
-        "calledDecision" => check_syntax(extension, "versionTag", report),
-        "calledElement" => {
-            check_syntax(extension, "businessId", report);
-            if fixed("businessId").is_some_and(|id| id.chars().count() > BUSINESS_ID_CHARS_MAX) {
-                report(format!("The business id exceeds {BUSINESS_ID_CHARS_MAX} characters."));
-            }
-        }
-        "conditionalFilter" => {
-            let events =
-                extension.filled("variableEvents").into_iter().flat_map(|it| it.split(','));
-            for event in events.map(str::trim).filter(|it| !matches!(*it, "create" | "update")) {
-                report(format!(
-                    "Variable event '{event}' is not valid. Must be one of: create, update or a \
-                     comma-separated list of both."
-                ));
-            }
-        }
-        "linkedResources" => {
-            extension.zeebe_children("linkedResource").for_each(|link| check_link(link, report));
-        }
-        _ => {}
-    }
-}
-
-fn check_link(link: Node<'_, '_>, report: &mut dyn FnMut(String)) {
-    let binding = link.filled("bindingType");
-    if !matches!(binding, None | Some("latest" | "deployment" | "versionTag")) {
-        report("Attribute 'bindingType' must be one of: latest, deployment, versionTag".into());
-    }
-    let tag = (binding == Some("versionTag")).then_some("versionTag");
-    let required = ["resourceId", "resourceType"].into_iter().chain(tag);
-    for name in required.filter(|name| link.filled(name).is_none()) {
-        report(format!("Attribute '{name}' must be present and not empty"));
-    }
-    check_syntax(link, "resourceId", report);
-}
-
-fn check_syntax(extension: Node<'_, '_>, attribute: &str, report: &mut dyn FnMut(String)) {
-    if let Some(Err(error)) = extension.filled(attribute).map(Expression::parse) {
-        report(format!("Failed to parse the expression of attribute '{attribute}': {error}"));
     }
 }

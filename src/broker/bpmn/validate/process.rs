@@ -187,10 +187,6 @@ fn check_boundary(
     }
     match &boundary.trigger {
         Trigger::Compensation(handler) => check_handler(process.element(*handler), findings),
-        _ if event.outgoing.is_empty() => {
-            let text = "Must have at least one outgoing sequence flow or association";
-            findings.add(&event.id, text);
-        }
         Trigger::Escalation(_)
             if !matches!(
                 activity.bpmn_element_type(),

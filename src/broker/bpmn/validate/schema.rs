@@ -1,259 +1,148 @@
-//! The commonly violated rules of the BPMN XML schema: order of children, stray text, attributes
-//! and ids.
+//! The structure that BPMN 2.0 prescribes, in the notation of [`beegate_xml::Schema`].
 //!
-//! Like a Camunda broker, this stops at the first error.
+//! Choreographies, conversations and other parts that no process uses are left open. The parser
+//! checks the ends of sequence flows and default flows, because it can name the element.
 
-use std::collections::HashSet;
+use std::sync::LazyLock;
 
-use roxmltree::{Document, Node};
+use beegate_xml::{Schema, XmlError};
+use roxmltree::Document;
 
 use crate::error::BpmnError;
-use crate::xml::{BPMN, NodeExt};
-
-/// Attributes that some BPMN element may have.
-const ATTRIBUTES: &[&str] = &[
-    "activityRef",
-    "associationDirection",
-    "attachedToRef",
-    "behavior",
-    "calledChoreographyRef",
-    "calledCollaborationRef",
-    "calledElement",
-    "cancelActivity",
-    "cancelRemainingInstances",
-    "capacity",
-    "categoryValueRef",
-    "completionQuantity",
-    "correlationKeyRef",
-    "correlationPropertyRef",
-    "dataObjectRef",
-    "dataStoreRef",
-    "default",
-    "definition",
-    "definitionalCollaborationRef",
-    "direction",
-    "errorCode",
-    "errorRef",
-    "escalationCode",
-    "escalationRef",
-    "evaluatesToTypeRef",
-    "eventGatewayType",
-    "exporter",
-    "exporterVersion",
-    "expressionLanguage",
-    "gatewayDirection",
-    "id",
-    "implementation",
-    "implementationRef",
-    "importType",
-    "initiatingParticipantRef",
-    "innerConversationNodeRef",
-    "innerMessageFlowRef",
-    "inputDataRef",
-    "instantiate",
-    "isClosed",
-    "isCollection",
-    "isExecutable",
-    "isForCompensation",
-    "isImmediate",
-    "isInterrupting",
-    "isRequired",
-    "isSequential",
-    "isUnlimited",
-    "itemKind",
-    "itemRef",
-    "itemSubjectRef",
-    "language",
-    "location",
-    "loopMaximum",
-    "loopType",
-    "maximum",
-    "messageRef",
-    "method",
-    "minimum",
-    "mustUnderstand",
-    "name",
-    "namespace",
-    "noneBehaviorEventRef",
-    "oneBehaviorEventRef",
-    "operationRef",
-    "ordering",
-    "outerConversationNodeRef",
-    "outerMessageFlowRef",
-    "outputDataRef",
-    "parallelMultiple",
-    "parameterRef",
-    "partitionElementRef",
-    "processRef",
-    "processType",
-    "scriptFormat",
-    "scriptLanguage",
-    "signalRef",
-    "sourceRef",
-    "startQuantity",
-    "structureRef",
-    "targetNamespace",
-    "targetRef",
-    "testBefore",
-    "textFormat",
-    "triggeredByEvent",
-    "type",
-    "typeLanguage",
-    "value",
-    "waitForCompletion",
-];
-
-/// The boolean attributes.
-const BOOLEANS: &[&str] = &[
-    "cancelActivity",
-    "instantiate",
-    "isClosed",
-    "isCollection",
-    "isExecutable",
-    "isForCompensation",
-    "isImmediate",
-    "isInterrupting",
-    "isSequential",
-    "parallelMultiple",
-    "triggeredByEvent",
-    "waitForCompletion",
-];
 
 /// Validates a document.
 pub(crate) fn document(document: &Document<'_>) -> Result<(), BpmnError> {
-    let mut ids = HashSet::new();
-    for node in document.descendants().filter(Node::is_element) {
-        let found = if node.bpmn().is_some() { first_error(node) } else { None };
-        let repeated = node.attribute("id").filter(|id| has_ids(node) && !ids.insert(*id));
-        let repeated = repeated.map(|id| {
-            (node, format!("cvc-id.2: There are multiple occurrences of ID value '{id}'."))
-        });
-        if let Some((node, message)) = found.or(repeated) {
-            // Stray text is reported at the end of its element.
-            let at = if message.contains("element-only") {
-                node.range().end
-            } else {
-                node.range().start
-            };
-            let line = document.text_pos_at(at).row;
-            return Err(BpmnError::Schema { line, message });
-        }
-    }
-    Ok(())
+    static SCHEMA: LazyLock<Schema> = LazyLock::new(|| Schema::new("www.omg.org/spec/", TABLE));
+    SCHEMA
+        .validate(document)
+        .map_err(|XmlError { line, message }| BpmnError::Schema { line, message })
 }
 
-/// The `id` attributes of extension elements need not be unique.
-fn has_ids(node: Node<'_, '_>) -> bool {
-    node.tag_name().namespace().is_some_and(|namespace| namespace.contains("/BPMN/"))
-}
+const TABLE: &str = "
+definitions: @id=ID @name @targetNamespace @expressionLanguage @typeLanguage @exporter
+  @exporterVersion import* extension* root* BPMNDiagram* relationship*
+import: @namespace! @location! @importType!
+extension relationship correlationSubscription ioBinding complexBehaviorDefinition: #open
+documentation: @id=ID @textFormat #text #foreign
+extensionElements: #foreign
+text script: #text #foreign
+incoming outgoing categoryValueRef eventDefinitionRef operationRef source target: #text
+supports supportedInterfaceRef loopDataInputRef loopDataOutputRef: #text
+interfaceRef endPointRef choreographyRef: #text
+flowNodeRef sourceRef targetRef: #IDREF
 
-fn first_error<'a, 'i>(node: Node<'a, 'i>) -> Option<(Node<'a, 'i>, String)> {
-    for attribute in node.attributes().filter(|attribute| attribute.namespace().is_none()) {
-        let (name, value) = (attribute.name(), attribute.value());
-        if !ATTRIBUTES.contains(&name) {
-            let tag = tag(node);
-            let text = format!(
-                "cvc-complex-type.3.2.2: Attribute '{name}' is not allowed to appear in element '{tag}'."
-            );
-            return Some((node, text));
-        }
-        let kind = if name == "id" && !is_name(value) {
-            "NCName"
-        } else if BOOLEANS.contains(&name) && !matches!(value.trim(), "true" | "false" | "1" | "0")
-        {
-            "boolean"
-        } else {
-            continue;
-        };
-        let text =
-            format!("cvc-datatype-valid.1.2.1: '{value}' is not a valid value for '{kind}'.");
-        return Some((node, text));
-    }
-    let is_text = |child: &Node<'_, '_>| {
-        child.is_text() && child.text().is_some_and(|text| !text.trim().is_empty())
-    };
-    if !allows_text(node) && node.children().any(|child| is_text(&child)) {
-        let tag = tag(node);
-        let text = format!(
-            "cvc-complex-type.2.3: Element '{tag}' cannot have character [children], because the type's content type is element-only."
-        );
-        return Some((node, text));
-    }
-    let in_process = node.bpmn() == Some("process");
-    let mut last = 0;
-    for child in node.children() {
-        let Some(rank) = child.bpmn().and_then(|name| rank(name, in_process)) else { continue };
-        if rank < last {
-            let name = child.tag_name().name();
-            let text = format!(
-                "cvc-complex-type.2.4.a: Invalid content was found starting with element '{{\"{BPMN}\":{name}}}'."
-            );
-            return Some((child, text));
-        }
-        last = rank;
-    }
-    None
-}
+-base: @id=ID documentation* extensionElements?
+auditing monitoring rendering partitionElement < base:
+-expression < base: @language @evaluatesToTypeRef #text
+condition conditionExpression completionCondition activationCondition < expression:
+timeDate timeDuration timeCycle loopCondition loopCardinality < expression:
+transformation from to < expression:
 
-/// The name with the prefix that the document uses.
-fn tag(node: Node<'_, '_>) -> String {
-    let name = node.tag_name().name();
-    match node.lookup_prefix(BPMN).filter(|prefix| !prefix.is_empty()) {
-        Some(prefix) => format!("{prefix}:{name}"),
-        None => name.to_owned(),
-    }
-}
+-root < base:
+choreography correlationProperty endPoint interface partnerEntity partnerRole resource < root: #open
+globalTask globalBusinessRuleTask globalManualTask globalScriptTask globalUserTask < root: #open
+globalConversation globalChoreographyTask < root: #open
+message < root: @name @itemRef=QName
+signal < root: @name @structureRef=QName
+error < root: @name @errorCode @structureRef=QName
+escalation < root: @name @escalationCode @structureRef=QName
+itemDefinition < root: @structureRef @isCollection=boolean @itemKind=Information,Physical
+dataStore < root: @name @capacity=integer @isUnlimited=boolean @itemSubjectRef=QName dataState?
+category < root: @name categoryValue*
+categoryValue < base: @value
+collaboration < root: @name @isClosed=boolean participant* messageFlow* artifact* conversation*
+  conversationAssociation* participantAssociation* messageFlowAssociation* correlationKey*
+  choreographyRef* conversationLink*
+conversation conversationAssociation participantAssociation messageFlowAssociation: #open
+correlationKey conversationLink participantMultiplicity: #open
+callConversation subConversation < conversation:
+participant < base: @name @processRef=QName interfaceRef* endPointRef* participantMultiplicity?
+messageFlow < base: @name @sourceRef!=QName @targetRef!=QName @messageRef=QName
+process < root: @name @processType=None,Public,Private @isClosed=boolean @isExecutable=boolean
+  @definitionalCollaborationRef=QName supportedInterfaceRef* ioSpecification? ioBinding* auditing?
+  monitoring? property* laneSet* flowElement* artifact* resourceRole* correlationSubscription*
+  supports*
+laneSet childLaneSet < base: @name lane*
+lane < base: @name @partitionElementRef=QName partitionElement? flowNodeRef* childLaneSet?
+resourceRole inputSet outputSet: #open
+performer humanPerformer potentialOwner < resourceRole:
 
-fn is_name(text: &str) -> bool {
-    let mut letters = text.trim().chars();
-    letters.next().is_some_and(|first| first.is_alphabetic() || first == '_')
-        && letters.all(|c| c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | '\u{b7}'))
-}
+-artifact < base:
+association < artifact: @sourceRef!=QName @targetRef!=QName @associationDirection=None,One,Both
+group < artifact: @categoryValueRef=QName
+textAnnotation < artifact: @textFormat text?
 
-/// Whether the element may contain text.
-fn allows_text(node: Node<'_, '_>) -> bool {
-    let name = node.bpmn().unwrap_or_default();
-    let structured = ["Event", "Task", "Gateway", "Definition", "Characteristics"];
-    !(structured.iter().any(|end| name.ends_with(end))
-        || matches!(
-            name,
-            "definitions"
-                | "process"
-                | "extensionElements"
-                | "task"
-                | "subProcess"
-                | "callActivity"
-                | "sequenceFlow"
-                | "message"
-                | "error"
-                | "signal"
-                | "escalation"
-        ))
-}
+dataState < base: @name
+property < base: @name @itemSubjectRef=QName dataState?
+dataInput dataOutput inputDataItem outputDataItem < base: @name @itemSubjectRef=QName
+  @isCollection=boolean dataState?
+ioSpecification < base: dataInput* dataOutput* inputSet+ outputSet+
+dataInputAssociation dataOutputAssociation < base: sourceRef* targetRef transformation? assignment*
+assignment < base: from to
 
-/// The rank of a child in the required order of siblings, or `None` if its position is not checked.
-fn rank(name: &str, in_process: bool) -> Option<u8> {
-    Some(match name {
-        "documentation" => 0,
-        "extensionElements" => 1,
-        "auditing" => 2,
-        "monitoring" => 3,
-        "incoming" => 4,
-        "outgoing" => 5,
-        "ioSpecification" if !in_process => 6,
-        "property" => 7,
-        "laneSet" => 20,
-        "textAnnotation" | "association" | "group" => 22,
-        "dataObject"
-        | "dataObjectReference"
-        | "dataStoreReference"
-        | "sequenceFlow"
-        | "task"
-        | "subProcess"
-        | "adHocSubProcess"
-        | "transaction"
-        | "callActivity" => 21,
-        _ if name.ends_with("Event") || name.ends_with("Task") || name.ends_with("Gateway") => 21,
-        _ => return None,
-    })
-}
+-flowElement < base: @name auditing? monitoring? categoryValueRef*
+dataObject < flowElement: @itemSubjectRef=QName @isCollection=boolean dataState?
+dataObjectReference < flowElement: @itemSubjectRef=QName @dataObjectRef=IDREF dataState?
+dataStoreReference < flowElement: @itemSubjectRef=QName @dataStoreRef=QName dataState?
+sequenceFlow < flowElement: @sourceRef! @targetRef! @isImmediate=boolean
+  conditionExpression?
+-flowNode < flowElement: incoming* outgoing*
+callChoreography choreographyTask subChoreography implicitThrowEvent < flowNode: #open
+
+-gateway < flowNode: @gatewayDirection=Unspecified,Converging,Diverging,Mixed
+parallelGateway < gateway:
+exclusiveGateway inclusiveGateway < gateway: @default
+complexGateway < gateway: @default=IDREF activationCondition?
+eventBasedGateway < gateway: @instantiate=boolean @eventGatewayType=Exclusive,Parallel
+
+-activity < flowNode: @isForCompensation=boolean @startQuantity=integer @completionQuantity=integer
+  @default=IDREF ioSpecification? property* dataInputAssociation* dataOutputAssociation*
+  resourceRole* loop?
+task manualTask < activity:
+businessRuleTask < activity: @implementation
+serviceTask < activity: @implementation @operationRef=QName
+sendTask < activity: @implementation @operationRef=QName @messageRef=QName
+receiveTask < activity: @implementation @operationRef=QName @messageRef=QName @instantiate=boolean
+scriptTask < activity: @scriptFormat script?
+userTask < activity: @implementation rendering*
+callActivity < activity: @calledElement
+subProcess < activity: @triggeredByEvent=boolean laneSet* flowElement* artifact*
+transaction < subProcess: @method
+adHocSubProcess < subProcess: @cancelRemainingInstances=boolean @ordering=Parallel,Sequential
+  completionCondition?
+-loop < base:
+standardLoopCharacteristics < loop: @testBefore=boolean @loopMaximum=integer loopCondition?
+multiInstanceLoopCharacteristics < loop: @isSequential=boolean @behavior=None,One,All,Complex
+  @oneBehaviorEventRef=QName @noneBehaviorEventRef=QName loopCardinality? loopDataInputRef?
+  loopDataOutputRef? inputDataItem? outputDataItem? complexBehaviorDefinition* completionCondition?
+
+-catchEvent < flowNode: @parallelMultiple=boolean property* dataOutput* dataOutputAssociation*
+  outputSet? eventDefinition* eventDefinitionRef*
+startEvent < catchEvent: @isInterrupting=boolean
+intermediateCatchEvent < catchEvent:
+boundaryEvent < catchEvent: @cancelActivity=boolean @attachedToRef!=QName
+endEvent intermediateThrowEvent < flowNode: property* dataInput* dataInputAssociation* inputSet?
+  eventDefinition* eventDefinitionRef*
+-eventDefinition < root:
+cancelEventDefinition terminateEventDefinition < eventDefinition:
+compensateEventDefinition < eventDefinition: @waitForCompletion=boolean @activityRef=QName
+conditionalEventDefinition < eventDefinition: condition
+errorEventDefinition < eventDefinition: @errorRef=QName
+escalationEventDefinition < eventDefinition: @escalationRef=QName
+linkEventDefinition < eventDefinition: @name! source* target?
+messageEventDefinition < eventDefinition: @messageRef=QName operationRef?
+signalEventDefinition < eventDefinition: @signalRef=QName
+timerEventDefinition < eventDefinition: timeDate? timeDuration? timeCycle?
+
+BPMNDiagram: @id=ID @name @documentation @resolution=double BPMNPlane BPMNLabelStyle*
+BPMNLabelStyle: #open
+BPMNPlane: @id=ID @bpmnElement=QName extension? drawn*
+-drawn: @id=ID @bpmnElement=QName extension?
+BPMNShape < drawn: @isHorizontal=boolean @isExpanded=boolean @isMarkerVisible=boolean
+  @isMessageVisible=boolean @participantBandKind @choreographyActivityShape=QName Bounds BPMNLabel?
+BPMNEdge < drawn: @sourceElement=QName @targetElement=QName @messageVisibleKind waypoint waypoint+
+  BPMNLabel?
+BPMNLabel: @id=ID @labelStyle=QName extension? Bounds?
+Bounds: @x!=double @y!=double @width!=double @height!=double
+waypoint: @x!=double @y!=double
+";

@@ -33,7 +33,7 @@ impl Run<'_> {
         for at in hits {
             let Some(rule) = table.rules.get(at) else { continue };
             let mut row = Vec::with_capacity(rule.outputs.len());
-            for expression in &rule.outputs {
+            for expression in rule.outputs.iter().take(table.outputs.len()) {
                 row.push(self.expression(expression, scope)?);
             }
             let output = |(output, value): (&Output, &Value)| EvaluatedOutput {

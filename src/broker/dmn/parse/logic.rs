@@ -89,8 +89,12 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         parse: impl Fn(&str) -> Result<T, FeelError>,
         otherwise: impl FnOnce() -> T,
     ) -> T {
+        // Camunda does not know the names: a space is a syntax error, and a dash subtracts.
         let parsed = match self.names().and_then(|names| names.quote(text)) {
-            // Camunda needs backticks around names with spaces.
+            Some((_, true)) if matches!(self.rules, Rules::Camunda(_)) => {
+                let what = "a name with a dash outside of backticks".to_owned();
+                Err(FeelError::Unsupported { what })
+            }
             _ if matches!(self.rules, Rules::Camunda(_)) => parse(text),
             Some((quoted, true)) => parse(&quoted).or_else(|_| parse(text)),
             Some((quoted, false)) => parse(text).or_else(|error| parse(&quoted).map_err(|_| error)),

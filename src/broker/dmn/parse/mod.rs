@@ -1,10 +1,12 @@
 //! Parsing of a DMN resource into the executable model. All errors are reported together.
 
+mod deployment;
 mod elements;
 mod files;
 mod logic;
 mod names;
 mod reader;
+mod schema;
 mod xml;
 
 use beegate_model::Release;
@@ -60,6 +62,9 @@ impl DecisionRequirements {
         if roots.iter().any(|root| root.tag_name().name() != "definitions") {
             return Err(DmnError::Xml("the root element must be definitions".to_owned()));
         }
+        if rules != Rules::Stored {
+            schema::validate(&documents[0])?;
+        }
         let files = File::all(&roots);
         let elements = Elements::of(&files);
         if elements.all.len() > MAX_ELEMENTS {
@@ -68,6 +73,12 @@ impl DecisionRequirements {
         }
         let mut reader = Reader::new(&files, &elements, rules);
         let decisions = reader.decisions();
+        let problems = match rules {
+            Rules::Stored => Vec::new(),
+            Rules::Extended => deployment::problems(roots[0], None),
+            Rules::Camunda(release) => deployment::problems(roots[0], Some(release)),
+        };
+        problems.into_iter().for_each(|problem| reader.error(problem));
         if !reader.errors.is_empty() {
             return Err(DmnError::Invalid(reader.errors.join("\n")));
         }

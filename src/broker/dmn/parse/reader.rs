@@ -52,8 +52,9 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
     }
 
     pub fn error(&mut self, message: impl Into<String>) {
-        if self.errors.len() < MAX_ERRORS {
-            self.errors.push(message.into());
+        let message = message.into();
+        if self.errors.len() < MAX_ERRORS && !self.errors.contains(&message) {
+            self.errors.push(message);
         }
     }
 

@@ -36,11 +36,10 @@ fn table(attributes: &str, outputs: &str, rules: &[&[&str]]) -> String {
     let escape = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;");
     let rule = |(at, cells): (usize, &&[&str])| {
         let (test, values) = cells.split_first().expect("a test");
-        let value = |value: &&str| {
-            format!("<outputEntry id=\"o\"><text>{}</text></outputEntry>", escape(value))
-        };
+        let value =
+            |value: &&str| format!("<outputEntry><text>{}</text></outputEntry>", escape(value));
         format!(
-            "<rule id=\"r{}\"><inputEntry id=\"t\"><text>{}</text></inputEntry>{}</rule>",
+            "<rule id=\"r{}\"><inputEntry><text>{}</text></inputEntry>{}</rule>",
             at + 1,
             escape(test),
             values.iter().map(value).collect::<String>()
@@ -377,4 +376,39 @@ fn deep_and_wide_graphs_fail_at_the_limits() {
         .chain([decision("n40", &[], &literal("1")), decision("d", &["n0"], &literal("1"))])
         .collect();
     assert!(result(&parse(&doubling), "{}").is_err());
+}
+
+#[test]
+fn extensions_need_a_broker_without_a_version() {
+    let literal = |text| format!("<literalExpression><text>{text}</text></literalExpression>");
+    let filter =
+        format!("<filter><in>{}</in><match>{}</match></filter>", literal("[1]"), literal("true"));
+    let named = |name| {
+        let first = format!(r#"<variable name="{name}"/>{}"#, literal("1"));
+        let entries = [first, literal(name)].map(|it| format!("<contextEntry>{it}</contextEntry>"));
+        format!("<context>{}</context>", entries.concat())
+    };
+    for logic in [filter, literal("1e3"), named("a b"), named("a-b")] {
+        let xml = definitions(&format!(r#"<decision id="d" name="D">{logic}</decision>"#));
+        let parse = |release| DecisionRequirements::parse_as(xml.as_bytes(), &[], release);
+        assert!(parse(None).is_ok(), "{logic}");
+        assert!(parse(Some(beegate_model::Release::V8_10)).is_err(), "{logic}");
+    }
+}
+
+#[test]
+fn files_that_break_the_rules_for_deployments_still_load() {
+    let logic = "<literalExpression><text>1</text></literalExpression>";
+    let missing =
+        r##"<informationRequirement><requiredDecision href="#e"/></informationRequirement>"##;
+    for (decision, expected) in [
+        (format!(r#"<decision id="d">{logic}</decision>"#), "Attribute 'name' must appear"),
+        (format!(r#"<decision id="g" name="D">{logic}</decision>"#), "occurrences of ID value 'g'"),
+        (format!(r#"<decision id="d" name="D">{missing}{logic}</decision>"#), "for id e"),
+    ] {
+        let xml = definitions(&decision);
+        let error = DecisionRequirements::parse(xml.as_bytes(), &[]).expect_err(expected);
+        assert!(error.to_string().contains(expected), "{error}");
+        assert!(DecisionRequirements::load(xml.as_bytes(), &[]).is_ok(), "{decision}");
+    }
 }

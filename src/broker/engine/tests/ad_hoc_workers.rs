@@ -111,7 +111,9 @@ fn running_elements_are_awaited_or_terminated() {
 #[test]
 fn event_sub_processes_renew_the_job_or_interrupt() {
     for interrupting in [false, true] {
-        let mut cluster = Cluster::new(1);
+        // Later releases reject an interrupting one at deployment.
+        let release = interrupting.then_some(beegate_model::Release::V8_7);
+        let mut cluster = Cluster::configured(1, |config| config.release = release);
         let body = [end("over"), flows("esp-start>over")].concat();
         let watcher = event_sub_process("esp", interrupting, &on_signal("news"), &body);
         let model = model(DRIVEN, &watcher)

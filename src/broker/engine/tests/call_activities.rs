@@ -160,7 +160,8 @@ fn a_called_process_is_cancelled_with_its_caller_only() {
 fn a_recursive_process_reaches_the_depth_limit() {
     let mut cluster =
         Cluster::configured(1, |config: &mut EngineConfig| config.max_call_depth = 400);
-    let called = r#"<zeebe:calledElement processId="parent"/>"#;
+    // With a static id, the deployment would be rejected as a loop.
+    let called = r#"<zeebe:calledElement processId='="parent"'/>"#;
     cluster.deploy(&caller(called, ""));
     let parent = cluster.create(1, "parent", json!({}));
     assert_eq!(cluster.running(), 400);

@@ -1,0 +1,126 @@
+//! The rules of each Camunda release. `cargo xtask differential` compares most of them with
+//! Camunda's validator; these tests also cover the rules that only its broker has.
+
+use beegate_model::Release;
+
+use crate::{load, parse_as};
+
+const RELEASES: [Release; 5] =
+    [Release::V8_6, Release::V8_7, Release::V8_8, Release::V8_9, Release::V8_10];
+
+fn model(body: &str) -> String {
+    format!(
+        r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="t"
+            xmlns:z="http://camunda.org/schema/zeebe/1.0">
+        <process id="p" isExecutable="true"><startEvent id="s"/>{body}</process></definitions>"#
+    )
+}
+
+fn task(tag: &str, extensions: &str) -> String {
+    format!(r#"<{tag} id="t"><extensionElements>{extensions}</extensionElements></{tag}>"#)
+}
+
+fn mapping(inner: &str) -> String {
+    task("userTask", &format!("<z:ioMapping>{inner}</z:ioMapping>"))
+}
+
+fn flows(pairs: &[(&str, &str)]) -> String {
+    let flow = |(from, to): &(&str, &str)| {
+        format!(r#"<sequenceFlow id="{from}_{to}" sourceRef="{from}" targetRef="{to}"/>"#)
+    };
+    pairs.iter().map(flow).collect()
+}
+
+/// The reason for the rejection. The model must load as a stored definition in any case.
+fn rejection(body: &str, release: Option<Release>) -> Option<String> {
+    let xml = model(body);
+    load(xml.as_bytes()).unwrap_or_else(|error| panic!("{body} does not load: {error}"));
+    parse_as(xml.as_bytes(), release).err().map(|error| error.to_string())
+}
+
+#[test]
+fn features_need_their_release() {
+    let task_listener = r#"<z:userTask/><z:taskListeners>
+        <z:taskListener eventType="creating" type="l"/></z:taskListeners>"#;
+    let before_all = r#"<userTask id="t"><extensionElements><z:executionListeners>
+        <z:executionListener eventType="beforeAll" type="l"/></z:executionListeners>
+        </extensionElements><multiInstanceLoopCharacteristics><extensionElements>
+        <z:loopCharacteristics inputCollection="=a"/></extensionElements>
+        </multiInstanceLoopCharacteristics></userTask>"#;
+    let conditional = r#"<intermediateCatchEvent id="c"><conditionalEventDefinition>
+        <condition>=a</condition></conditionalEventDefinition></intermediateCatchEvent>"#;
+    for (body, since) in [
+        (r#"<adHocSubProcess id="a"><task id="t"/></adHocSubProcess>"#, Release::V8_7),
+        (&task("userTask", task_listener), Release::V8_8),
+        (&mapping(r#"<z:input target="a"/>"#), Release::V8_8),
+        (conditional, Release::V8_9),
+        (before_all, Release::V8_10),
+    ] {
+        assert_eq!(rejection(body, None), None);
+        for release in RELEASES {
+            let found = rejection(body, Some(release));
+            assert_eq!(found.is_none(), release >= since, "{release}: {body}: {found:?}");
+        }
+    }
+}
+
+#[test]
+fn feel_extensions_need_a_broker_without_a_version() {
+    for body in [
+        mapping(r#"<z:input source="=1e3" target="a"/>"#),
+        task("serviceTask", r#"<z:taskDefinition type="=[1..5].start"/>"#),
+        task("callActivity", r#"<z:calledElement processId="c" businessId="=1e3"/>"#),
+    ] {
+        assert_eq!(rejection(&body, None), None);
+        for release in RELEASES {
+            let found = rejection(&body, Some(release)).unwrap_or_default();
+            assert!(found.contains("Camunda does not accept"), "{body}: {found}");
+        }
+    }
+}
+
+#[test]
+fn the_rules_of_the_broker_apply_to_all_releases() {
+    let headers = |keys: [&str; 2]| {
+        let headers = keys.map(|key| format!(r#"<z:header key="{key}" value="v"/>"#)).concat();
+        task("userTask", &format!("<z:taskHeaders>{headers}</z:taskHeaders>"))
+    };
+    for (body, expected) in [
+        (mapping(r#"<z:output source="a" target="b"/>"#), "found static value 'a'"),
+        (mapping(r#"<z:output target="b"/>"#), "'source' must be present"),
+        (mapping(r#"<z:input source="=a" target="order-id"/>"#), "doesn't match the pattern"),
+        (mapping(r#"<z:input source="=a" target="if"/>"#), "one of the reserved words"),
+        (task("scriptTask", r#"<z:script expression="1" resultVariable="r"/>"#), "static value"),
+        (task("userTask", r#"<z:assignmentDefinition candidateUsers="a,,b"/>"#), "comma-separated"),
+        (headers(["a", "a"]), "duplicate entries for key 'a'"),
+        (headers(["a", "io.camunda.zeebe:a"]), "reserved for internal use"),
+    ] {
+        for release in RELEASES.map(Some).into_iter().chain([None]) {
+            let found = rejection(&body, release).unwrap_or_default();
+            assert!(found.contains(expected), "{body}: {found}");
+        }
+    }
+}
+
+#[test]
+fn a_loop_must_wait_somewhere() {
+    let around = |node: &str| {
+        format!(
+            r#"<exclusiveGateway id="g"/>{node}{}"#,
+            flows(&[("s", "g"), ("g", "t"), ("t", "g")])
+        )
+    };
+    let inside = format!(r#"<startEvent id="i"/><manualTask id="m"/>{}"#, flows(&[("i", "m")]));
+    let calls = |id: &str| task("callActivity", &format!(r#"<z:calledElement processId="{id}"/>"#));
+    for (body, cycle) in [
+        (around(r#"<task id="t"/>"#), "t > g > t"),
+        (around(&format!(r#"<subProcess id="t">{inside}</subProcess>"#)), "m > g > t > i > m"),
+        (calls("p") + &flows(&[("s", "t")]), "t > s > t"),
+    ] {
+        let found = rejection(&body, None).unwrap_or_default();
+        assert!(found.contains(&format!("straight-through processing loop: {cycle}")), "{found}");
+    }
+    for node in [r#"<userTask id="t"/>"#, r#"<exclusiveGateway id="t"/>"#, &calls("other")] {
+        assert_eq!(rejection(&around(node), None), None);
+    }
+}
