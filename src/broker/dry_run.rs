@@ -1,5 +1,6 @@
 //! Validation of a deployment without a broker.
 
+use beegate_config::CamundaVersion;
 use beegate_engine::{
     Access, CommandInput, Engine, EngineConfig, Input, Output, RequestId, Response,
 };
@@ -10,7 +11,11 @@ use beegate_wire::record::{Binary, DeploymentRecord, DeploymentResource, Record}
 ///
 /// # Errors
 /// The reason why a broker would reject them.
-pub fn deploy(now: Millis, resources: Vec<(String, Vec<u8>)>) -> Result<(), String> {
+pub fn deploy(
+    now: Millis,
+    version: CamundaVersion,
+    resources: Vec<(String, Vec<u8>)>,
+) -> Result<(), String> {
     let resource = |(resource_name, content): (String, Vec<u8>)| DeploymentResource {
         resource_name,
         resource: Binary(content.into()),
@@ -28,7 +33,9 @@ pub fn deploy(now: Millis, resources: Vec<(String, Vec<u8>)>) -> Result<(), Stri
         access: Access::UNRESTRICTED,
         value: record.to_bytes(),
     };
-    let mut engine = Engine::new(EngineConfig::new(PartitionId::DEPLOYMENT, 1));
+    let config = EngineConfig::new(PartitionId::DEPLOYMENT, 1);
+    let mut engine =
+        Engine::new(EngineConfig { release: crate::version::release(version), ..config });
     let mut outputs = Vec::new();
     engine.handle(now, Input::Command(command), &mut outputs);
     let response = outputs.into_iter().find_map(|output| match output {

@@ -7,12 +7,13 @@ use std::process::ExitCode;
 use clap::Args;
 use serde_json::json;
 
+use super::dev::CAMUNDA_VERSIONS;
 use super::error::BAD_CONFIGURATION;
 use super::hints::file_hint;
 use super::models::{self, Model};
 use super::output::{print, print_json, warn};
 use beegate_broker::dry_run;
-use beegate_config::Loaded;
+use beegate_config::{CamundaVersion, Loaded, Loader};
 use beegate_runtime::clock::Clock;
 use beegate_tls as tls;
 
@@ -21,6 +22,10 @@ use beegate_tls as tls;
 pub struct CheckArguments {
     /// Processes, decisions and forms, or folders that contain them.
     pub(super) files: Vec<PathBuf>,
+
+    /// Checks models by the rules of this Camunda release.
+    #[arg(long, value_name = "VERSION", value_parser = CAMUNDA_VERSIONS)]
+    pub(super) camunda: Option<String>,
 
     /// Fails on warnings too.
     #[arg(long)]
@@ -53,7 +58,7 @@ pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
 }
 
 /// Prints the rejection, if any, with the line number of each element.
-pub(super) fn models(arguments: &CheckArguments) -> ExitCode {
+pub(super) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
     let hint = arguments.files.iter().find_map(|file| file_hint(&file.display().to_string()));
     let read = || models::load(&arguments.files).map_err(|error| error.to_string());
     let models = match hint.map_or_else(read, Err) {
@@ -64,7 +69,8 @@ pub(super) fn models(arguments: &CheckArguments) -> ExitCode {
         }
     };
     let resources = models.iter().map(|model| (model.name.clone(), model.content.to_vec()));
-    let rejection = dry_run(Clock::system().now(), resources.collect()).err();
+    let version = version(arguments, loader);
+    let rejection = dry_run(Clock::system().now(), version, resources.collect()).err();
     let rejection = rejection.map(|reason| models::locate(&reason, &models));
     if arguments.json {
         let files: Vec<String> = models.iter().map(Model::file).collect();
@@ -73,4 +79,16 @@ pub(super) fn models(arguments: &CheckArguments) -> ExitCode {
         print(rejection.as_deref().unwrap_or("can be deployed"));
     }
     if rejection.is_none() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// The release to check against. Models can be checked even if the configuration is invalid.
+fn version(arguments: &CheckArguments, loader: &Loader) -> CamundaVersion {
+    match loader.load() {
+        Ok(loaded) => loaded.config.broker.camunda_version,
+        Err(error) => {
+            warn(format!("warning: ignoring the configuration: {error}"));
+            let named = serde_json::from_value(json!(arguments.camunda));
+            named.unwrap_or(CamundaVersion::Unset)
+        }
+    }
 }

@@ -151,7 +151,7 @@ impl Task {
     pub fn run(&self, loader: &Loader) -> Option<ExitCode> {
         Some(match self {
             Self::Run(it) => Client::run(&it.gateway, loader, async |c| run::run(it, c).await),
-            Self::Check(it) if !it.files.is_empty() => check::models(it),
+            Self::Check(it) if !it.files.is_empty() => check::models(it, loader),
             Self::Deploy(it) => {
                 Client::run(&it.gateway, loader, async |c| deploy::run(it, c).await)
             }
@@ -222,7 +222,13 @@ impl Arguments {
     /// Loads the configuration that these arguments describe.
     #[must_use]
     pub fn loader(&self) -> Loader {
+        let camunda = match &self.task {
+            Some(Task::Dev(dev)) => dev.camunda.clone(),
+            Some(Task::Check(check)) => check.camunda.clone(),
+            _ => None,
+        };
         let short = [
+            ("broker.camunda_version", camunda),
             ("broker.data", self.data.clone()),
             ("broker.seed", self.dev().and_then(|dev| dev.seed.clone()).or(self.seed.clone())),
             ("port_offset", self.port_offset.map(|offset| offset.to_string())),

@@ -11,7 +11,9 @@ use super::output::{json_line, printable};
 use beegate_config::{Config, Loaded, Preset};
 
 /// What differs from the defaults of plain `beegate`. The file and the environment override it.
-const DEFAULTS: [(&str, &str); 5] = [
+const DEFAULTS: [(&str, &str); 6] = [
+    // A model that deploys here must deploy in production, so our extensions are off.
+    ("broker.camunda_version", "8.10"),
     // What every client expects from 8.7 on.
     ("rest.keys", "string"),
     ("log.level", "warn"),
@@ -20,6 +22,9 @@ const DEFAULTS: [(&str, &str); 5] = [
     ("limits.max_queue_time", "0s"),
     ("drain.timeout", "2s"),
 ];
+
+/// The values of `--camunda`.
+pub(super) const CAMUNDA_VERSIONS: [&str; 5] = ["8.6", "8.7", "8.8", "8.9", "8.10"];
 
 /// Arguments of `beegate dev`.
 #[derive(Args, Debug)]
@@ -31,6 +36,10 @@ pub struct DevArguments {
     /// Processes and instances to load at startup; short for `--set broker.seed=PATH`.
     #[arg(long, value_name = "FILE|FOLDER")]
     pub(super) seed: Option<String>,
+
+    /// The Camunda release to behave like; short for `--set broker.camunda_version=VERSION`.
+    #[arg(long, value_name = "VERSION", value_parser = CAMUNDA_VERSIONS)]
+    pub(super) camunda: Option<String>,
 
     /// Deploys the models in this folder, and again whenever they change. Can be repeated.
     #[arg(long, value_name = "FOLDER")]

@@ -2,6 +2,7 @@
 
 mod actors;
 mod aliases;
+mod camunda_versions;
 mod commands;
 mod defaults;
 mod dev;

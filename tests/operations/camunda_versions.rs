@@ -1,0 +1,75 @@
+//! `--camunda` and `broker.camunda_version`.
+
+use serde_json::Value;
+
+use crate::dev_process::{Dev, Folder, model, script};
+use crate::process::{beegate, run};
+
+/// A model that needs 8.8.
+fn with_task_listener() -> String {
+    let listeners = r#"<zeebe:userTask/><zeebe:taskListeners>
+        <zeebe:taskListener eventType="creating" type="l"/></zeebe:taskListeners>"#;
+    model("listens", "userTask", listeners)
+}
+
+async fn announced(dev: &Dev) -> Value {
+    let topology = reqwest::get(format!("{}/v2/topology", dev.address("rest"))).await;
+    let topology: Value = topology.expect("a response").json().await.expect("JSON");
+    topology["brokers"][0]["version"].clone()
+}
+
+#[test]
+fn check_applies_the_rules_of_the_chosen_release() {
+    let folder = Folder::new();
+    let listens = folder.write("listens.bpmn", &with_task_listener());
+    let extended = folder.write("extended.bpmn", &script("extended", "1e3"));
+    let broken = folder.write("broken.toml", "no configuration");
+    for (arguments, code, expected) in [
+        (vec!["--camunda", "8.7", &listens], 1, "need Camunda 8.8"),
+        (vec!["--set", "broker.camunda_version=8.7", &listens], 1, "need Camunda 8.8"),
+        (vec!["--config", &broken, "--camunda", "8.7", &listens], 1, "need Camunda 8.8"),
+        (vec!["--camunda", "8.8", &listens], 0, "can be deployed"),
+        (vec!["--camunda", "8.10", &extended], 1, "Camunda does not accept 'e3'"),
+        (vec![&extended], 0, "can be deployed"),
+        (vec!["--camunda", "8.5", &listens], 2, "8.6, 8.7, 8.8, 8.9, 8.10"),
+    ] {
+        let (found, out, err) = run(beegate().arg("check").args(&arguments));
+        assert_eq!(found, code, "{arguments:?}: {out}{err}");
+        assert!(format!("{out}{err}").contains(expected), "{arguments:?}: {out}{err}");
+    }
+}
+
+#[tokio::test]
+async fn dev_follows_the_newest_release_unless_another_is_chosen() {
+    let folder = Folder::new();
+    let extended = folder.write("extended.bpmn", &script("extended", "1e3"));
+    let blank = folder.write("blank.bpmn", &script("blank", "string([is blank(&quot;&quot;)])"));
+    for (arguments, version, deploys, result) in [
+        (&[][..], "8.10.0", false, "[true]"),
+        (&["--camunda", "8.6"], "8.6.0", false, "[null]"),
+        (&["--set", "broker.camunda_version="], "8.10.0", true, "[true]"),
+    ] {
+        let dev = Dev::start(arguments);
+        assert_eq!(announced(&dev).await, version);
+        let (code, out, err) = run(&mut dev.command(&format!("deploy {extended}")));
+        assert_eq!(code == 0, deploys, "{arguments:?}: {out}{err}");
+        let out = dev.ok(&format!("run {blank}"));
+        assert!(out.contains(result), "{arguments:?}: {out}");
+    }
+}
+
+#[test]
+fn stored_definitions_run_under_a_release_that_would_reject_them() {
+    let (folder, data) = (Folder::new(), Folder::new());
+    let extended = folder.write("extended.bpmn", &script("extended", "1e3 + 234"));
+    let start = |version: &str| {
+        let mut command = beegate();
+        for key in ["GRPC", "REST", "MONITORING", "ADMIN", "BROKER_COMMAND", "BROKER_INTERNAL"] {
+            command.env(format!("BEEGATE_{key}_PORT"), "0");
+        }
+        command.args(["dev", "--json", "--data", data.path()]);
+        Dev::of(command.args(["--set", &format!("broker.camunda_version={version}")]))
+    };
+    start("").ok(&format!("deploy {extended}"));
+    assert!(start("8.6").ok("start extended --wait").contains("1234"));
+}
