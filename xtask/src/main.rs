@@ -3,6 +3,7 @@
 mod advisories;
 mod checks;
 mod counts;
+mod differential;
 mod figures;
 mod forms;
 mod interop;
@@ -49,6 +50,8 @@ cargo xtask <command>
   peers [--short] [--version 8.8]
                             test gateways against members of 8.7 to 8.10 clusters; needs Java 21,
                             Maven, Python and Node
+  differential [--all]      compare models, expressions and decisions with the libraries of Camunda
+                            8.6 to 8.10; needs Java 21, Maven and Python
   cluster up [--brokers 3] [--partitions 3] [--ports 27000]
                             start a cluster of embedded brokers on loopback, one process each
   cluster lead PARTITION BROKER [--ports 27000]
@@ -84,6 +87,7 @@ fn main() -> ExitCode {
         ["forms", folder] => forms::run_suite(Some(folder)),
         ["page"] => page::run_tour(),
         ["peers", options @ ..] => peers::run(options),
+        ["differential", options @ ..] => differential::run(options),
         ["shipping"] => shipping::run_tour(),
         ["cluster", "up", options @ ..] => cluster::Shape::from_args(options).and_then(cluster::up),
         ["cluster", "lead", words @ ..] => cluster::lead(words),
