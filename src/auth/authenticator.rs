@@ -33,7 +33,7 @@ impl fmt::Debug for Authenticator {
 pub enum Access {
     /// beegate verified the credentials, and checks the caller's tenants itself.
     Local(Identity),
-    /// The cluster verified the credentials. Its brokers check tenants and permissions.
+    /// The cluster verified the credentials or knows the caller. Its brokers check tenants and permissions.
     Cluster(Identity, Lease),
     /// No mode is configured, and the cluster is not known to be secured.
     Anonymous(Lease),
@@ -41,6 +41,10 @@ pub enum Access {
 
 struct Shared {
     method: Method,
+    /// The embedded broker, if it decides on the tenants of callers that `method` verifies locally.
+    broker: Option<Arc<Cluster>>,
+    /// Whether callers log in as the embedded broker's stored users.
+    stored_users: bool,
     /// Whether a client certificate is enough for a call without an `authorization` header.
     accept_certificates: bool,
     multi_tenancy: bool,
@@ -103,8 +107,12 @@ impl Authenticator {
             AuthenticationMode::Basic => Method::Passwords(Passwords::start(settings)?),
             AuthenticationMode::Certificate => Method::Certificates,
         };
+        let stored_users = config.broker.callers.stored_users;
+        let asks_broker = config.enforces_authorizations() && !stored_users;
         let shared = Shared {
             method,
+            broker: asks_broker.then(|| Cluster::start(config)).transpose()?,
+            stored_users,
             accept_certificates: settings.accept_certificates,
             multi_tenancy: config.multi_tenancy.enabled,
             mapping,
@@ -156,6 +164,13 @@ impl Authenticator {
             Method::Tokens(tokens) => tokens.identify(authorization).await.map(Access::Local),
             Method::Passwords(passwords) => shared.user(passwords, authorization, peer).await,
         };
+        let decision = match (decision, &shared.broker) {
+            (Ok(Access::Local(identity)), Some(broker)) => {
+                let resolved = Lease::for_verified(broker, identity, peer).await;
+                resolved.map(|(identity, lease)| Access::Cluster(identity, lease))
+            }
+            (decision, _) => decision,
+        };
         shared.decisions.count(&decision);
         decision
     }
@@ -182,7 +197,7 @@ impl Authenticator {
     /// and a cluster sends no Basic challenge, so that browsers do not prompt for a password.
     #[must_use]
     pub fn challenge(&self) -> Option<&'static str> {
-        let basic = matches!(self.shared.method, Method::Passwords(_));
+        let basic = self.shared.stored_users || matches!(self.shared.method, Method::Passwords(_));
         basic.then_some("Basic realm=\"Zeebe\", charset=\"UTF-8\"")
     }
 

@@ -5,7 +5,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue};
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
 use http::{Method, Request, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Full, Limited};
 
@@ -42,6 +42,9 @@ impl FetchError {
     }
 }
 
+/// The name and value of the header that identifies a caller.
+pub(super) type Header<'a> = (HeaderName, &'a [u8]);
+
 /// The client. Clones share connections.
 #[derive(Clone)]
 pub(super) struct Client {
@@ -63,7 +66,7 @@ impl Client {
     /// Sends a GET request, optionally with a bearer token, and returns the body of a 200.
     pub(super) async fn get(&self, uri: &Uri, bearer: Option<&str>) -> Result<Bytes, FetchError> {
         let authorization = bearer.map(|token| format!("Bearer {token}"));
-        let authorization = authorization.as_ref().map(String::as_bytes);
+        let authorization = authorization.as_ref().map(|value| (AUTHORIZATION, value.as_bytes()));
         match self.send(Method::GET, &uri.to_string(), authorization).await? {
             (StatusCode::OK, body) => Ok(body),
             (status, _) => Err(FetchError::Status(status.as_u16())),
@@ -75,9 +78,9 @@ impl Client {
         &self,
         method: Method,
         uri: &str,
-        authorization: Option<&[u8]>,
+        credentials: Option<Header<'_>>,
     ) -> Result<(StatusCode, Bytes), FetchError> {
-        let request = request(method, uri, authorization)
+        let request = request(method, uri, credentials)
             .map_err(|error| FetchError::Unreachable(format!("invalid request: {error}")))?;
         let exchange = async {
             let response = self.pool.request(request).await.map_err(|e| unreachable(&e))?;
@@ -92,13 +95,13 @@ impl Client {
 fn request(
     method: Method,
     uri: &str,
-    authorization: Option<&[u8]>,
+    credentials: Option<Header<'_>>,
 ) -> Result<Request<Full<Bytes>>, http::Error> {
     let mut request = Request::builder().method(&method).uri(uri).header(ACCEPT, JSON);
-    if let Some(value) = authorization {
+    if let Some((name, value)) = credentials {
         let mut value = HeaderValue::from_bytes(value)?;
         value.set_sensitive(true);
-        request = request.header(AUTHORIZATION, value);
+        request = request.header(name, value);
     }
     match method {
         Method::POST => request.header(CONTENT_TYPE, JSON).body(Full::from("{}")),

@@ -27,4 +27,4 @@ pub use authenticator::{Access, Authenticator};
 pub use cluster::{DocumentPermission, Lease, Protection};
 pub use core::Refusal;
 pub use identity::{Identity, StartError};
-pub use passwords::hash_password;
+pub use passwords::{Passwords, hash_password, hashed};

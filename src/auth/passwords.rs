@@ -44,7 +44,11 @@ pub fn hash_password(password: &[u8]) -> Result<PasswordHash, StartError> {
     hashed(password, ROUNDS)
 }
 
-fn hashed(password: &[u8], rounds: NonZeroU32) -> Result<PasswordHash, StartError> {
+/// Hashes a password with a random salt and this many iterations.
+///
+/// # Errors
+/// The system's random number generator failed.
+pub fn hashed(password: &[u8], rounds: NonZeroU32) -> Result<PasswordHash, StartError> {
     let (mut salt, mut digest) = ([0; 16], [0; 32]);
     SystemRandom::new().fill(&mut salt).map_err(|_| StartError::Random)?;
     pbkdf2::derive(ALGORITHM, rounds, &salt, password, &mut digest);
@@ -78,7 +82,8 @@ impl Users {
         };
         let rounds = users.iter().map(|user| user.password_hash.rounds).max();
         let decoy = PasswordHash {
-            rounds: rounds.unwrap_or(ROUNDS),
+            // Without users there is no name to hide.
+            rounds: rounds.unwrap_or(NonZeroU32::MIN),
             salt: vec![0; 16],
             digest: vec![0; 32],
         };
@@ -102,7 +107,7 @@ struct Job {
 }
 
 /// Checks passwords. The threads exit when this is dropped.
-pub(super) struct Passwords {
+pub struct Passwords {
     shared: Arc<Shared>,
     /// How long a call waits for its check.
     timeout: Duration,
@@ -140,7 +145,7 @@ impl Passwords {
     ///
     /// # Errors
     /// [`StartError::Thread`], [`StartError::Random`].
-    pub(super) fn start(settings: &Authentication) -> Result<Self, StartError> {
+    pub fn start(settings: &Authentication) -> Result<Self, StartError> {
         let passwords = Self::new(settings)?;
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         for number in 0..(cores / 4).clamp(1, THREADS_MAX) {
@@ -172,10 +177,18 @@ impl Passwords {
     }
 
     /// Replaces the users.
-    pub(super) fn reconfigure(&self, users: &[Configured]) {
+    pub fn reconfigure(&self, users: &[Configured]) {
         self.shared.users.store(Arc::new(Users::new(users)));
         // In this order, so that no result for the old users stays cached.
         self.shared.cache().verdicts.clear();
+    }
+
+    /// The name of the user in an `authorization` header.
+    ///
+    /// # Errors
+    /// The reason for refusing the call.
+    pub async fn user_name(&self, value: Option<&[u8]>) -> Result<Arc<str>, Refusal> {
+        Ok(Arc::clone(&self.identify(value, None).await?.name))
     }
 
     /// Identifies the caller by an `authorization` header.

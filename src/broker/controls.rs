@@ -22,6 +22,9 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// Prepares a broker for commands: at startup, before its ports serve, and after a purge.
 pub(crate) async fn initialize(context: &Context) {
     context.publish_cluster_wide();
+    if let Err(error) = context.authority.initialize().await {
+        log::error!("event=default_roles_not_created cause=\"{error:?}\"");
+    }
 }
 
 /// Controls a broker. Cheap to clone.

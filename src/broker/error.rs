@@ -42,6 +42,9 @@ pub enum BrokerError {
     /// The TLS configuration is invalid.
     #[error(transparent)]
     Tls(#[from] TlsError),
+    /// Passwords cannot be checked.
+    #[error(transparent)]
+    Passwords(#[from] beegate_auth::StartError),
     /// Its thread or runtime cannot be created.
     #[error("cannot start the broker's thread: {0}")]
     Thread(#[from] io::Error),

@@ -19,6 +19,7 @@
 //! Invariants: input on a port is responded to, ignored, or closes its own connection. An engine
 //! panic fails its partition, never the process.
 
+mod access;
 mod cluster;
 mod commands;
 mod controls;
@@ -144,7 +145,11 @@ fn start_with<P: Processor>(
 
 async fn serve_searches(context: &commands::Context) -> io::Result<Option<String>> {
     match &context.search {
-        Some(search) => search::serve(Arc::clone(search), context.time.clone()).await.map(Some),
+        Some(search) => {
+            search::serve(Arc::clone(search), Arc::clone(&context.authority), context.time.clone())
+                .await
+                .map(Some)
+        }
         None => Ok(None),
     }
 }

@@ -8,6 +8,7 @@ use rand::RngExt as _;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
+use super::access::Authority;
 use super::cluster::{Node, configuration, member, siblings};
 use super::commands::management::{Kind, Management};
 use super::commands::{CommandApi, Context, batches};
@@ -118,21 +119,28 @@ impl Components {
         data: Option<Arc<DataDirectory>>,
         engines: &Engines<P>,
     ) -> Result<(Self, Started<P>), BrokerError> {
-        let jobs = Jobs::new(
-            node.partitions.clone(),
-            node.membership.clone(),
-            node.messenger.clone(),
-            limits,
-        );
         let exporting = Arc::new(ExportingMode::default());
         let path = data.as_deref().map(DataDirectory::path);
         let exporters = Exporters::start(&config.export_to, path, &exporting)?;
         let Recovery { leaders, originals, search, clock } =
             recover((config, limits), data.as_deref(), (&node.partitions, engines), &exporters)?;
+        let authority = Arc::new(Authority::new(config, Arc::clone(&originals))?);
+        let jobs = Jobs::new(
+            node.partitions.clone(),
+            node.membership.clone(),
+            node.messenger.clone(),
+            Arc::clone(&authority),
+            limits,
+        );
         let (subscribers, backlog) = (Subscribers::default(), limits.backlog);
         let sinks = Arc::new(Sinks { exporters, subscribers, search: search.clone(), backlog });
-        let context =
-            Arc::new(Context { node: Arc::new(node), originals, search, time: Time::system() });
+        let context = Arc::new(Context {
+            node: Arc::new(node),
+            originals,
+            authority,
+            search,
+            time: Time::system(),
+        });
         let controls = Controls::new(Arc::clone(&context), data);
         Ok((Self { context, jobs: Arc::new(jobs), sinks, exporting, controls }, (leaders, clock)))
     }
@@ -263,6 +271,7 @@ impl<P: Processor> Server<P> {
     pub async fn run(self, stop: CancellationToken) {
         let Components { context, jobs, .. } = self.components;
         let (events, reactions) = mpsc::channel::<Event>(EVENTS_MAX);
+        task::spawn(Arc::clone(&jobs).follow(context.originals.subscribe()));
         task::spawn(member::follow(Arc::clone(&context.node), jobs, reactions));
         let batches = batches::run(Arc::clone(&context));
         task::spawn(stop.clone().run_until_cancelled_owned(batches));

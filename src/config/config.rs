@@ -100,7 +100,9 @@ impl Config {
             initial_users.clone_from(&self.authentication.users);
         }
         let multi_tenancy = self.multi_tenancy.enabled;
-        self.broker.callers = BrokerCallers { multi_tenancy, stored_users, initial_users };
+        let id_pattern = Some(self.rest.id_pattern.clone());
+        self.broker.callers =
+            BrokerCallers { multi_tenancy, stored_users, initial_users, id_pattern };
     }
 
     /// Routes searches and lookups to the embedded broker unless `rest.reads_from` is set, and lets

@@ -5,7 +5,7 @@ mod attacks;
 mod cluster;
 mod cluster_api;
 mod passwords;
-mod provider;
+pub mod provider;
 mod quotas;
 mod recorded;
 mod streams;

@@ -1,5 +1,6 @@
 //! Tests of the public APIs, with real servers and sockets.
 
+mod access;
 mod admin;
 mod bad_input;
 mod base_path;

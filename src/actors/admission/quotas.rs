@@ -134,7 +134,7 @@ impl Quotas {
         self.tenants.set(&quotas.tenant, quotas.tenant_overrides(), self.multi_tenancy);
     }
 
-    /// Admits a call. `caller` is the name in its token, if it has one.
+    /// Admits a call. `caller` is its authenticated name, if it has one.
     ///
     /// # Errors
     /// [`GatewayError::QuotaExceeded`].
@@ -142,7 +142,7 @@ impl Quotas {
         &self,
         accounts: &AccountCache,
         info: &SessionInfo,
-        caller: Option<&str>,
+        caller: Option<(Source, &str)>,
         tenants: impl Iterator<Item = &'t str>,
         wanted: QuotaUse,
     ) -> Result<Held, GatewayError> {
@@ -165,12 +165,12 @@ impl Quotas {
         &self,
         accounts: &AccountCache,
         info: &SessionInfo,
-        caller: Option<&str>,
+        caller: Option<(Source, &str)>,
         now: Duration,
     ) -> Arc<Account> {
         let of = |source, name: &str| self.clients.account(&accounts.client, source, name, now);
         match (caller, &info.principal, info.peer) {
-            (Some(name), ..) => of(Source::Token, name),
+            (Some((source, name)), ..) => of(source, name),
             (None, Some(principal), _) => of(Source::Certificate, &principal.name),
             (None, None, Some(peer)) => of(Source::Address, &peer.ip().to_canonical().to_string()),
             (None, None, None) => of(Source::Address, "unknown"),

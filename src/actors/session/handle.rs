@@ -35,7 +35,7 @@ use beegate_model::{ActivateJobs, Command, DispatchInfo, Millis, Reply, StreamJo
 use beegate_request_log::{Client, current};
 use beegate_routing::IdempotencyKey;
 use beegate_routing::idempotency::Fingerprint;
-use beegate_routing::quota::Use;
+use beegate_routing::quota::{Source, Use};
 use beegate_routing::workers::{ClientRef, Mode, Presence, WorkerRef};
 
 /// A client's session. Cheap to clone, and usable from any thread.
@@ -46,6 +46,8 @@ pub struct SessionHandle {
     other_group: Option<Arc<DataPath>>,
     /// The authenticated caller, if any.
     caller: Option<Arc<str>>,
+    /// Whether that is a client id, not a user name.
+    is_client: bool,
     /// When the caller's credentials expire, in wall-clock time.
     expires: Option<Millis>,
 }
@@ -81,7 +83,7 @@ impl SessionHandle {
         sessions.insert(mailbox.clone(), Arc::clone(&state));
         let next_call = AtomicU64::new(0);
         let inner = Arc::new(OpenSession { path, sessions, mailbox, state, next_call });
-        Ok(Self { inner, other_group: None, caller: None, expires: None })
+        Ok(Self { inner, other_group: None, caller: None, is_client: false, expires: None })
     }
 
     /// Puts the session in charge of its connection. `metrics` counts why connections end.
@@ -92,9 +94,9 @@ impl SessionHandle {
 
     /// Returns a handle whose calls count against the quotas of `caller`.
     #[must_use]
-    pub fn with_caller(&self, caller: Option<Arc<str>>) -> Self {
+    pub fn with_caller(&self, caller: Option<Arc<str>>, is_client: bool) -> Self {
         let other_group = self.other_group.clone();
-        Self { inner: Arc::clone(&self.inner), other_group, caller, expires: None }
+        Self { inner: Arc::clone(&self.inner), other_group, caller, is_client, expires: None }
     }
 
     /// Returns a handle whose polls and job streams end when the caller's credentials expire.
@@ -168,7 +170,10 @@ impl SessionHandle {
         // A retry has another trace context, and is still the same creation.
         let fingerprint = Fingerprint::of(&command);
         self.store_trace_context(&mut command);
-        let admitted = IdempotencyKey::new(principal, key)
+        // Gateways that share keys must derive them alike, and earlier releases use only the name.
+        let is_apart = self.is_client && self.path().shared.config().fleet.secret.is_empty();
+        let client = principal.filter(|_| is_apart).map(|name| format!("client\0{name}"));
+        let admitted = IdempotencyKey::new(client.as_deref().or(principal), key)
             .and_then(|key| Ok((key, self.admit(&command, tenant)?)));
         let response = match admitted {
             Ok((key, (_held, permits))) => {
@@ -269,7 +274,8 @@ impl SessionHandle {
     ) -> Result<Held, GatewayError> {
         let OpenSession { path, state, .. } = &*self.inner;
         let quotas = path.shared.quotas();
-        let caller = self.caller.as_deref();
+        let source = if self.is_client { Source::ClientId } else { Source::Token };
+        let caller = self.caller.as_deref().map(|name| (source, name));
         let held = match &self.other_group {
             None => quotas.admit(&state.accounts, &state.info, caller, tenants, wanted),
             // Tenants of different groups may have the same name.

@@ -163,6 +163,12 @@ impl Caller {
         self.name.as_ref()
     }
 
+    /// Whether it is an application, not a user.
+    #[must_use]
+    pub fn is_client(&self) -> bool {
+        self.subject.client_id.is_some()
+    }
+
     /// When the credentials expire, in wall-clock time.
     #[must_use]
     pub fn expires(&self) -> Option<Millis> {

@@ -17,6 +17,8 @@ pub struct Guard {
     frontend: Frontend,
     tenancy: MultiTenancy,
     gateway: Gateway,
+    /// Whether the cluster is the embedded broker, which has the gateway's `multi_tenancy`.
+    embedded: bool,
 }
 
 impl Guard {
@@ -29,7 +31,7 @@ impl Guard {
         gateway: &Gateway,
     ) -> Self {
         let (tenancy, gateway) = (config.multi_tenancy.clone(), gateway.clone());
-        Self { authenticator, frontend, tenancy, gateway }
+        Self { authenticator, frontend, tenancy, gateway, embedded: config.rest.reads_embedded }
     }
 
     /// Authenticates a call by its `authorization` header and its connection. `physical_tenant` is
@@ -63,6 +65,10 @@ impl Guard {
                     identity.tenants = Some(physical_tenant::granted(group, tenants));
                 }
                 Caller::new(self.frontend, self.tenancy.enabled, identity)
+            }
+            Access::Cluster(identity, lease) if self.embedded && !self.tenancy.enabled => {
+                record(&identity, client);
+                Caller::new(self.frontend, false, identity).with_lease(lease)
             }
             Access::Cluster(identity, lease) => {
                 record(&identity, client);

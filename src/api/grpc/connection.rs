@@ -221,8 +221,10 @@ impl Connection {
                 true => Status::unavailable(refusal.grpc_message()),
                 false => Status::unauthenticated(refusal.grpc_message()),
             })?;
-            scope.session =
-                scope.session.with_caller(caller.name().cloned()).with_expiry(caller.expires());
+            scope.session = scope
+                .session
+                .with_caller(caller.name().cloned(), caller.is_client())
+                .with_expiry(caller.expires());
             scope.caller = caller;
         }
         Ok(Rc::new(scope))

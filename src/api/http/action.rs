@@ -78,7 +78,9 @@ pub(super) fn session(
     let connection = request.conn_data::<Connection>();
     let session = connection.map_or(&Err(GatewayError::ShuttingDown), |c| &c.session);
     let session = session.as_ref().map_err(|error| Problem::from(error.clone()))?;
-    let session = session.with_caller(caller.name().cloned()).with_expiry(caller.expires());
+    let session = session
+        .with_caller(caller.name().cloned(), caller.is_client())
+        .with_expiry(caller.expires());
     Ok(match physical_tenant {
         None => session,
         Some(gateway) => session.via(gateway),

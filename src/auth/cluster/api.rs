@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use bytes::Bytes;
 use http::{Method, StatusCode};
 
-use crate::client::{Client, FetchError};
+use crate::client::{Client, FetchError, Header};
 use crate::core::Refusal;
 use crate::core::current_user::CurrentUser;
 use beegate_config::Config;
@@ -43,25 +43,25 @@ impl Api {
         })
     }
 
-    /// Has the cluster verify an `authorization` header, and returns its response parsed and raw.
+    /// Has the cluster verify a caller's header, and returns its response parsed and raw.
     /// Each physical tenant has its own users and identity providers.
     pub(super) async fn current_user(
         &self,
-        authorization: &[u8],
+        credentials: &Header<'_>,
         physical_tenant: Option<&str>,
     ) -> Result<(CurrentUser, Bytes), Refusal> {
         let prefix =
             physical_tenant.map(|id| format!("/physical-tenants/{id}")).unwrap_or_default();
         let path = format!("{prefix}/v2/authentication/me");
-        self.with_failover(&path, |url| self.verify(url, authorization)).await
+        self.with_failover(&path, |url| self.verify(url, credentials)).await
     }
 
     async fn verify(
         &self,
         url: String,
-        authorization: &[u8],
+        credentials: &Header<'_>,
     ) -> Result<Result<(CurrentUser, Bytes), Refusal>, FetchError> {
-        let (status, body) = self.client.send(Method::GET, &url, Some(authorization)).await?;
+        let (status, body) = self.client.send(Method::GET, &url, Some(credentials.clone())).await?;
         match status.as_u16() {
             200 => {}
             400 | 401 | 403 | 431 => return Ok(Err(Refusal::Rejected)),
@@ -85,7 +85,7 @@ impl Api {
     /// request for a document that does not exist gets 403 without the permission and 404 with it.
     pub(super) async fn permits(
         &self,
-        authorization: &[u8],
+        credentials: &Header<'_>,
         permission: DocumentPermission,
     ) -> Result<bool, Refusal> {
         let (method, suffix) = match permission {
@@ -95,7 +95,7 @@ impl Api {
         };
         let (method, path) = (&method, format!("/v2/documents/beegate-permission-check{suffix}"));
         let request = |url: String| async move {
-            match self.client.send(method.clone(), &url, Some(authorization)).await?.0 {
+            match self.client.send(method.clone(), &url, Some(credentials.clone())).await?.0 {
                 // Some stores report the deletion of a missing document as a success.
                 StatusCode::NOT_FOUND | StatusCode::NO_CONTENT => Ok(Ok(true)),
                 StatusCode::FORBIDDEN => Ok(Ok(false)),

@@ -10,10 +10,10 @@ use bytes::Bytes;
 use super::api::DocumentPermission;
 use super::probe::Protection;
 use super::verifier::{Cluster, Request};
-use crate::core::Refusal;
 use crate::core::credentials::{Credentials, bearer_token};
+use crate::core::{Refusal, caller_header};
 use crate::identity::Identity;
-use beegate_model::Millis;
+use beegate_model::{BrokerCaller, Millis, Subject, Tenants};
 
 /// Minimum time between two checks for one open call, however short the cache time is.
 const RECHECK_MIN: Duration = Duration::from_secs(1);
@@ -56,7 +56,29 @@ impl Lease {
         let usable = |value: &&[u8]| bearer_token(value).is_some() || Credentials::is_basic(value);
         let authorization = authorization.filter(usable).ok_or(Refusal::NoAuthorization)?.into();
         let physical_tenant = physical_tenant.cloned();
-        let request = Arc::new(Request { authorization, peer, physical_tenant });
+        let request = Request { authorization, is_verified: false, peer, physical_tenant };
+        Self::granted(cluster, request).await
+    }
+
+    /// Asks the embedded broker for the tenants of a caller that beegate has verified itself.
+    pub(crate) async fn for_verified(
+        broker: &Arc<Cluster>,
+        identity: Identity,
+        peer: Option<IpAddr>,
+    ) -> Result<(Identity, Self), Refusal> {
+        let subject = Subject::clone(&identity.subject);
+        let caller = BrokerCaller { subject, tenants: Tenants::Listed(Vec::new()) };
+        let authorization = caller_header::encode(&caller).into_bytes().into();
+        let request = Request { authorization, is_verified: true, peer, physical_tenant: None };
+        let (Identity { tenants, .. }, lease) = Self::granted(broker, request).await?;
+        Ok((Identity { tenants, ..identity }, lease))
+    }
+
+    async fn granted(
+        cluster: &Arc<Cluster>,
+        request: Request,
+    ) -> Result<(Identity, Self), Refusal> {
+        let request = Arc::new(request);
         let decision = cluster.decide(&request).await;
         let (identity, current_user) = decision.result?;
         let verified = Verified {

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use http::header::{AUTHORIZATION, HeaderName};
 use ring::hmac;
 use ring::rand::SystemRandom;
 use tokio::runtime::Handle;
@@ -17,15 +18,16 @@ use tokio::sync::{Semaphore, oneshot, watch};
 
 use super::api::{Api, DocumentPermission};
 use super::probe::{self, Protection};
-use crate::core::Refusal;
+use crate::client::Header;
 use crate::core::credentials::{Credentials, bearer_token};
 use crate::core::fair_queue::FairQueue;
 use crate::core::generations::Generations;
 use crate::core::jwt::Claims;
 use crate::core::principal::PrincipalClaims;
+use crate::core::{Refusal, caller_header};
 use crate::identity::{Identity, StartError};
 use beegate_config::Config;
-use beegate_model::{DEFAULT_TENANT, Millis};
+use beegate_model::{DEFAULT_TENANT, Millis, Subject};
 use beegate_runtime::clock::{self, Clock, whole_millis};
 
 /// Concurrent checks. Each password costs the cluster a bcrypt hash.
@@ -40,9 +42,19 @@ type Digest = [u8; 32];
 
 /// Credentials to verify. It has no `Debug`, so that they cannot be logged by accident.
 pub(super) struct Request {
+    /// The value of the `authorization` header, or of the one that names a verified caller.
     pub(super) authorization: Box<[u8]>,
+    /// Whether beegate has verified the caller, and only asks the embedded broker for its tenants.
+    pub(super) is_verified: bool,
     pub(super) peer: Option<IpAddr>,
     pub(super) physical_tenant: Option<Arc<str>>,
+}
+
+impl Request {
+    fn header(&self) -> Header<'_> {
+        let name = HeaderName::from_static(caller_header::NAME);
+        (if self.is_verified { name } else { AUTHORIZATION }, &self.authorization)
+    }
 }
 
 /// The outcome of a check.
@@ -110,7 +122,11 @@ impl Cluster {
             key,
             principal: PrincipalClaims::new(settings),
             multi_tenancy: config.multi_tenancy.enabled,
-            ttl: Millis(whole_millis(settings.cluster_cache)),
+            // The embedded broker is cheap to ask, and changes to its users apply at once.
+            ttl: match config.rest.reads_embedded {
+                true => Millis(0),
+                false => Millis(whole_millis(settings.cluster_cache)),
+            },
             skew: Millis(whole_millis(settings.clock_skew)),
             timeout: settings.timeout.saturating_mul(attempts),
             clock: Clock::system(),
@@ -163,13 +179,14 @@ impl Cluster {
     /// Whether the caller has a permission on documents. The result is not cached.
     pub(super) async fn permits(
         &self,
-        request: &Request,
+        request: &Arc<Request>,
         permission: DocumentPermission,
     ) -> Result<bool, Refusal> {
         let check = async {
             let _permit = self.permission_checks.acquire().await.map_err(|_| Refusal::Busy)?;
-            let (api, header) = (Arc::clone(&self.api), request.authorization.clone());
-            let task = self.runtime.spawn(async move { api.permits(&header, permission).await });
+            let (api, request) = (Arc::clone(&self.api), Arc::clone(request));
+            let task =
+                self.runtime.spawn(async move { api.permits(&request.header(), permission).await });
             task.await.unwrap_or(Err(Refusal::ClusterUnavailable))
         };
         tokio::time::timeout(self.timeout, check).await.unwrap_or(Err(Refusal::ClusterUnavailable))
@@ -248,13 +265,16 @@ impl Cluster {
 
     async fn check(&self, request: &Request) -> Result<(Identity, Bytes), Refusal> {
         let physical_tenant = request.physical_tenant.as_deref();
-        let (user, body) = self.api.current_user(&request.authorization, physical_tenant).await?;
+        let (user, body) = self.api.current_user(&request.header(), physical_tenant).await?;
         // The cluster has just verified this token, so its claims can be trusted.
         let claims = bearer_token(&request.authorization).map(Claims::verified_elsewhere);
         let claims = claims.transpose()?;
         let expires = claims.as_ref().map(|claims| claims.expiry(self.skew, clock::wall()));
         let expires = expires.transpose()?.flatten();
-        let subject = user.subject(claims.as_ref(), &self.principal)?;
+        let subject = match request.is_verified {
+            true => Subject::default(),
+            false => user.subject(claims.as_ref(), &self.principal)?,
+        };
         let mut tenants = user.tenants();
         // Without multi-tenancy, the cluster need not assign the default tenant to anyone.
         if tenants.is_empty() && !self.multi_tenancy {

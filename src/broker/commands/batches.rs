@@ -12,9 +12,11 @@ use futures::future::join_all;
 use super::context::Context;
 use crate::reply;
 use crate::search::{ActionError, BatchAction, Change, Item, JobChanges, Outcome, Search};
-use beegate_engine::Response;
+use beegate_engine::{CommandInput, Response};
 use beegate_model::intent::batch_operation_lifecycle_management as intents;
-use beegate_model::{CommandKind, ErrorCode, Key, PartitionId, RejectionType, Release, ValueType};
+use beegate_model::{
+    BrokerCaller, CommandKind, ErrorCode, Key, PartitionId, RejectionType, Release, ValueType,
+};
 use beegate_net::{RequestError, Responder};
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
@@ -155,6 +157,11 @@ async fn send(
     value: Bytes,
 ) -> Result<(), ItemError> {
     let partition = key.partition_number();
+    // The items were selected within the creator's tenants. Its permissions are checked for each.
+    let authorization = match &item.creator {
+        Some(BrokerCaller { subject, tenants }) => AuthInfo::of(subject, &tenants.assigned()),
+        None => AuthInfo::unrestricted(),
+    };
     let command = ExecuteCommandRequest {
         partition: u16::try_from(partition).unwrap_or_default(),
         key: key.0,
@@ -162,7 +169,7 @@ async fn send(
         intent: kind.intent(),
         operation_reference: item.reference.unwrap_or(-1),
         value,
-        authorization: AuthInfo::unrestricted().for_release(Release::NEWEST).clone(),
+        authorization: authorization.for_release(Release::NEWEST).clone(),
     };
     let payload = context.execute(partition, &command).await;
     let payload = payload.map_err(|error| {
@@ -213,7 +220,7 @@ pub async fn apply_action(
     context: Arc<Context>,
     partition: PartitionId,
     action: BatchAction,
-    value: Bytes,
+    CommandInput { value, access, .. }: CommandInput,
     responder: Responder,
 ) {
     let (intent, verb) = match action {
@@ -230,7 +237,7 @@ pub async fn apply_action(
         }
     };
     let result = match &context.search {
-        Some(search) => search.apply_action(context.time.now(), key, action).await,
+        Some(search) => search.apply_action(context.time.now(), key, action, access).await,
         None => Err(ActionError::NotFound),
     };
     let value_type = ValueType::BatchOperationLifecycleManagement;

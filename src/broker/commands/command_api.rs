@@ -10,11 +10,12 @@ use super::cluster_variables;
 use super::context::Context;
 use super::directory;
 use super::history;
+use crate::access::Authority;
 use crate::limits::Limits;
 use crate::partition::{Partition, Submission};
 use crate::reply;
-use beegate_engine::{CommandInput, RequestId, Response, authorize};
-use beegate_model::{CommandKind, ErrorCode, Key, Tenants, ValueType};
+use beegate_engine::{CommandInput, RequestId, Response};
+use beegate_model::{CommandKind, ErrorCode, Key, ValueType};
 use beegate_net::{Handler, Message, Responder};
 use beegate_runtime::task;
 use beegate_wire::DecodeError;
@@ -75,12 +76,13 @@ impl From<DecodeError> for Refusal {
 
 impl Handler for CommandApi {
     fn handle(&self, message: Message, responder: Responder) {
-        let input = match read(&message, &self.limits) {
+        let authority = &self.context.authority;
+        let mut input = match read(&message, &self.limits, authority) {
             Ok(input) => input,
             Err(refusal) => return responder.reply(refusal.to_bytes()),
         };
         let (context, partition) = (Arc::clone(&self.context), self.partition.id());
-        if let Some(refusal) = refusal(&input) {
+        if let Some(refusal) = refusal(authority, &mut input) {
             return responder.reply(reply::response(partition, refusal));
         }
         if let Some(command) = directory::command(input.value_type, input.intent)
@@ -107,13 +109,7 @@ impl Handler for CommandApi {
                 task::spawn(history::delete(context, partition, message.payload, responder));
             }
             Some(action) => {
-                task::spawn(batches::apply_action(
-                    context,
-                    partition,
-                    action,
-                    input.value,
-                    responder,
-                ));
+                task::spawn(batches::apply_action(context, partition, action, input, responder));
             }
             None => self.partition.submit(Submission { input, responder }),
         }
@@ -121,22 +117,21 @@ impl Handler for CommandApi {
 }
 
 /// Checks a command that no engine executes. Engines check their own.
-fn refusal(input: &CommandInput) -> Option<Response> {
+fn refusal(authority: &Authority, input: &mut CommandInput) -> Option<Response> {
     let (value_type, intent) = (input.value_type, input.intent);
     let is_ours = directory::command(value_type, intent).is_some()
         || cluster_variables::operation(value_type, intent).is_some()
         || batches::action(value_type, intent).is_some();
     let is_it = |kind: &&CommandKind| kind.value_type() == value_type && kind.intent() == intent;
     let kind = is_ours.then(|| CommandKind::ALL.iter().find(is_it))??;
-    let mut input = input.clone();
-    // Without multi-tenancy, tenants and their variables can be prepared by anybody.
-    if input.access.tenants == Tenants::Default {
-        input.access.tenants = Tenants::All;
-    }
-    authorize(*kind, &input)
+    authority.refusal(*kind, input)
 }
 
-fn read(message: &Message, limits: &Limits) -> Result<CommandInput, Refusal> {
+fn read(
+    message: &Message,
+    limits: &Limits,
+    authority: &Authority,
+) -> Result<CommandInput, Refusal> {
     if message.payload.len() > limits.command_bytes {
         let message = "Request size is above configured maxMessageSize.".to_owned();
         return Err(Refusal { code: ErrorCode::MalformedRequest, message });
@@ -146,7 +141,7 @@ fn read(message: &Message, limits: &Limits) -> Result<CommandInput, Refusal> {
         return Err(Refusal::template(ExecuteCommandRequest::TEMPLATE, header.template_id));
     }
     let request = ExecuteCommandRequest::decode(&message.payload)?;
-    let access = access_of(&request.authorization).map_err(Refusal::unreadable)?;
+    let access = access_of(authority, &request.authorization).map_err(Refusal::unreadable)?;
     Ok(CommandInput {
         request: RequestId(0),
         value_type: ValueType::from_wire(request.value_type),

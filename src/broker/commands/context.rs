@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::access::Authority;
 use crate::cluster::Node;
 use crate::originals::Originals;
 use crate::reply;
@@ -23,6 +24,8 @@ pub struct Context {
     pub node: Arc<Node>,
     /// Identities, cluster variables and batch operations.
     pub originals: Arc<Originals>,
+    /// The rights of callers.
+    pub authority: Arc<Authority>,
     /// The search database.
     pub search: Option<Arc<Search>>,
     /// The broker's clock.

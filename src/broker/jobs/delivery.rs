@@ -7,13 +7,15 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use rand::seq::SliceRandom;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 
 use super::streams::{Change, Consumer, Streams};
+use crate::access::Authority;
 use crate::limits::Limits;
+use crate::originals::Directory;
 use crate::partition::Partitions;
 use crate::reply::{self, unknown_sender};
-use beegate_engine::{Access, JobStream, StreamId};
+use beegate_engine::{JobStream, StreamId};
 use beegate_model::{Key, MemberId, MemberState, PartitionId};
 use beegate_net::{Membership, Message, Messenger, Responder};
 use beegate_runtime::task;
@@ -41,6 +43,7 @@ pub struct Jobs {
     partitions: Partitions,
     membership: Membership,
     messenger: Messenger,
+    authority: Arc<Authority>,
     pushes: Arc<Semaphore>,
     subscribers: ArcSwap<Vec<Address>>,
 }
@@ -65,6 +68,7 @@ impl Jobs {
         partitions: Partitions,
         membership: Membership,
         messenger: Messenger,
+        authority: Arc<Authority>,
         limits: &Limits,
     ) -> Self {
         Self {
@@ -72,6 +76,7 @@ impl Jobs {
             partitions,
             membership,
             messenger,
+            authority,
             pushes: Arc::new(Semaphore::new(limits.pushes)),
             subscribers: ArcSwap::default(),
         }
@@ -86,7 +91,14 @@ impl Jobs {
     /// All job streams, as the engines see them.
     #[must_use]
     pub fn list_streams(&self) -> Vec<JobStream> {
-        self.streams().list(|caller| Access::of(caller.tenants.clone()))
+        self.streams().list(|caller| self.authority.access(caller))
+    }
+
+    /// Applies each change of the directory to the streams, whose permissions may depend on it.
+    pub async fn follow(self: Arc<Self>, mut directory: watch::Receiver<Arc<Directory>>) {
+        while self.authority.enforces() && directory.changed().await.is_ok() {
+            self.update_partitions(Change::Set);
+        }
     }
 
     /// Handles `stream-add`.

@@ -36,7 +36,7 @@ pub enum DirectoryError {
     Unavailable(String),
 }
 
-/// The fields in which two authorizations must differ.
+/// The fields in which two authorizations must differ if they share a permission.
 const GRANT: [&str; 5] =
     ["ownerType", "ownerId", "resourceType", "resourceId", "resourcePropertyName"];
 
@@ -68,12 +68,19 @@ pub fn change(
     };
     if kind == "AUTHORIZATION" {
         check_exists(directory, text(&fields, "ownerType"), text(&fields, "ownerId"))?;
-        let is_same = |other| GRANT.iter().all(|name| text(other, name) == text(&fields, name));
+        let is_same = |other| {
+            GRANT.iter().all(|name| text(other, name) == text(&fields, name))
+                && permissions(other).iter().any(|it| permissions(&fields).contains(it))
+        };
         if directory.entries(kind).any(|(key, other)| key != id && is_same(other)) {
             return Err(DirectoryError::AlreadyExists);
         }
     }
     Ok(vec![Entry::put(table, id, fields)])
+}
+
+fn permissions(authorization: &Fields) -> &[Json] {
+    authorization.get("permissionTypes").and_then(Json::as_array).map_or(&[], Vec::as_slice)
 }
 
 /// Roles and mapping rules must exist. Users, groups and clients may exist only in an identity

@@ -2,6 +2,8 @@
 //!
 //! The items are selected once, here; `execution` stores the resulting plan. `progress` tracks their outcomes.
 
+use std::collections::BTreeSet;
+
 use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension as _, params, params_from_iter};
 use serde::Deserialize;
@@ -16,7 +18,8 @@ use super::request::ApiRequest;
 use super::tables::{DECISION_INSTANCES, JOBS, PROCESS_INSTANCES};
 use super::{limits, mirror, retention};
 use crate::partition::entry::fields;
-use beegate_model::{Key, Millis};
+use beegate_engine::Access;
+use beegate_model::{BrokerCaller, Key, Millis, Tenants};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -72,42 +75,42 @@ impl Change {
         }))
     }
 
-    /// The SQL that selects eligible items: the key of each, its process instance and its root
-    /// instance.
+    /// The SQL that selects eligible items: the key of each, its process instance, its root
+    /// instance and its tenant.
     fn items(&self) -> &'static str {
         match self {
             Self::Cancel => {
                 "t.processInstanceKey AS item, t.processInstanceKey AS instance, t.rootProcessInstanceKey \
-                 AS root FROM \
+                 AS root, t.tenantId FROM \
                  \"process-instances\" t WHERE t.endDate IS NULL AND t.parentProcessInstanceKey IS NULL"
             }
             Self::Resume => {
                 "t.processInstanceKey AS item, t.processInstanceKey AS instance, t.rootProcessInstanceKey \
-                 AS root FROM \
+                 AS root, t.tenantId FROM \
                  \"process-instances\" t WHERE t.state = 'SUSPENDED'"
             }
             Self::UpdateJob(_) => {
                 "t.jobKey AS item, t.processInstanceKey AS instance, (SELECT p.rootProcessInstanceKey FROM \
-                 \"process-instances\" p WHERE p.processInstanceKey = t.processInstanceKey) AS root \
+                 \"process-instances\" p WHERE p.processInstanceKey = t.processInstanceKey) AS root, t.tenantId \
                  FROM jobs t WHERE t.endTime IS NULL"
             }
             Self::Suspend | Self::Migrate(_) | Self::Move(_) => {
                 "t.processInstanceKey AS item, t.processInstanceKey AS instance, t.rootProcessInstanceKey \
-                 AS root FROM \
+                 AS root, t.tenantId FROM \
                  \"process-instances\" t WHERE t.state = 'ACTIVE'"
             }
             Self::Resolve => {
-                "n.incidentKey AS item, t.processInstanceKey AS instance, t.rootProcessInstanceKey AS root FROM incidents n JOIN \
+                "n.incidentKey AS item, t.processInstanceKey AS instance, t.rootProcessInstanceKey AS root, t.tenantId FROM incidents n JOIN \
                  \"process-instances\" t ON n.processInstanceKey = t.processInstanceKey WHERE \
                  n.state = 'ACTIVE' AND t.endDate IS NULL"
             }
             Self::DeleteInstance => {
                 "t.processInstanceKey AS item, t.processInstanceKey AS instance, t.rootProcessInstanceKey \
-                 AS root FROM \
+                 AS root, t.tenantId FROM \
                  \"process-instances\" t WHERE t.endDate IS NOT NULL"
             }
             Self::DeleteDecision => {
-                "DISTINCT t.decisionEvaluationKey AS item, NULL AS instance, NULL AS root FROM \"decision-instances\" t WHERE 1"
+                "DISTINCT t.decisionEvaluationKey AS item, NULL AS instance, NULL AS root, t.tenantId FROM \"decision-instances\" t WHERE 1"
             }
         }
     }
@@ -212,10 +215,12 @@ pub fn delete_history(
         ("decision-requirements", "decisionRequirementsKey", Change::DeleteDecision),
     ];
     for (name, column, change) in collections {
-        let sql = format!("SELECT 1 FROM \"{name}\" WHERE {column} = ?");
-        if database.query_row(&sql, params![resource.0], |_| Ok(())).optional()?.is_some() {
+        let sql = format!("SELECT tenantId FROM \"{name}\" WHERE {column} = ?");
+        if let Some(tenant) = database.query_row(&sql, [resource.0], |row| row.get(0)).optional()? {
             let own = Condition::new(format!("t.{column} = ?"), [Value::Integer(resource.0)]);
-            return start(database, Origin { now, caller: None }, &change, &own, None).map(Some);
+            let origin =
+                Origin { now, caller: None, access: &Access::of(Tenants::of(vec![tenant])) };
+            return start(database, origin, &change, &own, None).map(Some);
         }
     }
     Ok(None)
@@ -280,17 +285,18 @@ fn filtered(
 struct Origin<'a> {
     now: Millis,
     caller: Option<&'a str>,
+    access: &'a Access,
 }
 
 impl<'a> Origin<'a> {
     fn of(request: &'a ApiRequest) -> Self {
-        Self { now: request.now, caller: request.caller.as_deref() }
+        Self { now: request.now, caller: request.caller.as_deref(), access: &request.access }
     }
 }
 
 fn start(
     database: &Connection,
-    Origin { now, caller }: Origin<'_>,
+    Origin { now, caller, access }: Origin<'_>,
     change: &Change,
     requested: &Condition,
     reference: Option<i64>,
@@ -298,7 +304,9 @@ fn start(
     let kind = change.name();
     let sql = format!("SELECT {} AND ({})", change.items(), requested.sql);
     let mut select = database.prepare_cached(&sql)?;
+    let mut tenants = BTreeSet::<String>::new();
     let items = select.query_map(params_from_iter(&requested.values), |row| {
+        tenants.insert(row.get(3)?);
         let key = |index| row.get::<_, Option<i64>>(index).map(Json::from);
         Ok(fields([
             ("operationType", kind.into()),
@@ -309,6 +317,13 @@ fn start(
         ]))
     })?;
     let items = items.collect::<rusqlite::Result<Vec<_>>>()?;
+    if tenants.is_empty() && access.tenants != Tenants::All {
+        tenants.extend(access.tenants.assigned());
+    }
+    let creator = access.grants.as_ref().map(|grants| BrokerCaller {
+        subject: grants.subject.clone(),
+        tenants: Tenants::of(tenants.iter().cloned().collect()),
+    });
     let plan = serde_json::to_string(change)
         .map_err(|error| rusqlite::Error::ToSqlConversionFailure(Box::new(error)))?;
     let operation = fields([
@@ -321,6 +336,8 @@ fn start(
         ("change", plan.into()),
         ("operationReference", reference.into()),
         ("actorId", caller.into()),
+        ("tenantIds", json!(Some(tenants).filter(|all| !all.is_empty()))),
+        ("creator", json!(creator)),
     ]);
     Ok(NewBatch { kind, operation, items })
 }

@@ -52,6 +52,8 @@ pub enum Visibility {
     SortAndFilter,
     /// In none; it can be filtered by.
     Never,
+    /// In none, and no request can refer to it.
+    Private,
 }
 
 /// One field of a collection's items.
@@ -165,7 +167,10 @@ impl Table {
     #[must_use]
     pub fn sortable(&self, field: &str) -> Option<&'static Column> {
         let field = if field.eq_ignore_ascii_case("key") { self.key } else { field };
-        let mut columns = self.columns.iter().filter(|it| it.visibility != Visibility::Never);
+        let mut columns = self
+            .columns
+            .iter()
+            .filter(|it| !matches!(it.visibility, Visibility::Never | Visibility::Private));
         columns.find(|column| column.name.eq_ignore_ascii_case(field))
     }
 

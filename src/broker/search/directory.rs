@@ -1,6 +1,8 @@
 //! Requests about the directory: creating and updating users, and searching the members of groups,
 //! roles and tenants.
 
+use std::num::NonZeroU32;
+
 use rusqlite::Connection;
 use rusqlite::types::Value;
 use serde_json::Value as Json;
@@ -11,6 +13,9 @@ use super::plan::Plan;
 use super::query::{Condition, Failure, QueryResult};
 use super::tables::{GROUPS, MAPPING_RULES, ROLES, TENANTS, USERS};
 use crate::originals::{Fields, Operation};
+
+/// The iterations of a password's hash. They are few, because test suites create many users.
+const ROUNDS: NonZeroU32 = NonZeroU32::new(10_000).expect("more than 0");
 
 /// The tables of the entries that have members, each with its type in memberships.
 static KINDS: [(&str, &Table); 3] = [("GROUP", &GROUPS), ("ROLE", &ROLES), ("TENANT", &TENANTS)];
@@ -30,9 +35,19 @@ pub fn user(named: Option<&str>, body: &[u8]) -> QueryResult<Plan> {
         }
         None => Operation::Create,
     };
-    let Some(name) = fields.get(USERS.key).and_then(Json::as_str).map(str::to_owned) else {
-        return Err(Failure::Invalid("No username provided.".to_owned()));
-    };
+    let given = |name| Some(fields.get(name)?.as_str()?.to_owned()).filter(|it| !it.is_empty());
+    let name = given(USERS.key).ok_or_else(|| "No username provided.".to_owned())?;
+    let password = given("password");
+    fields.remove("passwordHash");
+    match password {
+        Some(password) => {
+            let hash = beegate_auth::hashed(password.as_bytes(), ROUNDS);
+            let hash = hash.map_err(|error| Failure::Conflict(error.to_string()))?;
+            fields.insert("passwordHash".to_owned(), hash.to_string().into());
+        }
+        None if named.is_none() => return Err("No password provided.".to_owned().into()),
+        None => {}
+    }
     Ok(Plan::User(operation, name, fields))
 }
 

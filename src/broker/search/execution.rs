@@ -10,10 +10,11 @@ use super::handle::Search;
 use super::plan::{NewBatch, Plan};
 use super::progress::{self, ActionError, BatchAction, Item, Outcome};
 use super::request::{ApiRequest, ApiResponse};
-use super::routes;
 use super::writer::describe;
+use super::{routes, visibility};
 use crate::originals::{DirectoryError, Fields, Operation};
 use crate::partition::entry::Entry;
+use beegate_engine::Access;
 use beegate_model::{Key, Millis};
 
 /// The size of a request above which its statements are too large to be worth caching.
@@ -63,7 +64,7 @@ impl Search {
         name: &str,
         mut fields: Fields,
     ) -> Result<ApiResponse, String> {
-        fields.retain(|name, _| USER_FIELDS.contains(&name.as_str()));
+        fields.retain(|name, _| USER_FIELDS.contains(&name.as_str()) || name == "passwordHash");
         match self.originals().change("USER", operation, fields).await {
             Ok(_) => {}
             Err(DirectoryError::Unavailable(reason)) => return Err(reason),
@@ -151,7 +152,7 @@ impl Search {
         }
     }
 
-    /// Cancels, suspends or resumes a batch operation.
+    /// Cancels, suspends or resumes a batch operation within the caller's tenants.
     ///
     /// # Errors
     /// See [`ActionError`].
@@ -160,8 +161,12 @@ impl Search {
         now: Millis,
         batch: Key,
         action: BatchAction,
+        caller: Access,
     ) -> Result<(), ActionError> {
         let applied = self.update(move |database| {
+            if !visibility::shows_batch(database, &caller, batch)? {
+                return Ok((Err(ActionError::NotFound), Vec::new()));
+            }
             Ok(match progress::apply_action(database, now, batch, action)? {
                 Ok(entries) => (Ok(()), entries),
                 Err(refused) => (Err(refused), Vec::new()),

@@ -3,7 +3,7 @@
 use rusqlite::types::Value;
 use serde_json::{Map, Value as Json, json};
 
-use super::columns::{Kind, Table};
+use super::columns::{Kind, Table, Visibility};
 use super::constants::{ELEMENT_STATE, TASK_EVENT};
 use super::incidents;
 use super::query::{Condition, Invalid, property};
@@ -55,7 +55,7 @@ fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid
         ("cluster-variables", "metadata") => return metadata(requested),
         _ => {}
     }
-    if let Some(column) = table.column(name) {
+    if let Some(column) = table.column(name).filter(|it| it.visibility != Visibility::Private) {
         return property(&column.sql(), column.kind, requested);
     }
     match (table.name, name) {

@@ -17,13 +17,12 @@ use percent_encoding::percent_decode_str;
 use rand::RngExt as _;
 use tokio::net::TcpListener;
 
-use super::caller;
 use super::handle::Search;
 use super::openapi;
 use super::request::{ApiRequest, ApiResponse, BODY_BYTES};
+use super::{caller, identity};
+use crate::access::Authority;
 use crate::time::Time;
-use beegate_auth::core::caller_header;
-use beegate_engine::Access;
 use beegate_model::Millis;
 use beegate_runtime::{random, task};
 
@@ -31,7 +30,11 @@ use beegate_runtime::{random, task};
 ///
 /// # Errors
 /// No port can be bound.
-pub async fn serve(search: Arc<Search>, time: Time) -> io::Result<String> {
+pub async fn serve(
+    search: Arc<Search>,
+    authority: Arc<Authority>,
+    time: Time,
+) -> io::Result<String> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
     let secret = format!("/{}", random_secret());
     let base = format!("http://{}{secret}", listener.local_addr()?);
@@ -46,10 +49,16 @@ pub async fn serve(search: Arc<Search>, time: Time) -> io::Result<String> {
                 }
             };
             let (search, secret, time) = (Arc::clone(&search), secret.clone(), time.clone());
+            let authority = Arc::clone(&authority);
             task::spawn(async move {
                 let handler = |request| {
+                    let authority = Arc::clone(&authority);
                     let (search, secret, now) = (Arc::clone(&search), secret.clone(), time.now());
-                    async move { Ok::<_, Infallible>(respond(&search, &secret, now, request).await) }
+                    async move {
+                        Ok::<_, Infallible>(
+                            respond(&search, &authority, &secret, now, request).await,
+                        )
+                    }
                 };
                 // An error only means that the gateway closed the connection.
                 http1::Builder::new().serve_connection(stream, service_fn(handler)).await.ok();
@@ -61,6 +70,7 @@ pub async fn serve(search: Arc<Search>, time: Time) -> io::Result<String> {
 
 async fn respond(
     search: &Search,
+    authority: &Authority,
     secret: &str,
     now: Millis,
     request: Request<Incoming>,
@@ -77,29 +87,20 @@ async fn respond(
     let query = request.uri().query().unwrap_or_default();
     let query = query.split('&').filter_map(|one| one.split_once('='));
     let query = query.map(|(name, value)| (name.to_owned(), decode_parameter(value))).collect();
-    let is_write = match *request.method() {
-        Method::GET => false,
-        // Updates by PUT have their own paths, so they can be routed like POST.
-        Method::POST | Method::PUT => true,
-        _ => {
-            return problem(
-                405,
-                "INVALID_ARGUMENT",
-                "The embedded broker does not support this method",
-            );
-        }
+    let (head, body) = request.into_parts();
+    let executed = async {
+        let named = identity::caller(authority, &head.headers).await?;
+        let body = Limited::new(body, BODY_BYTES).collect().await;
+        let body =
+            body.map_err(|error| ApiResponse::Problem(400, "INVALID_ARGUMENT", error.to_string()))?;
+        let (body, access) = (body.to_bytes().to_vec(), authority.access(&named));
+        let caller =
+            caller::name(&head.headers).or_else(|| access.name.as_deref().map(str::to_owned));
+        let is_write = head.method != Method::GET;
+        let request = ApiRequest { is_write, path, query, body, now, caller, access };
+        Ok(identity::respond(search, authority, (&head.method, &named), request).await)
     };
-    let caller = caller::name(request.headers());
-    let named = request.headers().get(caller_header::NAME);
-    let Some(named) = named.and_then(|value| caller_header::decode(value.as_bytes())) else {
-        return problem(401, "UNAUTHORIZED", "The request names no caller");
-    };
-    let access = Access::of(named.tenants);
-    let body = match Limited::new(request.into_body(), BODY_BYTES).collect().await {
-        Ok(body) => body.to_bytes().to_vec(),
-        Err(error) => return problem(400, "INVALID_ARGUMENT", &error.to_string()),
-    };
-    match search.query(ApiRequest { is_write, path, query, body, now, caller, access }).await {
+    match executed.await.unwrap_or_else(Some) {
         Some(ApiResponse::Json(json)) => response(200, "application/json", json.to_string()),
         Some(ApiResponse::Created(json)) => response(201, "application/json", json.to_string()),
         Some(ApiResponse::Xml(xml)) => response(200, "text/xml", xml),

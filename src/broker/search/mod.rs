@@ -26,6 +26,7 @@ mod explain;
 mod filter;
 mod handle;
 mod http;
+mod identity;
 mod incidents;
 mod job_statistics;
 mod limits;

@@ -67,6 +67,8 @@ const ROLES: Rule = rows(read("ROLE"), "roles", "roleId");
 const MAPPING_RULES: Rule = rows(read("MAPPING_RULE"), "mapping-rules", "mappingRuleId");
 const JOB_METRICS: Rule = Rule { needs: &[Permission::new("SYSTEM", "READ_JOB_METRIC")], ..OPEN };
 const USAGE: Rule = Rule { needs: &[Permission::new("SYSTEM", "READ_USAGE_METRIC")], ..OPEN };
+const NEW_USER: Rule = Rule { needs: &[Permission::new("USER", "CREATE")], ..OPEN };
+const CHANGED_USER: Rule = rows(Permission::new("USER", "UPDATE"), "users", "username");
 const LISTENERS: Permission = Permission::new("GLOBAL_LISTENER", "READ_TASK_LISTENER");
 
 /// The rules by the start of the path, where `*` is any segment. The first match counts.
@@ -86,6 +88,7 @@ static ROUTES: &[(&str, Rule)] = &[
     ("process-definitions/*/statistics", INSTANCES),
     ("process-definitions/*/variable-names", INSTANCES),
     ("process-definitions", processes("READ_PROCESS_DEFINITION")),
+    ("agent-definitions", processes("READ_PROCESS_DEFINITION")),
     ("element-instances", INSTANCES),
     ("flownode-instances", INSTANCES),
     ("variables", INSTANCES),
@@ -130,14 +133,19 @@ static ROUTES: &[(&str, Rule)] = &[
     ("system/configuration", OPEN),
     // The embedded broker has none of these.
     ("audit-logs", OPEN),
-    ("agent-definitions", OPEN),
     ("agent-instances", OPEN),
     ("secrets", OPEN),
 ];
 
 /// The rule for a path; `None` if it has none, which no permission makes up for.
 #[must_use]
-pub fn rule(path: &[&str]) -> Option<Rule> {
+pub fn rule(path: &[&str], is_write: bool) -> Option<Rule> {
+    // Only users are read and changed at the same paths.
+    match path {
+        ["users"] if is_write => return Some(NEW_USER),
+        ["users", name] if is_write && *name != "search" => return Some(CHANGED_USER),
+        _ => {}
+    }
     let matches = |pattern: &str| {
         let mut segments = path.iter();
         pattern.split('/').all(|part| segments.next().is_some_and(|it| part == "*" || part == *it))

@@ -8,7 +8,8 @@ use beegate_model::Key;
 /// A change to the originals.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Plan {
-    /// Creates or updates the user with this name. The fields are those of the request.
+    /// Creates or updates the user with this name. The fields are those of the request, and the
+    /// hash of its password.
     User(Operation, String, Fields),
     /// Starts a batch operation.
     Batch(NewBatch),

@@ -7,13 +7,14 @@
 use std::collections::BTreeMap;
 
 use rusqlite::types::Type;
-use rusqlite::{Connection, params};
+use rusqlite::{Connection, Row, params};
+use serde::de::DeserializeOwned;
 
 use super::change::Change;
 use super::tables::{BATCH_OPERATION_ITEMS as ITEMS, BATCH_OPERATIONS as OPERATIONS};
 use super::{mirror, retention};
 use crate::partition::entry::{Entry, Fields, fields};
-use beegate_model::{Key, Millis};
+use beegate_model::{BrokerCaller, Key, Millis};
 
 /// A pending item of a batch operation.
 #[derive(Clone, Debug, PartialEq)]
@@ -26,6 +27,8 @@ pub struct Item {
     pub change: Change,
     /// The client's operation reference.
     pub reference: Option<i64>,
+    /// The caller that started the operation, if its permissions are enforced.
+    pub creator: Option<BrokerCaller>,
     /// The incident's job, if it has no retries left.
     pub exhausted_job: Option<Key>,
 }
@@ -47,23 +50,28 @@ pub enum Outcome {
 /// A database error.
 pub fn pending(database: &Connection, limit: usize) -> rusqlite::Result<Vec<Item>> {
     let sql = "SELECT i.place, i.itemKey, o.change, o.operationReference, (SELECT j.jobKey FROM incidents n \
-        JOIN jobs j ON j.jobKey = n.jobKey WHERE n.incidentKey = i.itemKey AND j.retries < 1) \
+        JOIN jobs j ON j.jobKey = n.jobKey WHERE n.incidentKey = i.itemKey AND j.retries < 1), o.creator \
         FROM \"batch-operations\" o CROSS JOIN \"batch-operation-items\" i \
         ON i.batchOperationKey = o.batchOperationKey WHERE o.state = 'ACTIVE' AND i.state = 'ACTIVE' LIMIT ?";
     let mut select = database.prepare_cached(sql)?;
     let found = select.query_map(params![limit as i64], |row| {
-        let change: String = row.get(2)?;
         Ok(Item {
             id: row.get(0)?,
             key: Key(row.get(1)?),
-            change: serde_json::from_str(&change).map_err(|error| {
-                rusqlite::Error::FromSqlConversionFailure(2, Type::Text, Box::new(error))
-            })?,
+            change: parse(row, 2)?,
+            creator: parse(row, 5)?,
             reference: row.get(3)?,
             exhausted_job: row.get::<_, Option<i64>>(4)?.map(Key),
         })
     })?;
     found.collect()
+}
+
+/// Reads a column that holds JSON.
+fn parse<T: DeserializeOwned>(row: &Row<'_>, index: usize) -> rusqlite::Result<T> {
+    serde_json::from_str(row.get_ref(index)?.as_str_or_null()?.unwrap_or("null")).map_err(|error| {
+        rusqlite::Error::FromSqlConversionFailure(index, Type::Text, Box::new(error))
+    })
 }
 
 /// The entries that store the outcomes of items, and complete the operations that have no others.

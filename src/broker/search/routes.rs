@@ -75,8 +75,11 @@ fn search(database: &Connection, request: &ApiRequest, path: &[&str]) -> QueryRe
         }
         ["user-tasks", _, "audit-logs", "search"] => return Ok(Some(paging::empty())),
         ["authentication", "me", "authorizations", "search"] => {
-            let mut found = paging::empty();
-            found["authorizationsEnabled"] = false.into();
+            // The views show the caller's own.
+            let is_enforced = request.access.grants.is_some();
+            let all = is_enforced.then(|| search(database, request, &["authorizations", "search"]));
+            let mut found = all.transpose()?.flatten().unwrap_or_else(paging::empty);
+            found["authorizationsEnabled"] = is_enforced.into();
             return Ok(Some(found));
         }
         ["published-messages", "search"] => {

@@ -473,6 +473,8 @@ pub static BATCH_OPERATIONS: Table = Table {
         ),
         json("errors"),
         text("change").visibility(Visibility::Never),
+        json("tenantIds").visibility(Visibility::Never),
+        json("creator").visibility(Visibility::Private),
         number("operationReference").visibility(Visibility::Never),
     ],
     indices: &[],

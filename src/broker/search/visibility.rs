@@ -11,9 +11,9 @@ use super::columns::Table;
 use super::permissions::{self, Rule, Shows};
 use super::query::QueryResult;
 use super::request::{ApiRequest, ApiResponse};
-use super::tables::{ALL, AUXILIARY};
+use super::tables::{ALL, AUXILIARY, BATCH_OPERATIONS};
 use beegate_engine::{Access, Permission};
-use beegate_model::Tenants;
+use beegate_model::{Key, Tenants};
 
 const READ_TASKS: Permission = Permission::process("READ_USER_TASK");
 
@@ -37,7 +37,7 @@ pub fn within(
     let forbidden = |detail| Ok(Some(ApiResponse::Problem(403, "FORBIDDEN", detail)));
     let mut shows = Shows::Everything;
     if access.grants.is_some() {
-        let Some(rule) = permissions::rule(&path) else {
+        let Some(rule) = permissions::rule(&path, request.is_write) else {
             return forbidden(format!("No authorization rule allows /v2/{}", request.path));
         };
         if let Some(detail) = refusal(database, request, rule, &path)? {
@@ -90,6 +90,18 @@ fn refusal(
         Some((true, false)) => Some("Tenant access was denied".to_owned()),
         Some((true, true)) | None => None,
     })
+}
+
+/// Whether a batch operation is within the tenants of a caller.
+///
+/// # Errors
+/// A database error.
+pub fn shows_batch(database: &Connection, access: &Access, key: Key) -> rusqlite::Result<bool> {
+    let visible = Visible { access, shows: Shows::Everything, actor: access.name.as_deref() };
+    let Some(condition) = visible.by_tenant(&BATCH_OPERATIONS) else { return Ok(true) };
+    let sql =
+        format!("SELECT 1 FROM \"batch-operations\" WHERE batchOperationKey = ? AND {condition}");
+    database.prepare(&sql)?.exists([key.0])
 }
 
 /// The detail with which Camunda refuses a query.
@@ -172,22 +184,26 @@ impl Visible<'_> {
             "tenants" | "members" if self.access.grants.is_some() => return None,
             "members" => format!("ownerType <> 'TENANT' OR ownerId IN {tenants}"),
             "cluster-variables" => format!("tenantId IS NULL OR {own}"),
-            "batch-operations" | "batch-operation-items" => return self.batches(&tenants),
+            "batch-operations" | "batch-operation-items" => self.batches(&tenants),
             _ if has(table, "tenantId") => own,
             _ if has(table, "processInstanceKey") => of_instances(&own),
             _ => return None,
         })
     }
 
-    fn batches(&self, _tenants: &str) -> Option<String> {
-        self.actor.and(None)
+    /// A batch operation needs all its tenants. One that has none recorded is its creator's.
+    fn batches(&self, tenants: &str) -> String {
+        format!(
+            "batchOperationKey IN (SELECT o.batchOperationKey FROM main.\"batch-operations\" o WHERE \
+             iif(o.tenantIds IS NULL, o.actorId IN {}, NOT EXISTS (SELECT 1 FROM \
+             json_each(o.tenantIds) e WHERE e.value NOT IN {tenants})))",
+            one_of(self.actor.as_slice())
+        )
     }
 
     fn by_permission(&self, table: &Table) -> Option<String> {
         match self.shows {
             Shows::Processes(_) if has(table, "processDefinitionId") => self.process_condition(),
-            // Batch operations read their items back while they start.
-            Shows::Processes(_) if table.name == "batch-operation-items" => None,
             Shows::Processes(_) if has(table, "processInstanceKey") => {
                 Some(of_instances(&self.process_condition()?))
             }
@@ -229,5 +245,29 @@ impl Visible<'_> {
             }
         }
         Some(any.join(" OR "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A new table with tenant data needs a column by which it can be restricted.
+    #[test]
+    fn every_table_is_restricted_or_shared_by_all_tenants() {
+        let access = Access::of(Tenants::Default);
+        let visible = Visible { access: &access, shows: Shows::Everything, actor: None };
+        let shared = ALL.into_iter().filter(|table| visible.by_tenant(table).is_none());
+        assert_eq!(
+            shared.map(|table| table.name).collect::<Vec<_>>(),
+            [
+                "users",
+                "groups",
+                "roles",
+                "mapping-rules",
+                "authorizations",
+                "global-task-listeners"
+            ]
+        );
     }
 }

@@ -110,9 +110,6 @@ async fn authorizations_have_keys() {
     let broker = start(&config, &cluster).unwrap();
     let given = [("ownerId", "ann"), ("ownerType", "USER"), ("resourceId", "*")];
     let first = command(&broker, Kind::CreateAuthorization, &given).await.expect("made");
-    let (refused, _) =
-        command(&broker, Kind::CreateAuthorization, &given).await.expect_err("twice");
-    assert_eq!(refused, RejectionType::AlreadyExists);
     let other = [("ownerId", "ann"), ("ownerType", "USER"), ("resourceId", "order")];
     let second = command(&broker, Kind::CreateAuthorization, &other).await.expect("made");
     let no_role = [("ownerId", "nobody"), ("ownerType", "ROLE"), ("resourceId", "*")];

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::authentication::User;
+use crate::id_pattern::IdPattern;
 use crate::value;
 
 /// `[broker]`: the embedded broker.
@@ -33,6 +34,14 @@ pub struct Broker {
     pub internal_port: u16,
 }
 
+impl CamundaVersion {
+    /// Whether it is a release without authorizations, whose commands name no caller.
+    #[must_use]
+    pub const fn is_before_8_8(self) -> bool {
+        matches!(self, Self::V8_6 | Self::V8_7)
+    }
+}
+
 /// What the embedded broker must know about the callers of its gateway.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BrokerCallers {
@@ -42,6 +51,8 @@ pub struct BrokerCallers {
     pub stored_users: bool,
     /// The users to create if they do not exist: `authentication.users`.
     pub initial_users: Vec<User>,
+    /// `rest.id_pattern`, which the names of new users must match.
+    pub id_pattern: Option<IdPattern>,
 }
 
 /// The Camunda release whose rules the embedded broker follows.

@@ -117,6 +117,7 @@ impl Config {
                 !self.rest.reads_from.is_empty() && !self.rest.reads_embedded,
                 "`rest.reads_from` names another API than that of the embedded broker",
             ),
+            (self.broker.camunda_version.is_before_8_8(), "`broker.camunda_version` is before 8.8"),
             (self.compatibility.exact, "`compatibility.exact` hides the API for authorizations"),
         ];
         for (_, obstacle) in obstacles.iter().filter(|(applies, _)| *applies) {
@@ -311,6 +312,7 @@ mod tests {
         assert!(!config.expect("valid").broker.callers.stored_users);
         for (keys, obstacle) in [
             ("[authentication]\nmode = \"none\"", "anonymous callers"),
+            ("camunda_version = \"8.7\"", "before 8.8"),
             ("finished_instances = 0", "`broker.finished_instances`"),
             ("[rest]\nreads_from = [\"http://a:8080\"]", "`rest.reads_from`"),
             ("[cluster]\ninitial_contact_points = [\"a:26502\"]", "does not run"),

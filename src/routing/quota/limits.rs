@@ -52,6 +52,8 @@ impl Measure {
 pub enum Source {
     /// A claim of a token.
     Token,
+    /// The client id of an authenticated caller. A user of that name is somebody else.
+    ClientId,
     /// A client certificate.
     Certificate,
     /// The connection's remote address.
@@ -67,7 +69,7 @@ impl Source {
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
-            Self::Token => "token",
+            Self::Token | Self::ClientId => "token",
             Self::Certificate => "certificate",
             Self::Address => "address",
             Self::Tenant => "tenant",

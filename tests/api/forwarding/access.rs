@@ -150,8 +150,9 @@ fn only_the_embedded_broker_is_sent_the_caller() {
             assert_eq!(send(config.clone(), forged).await.status, 200);
             let received = cluster.last();
             let values = received.lines().filter_map(|line| line.strip_prefix("beegate-caller: "));
-            let callers = values.map(|value| caller_header::decode(value.as_bytes()).unwrap());
-            assert_eq!(callers.collect::<Vec<_>>(), expected);
+            // The mock lowers the case of requests.
+            let expected = expected.iter().map(|it| caller_header::encode(it).to_lowercase());
+            assert_eq!(values.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
         }
     });
 }

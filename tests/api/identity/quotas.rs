@@ -104,6 +104,47 @@ fn is_quota(refusal: &Status) -> bool {
 }
 
 #[test]
+fn a_user_and_a_client_of_one_name_share_no_quota_and_no_idempotency_key() {
+    let configure = |config: &mut Config, provider: &Provider| {
+        provider.identity(config);
+        config.authentication.client_id_claim = "client_id".parse().expect("a claim");
+        (config.multi_tenancy.enabled, config.idempotency.enabled) = (false, true);
+        config.quotas.client.streams = 1;
+    };
+    with_fixture(false, configure, |fixture, _| async move {
+        let mut of_client = claims("alice");
+        of_client["client_id"] = "alice".into();
+        let tokens = [claims("alice"), of_client].map(|claims| signer().token(&claims));
+        let content = crate::fixture::empty_process("p").into();
+        let resources = vec![pb::Resource { name: "p.bpmn".into(), content }];
+        let deployment = pb::DeployResourceRequest { resources, ..Default::default() };
+        fixture.client().deploy_resource(with(&tokens[0], deployment)).await.expect("deployed");
+        let (mut keys, mut streams) = (Vec::new(), Vec::new());
+        for token in [&tokens[0], &tokens[1], &tokens[0], &tokens[1]] {
+            let mut creation = with(token, crate::fixture::creation("p", "{}"));
+            creation.metadata_mut().insert("idempotency-key", "k".parse().expect("a key"));
+            let created = fixture.client().create_process_instance(creation).await;
+            keys.push(created.expect("created").into_inner().process_instance_key);
+        }
+        assert!(keys[0] != keys[1] && keys[..2] == keys[2..], "{keys:?}");
+        let open = pb::StreamActivatedJobsRequest {
+            r#type: "t".into(),
+            timeout: 1000,
+            ..Default::default()
+        };
+        for token in &tokens {
+            streams.push(fixture.client().stream_activated_jobs(with(token, open.clone())).await);
+        }
+        let with_one_stream = || {
+            let quotas = fixture.gateway.quotas();
+            let accounts = quotas["clients"]["busiest"].as_array().cloned().unwrap_or_default();
+            accounts.iter().filter(|it| it["name"] == "alice" && it["open_streams"] == 1).count()
+        };
+        harness::eventually("both have a stream", || with_one_stream() == 2).await;
+    });
+}
+
+#[test]
 fn a_rate_limit_affects_only_its_caller() {
     let quotas = |config: &mut Config| {
         (config.quotas.client.rate, config.quotas.client.burst) = (1, 2);

@@ -22,9 +22,12 @@ pub(super) const RESOURCE_METADATA: &str = "/.well-known/oauth-protected-resourc
 /// The path of the MCP server.
 const MCP: &str = "/mcp/cluster";
 
+/// The creation of the first administrator.
+const SETUP: &str = "/v2/setup/user";
+
 /// The prefixes that are always forwarded. The first match counts.
 const PREFIXES: [(&str, &str, Access); 6] = [
-    ("/v2/setup/user", "/v2/**", Access::Cluster),
+    (SETUP, "/v2/**", Access::Cluster),
     ("/v2", "/v2/**", Access::Gateway),
     // Cluster administrators have separate credentials, which only the cluster can check.
     ("/cluster/v2", "/cluster/v2/**", Access::Cluster),
@@ -107,6 +110,8 @@ pub(in crate::http) struct Routes {
     table_only: bool,
     /// Whether documents go to the cluster's store.
     documents: bool,
+    /// Whether the embedded broker lets anybody create its first administrator.
+    open_setup: bool,
 }
 
 impl Routes {
@@ -116,6 +121,7 @@ impl Routes {
             extra_prefixes: config.rest.forward_paths.clone(),
             table_only: config.rest.reads_embedded,
             documents: config.documents.store == DocumentStore::Auto && !config.rest.reads_embedded,
+            open_setup: config.broker.callers.stored_users,
         }
     }
 
@@ -214,7 +220,11 @@ impl Routes {
             method: method.clone(),
             path: path.to_owned(),
             query: None,
-            access: if session { Access::Open } else { access },
+            access: if session || (self.open_setup && name == SETUP) {
+                Access::Open
+            } else {
+                access
+            },
             safe,
             index,
             operation: CallKind::Forwarded { changes: !safe }

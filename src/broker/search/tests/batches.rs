@@ -32,23 +32,23 @@ async fn a_batch_operation_is_suspended_resumed_and_canceled() {
     search.store_outcomes(now, vec![(first[0].id.clone(), Outcome::Changed)]).await.unwrap();
     assert_eq!(state().await, (json!("ACTIVE"), json!(1)));
 
-    search.apply_action(now, batch, BatchAction::Suspend).await.unwrap();
+    search.apply_action(now, batch, BatchAction::Suspend, Access::UNRESTRICTED).await.unwrap();
     assert_eq!(search.next_items(2).await, Ok(Vec::new()));
-    let again = search.apply_action(now, batch, BatchAction::Suspend).await;
+    let again = search.apply_action(now, batch, BatchAction::Suspend, Access::UNRESTRICTED).await;
     assert_eq!(again, Err(ActionError::InvalidState("SUSPENDED".to_owned())));
-    search.apply_action(now, batch, BatchAction::Resume).await.unwrap();
+    search.apply_action(now, batch, BatchAction::Resume, Access::UNRESTRICTED).await.unwrap();
     assert_eq!(search.next_items(9).await.expect("the others").len(), 2);
     search.store_outcomes(now, vec![(first[1].id.clone(), Outcome::Gone)]).await.unwrap();
 
-    search.apply_action(now, batch, BatchAction::Cancel).await.unwrap();
+    search.apply_action(now, batch, BatchAction::Cancel, Access::UNRESTRICTED).await.unwrap();
     assert_eq!(state().await, (json!("CANCELED"), json!(1)));
     assert_eq!(search.next_items(2).await, Ok(Vec::new()));
     assert_eq!(
-        search.apply_action(now, batch, BatchAction::Resume).await,
+        search.apply_action(now, batch, BatchAction::Resume, Access::UNRESTRICTED).await,
         Err(ActionError::InvalidState("CANCELED".into()))
     );
     assert_eq!(
-        search.apply_action(now, Key(1), BatchAction::Cancel).await,
+        search.apply_action(now, Key(1), BatchAction::Cancel, Access::UNRESTRICTED).await,
         Err(ActionError::NotFound)
     );
     let items = fixture.items("batch-operation-items/search", json!({})).await;

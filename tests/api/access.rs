@@ -1,0 +1,8 @@
+//! Tenants and permissions on the embedded broker, through both frontends.
+
+mod cases;
+mod data;
+mod logins;
+mod permissions;
+mod system;
+mod tenants;

@@ -1,0 +1,253 @@
+//! A gateway with its embedded broker, started from a configuration file, and clients of both APIs.
+
+use beegate::actors::gateway::{Gateway, Shutdown};
+use beegate::api::grpc::proto::FILE_DESCRIPTOR_SET;
+use beegate::api::grpc::proto::gateway_client::GatewayClient;
+use beegate::broker::{self, BrokerHandle};
+use beegate::config::{Config, Layers};
+use harness::{TEST_TIMEOUT, eventually, soon};
+use prost::Message as _;
+use prost_reflect::{DescriptorPool, DynamicMessage, ServiceDescriptor};
+use serde_json::{Value, json};
+use tonic::{Code, Status, Streaming};
+
+use crate::grpc::Raw;
+use crate::http::Request;
+use crate::setup::{self, Frontends};
+use beegate::api::grpc::proto as pb;
+
+/// The password of every user, and its hash.
+pub const PASSWORD: &str = "s3cret";
+const HASH: &str =
+    "$pbkdf2-sha256$i=10000$c2FsdCBvZiBhIHRlc3QhIQ$Bd9zTFsV5i1NGllii26TVQwoU6pzeYdlYDwzL0+5IVY";
+
+/// The configuration of one user.
+pub fn user(name: &str, tenants: &[&str]) -> String {
+    let tenants = json!(tenants);
+    format!(
+        "[[authentication.users]]\nname = \"{name}\"\npassword_hash = \"{HASH}\"\ntenants = {tenants}\n"
+    )
+}
+
+/// The `authorization` header of a user.
+pub fn login(name: &str, password: &str) -> String {
+    use base64::Engine as _;
+    format!("Basic {}", base64::prelude::BASE64_STANDARD.encode(format!("{name}:{password}")))
+}
+
+/// Loads a configuration file, with ports and timeouts for tests.
+pub fn load(text: &str) -> Config {
+    let file = Some(("test.toml".to_owned(), text.to_owned()));
+    let loaded = Layers { file, ..Layers::default() }.load().expect("a configuration").config;
+    loaded.validate().expect("a valid configuration");
+    let Config { authentication, multi_tenancy, broker, .. } = loaded;
+    let mut config = Config { authentication, multi_tenancy, broker, ..setup::config() };
+    (config.broker.command_port, config.broker.internal_port) = (0, 0);
+    config.authentication.timeout = TEST_TIMEOUT;
+    config.rest.reads_from = loaded.rest.reads_from;
+    config
+}
+
+pub fn service() -> ServiceDescriptor {
+    let pool = DescriptorPool::decode(FILE_DESCRIPTOR_SET).expect("descriptors");
+    pool.get_service_by_name("gateway_protocol.Gateway").expect("the service")
+}
+
+/// A gateway and its frontends.
+pub struct Front {
+    pub frontends: Frontends,
+    _gateway: Gateway,
+    _shutdown: Shutdown,
+}
+
+impl Front {
+    pub async fn start(config: &Config, broker: &BrokerHandle) -> Self {
+        let (gateway, _shutdown) = setup::start_gateway(config, broker).await;
+        Self { frontends: Frontends::open(config, &gateway), _gateway: gateway, _shutdown }
+    }
+
+    /// A client that logs in as a user.
+    pub fn user(&self, name: &str) -> Client<'_> {
+        self.with(login(name, PASSWORD))
+    }
+
+    /// A client that sends this `authorization` header, or none if it is empty.
+    pub fn with(&self, authorization: String) -> Client<'_> {
+        Client { front: self, authorization }
+    }
+}
+
+/// A broker with its own gateway.
+pub struct System {
+    pub front: Front,
+    pub broker: BrokerHandle,
+}
+
+impl System {
+    pub async fn start(text: &str) -> Self {
+        let mut config = load(text);
+        let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
+        config.use_embedded_broker(broker.reads().expect("searches"));
+        Self { front: Front::start(&config, &broker).await, broker }
+    }
+
+    pub fn user(&self, name: &str) -> Client<'_> {
+        self.front.user(name)
+    }
+
+    /// Waits until the broker has this many job streams.
+    pub async fn has_streams(&self, count: usize) {
+        let registered = || self.broker.observe()["job_stream_registrations"] == count;
+        eventually("the streams are registered", registered).await;
+    }
+}
+
+/// A response of either API. A gRPC code is converted to the HTTP status of the same meaning.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Outcome {
+    pub status: u16,
+    pub body: String,
+}
+
+impl Outcome {
+    pub fn is_ok(&self) -> bool {
+        (200..300).contains(&self.status)
+    }
+
+    pub fn json(&self) -> Value {
+        serde_json::from_str(&self.body).unwrap_or_default()
+    }
+}
+
+impl From<Status> for Outcome {
+    fn from(status: Status) -> Self {
+        let code = match status.code() {
+            Code::InvalidArgument => 400,
+            Code::Unauthenticated => 401,
+            Code::PermissionDenied => 403,
+            Code::NotFound => 404,
+            Code::FailedPrecondition | Code::AlreadyExists => 409,
+            _ => 500,
+        };
+        Self { status: code, body: status.message().to_owned() }
+    }
+}
+
+/// One caller.
+pub struct Client<'a> {
+    front: &'a Front,
+    authorization: String,
+}
+
+impl Client<'_> {
+    async fn send(&self, mut request: Request) -> Outcome {
+        if !self.authorization.is_empty() {
+            request = request.header("Authorization", &self.authorization);
+        }
+        let response = request.send(self.front.frontends.rest).await;
+        Outcome { status: response.status, body: response.body }
+    }
+
+    /// Calls a route, such as `POST /v2/jobs/search` or `rpc Topology`, with a JSON body or none.
+    pub async fn call(&self, route: &str, body: impl ToString) -> Outcome {
+        let ((method, path), body) = (route.split_once(' ').expect("a route"), body.to_string());
+        match method {
+            "rpc" => self.rpc(path, &body).await.unwrap_or_else(Outcome::from),
+            _ if body.is_empty() => self.send(Request::new(method, path)).await,
+            _ => self.send(Request::new(method, path).json(&body)).await,
+        }
+    }
+
+    /// Like [`Self::call`], for a call that must succeed.
+    pub async fn must(&self, route: &str, body: impl ToString) -> Value {
+        let outcome = self.call(route, body).await;
+        assert!(outcome.is_ok(), "{route}: {outcome:?}");
+        outcome.json()
+    }
+
+    /// The items of a search below `/v2`.
+    pub async fn search(&self, collection: &str, filter: Value) -> Vec<Value> {
+        let route = format!("POST /v2/{collection}/search");
+        let found = self.must(&route, json!({ "filter": filter })).await;
+        found["items"].as_array().expect("items").clone()
+    }
+
+    /// Posts a form of parts, each with its field name, its file name if any, and its content.
+    pub async fn upload(&self, path: &str, parts: &[(&str, &str, &str)]) -> Outcome {
+        let part = |(field, file, content): &(&str, &str, &str)| {
+            let file =
+                if file.is_empty() { String::new() } else { format!("; filename=\"{file}\"") };
+            format!(
+                "--part\r\nContent-Disposition: form-data; name=\"{field}\"{file}\r\n\r\n{content}\r\n"
+            )
+        };
+        let body = parts.iter().map(part).collect::<String>() + "--part--\r\n";
+        let request = Request { body: Some(body.into()), ..Request::new("POST", path) };
+        self.send(request.header("Content-Type", "multipart/form-data; boundary=part")).await
+    }
+
+    fn authorized<T>(&self, message: T) -> tonic::Request<T> {
+        let mut request = tonic::Request::new(message);
+        if !self.authorization.is_empty() {
+            let value = self.authorization.parse().expect("ASCII");
+            request.metadata_mut().insert("authorization", value);
+        }
+        request
+    }
+
+    /// Calls an rpc with a request in protobuf's JSON form. The body is that of its responses.
+    async fn rpc(&self, name: &str, request: &str) -> Result<Outcome, Status> {
+        let method = service().methods().find(|method| method.name() == name).expect("an rpc");
+        let request: Value = serde_json::from_str(request).expect("JSON");
+        let message = DynamicMessage::deserialize(method.input(), request).expect(name);
+        let path = format!("/gateway_protocol.Gateway/{name}").parse().expect("a path");
+        let mut client = tonic::client::Grpc::new(self.front.frontends.channel().await);
+        client.ready().await.expect("connected");
+        let request = self.authorized(message.encode_to_vec().into());
+        let mut stream = soon(client.server_streaming(request, path, Raw)).await?.into_inner();
+        let mut body = String::new();
+        while let Some(message) = soon(stream.message()).await? {
+            body += &String::from_utf8_lossy(&message);
+        }
+        Ok(Outcome { status: 200, body })
+    }
+
+    /// Opens a job stream for these tenants, or for all assigned ones if there are none.
+    pub async fn stream(
+        &self,
+        job_type: &str,
+        tenants: &[&str],
+    ) -> Result<Streaming<pb::ActivatedJob>, Status> {
+        let filter = if tenants.is_empty() {
+            pb::TenantFilter::Assigned
+        } else {
+            pb::TenantFilter::Provided
+        };
+        let request = pb::StreamActivatedJobsRequest {
+            r#type: job_type.to_owned(),
+            worker: "streaming".to_owned(),
+            timeout: 600_000,
+            tenant_ids: tenants.iter().map(|&tenant| tenant.to_owned()).collect(),
+            tenant_filter: filter.into(),
+            ..Default::default()
+        };
+        let mut client = GatewayClient::new(self.front.frontends.channel().await);
+        Ok(soon(client.stream_activated_jobs(self.authorized(request))).await?.into_inner())
+    }
+
+    /// Grants permissions, written `RESOURCE_TYPE PERMISSION id`, and returns the authorization's key.
+    pub async fn grant(&self, owner_type: &str, owner: &str, permission: &str) -> String {
+        let words: Vec<_> = permission.split_whitespace().collect();
+        let authorization = json!({
+            "ownerType": owner_type, "ownerId": owner, "resourceType": words[0],
+            "permissionTypes": [words[1]], "resourceId": words[2],
+        });
+        text(&self.must("POST /v2/authorizations", authorization).await["authorizationKey"])
+    }
+}
+
+/// A string or a number as text.
+pub fn text(value: &Value) -> String {
+    assert!(!value.is_null(), "a value is missing");
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
