@@ -23,6 +23,7 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
             "Lease",
             "Refusal",
             "StartError",
+            "caller_header",
         ],
     ),
     ("api/", "beegate_wire", &["record", "msgpack", "DecodeError"]),

@@ -25,6 +25,6 @@ mod tokens;
 
 pub use authenticator::{Access, Authenticator};
 pub use cluster::{DocumentPermission, Lease, Protection};
-pub use core::Refusal;
+pub use core::{Refusal, caller_header};
 pub use identity::{Identity, StartError};
 pub use passwords::{Passwords, hash_password, hashed};

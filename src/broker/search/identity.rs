@@ -12,7 +12,7 @@ use super::visibility::denied;
 use crate::access::{ADMIN, Authority};
 use crate::originals::Operation;
 use crate::partition::entry::fields;
-use beegate_auth::core::caller_header;
+use beegate_auth::caller_header;
 use beegate_engine::{Access, Permission};
 use beegate_model::{BrokerCaller, Tenants};
 

@@ -38,7 +38,7 @@ use crate::call::Caller;
 use crate::lifecycle::Lifecycle;
 use crate::proxies::Proxies;
 use beegate_actors::gateway::OpenCall;
-use beegate_auth::core::caller_header;
+use beegate_auth::caller_header;
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use request::{Outgoing, PublicAddress, UploadError};

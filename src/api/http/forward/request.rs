@@ -18,7 +18,7 @@ use super::hop::HopByHop;
 use super::pipe::{Chunks, Sender};
 use super::upstreams::Body;
 use crate::proxies::Proxies;
-use beegate_auth::core::caller_header;
+use beegate_auth::caller_header;
 
 /// Headers that the gateway has evaluated or sets itself, besides `x-forwarded-*`.
 const REPLACED: [&str; 5] = ["origin", "forwarded", "x-real-ip", "cookie", caller_header::NAME];
