@@ -176,6 +176,28 @@ async fn a_batch_operation_changes_its_tenants_and_is_visible_only_with_all_of_t
     assert_eq!((active.len(), &active[0]["tenantId"]), (1, &json!("b")));
 }
 
+/// The tools call the routes above, so one search and one command show that they pass the caller on.
+#[tokio::test]
+async fn mcp_tools_act_as_their_caller() {
+    let system = System::start(&configured()).await;
+    deploy(&system.user("ann"), "a").await;
+    start(&system.user("ann"), "a", "plain", "o").await;
+    let create = json!({"processDefinitionId": "plain", "tenantId": "a"});
+    for (name, arguments, sign) in [
+        ("searchVariables", json!({}), SECRET),
+        ("createProcessInstance", create, "processInstanceKey"),
+    ] {
+        let params = json!({"name": name, "arguments": arguments});
+        let call = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params});
+        for (user, is_owner) in [("ann", true), ("u0", false)] {
+            let result = system.user(user).must("POST /mcp/cluster", &call).await.to_string();
+            assert_eq!(result.contains(sign), is_owner, "{user}: {result}");
+        }
+        let anonymous = system.front.with(String::new());
+        assert_eq!(anonymous.call("POST /mcp/cluster", &call).await.status, 401);
+    }
+}
+
 #[tokio::test]
 async fn the_system_configuration_reports_multi_tenancy() {
     for (config, expected) in [("", false), (TENANCY, true)] {
