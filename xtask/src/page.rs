@@ -43,6 +43,8 @@ pub fn run_tour() -> Result<()> {
     }
     guarded.stop()?;
     open.stop()?;
+    let mut tour = script(&python, "trouble_tour.py");
+    run(tour.env("BEEGATE_BINARY", &binary).env("BEEGATE_ARTIFACTS", &artifacts))?;
     Ok(())
 }
 

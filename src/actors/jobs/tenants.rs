@@ -25,3 +25,18 @@ pub(super) fn effective<'a>(
     let assigned = assigned.ok().filter(|tenants| !tenants.is_empty());
     assigned.unwrap_or_else(|| vec![UNKNOWN_TENANTS.to_owned()]).into()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beegate_model::Subject;
+
+    #[test]
+    fn a_tenant_filter_stands_for_the_tenants_of_the_caller() {
+        let (requested, filter) = (["x".to_owned()], [(TENANT_FILTER, Bytes::new())]);
+        let caller = |tenants: &[&str]| AuthInfo::of(&Subject::user("demo"), tenants);
+        assert_eq!(*effective(&requested, &[], &caller(&["a", "b"])), ["x"]);
+        assert_eq!(*effective(&requested, &filter, &caller(&["a", "b"])), ["a", "b"]);
+        assert_eq!(*effective(&requested, &filter, &caller(&[])), [UNKNOWN_TENANTS]);
+    }
+}

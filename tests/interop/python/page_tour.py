@@ -188,6 +188,9 @@ def keyboard(page: Page) -> None:
     skip = "return document.activeElement.className + ' ' + document.activeElement.offsetLeft"
     check(browser.run(skip).startswith("skip"), "the first stop is the link that skips")
     check(int(browser.run(skip).split()[1]) >= 0, "which is visible then")
+    # Problems come and go with their links, so the page must not update during the count.
+    toggle_updates = "document.getElementById('pause').click()"
+    browser.run(toggle_updates)
     count = browser.run(FOCUSABLE)
     reached = set()
     for _ in range(count + 2):
@@ -203,6 +206,7 @@ def keyboard(page: Page) -> None:
     named = "return arguments[0].map((n) => document.querySelector(`[data-stop='${n}']`).outerHTML)"
     left_out = browser.run(named, list(missing)) if missing else []
     check(not missing, f"Tab reaches all {count} controls, each with a visible focus", left_out)
+    browser.run(toggle_updates)
     page.focus(".skip")
     browser.press("ENTER")
     eventually("the skip link leads to the content", lambda: page.focused() == "main")

@@ -69,9 +69,9 @@ def rules(page: Page, other: Gateway) -> None:
 
 
 def figures(page: Page) -> None:
-    drawn = "return ['rate', 'errors', 'latency'].map((id) => document.querySelector(`#chart-${id} path`).getAttribute('d'))"
+    drawn = "return [...document.querySelectorAll('.charts path')].map((path) => path.getAttribute('d'))"
     eventually("all charts have a line", lambda: all("L" in (d or "") for d in page.browser.run(drawn)), TIMEOUT)
-    page.browser.run("[...document.querySelectorAll('#actor-rows button')].find((b) => /^leader/.test(b.textContent)).click()")
+    page.browser.run("""document.querySelector("#actor-rows [data-key='leader-connection'] button").click()""")
     for table in ("partition-rows", "actor-rows"):
         names = page.browser.run(f"return [...document.querySelectorAll('#{table} th')].map((th) => th.textContent)")
         numbers = [int(name.split()[1].rstrip(",")) for name in names if name.lower().startswith("partition ")]

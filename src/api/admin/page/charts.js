@@ -1,10 +1,10 @@
-// Small charts of the last ten minutes: requests, errors and broker latency.
+// Small charts of the last minutes: requests, errors and broker latency.
 
 import { $, text } from './dom.js';
 import { NONE, count, span } from './format.js';
 import { show } from './gateway.js';
 
-const WINDOW = 600000;
+const MINUTE = 60000;
 /** The size of the `viewBox` of each chart. */
 const WIDTH = 600;
 const HEIGHT = 100;
@@ -24,10 +24,10 @@ function ceiling(value) {
 }
 
 /** A line with gaps where an interval has no value. A single point becomes a dot. */
-function line(points, field, now, top) {
+function line(points, field, { now, period, top }) {
   return points.map((point, index) => {
     if (point[field] === null) return '';
-    const x = WIDTH - ((now - point.time) / WINDOW) * WIDTH;
+    const x = WIDTH - ((now - point.time) / period) * WIDTH;
     const y = HEIGHT - (point[field] / top) * HEIGHT;
     const at = `${x.toFixed(1)} ${y.toFixed(1)}`;
     return (points[index - 1]?.[field] ?? null) === null ? `M${at}h0` : `L${at}`;
@@ -36,16 +36,20 @@ function line(points, field, now, top) {
 
 function draw(history) {
   if (!history) return;
-  const points = history.points.filter((point) => history.now - point.time <= WINDOW);
+  const { now } = history;
+  const minutes = [2, 5].find((limit) => now - (history.points[0]?.time ?? now) <= limit * MINUTE) ?? 10;
+  const period = minutes * MINUTE;
+  const points = history.points.filter((point) => now - point.time <= period);
   for (const { id, format, fields } of CHARTS) {
     const figure = $(id);
     const peak = Math.max(0, ...points.map((point) => point[fields[0]] ?? 0));
     const top = ceiling(peak);
     const latest = fields.map((field) => format(points.at(-1)?.[field]));
     text(figure.querySelector('.latest'), fields.length > 1 ? `p99 ${latest[0]}, p50 ${latest[1]}` : latest[0]);
+    text(figure.querySelector('.axis span'), `${minutes} min ago`);
     text(figure.querySelector('.top'), format(top));
-    figure.querySelector('svg').setAttribute('aria-label', `The last ten minutes; the peak is ${format(peak)}`);
-    figure.querySelectorAll('path').forEach((path, index) => path.setAttribute('d', line(points, fields[index], history.now, top)));
+    figure.querySelector('svg').setAttribute('aria-label', `The last ${minutes} minutes; the peak is ${format(peak)}`);
+    figure.querySelectorAll('path').forEach((path, index) => path.setAttribute('d', line(points, fields[index], { now, period, top })));
     figure.classList.toggle('nonzero', peak > 0);
   }
 }

@@ -52,5 +52,5 @@ show(['/workers'], 1, ({ gateways }) => {
   const content = JSON.stringify(others.map((id) => [id, urls.get(id)]));
   if (links.dataset.content === content) return;
   links.dataset.content = content;
-  links.replaceChildren('Other gateways:', ...others.flatMap((id) => [' ', make('a', { href: urls.get(id) }, id)]));
+  links.replaceChildren(`This is ${gateways.find((one) => one.own).member_id}. Other gateways of the fleet:`, ...others.flatMap((id) => [' ', make('a', { href: urls.get(id) }, id)]));
 });

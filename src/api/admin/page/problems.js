@@ -1,6 +1,6 @@
 // The problems at the top of the page, each with its cause and the next step.
 
-import { $, make, tone } from './dom.js';
+import { $, make, text, tone } from './dom.js';
 import { count, span } from './format.js';
 import { show } from './gateway.js';
 
@@ -43,8 +43,8 @@ function* cluster(view, partitions) {
   }
   const leaderless = partitions.filter((one) => one.leader === null);
   if (leaderless.length > 0) {
-    yield bad(`No leader for ${numbered(leaderless)}`, 'An election is running, or too few replicas are up. Commands for these partitions fail.',
-      'If this lasts more than a few seconds, restore a majority of the replicas.', 'cluster');
+    yield bad(`No leader for ${numbered(leaderless)}`, 'The leader has failed and no other replica has taken over yet. Commands for these partitions fail.',
+      'An election takes a few seconds. If this lasts longer, restore a majority of the replicas.', 'cluster');
   }
   const suspects = view.members.filter((one) => one.is_broker && one.state !== 'Alive' && !silent.has(Number(one.id)));
   if (suspects.length > 0) {
@@ -97,6 +97,16 @@ function* itself(drain, actors, config) {
   }
 }
 
+function* embedded(broker) {
+  if (!broker) return;
+  const refusing = broker.partitions.find((one) => one.stats?.refusal);
+  if (refusing) yield bad('The embedded broker refuses commands', refusing.stats.refusal, 'Remove the cause, such as a full disk. /broker shows each partition.', 'partitions');
+  if (broker.search?.failure) yield warn('Searches are out of date', broker.search.failure, "Check the disk of broker.data and read the gateway's log.", 'config');
+  for (const { target, failure, queued_records: queued } of broker.exporters ?? []) {
+    if (failure) yield warn(`Exporting to ${target} fails`, `${failure}. ${count(queued)} records wait.`, 'Restore the target, or remove it from broker.export_to.', 'config');
+  }
+}
+
 function* work({ job_types: types, gateways }) {
   const unserved = types.filter((one) => one.without_worker).map((one) => one.job_type);
   if (unserved.length > 0) {
@@ -118,13 +128,24 @@ function* work({ job_types: types, gateways }) {
 }
 
 /** The problems by source, so that a slow source does not delay the others. */
-const found = { cluster: [], traffic: [], itself: [], work: [] };
-let drawn = '';
+const found = { cluster: [], traffic: [], itself: [], embedded: [], work: [] };
 const pending = new Set(Object.keys(found));
 
-function item({ severity, title, cause, next, section }) {
-  return make('li', {}, make('strong', { class: severity }, title), make('p', {}, cause),
-    make('p', {}, make('b', {}, 'Next: '), next, ' ', make('a', { href: `#${section}` }, `Go to ${$(`${section}-h`).textContent}`)));
+/** Reuses the list's elements, so that the focus survives a changing count. */
+function draw(problems) {
+  const items = $('problem-list');
+  while (items.children.length > problems.length) items.lastChild.remove();
+  while (items.children.length < problems.length) {
+    items.append(make('li', {}, make('strong'), make('p'), make('p', {}, make('b', {}, 'Next: '), make('span'), ' ', make('a'))));
+  }
+  problems.forEach(({ severity, title, cause, next, section }, index) => {
+    const part = (name) => items.children[index].querySelector(name);
+    tone(part('strong'), severity, title);
+    text(part('p'), cause);
+    text(part('span'), next);
+    text(part('a'), `Go to ${$(`${section}-h`).textContent}`);
+    part('a').href = `#${section}`;
+  });
 }
 
 function report(source, problems) {
@@ -136,13 +157,11 @@ function report(source, problems) {
   tone($('verdict'), all[0]?.severity ?? 'good', summary);
   $('problems').dataset.severity = all[0]?.severity ?? 'good';
   $('no-problems').hidden = all.length > 0;
-  // Redrawn only on a change, so that the focus and a selection survive.
-  const content = JSON.stringify(all);
-  if (content !== drawn) $('problem-list').replaceChildren(...all.map(item));
-  drawn = content;
+  draw(all);
 }
 
 show(['/cluster', '/partitions'], 1, (view, partitions) => report('cluster', cluster(view, partitions)));
 show(['/gateway', '/history'], 1, (gateway, history) => report('traffic', traffic(gateway, history)));
 show(['/drain', '/actors?without=session', '/config'], 2, (...state) => report('itself', itself(...state)));
+show(['/broker'], 2, (broker) => report('embedded', embedded(broker)));
 show(['/workers'], 1, (workers) => report('work', work(workers)));
