@@ -25,8 +25,8 @@ cargo xtask <command>
   advisories DIRECTORY      regenerate the advisory list from a checkout of RustSec's advisory-db
   interop --embedded        test the release binary and its embedded broker with real clients
                             (pyzeebe, zeebe-rs, curl); installs pyzeebe into a virtual environment
-  interop --newest          run only the clients that expect keys as strings
   interop --examples        run the projects in examples/, each with several brokers at once
+  interop --newest          run only the newest SDKs with the API contract, and MCP
   interop --xds             run only the clients that balance load over a fleet with xDS
   interop --proxies         run only the tests with HAProxy and nginx
   interop --opensearch      test exporters against a real OpenSearch that is killed mid-run;

@@ -1,6 +1,7 @@
 //! Real clients against the real binary, with its embedded broker or several behind it.
 
 mod cluster;
+mod contract;
 mod examples;
 mod fleet;
 mod libraries;

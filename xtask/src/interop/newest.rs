@@ -4,8 +4,9 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 
+use super::contract;
 use super::libraries::Libraries;
 use super::tours::{Target, environment, point, script};
 use crate::gateway::{Backend, Gateway};
@@ -17,7 +18,7 @@ const PYTHONS: [(&str, &str); 2] = [
     ("orchestration-10", "orchestration-10-requirements.txt"),
 ];
 
-/// Installs the clients and runs their tours.
+/// Installs the clients and runs their tours and the contract.
 pub fn check(libraries: &Libraries, binary: &Path) -> Result<()> {
     let installed = |(name, wanted): (&str, &str)| Ok(environment(name, wanted)?.join("python"));
     let pythons: Vec<PathBuf> = PYTHONS.into_iter().map(installed).collect::<Result<_>>()?;
@@ -34,5 +35,7 @@ pub fn check(libraries: &Libraries, binary: &Path) -> Result<()> {
         point(&mut tour, &target);
         run(&mut tour)?;
     }
-    gateway.stop().map(drop)
+    gateway.stop()?;
+    let newest = pythons.last().context("no Python SDK")?;
+    contract::check(binary, newest, libraries.node())
 }

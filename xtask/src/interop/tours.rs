@@ -95,6 +95,14 @@ impl Tours {
     /// seed. The gateway must be the only one in its cluster.
     pub fn schema(&self, target: &Target) -> Result<()> {
         let bin = environment("schemathesis-venv", "schemathesis-requirements.txt")?;
+        // The filters of the searches are so large that covering them would take many minutes.
+        // `contract` sends each of their properties.
+        let commands = ["--exclude-tag", "searches", "--phases", "examples,coverage,fuzzing"];
+        Self::fuzz(&bin, target, &commands, "30")?;
+        Self::fuzz(&bin, target, &["--include-tag", "searches", "--phases", "fuzzing"], "5")
+    }
+
+    fn fuzz(bin: &Path, target: &Target, selection: &[&str], examples: &str) -> Result<()> {
         run(Command::new(bin.join("schemathesis"))
             // It writes its findings into the working directory.
             .current_dir(cache()?)
@@ -102,8 +110,8 @@ impl Tours {
             .env("SCHEMATHESIS_HOOKS", "schema_hooks")
             .arg("run")
             .arg(format!("{}/v2/openapi.json", target.rest))
-            .args(["--checks", SCHEMA_CHECKS, "--phases", "examples,coverage,fuzzing"])
-            .args(["--max-examples", "30", "--seed", "1"])
+            .args(selection)
+            .args(["--checks", SCHEMA_CHECKS, "--max-examples", examples, "--seed", "1"])
             .args(["--request-timeout", "20", "--continue-on-failure", "--no-color"])
             .args(["--generation-database", "none", "--warnings", "off"]))
     }

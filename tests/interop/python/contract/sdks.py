@@ -1,0 +1,130 @@
+"""Calls an operation through an official SDK, which validates the response with its own schemas."""
+
+import datetime
+import functools
+import io
+import json
+import subprocess
+import typing
+from dataclasses import dataclass, field
+from typing import Any
+
+import httpx
+from camunda_orchestration_sdk import CamundaClient
+from camunda_orchestration_sdk.types import File
+from catalogue import OPERATIONS, Operation, alternatives, violations
+
+
+@dataclass(frozen=True)
+class Call:
+    """The arguments of one call, as JSON."""
+
+    operation: Operation
+    ids: tuple[str, ...] = ()
+    body: dict[str, Any] | None = None
+    query: dict[str, Any] = field(default_factory=dict)
+    # For each field of a multipart body: a `{"name", "text"}`, or a list of them.
+    files: dict[str, Any] = field(default_factory=dict)
+    # Whether the body is replaced on its way, by one that is not JSON. No SDK can send that by itself.
+    malformed: bool = False
+
+
+@dataclass(frozen=True)
+class Response:
+    status: int
+    type: str | None
+    text: str
+    # Why the SDK does not accept it.
+    rejected: str | None = None
+
+
+def camel(name: str) -> str:
+    first, *others = name.split("_")
+    return first + "".join(word.capitalize() for word in others)
+
+
+def as_model(hint: Any, body: dict[str, Any]) -> Any:
+    """A request model that serializes as this JSON. The SDK's `from_dict` fails on some absent optional fields."""
+    model = type("Body", (alternatives(hint)[0],), {"to_dict": lambda _: body})
+    return model.__new__(model)
+
+
+class Transport(httpx.HTTPTransport):
+    """Keeps the last response, and can break the body of a request."""
+
+    malformed = False
+    response: httpx.Response
+
+    def handle_request(self, request: httpx.Request) -> httpx.Response:
+        if self.malformed:
+            headers = {"content-type": "application/json"}
+            request = httpx.Request(request.method, request.url, headers=headers, content=b'{"')
+        self.response = super().handle_request(request)
+        return self.response
+
+
+class Python:
+    """`camunda-orchestration-sdk`."""
+
+    name = "Python"
+    operations = frozenset(OPERATIONS)
+
+    def __init__(self) -> None:
+        self.transport = Transport()
+        self.client = functools.cache(self.connect)
+
+    def connect(self, address: str) -> Any:
+        configuration = {"CAMUNDA_REST_ADDRESS": address, "CAMUNDA_AUTH_STRATEGY": "NONE"}
+        return CamundaClient(configuration=configuration, httpx_args={"transport": self.transport}).client
+
+    def call(self, address: str, call: Call) -> Response:
+        self.transport.malformed = call.malformed
+        function, arguments = call.operation.module.sync_detailed, self.arguments(call)
+        try:
+            parsed = function(*call.ids, client=self.client(address), **arguments).parsed
+        except (KeyError, TypeError, ValueError) as error:
+            rejected = repr(error)
+        else:
+            rejected = "; ".join(dict.fromkeys(violations(parsed, call.operation.response, "response")))
+        response = self.transport.response
+        return Response(response.status_code, response.headers.get("content-type"), response.text, rejected)
+
+    def arguments(self, call: Call) -> dict[str, Any]:
+        parameters = call.operation.parameters
+        arguments = {
+            name: datetime.datetime.fromisoformat(value) if parameters[name] is datetime.datetime else value
+            for name, value in call.query.items()
+        }
+        if call.files:
+            file = lambda given: File(io.BytesIO(given["text"].encode()), given["name"])
+            files = {name: [*map(file, it)] if isinstance(it, list) else file(it) for name, it in call.files.items()}
+            arguments["body"] = parameters["body"](**files)
+        elif call.body is not None:
+            arguments["body"] = as_model(parameters["body"], call.body)
+        elif "body" in parameters and type(None) in typing.get_args(parameters["body"]):
+            arguments["body"] = None
+        return arguments
+
+
+class TypeScript:
+    """`@camunda8/orchestration-cluster-api`, in a process of `node-client/contract.js`."""
+
+    name = "TypeScript"
+
+    def __init__(self, script: str) -> None:
+        self.node = subprocess.Popen(["node", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        known = {camel(name).lower(): name for name in OPERATIONS}
+        self.names = {known[name.lower()]: name for name in json.loads(self.node.stdout.readline())}
+        self.operations = frozenset(self.names)
+
+    def call(self, address: str, call: Call) -> Response:
+        named = dict(zip(call.operation.ids, call.ids)) | call.query
+        request = {
+            "address": address,
+            "name": self.names[call.operation.name],
+            "input": (call.body or {}) | {camel(name): value for name, value in named.items()},
+            "files": call.files,
+            "malformed": call.malformed,
+        }
+        print(json.dumps(request), file=self.node.stdin, flush=True)
+        return Response(**json.loads(self.node.stdout.readline()))
