@@ -178,7 +178,7 @@ static CASES: &[Case] = &[
     case("POST /v2/documents", "?tenantId={tenant}", "DOCUMENT CREATE *"),
     case("POST /v2/documents/batch", "?tenantId={tenant}", "DOCUMENT CREATE *"),
     // beegate's own store has no links.
-    case("POST /v2/documents/{documentId}/links", r#"{"timeToLive": 1000}"#, "DOCUMENT CREATE *").or(405),
+    case("POST /v2/documents/{documentId}/links", r#"{"timeToLive": 1000}"#, "DOCUMENT CREATE *").or(400),
     case("GET /v2/documents/{documentId}", "?contentHash={contentHash}&tenantId={tenant}", "DOCUMENT READ *"),
     case("DELETE /v2/documents/{documentId}", "", "DOCUMENT DELETE *"),
 

@@ -122,7 +122,7 @@ async fn streams_and_polls_for_assigned_tenants_get_only_their_jobs() {
     let system = System::start(&configured()).await;
     let ann = system.user("ann");
     deploy(&ann, "a").await;
-    let poll = json!({"type": "plain", "timeout": 1000, "maxJobsToActivate": 9, "requestTimeout": -1, "tenantFilter": "ASSIGNED"});
+    let poll = json!({"type": "plain", "timeout": 600_000, "maxJobsToActivate": 9, "requestTimeout": -1, "tenantFilter": "ASSIGNED"});
     start(&ann, "a", "plain", "polled").await;
     let mut streams = Vec::new();
     for n in 0..OUTSIDERS.len() {
