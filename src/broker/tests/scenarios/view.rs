@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use beegate_engine::{
-    Awaited, Change, ElementRef, Engine, Incident, Job, Subscription, TaskStep, TriggerStep,
+    Awaited, Change, ElementRef, Engine, Incident, Job, JobStep, Subscription, TaskStep,
+    TriggerStep,
 };
 use beegate_model::{Key, Millis};
 
@@ -31,7 +32,7 @@ impl View {
         for record in engine.take_records() {
             match record.change {
                 Change::ElementBegan(it) => drop(view.elements.insert(it.key, it)),
-                Change::Job { job, .. } => view.jobs.push(*job),
+                Change::Job { job, step: JobStep::Created, .. } => view.jobs.push(*job),
                 Change::UserTask(step) => view.tasks.push(*step),
                 Change::Incident { incident, .. } => view.incidents.push(*incident),
                 Change::Subscription { subscription, .. } => view.subscriptions.push(*subscription),
