@@ -27,6 +27,18 @@ pub fn cache() -> Result<PathBuf> {
     Ok(cache)
 }
 
+/// The folder with the programs of these conda-forge packages. `micromamba` installs them into the
+/// cache the first time.
+pub fn conda(packages: &[&str]) -> Result<PathBuf> {
+    let prefix = cache()?.join(format!("conda-{}", packages.join("-")));
+    if !prefix.join("bin").exists() {
+        let mut install = Command::new("micromamba");
+        install.args(["create", "-y", "-q", "-c", "conda-forge", "-p"]).arg(&prefix).args(packages);
+        run(&mut install).context("micromamba installs these programs")?;
+    }
+    Ok(prefix.join("bin"))
+}
+
 /// Runs a command in the repository root with inherited output.
 pub fn run(command: &mut Command) -> Result<()> {
     let display = format!("{command:?}");

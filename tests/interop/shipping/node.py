@@ -14,6 +14,7 @@ import socket
 import subprocess
 import sys
 import time
+import urllib.request
 from pathlib import Path
 
 import pods
@@ -81,7 +82,7 @@ class Container:
         except subprocess.TimeoutExpired:
             return None
 
-    def execute(self, command, user):
+    def execute(self, command, user, variables=None):
         """Runs another command inside, as a container runtime does for a health check."""
         namespaces = ["-m", "-n", "-p", "-i", "-u", "--root", "--wd"]
         ids = ["--setuid", str(user), "--setgid", str(user)]
@@ -92,7 +93,7 @@ class Container:
             for pair in Path(f"/proc/{self.pid}/environ").read_text().split("\0")
             if pair
         )
-        done = subprocess.run([*inside, *command], capture_output=True, text=True, env=environment)
+        done = subprocess.run([*inside, *command], capture_output=True, text=True, env=environment | (variables or {}))
         return done.returncode, done.stdout + done.stderr
 
     def status(self):
@@ -110,6 +111,8 @@ def broker(pod, config):
     """An embedded broker of the cluster that the pod looks for."""
     name = re.search(r"(?m)^name = \"(.*)\" # .*; BEEGATE_CLUSTER_NAME$", config)
     settings = [f"cluster.name={name[1]}", f"broker.host={pods.NODE}"]
+    if pod.of_kind("Pod"):
+        settings.append("broker.authorizations=true")
     command = [pod.image["root"] + pod.image["entry"][0]]
     for setting in settings:
         command += ["--set", setting]
@@ -180,6 +183,18 @@ def rights(pod, container):
         report(used < int(limit[:-2]) // 2, f"{used} MiB of memory are used of {limit}")
 
 
+def hooks(pod: pods.Pod, container: Container) -> None:
+    """Runs the command of each Helm test beside the gateway, as the broker's first administrator."""
+    for hook in pod.of_kind("Pod"):
+        user = json.dumps({"username": "demo", "password": "demo"}).encode()
+        setup = urllib.request.Request(f"http://{pods.NODE}:8080/v2/setup/user", user, {"Content-Type": "application/json"})
+        urllib.request.urlopen(setup, timeout=TIMEOUT).close()
+        credentials = {"CAMUNDA_BASIC_AUTH_USERNAME": "demo", "CAMUNDA_BASIC_AUTH_PASSWORD": "demo"}
+        arguments = hook["spec"]["containers"][0]["args"]
+        code, output = container.execute([*pod.image["entry"], *arguments], pod.user, credentials)
+        report(code == 0 and "WARN" not in output, f"the test hook `{' '.join(arguments)}` passes", output)
+
+
 def leave(pod, container):
     """Sends SIGTERM, as Kubernetes does before it kills a pod."""
     limit = pod.spec.get("terminationGracePeriodSeconds", 30)
@@ -218,6 +233,7 @@ def main():
         code, output = container.execute(pod.image["health"], pod.user)
         report(code == 0, f"HEALTHCHECK exits with {code}", output)
         rights(pod, container)
+        hooks(pod, container)
         leave(pod, container)
     return report(True, "end")
 

@@ -1,5 +1,6 @@
 """Derives from a manifest's pod what a kubelet would: its files, variables, user and rights."""
 
+import base64
 import os
 import re
 
@@ -49,6 +50,11 @@ class Pod:
         found = [one for one in self.of_kind("ConfigMap") if one["metadata"]["name"] == name]
         return found[0].get("data", {}) if found else {}
 
+    def secret(self, reference: dict) -> str:
+        """A value of a Secret. One that is not in the manifest gets a placeholder."""
+        found = [one for one in self.of_kind("Secret") if one["metadata"]["name"] == reference["name"]]
+        return base64.b64decode(found[0]["data"][reference["key"]]).decode() if found else "secret"
+
     def links(self):
         """The service link variables that Kubernetes sets, unless they are disabled."""
         found = {"KUBERNETES_SERVICE_HOST": "10.96.0.1", "KUBERNETES_PORT": "tcp://10.96.0.1:443"}
@@ -81,6 +87,8 @@ class Pod:
             origin = variable.get("valueFrom", {})
             if "fieldRef" in origin:
                 found[variable["name"]] = fields[origin["fieldRef"]["fieldPath"]]
+            elif "secretKeyRef" in origin:
+                found[variable["name"]] = self.secret(origin["secretKeyRef"])
             else:
                 found[variable["name"]] = variable.get("value", "secret" if origin else "")
         return found
@@ -112,10 +120,11 @@ class Pod:
         return found
 
     def hosts(self):
-        """Resolves every broker name to this node."""
+        """Resolves every broker name to this node, and every Service to the pod."""
         text = str([self.container, self.of_kind("ConfigMap")])
-        names = sorted(set(re.findall(r"([a-z][a-z0-9.-]*):26502", text)))
-        lines = ["127.0.0.1 localhost", f"{ADDRESS} {self.name}", f"{NODE} {' '.join(names)}"]
+        names = sorted(set(re.findall(r"([a-z][a-z0-9.-]*):(?:26502|8080)", text)))
+        own = " ".join([self.name, *(one["metadata"]["name"] for one in self.of_kind("Service"))])
+        lines = ["127.0.0.1 localhost", f"{ADDRESS} {own}", f"{NODE} {' '.join(names)}"]
         (self.folder / "root/etc/hosts").write_text("\n".join(lines) + "\n")
 
     def settings(self, arguments):

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-r"""Tests the shipped files: the systemd unit, the Kubernetes manifest, the Dockerfile.
+r"""Tests the shipped files: the systemd unit, the Kubernetes manifest, the Helm chart, the Dockerfile, the Compose file.
 
     BEEGATE_BINARY=target/release/beegate python3 tests/interop/shipping/shipping.py [MANIFEST]
 
 The unit runs under a systemd of its own. The manifest is decoded strictly; then its pod runs as a
 node of Kubernetes would run it, with the binary in a root folder made like the image, in front of
-an embedded broker in a network of its own. Needs root, Linux, Go, systemd, iproute2 and util-linux;
+an embedded broker in a network of its own. Needs root, Linux, Go, Helm, Compose, systemd, iproute2 and util-linux;
 missing tools are reported.
 
 Another MANIFEST with one Deployment replaces ours; `-` is standard input. To test the
@@ -24,6 +24,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+import helm
 import image
 import service
 
@@ -168,6 +169,18 @@ def pod(objects, ours, binary, folder):
         report(False, "the pod was tested to the end", f"exit code {node.returncode}")
 
 
+def chart(binary: Path, folder: Path) -> None:
+    """Checks our chart, and runs the pod and the test hook that it renders by default."""
+    if missing("helm", "docker-compose"):
+        return
+    folder.mkdir()
+    helm.compose(report, binary, folder)
+    helm.check(report, decoded)
+    objects = decoded(helm.render({}))
+    if objects:
+        pod(objects, True, binary, folder)
+
+
 def main():
     binary = Path(os.environ.get("BEEGATE_BINARY") or ROOT / "target/release/beegate").resolve()
     if not binary.is_file():
@@ -182,6 +195,8 @@ def main():
         objects = decoded(manifest)
         if objects:
             pod(objects, len(sys.argv) == 1, binary, Path(folder))
+        if len(sys.argv) == 1:
+            chart(binary, Path(folder) / "chart")
     print(f"1..{count}")
     print(f"{count - failures} passed, {failures} failed")
     sys.exit(1 if failures else 0)

@@ -1,0 +1,85 @@
+{{- $camunda := .Values.camunda }}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ include "beegate.name" . }}
+  labels: {{- include "beegate.labels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.replicaCount }}
+  # Never reduces capacity: a new pod is ready within a second.
+  strategy:
+    type: RollingUpdate
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
+  selector:
+    matchLabels: {{- include "beegate.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "beegate.labels" . | nindent 8 }}
+        {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
+      annotations:
+        checksum/config: {{ .Values.config | sha256sum | quote }}
+        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      {{- include "beegate.pod" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      containers:
+        - name: beegate
+          {{- include "beegate.container" . | nindent 10 }}
+          ports:
+            - {name: grpc, containerPort: 26500}
+            - {name: rest, containerPort: 8080}
+            - {name: http, containerPort: 9600}
+            - {name: internal, containerPort: 26502}
+            - {name: internal-udp, containerPort: 26502, protocol: UDP}
+          env:
+            - name: BEEGATE_CLUSTER_NAME
+              value: {{ $camunda.clusterName | default (printf "%s-zeebe" $camunda.release) | quote }}
+            - name: BEEGATE_CLUSTER_INITIAL_CONTACT_POINTS
+              value: {{ join "," $camunda.contactPoints | default (printf "%s-zeebe:26502" $camunda.release) | quote }}
+            - name: BEEGATE_REST_READS_FROM
+              value: {{ join "," $camunda.restAddresses | default (printf "http://%s-zeebe-gateway:8080" $camunda.release) | quote }}
+            - name: BEEGATE_AUTHENTICATION_MODE
+              value: {{ .Values.authentication.mode | quote }}
+            # Brokers probe this member and push jobs to it, so it advertises the pod's address.
+            - name: BEEGATE_CLUSTER_ADVERTISED_HOST
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: BEEGATE_CLUSTER_MEMBER_ID
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: BEEGATE_FLEET_CLUSTER_ID
+              value: {{ include "beegate.name" . | quote }}
+            - name: BEEGATE_FLEET_SECRET
+              valueFrom:
+                secretKeyRef: {name: {{ include "beegate.fleetSecret" . | quote }}, key: secret}
+            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+          startupProbe:
+            httpGet: {path: /actuator/health/startup, port: http}
+            periodSeconds: 1
+            failureThreshold: 30
+          readinessProbe:
+            httpGet: {path: /actuator/health/readiness, port: http}
+            periodSeconds: 2
+            failureThreshold: 2
+          # Liveness reports DOWN after five minutes without brokers. A restart would not bring them
+          # back, so the threshold is generous.
+          livenessProbe:
+            httpGet: {path: /actuator/health/liveness, port: http}
+            initialDelaySeconds: 60
+            periodSeconds: 10
+            failureThreshold: 30
+          volumeMounts:
+            - {name: config, mountPath: /etc/beegate, readOnly: true}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+      volumes:
+        - name: config
+          configMap: {name: {{ include "beegate.name" . | quote }}}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
+      {{- with .Values.affinity }}
+      affinity: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "beegate.selector" . | nindent 14 }}

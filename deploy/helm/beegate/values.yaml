@@ -1,0 +1,114 @@
+# Install this chart in the namespace of Camunda's chart, where the brokers' names resolve.
+
+image:
+  # Your registry's image, built from the Dockerfile or by the release workflow.
+  repository: beegate
+  # Empty means the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# With three, one can fail while another restarts.
+replicaCount: 3
+
+camunda:
+  # The release name of Camunda's chart. The other values in this section follow from it if empty.
+  release: camunda
+  # Default: <release>-zeebe
+  clusterName: ""
+  # Default: [<release>-zeebe:26502]
+  contactPoints: []
+  # The cluster's REST API, which checks credentials and serves searches.
+  # Default: [http://<release>-zeebe-gateway:8080]
+  restAddresses: []
+  # The labels of the brokers' pods, for the network policy. Default: those of the release's brokers.
+  brokerLabels: {}
+
+authentication:
+  # `cluster` lets Camunda check passwords and tokens. Other modes take their keys from `config`.
+  mode: cluster
+
+fleet:
+  # A Secret whose key `secret` has at least 16 characters. If empty, the chart generates one and
+  # keeps it across upgrades. Tools that only render templates, such as Argo CD, cannot: name one.
+  existingSecret: ""
+
+# The content of config.toml. The values above override it.
+config: |
+  [rest]
+  # The limit of Camunda's chart.
+  max_body_size = "10MB"
+
+  [drain]
+  # The time that endpoints need to remove a terminating pod.
+  delay = "5s"
+
+# More variables and volumes, for example for secrets and certificates.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# gRPC and REST each get an Ingress if they have a host. Credentials cross it, so it needs TLS.
+ingress:
+  className: nginx
+  tlsSecret: ""
+  grpc:
+    host: ""
+    annotations:
+      nginx.ingress.kubernetes.io/backend-protocol: GRPC
+      # Job streams and long polls can be idle for a long time.
+      nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
+  rest:
+    host: ""
+    annotations:
+      nginx.ingress.kubernetes.io/proxy-body-size: 10m
+      nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
+
+# Only brokers and this release's pods may reach the cluster port.
+networkPolicy:
+  enabled: true
+  # NetworkPolicyPeers that may call gRPC and REST, and those that may read metrics. Empty means all.
+  clients: []
+  monitoring: []
+
+# Requires the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+podDisruptionBudget:
+  enabled: true
+  maxUnavailable: 1
+
+# `helm test` runs `beegate verify`.
+verify:
+  # A Secret with the variables of a Camunda client: CAMUNDA_BASIC_AUTH_USERNAME and
+  # CAMUNDA_BASIC_AUTH_PASSWORD, or CAMUNDA_CLIENT_ID, CAMUNDA_CLIENT_SECRET and CAMUNDA_OAUTH_URL.
+  existingSecret: ""
+  # For example --run-process, or --tls.
+  extraArgs: []
+
+resources:
+  requests: {cpu: 200m, memory: 64Mi}
+  limits: {memory: 256Mi}
+
+# Longer than drain.delay and drain.timeout together, or calls are cut off.
+terminationGracePeriodSeconds: 60
+
+# On OpenShift, set runAsUser and runAsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  seccompProfile: {type: RuntimeDefault}
+
+podAnnotations: {}
+podLabels: {}
+nodeSelector: {}
+tolerations: []
+affinity: {}

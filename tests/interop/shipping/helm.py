@@ -1,0 +1,87 @@
+"""Lints and renders our Helm chart, and starts the Compose file's command."""
+
+import json
+import subprocess
+import urllib.request
+from collections.abc import Callable
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[3]
+CHART = ROOT / "deploy/helm/beegate"
+Report = Callable[..., None]
+
+# Turns on every optional object and list, except the ServiceMonitor, which is not part of Kubernetes.
+EVERYTHING = {
+    "camunda": {"release": "prod", "contactPoints": ["a:26502", "b:26502"]},
+    "fleet": {"existingSecret": "fleet"},
+    "ingress": {"tlsSecret": "tls", "grpc": {"host": "grpc.example"}, "rest": {"host": "rest.example"}},
+    "networkPolicy": {name: [{"podSelector": {"matchLabels": {"app": name}}}] for name in ("clients", "monitoring")},
+    "verify": {"existingSecret": "credentials", "extraArgs": ["--run-process"]},
+    "extraEnv": [{"name": "BEEGATE_LOG_LEVEL", "value": "debug"}],
+    "extraVolumes": [{"name": "extra", "emptyDir": {}}],
+    "extraVolumeMounts": [{"name": "extra", "mountPath": "/extra"}],
+    "imagePullSecrets": [{"name": "registry"}],
+    "podLabels": {"team": "orders"},
+    "podAnnotations": {"note": "text"},
+    "nodeSelector": {"pool": "gateways"},
+    "tolerations": [{"key": "gateways", "operator": "Exists"}],
+    "affinity": {"podAntiAffinity": {}},
+}
+
+# Values that must be rejected, each with a part of the message.
+INVALID = [
+    ({"replicas": 3}, "replicas"),
+    ({"camunda": {"contactPoints": ["broker"]}}, "contactPoints"),
+    ({"ingress": {"rest": {"host": "rest.example"}}}, "ingress.tlsSecret"),
+]
+
+
+def helm(command: str, values: dict, *arguments: str) -> subprocess.CompletedProcess[str]:
+    """Runs Helm on the chart with these values."""
+    line = ["helm", command, *arguments, str(CHART), "--values", "-"]
+    return subprocess.run(line, input=json.dumps(values), capture_output=True, text=True)
+
+
+def render(values: dict) -> str:
+    """The manifest for these values."""
+    done = helm("template", values, "beegate")
+    if done.returncode != 0:
+        raise RuntimeError(done.stderr)
+    return done.stdout
+
+
+def check(report: Report, decode: Callable[[str], list[dict] | None]) -> None:
+    """Checks the chart with its defaults, with everything enabled, and with invalid values."""
+    for name, values in [("its defaults", {}), ("everything enabled", EVERYTHING)]:
+        done = helm("lint", values, "--strict")
+        report(done.returncode == 0, f"the chart passes helm lint with {name}", done.stdout + done.stderr)
+    kinds = sorted(one["kind"] for one in decode(render(EVERYTHING)) or [])
+    expected = "ConfigMap Deployment Ingress Ingress NetworkPolicy Pod PodDisruptionBudget Service Service"
+    report(kinds == expected.split(), "it renders every object, and no Secret if one is named", str(kinds))
+    monitored = render({"serviceMonitor": {"enabled": True}})
+    report("kind: ServiceMonitor" in monitored and "kind: ServiceMonitor" not in render({}), "it has a ServiceMonitor")
+    for values, message in INVALID:
+        done = helm("template", values, "beegate")
+        report(done.returncode != 0 and message in done.stderr, f"it rejects {json.dumps(values)}", done.stderr)
+
+
+def compose(report: Report, binary: Path, folder: Path) -> None:
+    """Validates the Compose file, and runs its command on free ports of loopback."""
+    line = ["docker-compose", "--file", str(ROOT / "deploy/compose.yaml"), "config", "--format", "json"]
+    done = subprocess.run(line, capture_output=True, text=True)
+    report(done.returncode == 0, "Compose accepts its file", done.stderr)
+    if done.returncode != 0:
+        return
+    service = json.loads(done.stdout)["services"]["beegate"]
+    report({port["host_ip"] for port in service["ports"]} == {"127.0.0.1"}, "it publishes on loopback only")
+    local = {"0.0.0.0": "127.0.0.1", service["volumes"][0]["target"] + "/data": str(folder / "data")}
+    command = [str(binary), *(local.get(word, word) for word in service["command"]), "--json"]
+    for key in ["grpc.port", "rest.port", "monitoring.port", "admin.port", "broker.command_port", "broker.internal_port"]:
+        command += ["--set", f"{key}=0"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, cwd=folder, env={}) as process:
+        try:
+            rest = json.loads(process.stdout.readline())["rest"]
+            with urllib.request.urlopen(f"{rest}/v2/topology", timeout=30) as response:
+                report(response.status == 200 and (folder / "data").is_dir(), "its command serves, and stores its data")
+        finally:
+            process.terminate()
