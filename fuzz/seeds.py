@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
-"""Fills fuzz/corpus with the golden vectors, one folder per target."""
+"""Fills fuzz/corpus with the golden vectors and the generated cases, one folder per target."""
 
+import importlib
 import json
 import pathlib
+import sys
 
 HERE = pathlib.Path(__file__).parent
 COMMAND = HERE.parent / "tests/vectors/command"
@@ -44,3 +46,24 @@ for path in CLUSTER.glob("*.hex"):
         seed("swim", name, message)
     else:
         seed("kryo", name, message)
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(HERE.parent / "tests/interop/differential"))
+for target, generator in (("feel", "expressions"), ("bpmn", "models"), ("dmn", "decisions")):
+    for index, case in enumerate(importlib.import_module(generator).cases()):
+        if case.always or index % 5 == 0:
+            seed(target, f"case-{index}", case.text.encode())
+
+SEARCHES = [
+    {"filter": {"tenantId": {"$in": ["a"], "$like": "a*", "$exists": True}}, "page": {"from": 1, "limit": 2}},
+    {"filter": {"processInstanceKey": {"$neq": "1", "$notIn": [2]}, "$or": [{"state": "ACTIVE"}, {"name": "a"}]}},
+    {"filter": {"startDate": {"$gte": "2024-01-01T00:00:00Z"}, "hasIncident": True, "tags": ["a"]}},
+    {"filter": {"variables": [{"name": "a", "value": {"$eq": "1"}}], "errorMessage": "a b"}},
+    {"filter": {"localVariables": [{"name": "a", "value": "1"}], "candidateGroup": "a", "priority": {"$lt": 5}}},
+    {"sort": [{"field": "tenantId", "order": "DESC"}], "page": {"after": "WyJhIiwxXQ==", "limit": 1}},
+    {"page": {"before": "WzFd"}},
+]
+for table in range(32):
+    for index, search in enumerate(SEARCHES):
+        # The first byte selects the table.
+        seed("search", f"{table}-{index}", bytes([table]) + json.dumps(search).encode())

@@ -1,0 +1,60 @@
+//! Fuzzes search requests: a filter, sort order or cursor is either invalid or becomes SQL that the
+//! database accepts.
+//!
+//! The search modules are private to the broker, so this includes their sources.
+
+#![no_main]
+#![allow(unused, reason = "the included modules also serve the rest of the broker")]
+
+#[path = "../../src/broker/search"]
+mod search {
+    pub mod columns;
+    pub mod constants;
+    pub mod directory_tables;
+    pub mod explain {
+        pub mod tables;
+    }
+    pub mod filter;
+    pub mod incidents;
+    pub mod limits;
+    pub mod paging;
+    pub mod query;
+    pub mod tables;
+}
+
+use libfuzzer_sys::fuzz_target;
+use rusqlite::Connection;
+use rusqlite::functions::FunctionFlags;
+use search::paging::{self, Rows};
+use search::query::{Condition, Failure};
+use search::tables;
+
+thread_local! {
+    static DATABASE: Connection = database().expect("an empty database");
+}
+
+/// The tables without rows, so the results of the broker's SQL functions do not matter.
+fn database() -> rusqlite::Result<Connection> {
+    let database = Connection::open_in_memory()?;
+    for table in tables::ALL {
+        database.execute_batch(&table.schema())?;
+    }
+    for (_, schema) in tables::AUXILIARY {
+        database.execute_batch(schema)?;
+    }
+    for name in ["error_hash", "has_phrase"] {
+        database.create_scalar_function(name, -1, FunctionFlags::SQLITE_UTF8, |_| Ok(0))?;
+    }
+    Ok(database)
+}
+
+fuzz_target!(|data: &[u8]| {
+    let Some((table, body)) = data.split_first() else { return };
+    let table = tables::ALL[usize::from(*table) % tables::ALL.len()];
+    let Ok(request) = paging::request(body) else { return };
+    let rows = Rows::of(table, Condition::and([]));
+    let result = DATABASE.with(|database| paging::search(database, request, rows, false));
+    if let Err(Failure::Database(error)) = result {
+        panic!("the database rejects the query: {error}");
+    }
+});
