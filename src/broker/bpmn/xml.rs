@@ -7,6 +7,9 @@ pub(super) const BPMN: &str = "http://www.omg.org/spec/BPMN/20100524/MODEL";
 /// The namespace of Zeebe's extensions.
 const ZEEBE: &str = "http://camunda.org/schema/zeebe/1.0";
 
+/// Maximum number of elements in the path of a finding. Extensions can nest without limit.
+const MAX_PATH: usize = 8;
+
 /// BPMN accessors for XML nodes.
 pub(super) trait NodeExt<'a, 'input: 'a> {
     /// The local name, when the node is a BPMN element.
@@ -61,14 +64,14 @@ impl<'a, 'input: 'a> NodeExt<'a, 'input> for Node<'a, 'input> {
     }
 
     fn path(&self) -> String {
-        let mut path = self.label().to_owned();
-        let mut node = *self;
-        while node.attribute("id").is_none()
-            && let Some(parent) = node.parent_element()
-        {
-            path = format!("{} > {path}", parent.label());
-            node = parent;
+        let mut labels = Vec::new();
+        for node in self.ancestors().filter(Node::is_element).take(MAX_PATH) {
+            labels.push(node.label());
+            if node.attribute("id").is_some() {
+                break;
+            }
         }
-        path
+        labels.reverse();
+        labels.join(" > ")
     }
 }

@@ -140,6 +140,10 @@ fn listener(node: Node<'_, '_>, release: Release, report: Report<'_>) {
 }
 
 fn form(node: Node<'_, '_>, report: Report<'_>) {
+    // Only the first one counts, and the others need no search through their siblings.
+    if node.prev_siblings().skip(1).any(|it| it.zeebe() == Some("formDefinition")) {
+        return;
+    }
     let is_native = node.parent().is_some_and(|it| it.zeebe_children("userTask").next().is_some());
     let (name, suffix) =
         if is_native { ("externalReference", " for native user tasks") } else { ("formKey", "") };

@@ -29,13 +29,15 @@ pub(crate) fn new_file(
     let parts = root.children().filter(|node| !is_skipped(node));
     let flows = root.descendants().filter(|node| node.bpmn() == Some("sequenceFlow"));
     let flows: HashSet<&str> = flows.filter_map(|flow| flow.attribute("id")).collect();
+    let hosts = root.descendants().filter_map(|node| node.attribute("attachedToRef"));
+    let hosts: HashSet<&str> = hosts.collect();
     for node in parts.flat_map(|part| part.descendants()) {
         if node.zeebe().is_some() {
             let mut report = |message: String| findings.add(&node.path(), message);
             attributes::check(node, chosen, &mut report);
         } else if node.bpmn().is_some() {
             extensions::check(node, release, findings);
-            let problems = [newer_feature(node, release), problem(node, release)];
+            let problems = [newer_feature(node, release), problem(node, &hosts, release)];
             let problems = problems.into_iter().flatten().map(str::to_owned);
             for problem in problems.chain(listed_flows(node, &flows, chosen.is_some())) {
                 findings.add(&node.path(), problem);
@@ -71,11 +73,11 @@ fn newer_feature(node: Node<'_, '_>, release: Release) -> Option<&'static str> {
     }
 }
 
-fn problem(node: Node<'_, '_>, release: Release) -> Option<&'static str> {
+/// `hosts` has the ids of the activities with boundary events.
+fn problem(node: Node<'_, '_>, hosts: &HashSet<&str>, release: Release) -> Option<&'static str> {
     let has = |name| node.bpmn_children(name).next().is_some();
     let is_handler = node.attribute("isForCompensation") == Some("true")
         && node.bpmn().is_some_and(|tag| tag.ends_with("ask"));
-    let is_attached = |other: Node<'_, '_>| other.attribute("attachedToRef") == Some(node.label());
     let scope = node.parent_element()?;
     Some(match node.bpmn()? {
         "boundaryEvent" if has("compensateEventDefinition") && has("outgoing") => {
@@ -110,7 +112,7 @@ fn problem(node: Node<'_, '_>, release: Release) -> Option<&'static str> {
         _ if !is_handler => return None,
         _ if has("incoming") => "A compensation handler should have no incoming sequence flows",
         _ if has("outgoing") => "A compensation handler should have no outgoing sequence flows",
-        _ if scope.children().any(is_attached) => {
+        _ if hosts.contains(node.label()) => {
             "A compensation handler should have no boundary events"
         }
         _ => return None,

@@ -140,6 +140,10 @@ fn decimal(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
         None => Rounding::HalfEven,
         Some(mode) => {
             let Some(name) = mode.as_str() else { return Ok(None) };
+            if name.eq_ignore_ascii_case("UNNECESSARY") {
+                let rounded = round(this, args, Rounding::Down)?;
+                return Ok(rounded.filter(|rounded| rounded.same(&args[0])));
+            }
             let known = MODES.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
             let Some((_, mode)) = known else {
                 return this.reject(format!("Illegal argument '{name}' for rounding mode."));
