@@ -13,8 +13,9 @@ import decisions
 import expressions
 import known
 import models
-from broker import Broker
 from case import Case, Json
+
+from broker import Broker
 
 # Without --all, one case in this many runs.
 SAMPLE = 5

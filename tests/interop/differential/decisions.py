@@ -19,12 +19,13 @@ OTHER_VERSIONS = [
 ENTRIES = """
 -; ; 1; 1, 5; "a"; "a", "b"; true; false; null; < 5; >= 5; <5,>7; [1..5]; (1..5); ]1..5[; [1..2], [5..6]; not(1);
 not("a", "b"); not(< 5); not(null); not([1..5]); not(true); not(1) or true; ? > 1; ? > 1 and ? < 9; ? = null; odd(?);
-contains(?, "a"); not(contains(?, "a")); list contains(?, 1); y; < y; [y..9]; y + 3; [1, 5]; ["a"]; []; x > 1; x = 5; y > 9;
-= 1; != 1; > 1 and < 9; < 1 or > 4; > 1 and y = 2; 1..5; 1 or 5; [1..2] or [5..6]; missing; 1,; -1; - 1; -, 1; "a" "b"; 'a'; a b;
-true, false; not(-); if y = 2 then 5 else 1; date("2024-01-01"); > date("2024-01-01"); {a: 1}; is defined(?); 5.0; 1e0; (1); (1, 5)
+contains(?, "a"); not(contains(?, "a")); list contains(?, 1); y; < y; [y..9]; y + 3; [1, 5]; ["a"]; []; x > 1; x = 5;
+y > 9; = 1; != 1; > 1 and < 9; < 1 or > 4; > 1 and y = 2; 1..5; 1 or 5; [1..2] or [5..6]; missing; 1,; -1; - 1; -, 1;
+"a" "b"; 'a'; a b; true, false; not(-); if y = 2 then 5 else 1; date("2024-01-01"); > date("2024-01-01"); {a: 1};
+is defined(?); 5.0; 1e0; (1); (1, 5)
 """
 INPUTS = [{"x": x, "y": 2} for x in (1, 5, "a", True, False, None, [1, 5])]
-POLICIES = [f'hitPolicy="{it}"' for it in ("UNIQUE", "FIRST", "ANY", "PRIORITY", "RULE ORDER", "OUTPUT ORDER", "COLLECT")]
+POLICIES = [f'hitPolicy="{it}"' for it in "UNIQUE,FIRST,ANY,PRIORITY,RULE ORDER,OUTPUT ORDER,COLLECT".split(",")]
 POLICIES += [f'hitPolicy="COLLECT" aggregation="{it}"' for it in ("SUM", "MIN", "MAX", "COUNT")]
 
 

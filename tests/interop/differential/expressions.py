@@ -7,7 +7,14 @@ from collections.abc import Iterator
 
 from case import Case
 
-VARIABLES = {"n": 5, "s": "text", "yes": True, "xs": [1, 2, 3], "c": {"a": 1, "b": {"c": 2}}, "cs": [{"a": 1}, {"a": 2}]}
+VARIABLES = {
+    "n": 5,
+    "s": "text",
+    "yes": True,
+    "xs": [1, 2, 3],
+    "c": {"a": 1, "b": {"c": 2}},
+    "cs": [{"a": 1}, {"a": 2}],
+}
 
 # Values by the letter that stands for their type in the signatures below.
 VALUES = {
@@ -63,32 +70,34 @@ TYPES = "number, string, boolean, list, context, date, time, date and time, days
 
 # Each `_` becomes a value or another form.
 FORMS = """
-_ + _; _ - _; _ * _; _ / _; _ ** 2; -_; (_); _ = _; _ != _; _ < _; _ >= _; _ and _; _ or _; not(_); [_, _]; {a: _, b: a};
-_ between _ and _; _ in _; _ in (_, _); _ in [_.._]; _ in (< _, > _); _ in (? > _); if _ then _ else _; _[_]; _.a;
-xs[item > _]; cs[a = _]; for i in _ return _; for i in 1..3, j in _ return [i, j]; some i in _ satisfies _;
+_ + _; _ - _; _ * _; _ / _; _ ** 2; -_; (_); _ = _; _ != _; _ < _; _ >= _; _ and _; _ or _; not(_); [_, _];
+{a: _, b: a}; _ between _ and _; _ in _; _ in (_, _); _ in [_.._]; _ in (< _, > _); _ in (? > _); if _ then _ else _;
+_[_]; _.a; xs[item > _]; cs[a = _]; for i in _ return _; for i in 1..3, j in _ return [i, j]; some i in _ satisfies _;
 every i in xs satisfies i < _; {f: function(a) _, r: f(_)}.r; string(_); count(_); _ instance of number
 """
 
 SYNTAX = r"""
-1e3; 1.; .5; 1 .5; --1; - -1; ---1; +1; 2 ** -1; -2 ** 2; 2 ** 0.5; 1/3; string(1/3); string(2.50 * 2); string(10 ** 30);
-[1..5]; [1..5].start; ]1..5[; n in ]1..5[; n in 1..5; n in [1..5] and yes; n in xs and yes; n in [5] or false;
-s in ["text"] and n = 5; n in (5) and yes; n in 5 or false; n in > 1 and yes; n in (= 5); n in != 4; n in not(4);
-n in (> 1 and < 9); < 5; = 5; ?; ? > 1; xs[> 1]; xs[-1]; xs[0]; xs[n - 4]; xs[1.5]; cs.a; cs[1].a; n[1]; cs[a > 1].a[1];
-1 < 2 < 3; 1 = 1 = true; for i in [1..3] return i; for i in 3..1 return i; for i in xs, j in 1..i return j;
-for i in xs, j in [i] return j; for i in xs return partial; for i in 1 + 1 return i; for i in xs[item > 1] return i;
-for i in if yes then xs else [] return i; for d in @"2024-01-01"..@"2024-01-02" return d; for i in 1.5..3 return i;
-some i in [] satisfies i; 1 + if yes then 1 else 2; if yes then 1; if(yes)then(1)else(2); if n > 1 then "a" else "b" + "c";
-(function(a) a)(1); {f: function(a) a, r: f(a: 1)}.r; {f: function(a: number) a, r: f(1)}.r; {f: function() 1}.f();
+1e3; 1.; .5; 1 .5; --1; - -1; ---1; +1; 2 ** -1; -2 ** 2; 2 ** 0.5; 1/3; string(1/3); string(2.50 * 2);
+string(10 ** 30); [1..5]; [1..5].start; ]1..5[; n in ]1..5[; n in 1..5; n in [1..5] and yes; n in xs and yes;
+n in [5] or false; s in ["text"] and n = 5; n in (5) and yes; n in 5 or false; n in > 1 and yes; n in (= 5); n in != 4;
+n in not(4); n in (> 1 and < 9); < 5; = 5; ?; ? > 1; xs[> 1]; xs[-1]; xs[0]; xs[n - 4]; xs[1.5]; cs.a; cs[1].a; n[1];
+cs[a > 1].a[1]; 1 < 2 < 3; 1 = 1 = true; for i in [1..3] return i; for i in 3..1 return i;
+for i in xs, j in 1..i return j; for i in xs, j in [i] return j; for i in xs return partial; for i in 1 + 1 return i;
+for i in xs[item > 1] return i; for i in if yes then xs else [] return i;
+for d in @"2024-01-01"..@"2024-01-02" return d; for i in 1.5..3 return i; some i in [] satisfies i;
+1 + if yes then 1 else 2; if yes then 1; if(yes)then(1)else(2); if n > 1 then "a" else "b" + "c"; (function(a) a)(1);
+{f: function(a) a, r: f(a: 1)}.r; {f: function(a: number) a, r: f(1)}.r; {f: function() 1}.f();
 {c: {f: function() 1}, r: c.f()}.r; {order: function(a) a, r: order(1)}.r; {iffy: true, r: if iffy then 1 else 2}.r;
 {f: function(a) if a < 2 then 1 else a * f(a - 1), r: f(3)}.r; {a b: 1}; {a+b: 1}; {1: 2}; {a: 1, a: 2}; {a: 1,}; [1,];
 {`a b`: 1}.`a b`; {a: 1}.a.b; {in: 1}.in; {if: 1}.if; c.`a`; c . a; ``; a b; 'a'; "a" "b"; "\u0041"; "\d"; "a\\b"; "\"";
 n /* c */ + 1; n // c; 1 /*/ 2; n instance of list<number>; xs instance of list; n instance of nothing; n == 5; n <> 5;
-!yes; yes && yes; n % 2; 1and true; yes andyes; nullable; trueish; android; index; $a; é; a?; a€; @ "P1D"; @"x"; date ("2024-01-01");
-string  length(s); substring(string: s, start position: 2); substring(s, start position: 2); substring(string: s);
-substring(start position: 2, length: 1, string: s); count(list: xs); count(xs: xs); sum(); sum(list: xs); date(from: "2024-01-01");
-decimal(n: 1.25, scale: 1); decimal(1.25, 1, "HALF_UP"); get value(m: c, key: "a"); get value(context: c, keys: ["a"]);
-append(list: xs, items: [4]); sublist(list: xs, start: 2); sublist(list: xs, start position: 2); abs(n: -1);
-matches("A", "a", "i"); matches("a", "a", "z"); replace("ab", "(a)", "[$1]"); replace("ab", "a", "$2"); sort(xs, function(a, b) a);
+!yes; yes && yes; n % 2; 1and true; yes andyes; nullable; trueish; android; index; $a; é; a?; a€; @ "P1D"; @"x";
+date ("2024-01-01"); string  length(s); substring(string: s, start position: 2); substring(s, start position: 2);
+substring(string: s); substring(start position: 2, length: 1, string: s); count(list: xs); count(xs: xs); sum();
+sum(list: xs); date(from: "2024-01-01"); decimal(n: 1.25, scale: 1); decimal(1.25, 1, "HALF_UP");
+get value(m: c, key: "a"); get value(context: c, keys: ["a"]); append(list: xs, items: [4]);
+sublist(list: xs, start: 2); sublist(list: xs, start position: 2); abs(n: -1); matches("A", "a", "i");
+matches("a", "a", "z"); replace("ab", "(a)", "[$1]"); replace("ab", "a", "$2"); sort(xs, function(a, b) a);
 before([1..2], 3); before(["a".."b"], "c"); {r: [1..2]}; 3 in [[1..5]]; string([1..2]); "b" in ["a".."c"]; null in null;
 true in true; false in (false); yes in (n > 1); n in (n > 9); xs in xs; [1] in [[1]]; string({a: "b", c: ["d"]})
 """

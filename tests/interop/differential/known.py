@@ -38,7 +38,7 @@ ALWAYS = [
         "Camunda fails with an internal error on these arguments",
         r'^expression .*expected \{"failed": .*(can not be compared to|scala\.MatchError)',
     ),
-    ("a position between 0 and 1 gives arbitrary results in Camunda", r"^expression (sublist|insert|remove).*, 0\.10\b"),
+    ("a position between 0 and 1 is arbitrary in Camunda", r"^expression (sublist|insert|remove).*, 0\.10\b"),
     ("Camunda needs no space after a keyword", rf"^expression (yes andyes|10 instance = number) {STRICTER}"),
     ("Camunda ignores the misplaced `?` inside a list", r"^expression \( \[ true , \? \] / .* => other result"),
     ("Camunda accepts lower case in a duration, but only in a literal", r'^expression duration\("p1d"\) => other'),
@@ -68,7 +68,7 @@ BY_RELEASE = {
             r"^decision (required |invoked )?(conditional|for|some|filter|function|nothing|service|name with a space"
             r"|entry (1e0|not\(1\) or true|\[1\.\.2\] or .*)) => accepted only here",
         ),
-        ("we find a business knowledge model without a requirement", r"^decision .* => accepted only here: no BKM found"),
+        ("we find knowledge models without a requirement", r"^decision .* => accepted only here: no BKM found"),
         ("as in 8.6.0, a boundary event needs a flow", rf"^model .*{STRICTER}at least one outgoing sequence flow or"),
         ("flows need not be listed", r"^model .*remove outgoing => accepted only here: Event-based gateway must have"),
     ],

@@ -14,6 +14,18 @@
     <!-- The build directory, outside the repository. -->
     <out>${java.io.tmpdir}/beegate-reference</out>
   </properties>
+  <dependencyManagement>
+    <dependencies>
+      <!-- feel-engine brings a Jackson module that must match the version of jackson-databind. -->
+      <dependency>
+        <groupId>com.fasterxml.jackson</groupId>
+        <artifactId>jackson-bom</artifactId>
+        <version>2.22.1</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+    </dependencies>
+  </dependencyManagement>
   <dependencies>
     <dependency>
       <groupId>io.camunda</groupId>
@@ -33,7 +45,6 @@
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
-      <version>2.22.1</version>
     </dependency>
   </dependencies>
   <build>
