@@ -14,6 +14,7 @@ use super::process::{deploy, send_to};
 use super::siblings::create;
 use super::*;
 use crate::search::{ActionError, ApiResponse, BatchAction};
+use beegate_engine::Access;
 use beegate_model::{CommandKind as Kind, Millis};
 use beegate_wire::record::{ProcessInstanceRecord, Record as _};
 
@@ -144,7 +145,8 @@ async fn searches_catch_up_after_a_foreign_write_lock_and_after_a_kill_during_it
     assert!(detail.ends_with("another program has locked it"), "{detail}");
     assert!(broker.controls().problem().is_some_and(|it| it.contains("search database")));
     let search = Arc::clone(broker.components.context.search.as_ref().unwrap());
-    let action = search.apply_action(Millis(0), Key(1), BatchAction::Cancel).await;
+    let action =
+        search.apply_action(Millis(0), Key(1), BatchAction::Cancel, Access::UNRESTRICTED).await;
     assert!(matches!(action, Err(ActionError::Unavailable(_))), "{action:?}");
     let copy = killed(dir.path());
     drop(lock);
