@@ -17,7 +17,7 @@ from processes_tour import DROP, MODELS, REST, looks, press, write
 AS_CLUSTER = """
 const send = window.fetch;
 const own = /timers|published-messages|missed-messages|gateway-evaluations|variable-changes|visible-variables/;
-window.fetch = (url, request) => (own.test(url) ? Promise.resolve(new Response('{}', { status: 404 })) : send(url, request));
+window.fetch = async (url, request) => (own.test(url) ? new Response('{}', { status: 404 }) : send(url, request));
 """
 
 # The buttons of the current view that are outside the window's width.
@@ -64,7 +64,8 @@ def find(page: Page, text: str) -> None:
 
 
 def listed(page: Page) -> list[str]:
-    return page.browser.run("return [...document.querySelectorAll('#instances-rows tr[data-key]')].map((row) => row.dataset.key)")
+    rows = "document.querySelectorAll('#instances-rows tr[data-key]')"
+    return page.browser.run(f"return [...{rows}].map((row) => row.dataset.key)")
 
 
 def choose(page: Page, id: str, value: str) -> None:
@@ -87,10 +88,15 @@ def finds(page: Page) -> None:
     first = start_loan({"loanId": "f-1", "customer": "Ada L."}, businessId="Loan-Ab7")
     second = start_loan({"loanId": "f-2", "amount": 201})
     for text, expected in [
-        ("lOAN-aB7", [first]), ("amount=201", [second]), ("customer = Ada L.", [first]), ("n requEST", [second, first]),
+        ("lOAN-aB7", [first]),
+        ("amount=201", [second]),
+        ("customer = Ada L.", [first]),
+        ("n requEST", [second, first]),
     ]:
         find(page, text)
-        eventually(f"'{text}' is found", lambda: text in page.text("instances-h") and sorted(listed(page)) == sorted(expected))
+        eventually(
+            f"'{text}' is found", lambda: text in page.text("instances-h") and sorted(listed(page)) == sorted(expected)
+        )
     has(page, "with a link to the process", "found-processes", "Loan Request")
     looks(page, "found")
     find(page, HOSTILE)
@@ -106,7 +112,7 @@ def finds(page: Page) -> None:
     choose(page, "instances-before", "2020-01-02T00:00")
     eventually("also by time", lambda: listed(page) == [])
     page.browser.run("location.reload()")
-    values = "return [...document.getElementById('instances-form').elements].filter((one) => one.name).map((one) => one.value)"
+    values = "return [...document.querySelectorAll('#instances-form [name]')].map((one) => one.value)"
     wanted = ["running", "loan", "1", "2020-01-01T00:00", "2020-01-02T00:00"]
     eventually("the URL keeps the filter", lambda: page.browser.run(values) == wanted)
 
@@ -160,9 +166,20 @@ def explains(page: Page) -> None:
     post(f"jobs/{job_of(instance)}/completion", {})
     post("messages/publication", {"name": "offer-accepted", "correlationKey": HOSTILE, "timeToLive": 3600000})
     go(page, f"#instances/{instance}")
-    waits = ["“offer-accepted” with the key “e-1”", "“Two hours”, due", "the signal “rates-changed”", "the message “withdrawn”"]
+    waits = [
+        "“offer-accepted” with the key “e-1”",
+        "“Two hours”, due",
+        "the signal “rates-changed”",
+        "the message “withdrawn”",
+    ]
     has(page, "every event of the gateway and the event sub-process is listed", "waits-rows", *waits)
-    conditions = ["amuont > 100", "Did you mean “amount”?", 'risk = "low"', "amount = 200", "an earlier condition is true"]
+    conditions = [
+        "amuont > 100",
+        "Did you mean “amount”?",
+        'risk = "low"',
+        "amount = 200",
+        "an earlier condition is true",
+    ]
     has(page, "the gateway shows its conditions", "gateways", *conditions)
     has(page, "the decision shows its table", "decided", "When Amount", "200", "> 1000", "2, matched", "1 of 2 rules")
     has(page, "a message with another key is explained", "missed-rows", HOSTILE, "other keys", "'e-1'")
@@ -172,13 +189,24 @@ def explains(page: Page) -> None:
     page.browser.size(1400, 900)
 
     press(page, "variables-rows", "History…")
-    has(page, "a variable has its history", "dialog", "250", "Send the offer (complete job)", "200", "create process instance")
+    has(
+        page,
+        "a variable has its history",
+        "dialog",
+        "250",
+        "Send the offer (complete job)",
+        "200",
+        "create process instance",
+    )
     page.shoot("history")
     press(page, "dialog", "Close")
     evaluate(page, "amount * 2")
     has(page, "an expression sees the current variables", "expression-result", "Result: 500")
     go(page, f"#instances/{instance}?element=route")
-    eventually("an element narrows the view", lambda: page.rows("history-rows") == 1 and "What next?" in page.text("expression"))
+    eventually(
+        "an element narrows the view",
+        lambda: page.rows("history-rows") == 1 and "What next?" in page.text("expression"),
+    )
     evaluate(page, "[amount, nothing]")
     has(page, "and an ended element those of its time", "expression-result", "[200,null]", "'nothing'")
     press(page, "waits-rows", "Fire now")
@@ -196,7 +224,13 @@ def explains(page: Page) -> None:
 def never_misleads(page: Page) -> None:
     blocked = start_loan({})
     go(page, f"#instances/{blocked}")
-    has(page, "an incident of the process is what it waits for", "waits-rows", "The process", "its incident to be resolved")
+    has(
+        page,
+        "an incident of the process is what it waits for",
+        "waits-rows",
+        "The process",
+        "its incident to be resolved",
+    )
     check("Cancel…" in page.browser.run(VISIBLE_BUTTONS), "a running instance can be canceled")
     for view, heading in [("instances", "instance-h"), ("processes", "process-h"), ("tasks", "task-h")]:
         go(page, f"#{view}/2251799813685249")
@@ -211,7 +245,13 @@ def leaves_out_what_a_cluster_lacks(page: Page) -> None:
     page.browser.devtools("Page.addScriptToEvaluateOnNewDocument", source=AS_CLUSTER)
     go(page, f"#instances/{instance}")
     page.browser.run("location.reload()")
-    has(page, "a cluster's limits are stated", "instance", "does not report when timers are due", "not the conditions of gateways")
+    has(
+        page,
+        "a cluster's limits are stated",
+        "instance",
+        "does not report when timers are due",
+        "not the conditions of gateways",
+    )
     has(page, "the timer comes from the model", "waits-rows", "“Two hours” (PT2H)")
     has(page, "decisions are still explained", "decided", "2, matched")
     check(not {"Fire now", "History…"} & set(page.browser.run(VISIBLE_BUTTONS)), "its missing actions are not offered")
@@ -227,7 +267,12 @@ def main() -> None:
         browser.open(f"{REST}/")
         try:
             for step in (
-                deploys, finds, acts_on_a_selection, starts_by_events, explains, never_misleads,
+                deploys,
+                finds,
+                acts_on_a_selection,
+                starts_by_events,
+                explains,
+                never_misleads,
                 leaves_out_what_a_cluster_lacks,
             ):
                 step(page)

@@ -32,7 +32,7 @@ BUTTON = """
 const found = [...document.getElementById(arguments[0]).querySelectorAll('button, a')]
   .find((one) => one.textContent === arguments[1] && one.checkVisibility({ visibilityProperty: true }));
 found?.focus();
-return Boolean(found);
+return found === document.activeElement;
 """
 
 

@@ -76,8 +76,8 @@ def compose(report: Report, binary: Path, folder: Path) -> None:
     report({port["host_ip"] for port in service["ports"]} == {"127.0.0.1"}, "it publishes on loopback only")
     local = {"0.0.0.0": "127.0.0.1", service["volumes"][0]["target"] + "/data": str(folder / "data")}
     command = [str(binary), *(local.get(word, word) for word in service["command"]), "--json"]
-    for key in ["grpc.port", "rest.port", "monitoring.port", "admin.port", "broker.command_port", "broker.internal_port"]:
-        command += ["--set", f"{key}=0"]
+    for key in ["grpc.", "rest.", "monitoring.", "admin.", "broker.command_", "broker.internal_"]:
+        command += ["--set", f"{key}port=0"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, cwd=folder, env={}) as process:
         try:
             rest = json.loads(process.stdout.readline())["rest"]

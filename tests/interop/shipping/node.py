@@ -187,7 +187,8 @@ def hooks(pod: pods.Pod, container: Container) -> None:
     """Runs the command of each Helm test beside the gateway, as the broker's first administrator."""
     for hook in pod.of_kind("Pod"):
         user = json.dumps({"username": "demo", "password": "demo"}).encode()
-        setup = urllib.request.Request(f"http://{pods.NODE}:8080/v2/setup/user", user, {"Content-Type": "application/json"})
+        headers = {"Content-Type": "application/json"}
+        setup = urllib.request.Request(f"http://{pods.NODE}:8080/v2/setup/user", user, headers)
         urllib.request.urlopen(setup, timeout=TIMEOUT).close()
         credentials = {"CAMUNDA_BASIC_AUTH_USERNAME": "demo", "CAMUNDA_BASIC_AUTH_PASSWORD": "demo"}
         arguments = hook["spec"]["containers"][0]["args"]

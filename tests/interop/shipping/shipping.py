@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-r"""Tests the shipped files: the systemd unit, the Kubernetes manifest, the Helm chart, the Dockerfile, the Compose file.
+r"""Tests the shipped files: the systemd unit, the Kubernetes manifest, the Helm chart, the Docker files.
 
     BEEGATE_BINARY=target/release/beegate python3 tests/interop/shipping/shipping.py [MANIFEST]
 
