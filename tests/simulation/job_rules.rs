@@ -256,6 +256,19 @@ fn a_limit_holds_within_20_percent_wherever_the_workers_are() {
 }
 
 #[test]
+fn rare_polls_that_do_not_wait_get_jobs_when_a_share_is_less_than_one_job() {
+    let rare = |gateway| Worker { max_jobs: 1, pause: 5_000, waits: false, ..eager(gateway) };
+    for seed in seeds() {
+        for workers in [vec![rare(1)], vec![rare(0), rare(1), rare(2)]] {
+            let mut fleet = Fleet::new(seed, 3, &workers, 0.0, rule(None, Some(2.0)));
+            fleet.run(12);
+            let rate = fleet.run(50).get("a").copied().unwrap_or_default();
+            assert_near(rate, workers.len() as f64 / 5.0, &format!("seed {seed}, a job per poll"));
+        }
+    }
+}
+
+#[test]
 fn tenants_share_a_common_limit_and_ignore_each_others_limits() {
     let of = |tenants| Worker { tenants, ..eager(1) };
     for seed in seeds() {

@@ -4,8 +4,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use beegate_model::Millis;
 
-/// A gateway holds tokens back for its own workers for this long after they last asked.
-const DEMAND_LASTS: Millis = Millis(2_000);
 /// Bounds of the wait for a token. The lower one batches jobs at high rates; the upper one is there
 /// because tokens also arrive from other gateways and from requests that found no jobs.
 pub(super) const WAIT_MIN: Millis = Millis(50);
@@ -24,8 +22,8 @@ struct State {
     /// This gateway's jobs per second, as a moving average.
     usage: f64,
     updated: Millis,
-    /// When a worker last asked.
-    demanded: Option<Millis>,
+    /// Whether a worker has ever asked.
+    demanded: bool,
     /// After a request has used up its offer, the bucket offers nothing until this time. That lets
     /// the waiting queues take turns, and other tenants of a request go ahead without this bound.
     rests_until: Millis,
@@ -42,10 +40,10 @@ impl State {
     }
 
     /// The level up to which this gateway asks others for tokens, and above which it gives them
-    /// away. Twice the usage leaves room to grow.
+    /// away. Twice the usage leaves room to grow. One token stays however rarely workers ask,
+    /// because a poll that does not wait cannot get one from another gateway in time.
     fn reserve(&self) -> f64 {
-        let in_demand = self.demanded.is_some_and(|at| self.updated < at + DEMAND_LASTS);
-        if self.gateways <= 1.0 || !in_demand {
+        if self.gateways <= 1.0 || !self.demanded {
             return 0.0;
         }
         (2.0 * self.usage).min(self.rate - self.rate / self.gateways).max(1.0)
@@ -56,7 +54,7 @@ impl Bucket {
     /// An empty bucket, so that a new limit starts without a burst.
     pub(super) fn new(rate: f64, now: Millis) -> Self {
         let (gateways, tokens, usage) = (1.0, 0.0, 0.0);
-        let (updated, demanded, rests_until) = (now, None, now);
+        let (updated, demanded, rests_until) = (now, false, now);
         Self(Mutex::new(State { rate, gateways, tokens, usage, updated, demanded, rests_until }))
     }
 
@@ -78,7 +76,7 @@ impl Bucket {
     /// The number of jobs that may be activated now, or else when to ask again.
     pub(super) fn available(&self, now: Millis) -> Result<i32, Millis> {
         let mut state = self.at(now);
-        state.demanded = Some(now);
+        state.demanded = true;
         if now < state.rests_until {
             return Err(state.rests_until);
         }
