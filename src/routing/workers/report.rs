@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 /// A worker may pause for this long between two polls before its job type counts as unserved.
 const POLL_GAP_MS: i64 = 10_000;
 
+/// People complete these jobs in a task list, which does not activate them.
+const USER_TASK: &str = "io.camunda.zeebe:userTask";
+
 /// How many entries one gateway lists.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Limits {
@@ -153,9 +156,14 @@ pub struct Report {
     pub truncated: bool,
 }
 
-pub(super) fn is_without_worker(announced_ms_ago: Option<i64>, asked_ms_ago: Option<i64>) -> bool {
-    announced_ms_ago.is_some_and(|announced| {
-        asked_ms_ago.is_none_or(|asked| asked > announced && asked >= POLL_GAP_MS)
+pub(super) fn is_without_worker(
+    name: &JobTypeName,
+    announced_ms_ago: Option<i64>,
+    asked_ms_ago: Option<i64>,
+) -> bool {
+    announced_ms_ago.is_some_and(|announced| match asked_ms_ago {
+        Some(asked) => asked > announced && asked >= POLL_GAP_MS,
+        None => name.job_type != USER_TASK,
     })
 }
 
@@ -181,7 +189,8 @@ impl Report {
 
 impl JobTypeReport {
     fn summed(mut self) -> Self {
-        self.without_worker = is_without_worker(self.announced_ms_ago, self.asked_ms_ago);
+        self.without_worker =
+            is_without_worker(&self.name, self.announced_ms_ago, self.asked_ms_ago);
         self.workers.iter().for_each(|worker| self.jobs.add(&worker.jobs));
         self.workers.sort_by(|a, b| a.name.cmp(&b.name));
         self.workers.dedup_by(|next, all| {

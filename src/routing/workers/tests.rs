@@ -112,6 +112,16 @@ fn a_job_type_is_flagged_while_no_gateway_has_a_worker_for_it() {
 }
 
 #[test]
+fn user_tasks_need_no_worker_unless_they_had_one() {
+    let (mut gateway, job_type) = (Gateway::new(false), "io.camunda.zeebe:userTask");
+    gateway.seen.announced("default", job_type, Millis(0));
+    assert!(!gateway.report(60_000).job_types[0].without_worker);
+    gateway.open(worker(job_type, "w"), 60_000).close(Millis(60_000));
+    gateway.seen.announced("default", job_type, Millis(61_000));
+    assert!(gateway.report(80_000).job_types[0].without_worker);
+}
+
+#[test]
 fn a_worker_that_left_stays_until_the_retention_ends() {
     let mut gateway = Gateway::new(false);
     let poll = gateway.open(worker("t", "w"), 0);
