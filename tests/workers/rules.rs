@@ -134,6 +134,9 @@ async fn invalid_and_foreign_requests_change_nothing() {
         ("POST", "t/pause", json!({ "duration": "10" }), 400, "with a unit"),
         ("POST", "t/pause", json!({ "jobs_per_second": 1 }), 400, "only for setting a limit"),
         ("POST", "t/pause?tenant=a", json!({ "reason": "r" }), 400, "either in the query or"),
+        ("POST", "t/pause?tenant=*", json!({}), 400, "omit the tenant to cover all"),
+        ("POST", "t/pause?physical_tenant=eu", json!({}), 400, "physical tenant 'eu' is unknown"),
+        ("POST", "t/resume?physical_tenant=eu", json!({}), 200, "applied"),
         ("POST", &long, json!({}), 400, "1 to 256 bytes"),
         ("GET", "t/pause", json!({}), 405, ""),
         ("POST", "t/stop", json!({}), 404, ""),
@@ -148,7 +151,8 @@ async fn invalid_and_foreign_requests_change_nothing() {
         403
     );
     assert_eq!(get(&gateway, "/job-types").await, json!({ "rules": [] }));
-    let body = change(&gateway, "POST", "io.camunda:a%2Fb%20%C3%A4/pause", json!({})).await;
+    let default = json!({ "physical_tenant": "default" });
+    let body = change(&gateway, "POST", "io.camunda:a%2Fb%20%C3%A4/pause", default).await;
     assert_eq!(body["rules"][0]["job_type"], "io.camunda:a/b ä");
 
     let guarded = Process::start(&["admin.token=0123456789abcdef"]).await;

@@ -144,7 +144,8 @@ pub(super) async fn handle(
             return response;
         }
     };
-    let response = match options.and_then(|it| it.request(job_type, action, gateway.now())) {
+    let change = options.and_then(|it| it.request(job_type, action, gateway.now()));
+    let response = match change.and_then(|it| check_physical_tenant(it, gateway)) {
         Ok(change) => {
             entry.note().tenant = change.rule.tenant.as_deref().map(Short::new);
             let by = request.peer_addr().map(|peer| peer.ip().to_canonical().to_string());
@@ -156,6 +157,18 @@ pub(super) async fn handle(
     };
     entry.end(Status::Http(response.status().as_u16()));
     response
+}
+
+/// A rule for a misspelled name would have no effect. A removal may name a tenant that is gone.
+fn check_physical_tenant(change: RuleRequest, gateway: &Gateway) -> Result<RuleRequest, String> {
+    match &change.rule.physical_tenant {
+        Some(name)
+            if !change.remove && name != DEFAULT_GROUP && gateway.for_group(name).is_none() =>
+        {
+            Err(format!("the physical tenant '{name}' is unknown"))
+        }
+        _ => Ok(change),
+    }
 }
 
 async fn apply(

@@ -51,6 +51,12 @@ impl JobRule {
                 return Err(format!("the {what} must have 1 to {} bytes", Self::NAME_MAX));
             }
         }
+        if let Some(tenant) = self.tenant.as_ref().filter(|tenant| tenant.contains(['*', '/'])) {
+            return Err(format!(
+                "`{tenant}` is not a tenant ID; omit the tenant to cover all, and name a physical \
+                 tenant with its own option"
+            ));
+        }
         if self.rate.is_some_and(|rate| !(0.001..=1_000_000.0).contains(&rate)) {
             return Err("the limit must be between 0.001 and 1000000 jobs per second; \
                         to stop all jobs, pause the job type"
@@ -132,6 +138,8 @@ mod tests {
             ("mail tennant=a", false, "`tennant` is not one of the options"),
             ("mail until=soon", false, "`soon` is not a time"),
             ("mail tenant=", false, "the tenant must have 1 to 256 bytes"),
+            ("mail tenant=*", false, "omit the tenant to cover all"),
+            ("mail tenant=billing/acme", false, "is not a tenant ID"),
             (" ", false, "the job type must have"),
         ] {
             let error = JobRule::parse(entry, is_limit).unwrap_err();

@@ -284,7 +284,8 @@ impl Ledger {
     #[must_use]
     pub fn without_worker(&self, now: Millis) -> BTreeMap<&JobTypeName, bool> {
         let age = |at: Option<Millis>| at.map(|at| (now - at).0);
-        let flagged = |it: &TypeState| is_without_worker(&it.name, age(it.announced), age(it.asked));
+        let flagged =
+            |it: &TypeState| is_without_worker(&it.name, age(it.announced), age(it.asked));
         self.types.0.values().map(|row| (&row.value.name, flagged(&row.value))).collect()
     }
 
