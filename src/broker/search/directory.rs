@@ -35,6 +35,11 @@ pub fn user(named: Option<&str>, body: &[u8]) -> QueryResult<Plan> {
         }
         None => Operation::Create,
     };
+    for name in ["name", "email", "password"] {
+        if fields.get(name).is_some_and(|value| !value.is_string() && !value.is_null()) {
+            return Err(format!("The value for {name} must be a string.").into());
+        }
+    }
     let given = |name| Some(fields.get(name)?.as_str()?.to_owned()).filter(|it| !it.is_empty());
     let name = given(USERS.key).ok_or_else(|| "No username provided.".to_owned())?;
     let password = given("password");

@@ -59,6 +59,7 @@ def identities(call: Session) -> None:
         call(f"update_{kind}", id, body=fields | {"name": "Renamed"})
         call.equal(call(f"get_{kind}", id)["name"], "Renamed", f"the name of an updated {kind}")
         call.items(search)
+    call("update_user", USER, body={"email": {"at": "example.test"}}, status=400)
     call.equal(call("get_tenant", "<default>").get("name"), "Default", "the default tenant")
     for add, search, _, owner, member in MEMBERS:
         call(add, owner, member)
