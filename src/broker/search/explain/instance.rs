@@ -15,7 +15,7 @@ const ITEMS_MAX: usize = 200;
 
 /// A message that reached nobody, and that shares its name or its correlation key with a
 /// subscription of the instance. With only the name in common, it must not predate the instance.
-const MISSED: &str = "t.reachedInstanceKey IS NULL AND EXISTS (\
+const MISSED: &str = "t.reachedInstanceKey IS NULL AND t.isDelivered IS NOT 1 AND EXISTS (\
     SELECT 1 FROM \"message-subscriptions\" s JOIN \"process-instances\" p USING (processInstanceKey) \
     WHERE s.processInstanceKey = ? AND s.tenantId = t.tenantId AND (s.correlationKey = t.correlationKey \
       OR s.messageName = t.messageName AND s.messageSubscriptionState <> 'CORRELATED' \

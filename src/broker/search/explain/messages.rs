@@ -39,6 +39,11 @@ pub fn reached(database: &Connection, message: Key, process_instance: Key) -> Wr
     Row::new(&MESSAGES, message).set("reachedInstanceKey", process_instance).change(database)
 }
 
+/// Whether an instance has accepted the message.
+fn is_delivered(message: &Message) -> bool {
+    message.correlated.len() > message.pending
+}
+
 fn published(database: &Connection, at: Millis, message: &Message) -> Written {
     let short = |text| text::prefix(text, CHARS_MAX);
     let document = bytes::Bytes::copy_from_slice(message.variables.as_msgpack());
@@ -50,6 +55,7 @@ fn published(database: &Connection, at: Millis, message: &Message) -> Written {
         .set("variables", short(&variables))
         .set("publishDate", at)
         .set("expiryDate", message.expires)
+        .set("isDelivered", is_delivered(message))
         .set("tenantId", &*message.address.tenant)
         .put(database)
 }
@@ -58,12 +64,14 @@ fn ended(database: &Connection, message: &Message) -> Written {
     const LAST: &str = "(SELECT coalesce(max(endOrder), 0) FROM \"published-messages\")";
     // An instance may have declined the message after it was sent there.
     let end = format!(
-        "UPDATE \"published-messages\" SET endOrder = {LAST} + 1, \
+        "UPDATE \"published-messages\" SET endOrder = {LAST} + 1, isDelivered = ?3, \
          reachedInstanceKey = iif(?2, reachedInstanceKey, NULL) WHERE messageKey = ?1"
     );
-    database
-        .prepare_cached(&end)?
-        .execute(params![message.key.0, !message.correlated.is_empty()])?;
+    database.prepare_cached(&end)?.execute(params![
+        message.key.0,
+        !message.correlated.is_empty(),
+        is_delivered(message)
+    ])?;
     let prune = format!("DELETE FROM \"published-messages\" WHERE endOrder <= {LAST} - ?");
     database.prepare_cached(&prune)?.execute(params![ENDED_MAX]).map(drop)
 }

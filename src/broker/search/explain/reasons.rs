@@ -47,7 +47,7 @@ pub fn add(database: &Connection, items: &mut [Json]) -> rusqlite::Result<()> {
 fn missed(database: &Connection, key: Option<i64>) -> rusqlite::Result<Option<Missed>> {
     let sql = "SELECT messageKey, messageName, correlationKey, tenantId, publishDate, \
         expiryDate IS NOT NULL, endOrder IS NULL FROM \"published-messages\" \
-        WHERE messageKey = ? AND reachedInstanceKey IS NULL";
+        WHERE messageKey = ? AND reachedInstanceKey IS NULL AND isDelivered IS NOT 1";
     let read = |row: &rusqlite::Row<'_>| {
         Ok(Missed {
             key: row.get(0)?,

@@ -54,6 +54,8 @@ pub static MESSAGES: Table = Table {
         flag("isBuffered").computed("t.endOrder IS NULL"),
         key("reachedInstanceKey"),
         text("tenantId"),
+        // Also set if a snapshot or an earlier release's log does not say which instance it reached.
+        flag("isDelivered").visibility(Visibility::Never),
         number("endOrder").visibility(Visibility::Never),
     ],
     indices: &["endOrder"],
