@@ -145,7 +145,7 @@ fn status(Components { context, jobs, exporting, sinks, .. }: &Components) -> se
         "exporting": exporting.name(),
         "exporters": sinks.exporters.status(),
         "search": sinks.search.as_ref().map(|search| serde_json::json!({
-            "queued_records": search.waiting(),
+            "queued_records": search.backlog().records(),
             "failure": search.failure(),
         })),
         "partitions": partitions.collect::<Vec<_>>(),

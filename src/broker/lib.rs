@@ -20,6 +20,7 @@
 //! panic fails its partition, never the process.
 
 mod access;
+mod backlog;
 mod cluster;
 mod commands;
 mod controls;

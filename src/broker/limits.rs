@@ -29,6 +29,8 @@ pub struct Limits {
     pub members: usize,
     /// Records that wait for the search database, or for one exporter.
     pub backlog: usize,
+    /// Total size of the variables, messages and resources in those records.
+    pub backlog_bytes: usize,
     /// Size of a partition's events above which a snapshot replaces them.
     pub log_bytes: usize,
 }
@@ -47,6 +49,7 @@ impl Default for Limits {
             pushes: 8192,
             members: 1000,
             backlog: 100_000,
+            backlog_bytes: 256 << 20,
             log_bytes: 32 << 20,
         }
     }

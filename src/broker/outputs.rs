@@ -7,6 +7,7 @@ use futures::future::{BoxFuture, try_join_all};
 use crate::cluster::{Node, siblings};
 use crate::export::{Exporters, Subscribers};
 use crate::jobs::Jobs;
+use crate::limits::Limits;
 use crate::partition::{Partition, PartitionOutput, RecordSink};
 use crate::search::Search;
 use beegate_engine::{PartitionMessage, Record, StreamId};
@@ -55,8 +56,8 @@ pub struct Sinks {
     pub subscribers: Subscribers,
     /// The search index, if enabled.
     pub search: Option<Arc<Search>>,
-    /// Maximum number of records that wait for one consumer.
-    pub backlog: usize,
+    /// The limits on what waits for one consumer.
+    pub limits: Limits,
 }
 
 impl RecordSink for Sinks {
@@ -76,19 +77,16 @@ impl RecordSink for Sinks {
 
     /// Search catches up within moments, unless it cannot write.
     fn is_behind(&self) -> bool {
-        self.full_search().is_some_and(|search| search.failure().is_none())
+        self.search.as_ref().is_some_and(|search| {
+            search.backlog().exceeded(&self.limits).is_some() && search.failure().is_none()
+        })
     }
 
     fn refusal(&self) -> Option<String> {
-        self.exporters.refusal(self.backlog).or_else(|| {
-            let (limit, cause) = (self.backlog, self.full_search()?.failure()?);
-            Some(format!("more than {limit} records wait for the search database: {cause}"))
+        self.exporters.refusal(&self.limits).or_else(|| {
+            let search = self.search.as_ref()?;
+            let (limit, cause) = (search.backlog().exceeded(&self.limits)?, search.failure()?);
+            Some(format!("more than {limit} wait for the search database: {cause}"))
         })
-    }
-}
-
-impl Sinks {
-    fn full_search(&self) -> Option<&Search> {
-        self.search.as_deref().filter(|search| search.waiting() > self.backlog)
     }
 }

@@ -132,8 +132,8 @@ impl Components {
             Arc::clone(&authority),
             limits,
         );
-        let (subscribers, backlog) = (Subscribers::default(), limits.backlog);
-        let sinks = Arc::new(Sinks { exporters, subscribers, search: search.clone(), backlog });
+        let (subscribers, limits) = (Subscribers::default(), *limits);
+        let sinks = Arc::new(Sinks { exporters, subscribers, search: search.clone(), limits });
         let context = Arc::new(Context {
             node: Arc::new(node),
             originals,

@@ -25,6 +25,7 @@ use std::thread::JoinHandle;
 
 use tokio::sync::oneshot;
 
+use crate::limits::Limits;
 use crate::partition::Replay;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
@@ -108,7 +109,7 @@ impl Exporters {
     /// Queues the records of a partition for every exporter.
     pub fn publish(&self, partition: PartitionId, records: &[Record]) {
         for exporter in &self.0 {
-            exporter.shared.waiting.fetch_add(records.len(), Ordering::Relaxed);
+            exporter.shared.backlog.add(records);
             exporter.send(Queued::Records(partition, records.to_vec()));
         }
     }
@@ -146,16 +147,17 @@ impl Exporters {
         stored.map(|(file, positions)| (file.as_path(), positions))
     }
 
-    /// Describes the first exporter for which more than `limit` records wait.
+    /// Describes the first exporter whose backlog exceeds its limits.
     #[must_use]
-    pub fn refusal(&self, limit: usize) -> Option<String> {
-        let exporter = self.0.iter().find(|exporter| exporter.waiting() > limit)?;
+    pub fn refusal(&self, limits: &Limits) -> Option<String> {
+        let (exporter, limit) =
+            self.0.iter().find_map(|it| Some((it, it.shared.backlog.exceeded(limits)?)))?;
         let cause = match exporter.mode.is_paused() {
             true => Some("exporting is paused".to_owned()),
             false => exporter.shared.failure().clone(),
         };
         let (name, cause) = (&exporter.name, cause.as_deref().unwrap_or("its target is too slow"));
-        Some(format!("more than {limit} records wait for the exporter `{name}`: {cause}"))
+        Some(format!("more than {limit} wait for the exporter `{name}`: {cause}"))
     }
 
     /// The state of each exporter, for the admin endpoint.
@@ -164,7 +166,7 @@ impl Exporters {
         let status = |exporter: &Exporter| {
             serde_json::json!({
                 "target": exporter.name,
-                "queued_records": exporter.waiting(),
+                "queued_records": exporter.shared.backlog.records(),
                 "failure": *exporter.shared.failure(),
             })
         };
@@ -173,10 +175,6 @@ impl Exporters {
 }
 
 impl Exporter {
-    fn waiting(&self) -> usize {
-        self.shared.waiting.load(Ordering::Relaxed)
-    }
-
     fn send(&self, queued: Queued) {
         let queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
         if queue.as_ref().is_none_or(|queue| queue.send(queued).is_err()) {

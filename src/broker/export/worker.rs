@@ -2,7 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use tokio::sync::oneshot;
 use super::mode::ExportingMode;
 use super::progress::{self, Exported, Progress};
 use super::target::Target;
+use crate::backlog::Backlog;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
@@ -29,10 +30,10 @@ pub enum Queued {
 }
 
 impl Queued {
-    fn len(&self) -> usize {
+    fn records(&self) -> &[Record] {
         match self {
-            Self::Records(_, records) => records.len(),
-            Self::Checkpoint(..) => 0,
+            Self::Records(_, records) => records,
+            Self::Checkpoint(..) => &[],
         }
     }
 }
@@ -41,7 +42,7 @@ impl Queued {
 #[derive(Debug, Default)]
 pub struct Shared {
     /// Records that are queued and not exported yet.
-    pub waiting: AtomicUsize,
+    pub backlog: Backlog,
     /// Set when the broker shuts down.
     pub closing: AtomicBool,
     failure: Mutex<Option<String>>,
@@ -79,15 +80,16 @@ impl Worker {
         self.save(false);
         let mut checkpoints = Vec::new();
         while let Ok(first) = queue.recv() {
-            let mut count = first.len();
+            let mut count = first.records().len();
             let mut all = vec![first];
             while count < BATCH
                 && let Ok(more) = queue.try_recv()
             {
-                count += more.len();
+                count += more.records().len();
                 all.push(more);
             }
             let Some(progress) = self.export_with_restarts(&all) else { return };
+            all.iter().for_each(|queued| self.shared.backlog.remove(queued.records()));
             checkpoints.extend(all.into_iter().filter_map(|queued| match queued {
                 Queued::Checkpoint(_, _, done) if !done.is_closed() => Some(done),
                 _ => None,
@@ -99,7 +101,6 @@ impl Worker {
                 // The partition may have stopped.
                 checkpoints.drain(..).for_each(|done| done.send(()).unwrap_or_default());
             }
-            self.shared.waiting.fetch_sub(count, Ordering::Relaxed);
         }
     }
 

@@ -8,10 +8,12 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use rand::RngExt as _;
 use rusqlite::{Connection, ErrorCode, OpenFlags};
+use tokio::sync::RwLock;
 
 use super::readers::CONNECTIONS;
 use super::schema::{self, FORMAT};
@@ -29,6 +31,9 @@ pub struct Database {
     pub(super) path: Option<PathBuf>,
     pub(super) writer: Connection,
     pub(super) readers: Vec<Connection>,
+    /// In memory, the writer and the readers exclude each other. SQLite's own lock is not fair, so
+    /// a busy writer would starve them. They queue for this one instead.
+    pub(super) turns: Option<Arc<RwLock<()>>>,
     /// The position up to which each partition is indexed.
     pub positions: BTreeMap<PartitionId, u64>,
 }
@@ -73,7 +78,9 @@ impl Database {
                  each other; set TMPDIR to a writable directory\""
             );
             let name: u64 = random::rng().random();
-            Self::connect(Path::new(&format!("file:/search-{name}?vfs=memdb")), "OFF")
+            let database =
+                Self::connect(Path::new(&format!("file:/search-{name}?vfs=memdb")), "OFF");
+            Ok(Self { turns: Some(Arc::default()), ..database? })
         })
     }
 
@@ -87,12 +94,14 @@ impl Database {
         })?;
         writer.busy_timeout(WRITE_LOCK_TIMEOUT).map_err(failed)?;
         let readers = (0..CONNECTIONS).map(|_| reader(path)).collect::<Result<_, _>>();
-        Ok(Self { path: None, writer, readers: readers.map_err(failed)?, positions })
+        Ok(Self { path: None, writer, readers: readers.map_err(failed)?, turns: None, positions })
     }
 }
 
 fn writer(path: &Path, synchronous: &str) -> rusqlite::Result<Connection> {
     let database = Connection::open(path)?;
+    // A container may have no writable directory but that of the data.
+    database.pragma_update(None, "temp_store", "MEMORY")?;
     check_pages(&database)?;
     database.pragma_update(None, "synchronous", synchronous)?;
     database.pragma_update(None, "journal_mode", "WAL")?;

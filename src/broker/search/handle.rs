@@ -1,6 +1,5 @@
 //! The handle of the search database: catches up with the logs, feeds the writer and runs queries.
 
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
@@ -11,6 +10,7 @@ use super::database::Database;
 use super::readers::{FOR_LOOKUPS, Readers};
 use super::writer::{Retention, Shared, Task, Write, Writer};
 use super::{mirror, schema};
+use crate::backlog::Backlog;
 use crate::originals::{Directory, Originals};
 use crate::partition::Replay;
 use crate::partition::entry::Entry;
@@ -49,14 +49,16 @@ impl Search {
     ) -> Result<Self, StoreError> {
         let obsolete = mirror::obsolete(&entries, replays.iter().flat_map(|it| &it.records));
         let writes = catch_up(&database, replays)?;
-        let Database { path, writer, mut readers, .. } = database;
+        let Database { path, writer, mut readers, turns, .. } = database;
+        let searches = Readers::new(readers.split_off(FOR_LOOKUPS), turns.clone());
+        let lookups = Readers::new(readers, turns.clone());
         let (queue, work) = mpsc::channel();
         let shared = Arc::new(Shared::default());
         let wal = path.as_ref().map(|path| path.with_extension("db-wal"));
         let writer = Writer::new(writer, wal, Arc::clone(&shared), retention);
         let thread = std::thread::Builder::new()
             .name("search".to_owned())
-            .spawn(move || writer.run(&work))
+            .spawn(move || writer.run(&work, turns.as_deref()))
             .map_err(|source| StoreError::Io { path: path.unwrap_or_default(), source })?;
         let mirrored = queue.clone();
         // An error means that the writer has stopped. The next start mirrors everything again.
@@ -68,8 +70,8 @@ impl Search {
         let search = Self {
             queue,
             shared,
-            searches: Readers::new(readers.split_off(FOR_LOOKUPS)),
-            lookups: Readers::new(readers),
+            searches,
+            lookups,
             originals,
             retention,
             batches: Notify::new(),
@@ -94,10 +96,10 @@ impl Search {
         &self.originals
     }
 
-    /// The number of records that are not committed yet.
+    /// The records that are not committed yet.
     #[must_use]
-    pub fn waiting(&self) -> usize {
-        self.shared.waiting.load(Ordering::Relaxed)
+    pub fn backlog(&self) -> &Backlog {
+        &self.shared.backlog
     }
 
     /// Why the database cannot be written at the moment, if that is so.
@@ -141,17 +143,17 @@ impl Search {
     }
 
     fn write(&self, write: Write) {
-        let count = write.records();
-        self.shared.waiting.fetch_add(count, Ordering::Relaxed);
-        if !self.send(Task::Write(write)) {
+        self.shared.backlog.add(write.records());
+        if let Err(mpsc::SendError(Task::Write(write))) = self.queue.send(Task::Write(write)) {
             // The writer has exited, and partitions must not wait for it.
-            self.shared.waiting.fetch_sub(count, Ordering::Relaxed);
+            self.shared.backlog.remove(write.records());
         }
     }
 
-    /// Returns false if the writer has exited.
-    pub(super) fn send(&self, task: Task) -> bool {
-        self.queue.send(task).inspect_err(|_| log::debug!("event=search_ended")).is_ok()
+    pub(super) fn send(&self, task: Task) {
+        if self.queue.send(task).is_err() {
+            log::debug!("event=search_ended");
+        }
     }
 }
 

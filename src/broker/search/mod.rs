@@ -29,6 +29,7 @@ mod http;
 mod identity;
 mod incidents;
 mod job_statistics;
+mod like;
 mod limits;
 mod mirror;
 mod openapi;

@@ -189,28 +189,11 @@ fn operator(sql: &str, kind: Kind, name: &str, requested: &Json) -> Result<Condi
         }
         "$like" => {
             let pattern = requested.as_str().ok_or("`$like` requires a string")?;
-            let sql = format!("CAST({sql} AS TEXT) GLOB ?");
-            Ok(Condition::new(sql, [Value::Text(glob(pattern))]))
+            let sql = format!("is_like(CAST({sql} AS TEXT), ?)");
+            Ok(Condition::new(sql, [Value::Text(pattern.to_owned())]))
         }
         _ => Err(format!("there is no operator `{name}`")),
     }
-}
-
-/// Converts a `$like` pattern to `GLOB`. Both have `*` and `?`; only `$like` escapes with `\`.
-fn glob(pattern: &str) -> String {
-    let mut glob = String::with_capacity(pattern.len());
-    let mut characters = pattern.chars();
-    while let Some(character) = characters.next() {
-        match character {
-            '\\' => match characters.next() {
-                Some(escaped) => glob.extend(['[', escaped, ']']),
-                None => glob.push('\\'),
-            },
-            '[' => glob.push_str("[[]"),
-            other => glob.push(other),
-        }
-    }
-    glob
 }
 
 /// The sort order and page of a search.

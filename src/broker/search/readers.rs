@@ -3,10 +3,11 @@
 //! A query is interrupted when its future is dropped: when the gateway gives up at its deadline,
 //! when the client leaves, and when the broker stops.
 
+use std::cell::RefCell;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rusqlite::Connection;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedRwLockReadGuard, OwnedSemaphorePermit, RwLock, Semaphore};
 use tokio_util::sync::CancellationToken;
 
 /// The connections that are reserved for lookups, so that costly searches cannot delay those.
@@ -16,11 +17,22 @@ pub const CONNECTIONS: usize = FOR_LOOKUPS + 6;
 /// The number of SQLite instructions between two checks for an interruption.
 const CHECK_AFTER: i32 = 100;
 
+thread_local! {
+    /// The token of the query that this thread runs.
+    static ABANDONED: RefCell<CancellationToken> = RefCell::default();
+}
+
+/// Whether the query of this thread must stop. SQL functions that can take long check it too.
+pub fn is_abandoned() -> bool {
+    ABANDONED.with_borrow(CancellationToken::is_cancelled)
+}
+
 /// A pool of connections.
 #[derive(Debug)]
 pub struct Readers {
     idle: Arc<Mutex<Vec<Connection>>>,
     permits: Arc<Semaphore>,
+    turns: Option<Arc<RwLock<()>>>,
 }
 
 /// A connection that returns to its pool when it is dropped.
@@ -28,6 +40,7 @@ pub struct Reader {
     database: Option<Connection>,
     idle: Arc<Mutex<Vec<Connection>>>,
     _permit: OwnedSemaphorePermit,
+    _turn: Option<OwnedRwLockReadGuard<()>>,
 }
 
 fn lock(idle: &Mutex<Vec<Connection>>) -> MutexGuard<'_, Vec<Connection>> {
@@ -35,17 +48,21 @@ fn lock(idle: &Mutex<Vec<Connection>>) -> MutexGuard<'_, Vec<Connection>> {
 }
 
 impl Readers {
-    /// Creates a pool.
-    pub fn new(connections: Vec<Connection>) -> Self {
+    /// Creates a pool. With `turns`, a connection is used only while that lock is held.
+    pub fn new(connections: Vec<Connection>, turns: Option<Arc<RwLock<()>>>) -> Self {
         let permits = Arc::new(Semaphore::new(connections.len()));
-        Self { idle: Arc::new(Mutex::new(connections)), permits }
+        Self { idle: Arc::new(Mutex::new(connections)), permits, turns }
     }
 
     /// Waits for a connection; `None` once the pool is closed.
     pub async fn acquire(&self) -> Option<Reader> {
         let permit = Arc::clone(&self.permits).acquire_owned().await.ok()?;
+        let turn = match &self.turns {
+            Some(turns) => Some(Arc::clone(turns).read_owned().await),
+            None => None,
+        };
         let database = Some(lock(&self.idle).pop()?);
-        Some(Reader { database, idle: Arc::clone(&self.idle), _permit: permit })
+        Some(Reader { database, idle: Arc::clone(&self.idle), _permit: permit, _turn: turn })
     }
 
     /// Closes the idle connections.
@@ -78,9 +95,10 @@ impl Reader {
         query: impl FnOnce(&Connection) -> T,
     ) -> Option<rusqlite::Result<T>> {
         let database = self.database.as_ref()?;
+        ABANDONED.set(abandoned);
         let run = || {
             database.execute_batch("BEGIN")?;
-            database.progress_handler(CHECK_AFTER, Some(move || abandoned.is_cancelled()))?;
+            database.progress_handler(CHECK_AFTER, Some(is_abandoned))?;
             Ok(query(database))
         };
         Some(run())

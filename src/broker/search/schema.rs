@@ -9,7 +9,7 @@ use std::path::Path;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, params};
 
-use super::{columns, records, tables};
+use super::{columns, like, records, tables};
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
@@ -51,6 +51,7 @@ pub fn configure(database: &Connection) -> rusqlite::Result<()> {
     database.create_scalar_function("error_hash", 1, PURE, |arguments| {
         Ok(arguments.get_raw(0).as_str().map_or(0, error_hash))
     })?;
+    database.create_scalar_function("is_like", 2, PURE, like::is_like)?;
     database.create_scalar_function("has_phrase", 2, PURE, |arguments| {
         let text = |index| arguments.get_raw(index).as_str().unwrap_or_default();
         Ok(has_phrase(text(0), text(1)))
@@ -151,7 +152,9 @@ pub fn fill<'a>(
     path: &Path,
     all: impl Iterator<Item = (PartitionId, &'a [Record])>,
 ) -> rusqlite::Result<()> {
-    let mut scratch = Connection::open("")?;
+    // A container may have no writable directory but that of the data.
+    let mut scratch = Connection::open_in_memory()?;
+    scratch.pragma_update(None, "temp_store", "MEMORY")?;
     configure(&scratch)?;
     create(&scratch)?;
     scratch.execute("ATTACH ? AS file", [path.to_string_lossy()])?;
@@ -172,6 +175,8 @@ pub fn fill<'a>(
             None => copy_table(&change, &table)?,
         }
     }
+    // Earlier releases had this table, but not the subscriptions of start events in it.
+    copy_table(&change, tables::MESSAGE_SUBSCRIPTIONS.name)?;
     change.execute("DELETE FROM file.unfilled", [])?;
     change.commit()
 }

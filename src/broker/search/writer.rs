@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
 
 use rusqlite::{Connection, ErrorCode, params};
-use tokio::sync::oneshot;
+use tokio::sync::{RwLock, oneshot};
 
 use super::{mirror, records, retention};
+use crate::backlog::Backlog;
 use crate::partition::entry::Entry;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
@@ -53,11 +53,11 @@ pub enum Write {
 }
 
 impl Write {
-    /// The number of its records.
-    pub fn records(&self) -> usize {
+    /// Its records.
+    pub fn records(&self) -> &[Record] {
         match self {
-            Self::Records(_, records) => records.len(),
-            _ => 0,
+            Self::Records(_, records) => records,
+            _ => &[],
         }
     }
 }
@@ -78,7 +78,7 @@ pub enum Task {
 #[derive(Debug, Default)]
 pub struct Shared {
     /// Records that are queued or not committed yet.
-    pub waiting: AtomicUsize,
+    pub backlog: Backlog,
     failure: Mutex<Option<String>>,
 }
 
@@ -136,7 +136,8 @@ impl Writer {
     }
 
     /// Executes tasks until it is stopped. What it cannot commit then is replayed at the next start.
-    pub fn run(mut self, queue: &mpsc::Receiver<Task>) {
+    /// With `turns`, a transaction is open only while it holds that lock.
+    pub fn run(mut self, queue: &mpsc::Receiver<Task>, turns: Option<&RwLock<()>>) {
         while !self.is_stopping {
             // Records that arrive in quick succession share a commit.
             let first = match self.pending.is_empty() {
@@ -144,9 +145,10 @@ impl Writer {
                 false => queue.recv_timeout(COMMIT_DELAY).ok(),
             };
             let is_idle = first.is_none();
+            let turn = turns.map(RwLock::blocking_write);
             first.into_iter().chain(queue.try_iter()).for_each(|task| self.accept(task));
             let is_awaited = !self.commits.is_empty() || !self.syncs.is_empty();
-            match self.write(is_idle || is_awaited || self.is_stopping) {
+            match self.write(is_idle || is_awaited || self.is_stopping || turn.is_some()) {
                 Ok(()) if self.pending.is_empty() => self.succeeded(),
                 Ok(()) => {}
                 Err(error) => self.failed(&error),
@@ -184,7 +186,7 @@ impl Writer {
                 Write::Entries(_) | Write::AllEntries(_) => None,
             };
             self.positions.extend(reached);
-            self.applied = (self.applied.0 + 1, self.applied.1 + write.records());
+            self.applied = (self.applied.0 + 1, self.applied.1 + write.records().len());
             if self.applied.1.max(self.applied.0) >= BATCH {
                 self.commit()?;
             }
@@ -211,9 +213,8 @@ impl Writer {
             self.database.prepare_cached(sql)?.execute(values)?;
         }
         self.database.execute_batch("COMMIT")?;
-        let (writes, records) = std::mem::take(&mut self.applied);
-        self.pending.drain(..writes);
-        self.shared.waiting.fetch_sub(records, Ordering::Relaxed);
+        let (writes, _) = std::mem::take(&mut self.applied);
+        self.pending.drain(..writes).for_each(|write| self.shared.backlog.remove(write.records()));
         Ok(())
     }
 
@@ -243,7 +244,7 @@ impl Writer {
         (self.applied, self.positions) = Default::default();
         let cause = describe(error);
         if self.shared.failure().replace(cause.clone()).is_none() {
-            let records = self.shared.waiting.load(Ordering::Relaxed);
+            let records = self.shared.backlog.records();
             log::error!("event=search_not_written records={records} cause=\"{error}\"");
         }
         let reason = format!("the search database cannot be written: {cause}");

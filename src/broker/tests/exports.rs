@@ -105,6 +105,27 @@ async fn at_the_backlog_limit_commands_are_refused_and_partitions_are_unhealthy(
 }
 
 #[tokio::test]
+async fn a_few_large_records_fill_the_backlog_too() {
+    let dir = tempfile::tempdir().unwrap();
+    let target = format!("file:{}", dir.path().join("events.jsonl").display());
+    let limits = Limits { backlog_bytes: 100_000, ..Limits::default() };
+    let broker = broker_with(dir.path(), limits, &[target]);
+    deploy(&broker).await;
+    broker.components.exporting.set(1);
+    create(&broker, 1, &"x".repeat(100_000)).await;
+    let (created, message) = create_until_refused(&broker).await;
+    assert_eq!(created, 0);
+    assert!(
+        message.contains("more than 100000 bytes of records wait for the exporter"),
+        "{message}"
+    );
+    broker.components.exporting.set(0);
+    eventually("commands are accepted", || broker.controls().problem().is_none()).await;
+    create(&broker, 1, "o").await;
+    broker.stop();
+}
+
+#[tokio::test]
 async fn a_snapshot_replaces_only_the_events_that_were_exported() {
     use std::io::{BufRead as _, BufReader, Read as _, Write as _};
     // A target that responds to one request for each permit.

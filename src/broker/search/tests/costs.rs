@@ -59,6 +59,26 @@ async fn endless_searches_delay_no_write_and_no_lookup_and_end_when_they_are_dro
 }
 
 #[tokio::test]
+async fn one_costly_match_of_a_pattern_is_interrupted_too() {
+    let search = Arc::new(Search::open(None, keep(10)).unwrap());
+    let (report, mut reports) = tokio::sync::mpsc::unbounded_channel();
+    let query = move |database: &Connection| {
+        let values = ["a".repeat(2 << 20), format!("*{}b*", "a?".repeat(4_000))];
+        let mut select = database.prepare("SELECT is_like(?, ?)").unwrap();
+        // From here on, only the function can notice the interruption.
+        database.progress_handler(0, None::<fn() -> bool>).unwrap();
+        report.send(None).unwrap();
+        let error = select.query_row(values, |_| Ok(())).unwrap_err();
+        report.send(error.sqlite_error_code()).unwrap();
+    };
+    let costly = tokio::spawn(async move { search.read(&search.searches, query).await });
+    assert_eq!(reports.recv().await, Some(None));
+    costly.abort();
+    let ended = harness::soon(reports.recv()).await;
+    assert_eq!(ended, Some(Some(rusqlite::ErrorCode::OperationInterrupted)));
+}
+
+#[tokio::test]
 async fn without_a_temporary_directory_the_database_is_in_memory() {
     let dir = tempfile::tempdir().unwrap();
     let mut fixture = Fixture::new(10);
@@ -70,6 +90,34 @@ async fn without_a_temporary_directory_the_database_is_in_memory() {
         fixture.create("o-1");
         assert_eq!(fixture.items("process-instances/search", json!({})).await.len(), 1);
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0, "a kill would leave files");
+    }
+}
+
+#[tokio::test]
+async fn in_memory_a_query_waits_for_the_writer_and_never_finds_the_database_locked() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut fixture = Fixture::new(10);
+    let database = Database::temporary(&dir.path().join("missing")).unwrap();
+    for reader in &database.readers {
+        reader.busy_timeout(std::time::Duration::ZERO).unwrap();
+    }
+    let originals = crate::originals::Originals::new(None, &[]);
+    fixture.search = Search::start(database, keep(10), originals, Default::default()).unwrap();
+    let count = |database: &Connection| {
+        database.query_row("SELECT count(*) FROM jobs", [], |row| row.get::<_, i64>(0))
+    };
+    for created in 1..=20 {
+        fixture.create("o");
+        // Without a commit first, as when more records arrive between that and the query.
+        harness::soon(async {
+            while fixture.search.searches.acquire().await.unwrap().run(count).await
+                != Ok(Ok(created))
+            {
+                let again = fixture.search.lookups.acquire().await.unwrap().run(count).await;
+                assert!(matches!(again, Ok(Ok(_))), "{again:?}");
+            }
+        })
+        .await;
     }
 }
 

@@ -1,7 +1,7 @@
 //! Tables that are rebuilt from an engine's state, as after a snapshot.
 
 use super::*;
-use beegate_wire::record::ResourceDeletionRecord;
+use beegate_wire::record::{MessageRecord, ResourceDeletionRecord};
 
 #[tokio::test]
 async fn failed_jobs_and_deleted_definitions_keep_their_state() {
@@ -27,4 +27,45 @@ async fn failed_jobs_and_deleted_definitions_keep_their_state() {
     fixture.engine.record_all(Millis(fixture.now));
     fixture.search.publish(ONE, fixture.engine.take_records());
     assert_eq!(states(&fixture).await, before);
+}
+
+const STARTED_BY_MESSAGE: &str = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+ targetNamespace="t"><message id="m" name="go"/><process id="started" isExecutable="true">
+ <startEvent id="s"><messageEventDefinition messageRef="m"/></startEvent></process></definitions>"#;
+
+#[tokio::test]
+async fn a_buffered_message_that_reached_an_instance_is_not_explained_as_missed() {
+    let mut fixture = Fixture::new(10);
+    fixture.deploy(STARTED_BY_MESSAGE);
+    for name in ["go", "unknown"] {
+        let message = MessageRecord {
+            name: name.to_owned(),
+            time_to_live: 60_000,
+            ..MessageRecord::default()
+        };
+        fixture.command(CommandKind::PublishMessage, Key::NONE, message.to_bytes());
+    }
+    fixture.search.clear();
+    fixture.engine.record_all(Millis(fixture.now));
+    fixture.search.publish(ONE, fixture.engine.take_records());
+    let messages = fixture.items("published-messages/search", json!({})).await;
+    let reasons = Json::from_iter(messages.iter().map(|message| message["reason"].clone()));
+    assert_eq!(reasons, json!([null, "NO_SUCH_NAME"]));
+}
+
+#[tokio::test]
+async fn an_upgrade_adds_the_subscriptions_of_start_events() {
+    let mut fixture = Fixture::new(10);
+    fixture.deploy(STARTED_BY_MESSAGE);
+    fixture.engine.record_all(Millis(fixture.now));
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("search.db");
+    let database = Connection::open(&path).unwrap();
+    prepare(&database).unwrap().unwrap();
+    database.execute_batch("ALTER TABLE \"message-subscriptions\" DROP startEventId").unwrap();
+    prepare(&database).unwrap().unwrap();
+    schema::fill(&path, [(ONE, &fixture.engine.take_records()[..])].into_iter()).unwrap();
+    fixture.search = Search::open(Some(&path), keep(10)).unwrap();
+    let found = fixture.items("message-subscriptions/search", json!({})).await;
+    assert_eq!((found.len(), &found[0]["messageName"]), (1, &json!("go")));
 }

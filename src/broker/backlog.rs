@@ -1,0 +1,67 @@
+//! The amount of records that wait for a consumer, in number and in size.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use crate::limits::Limits;
+use beegate_engine::{Change, Record, TriggerStep};
+
+/// The records that are queued for one consumer.
+#[derive(Debug, Default)]
+pub struct Backlog {
+    records: AtomicUsize,
+    bytes: AtomicUsize,
+}
+
+impl Backlog {
+    /// Counts records that were queued.
+    pub fn add(&self, records: &[Record]) {
+        self.records.fetch_add(records.len(), Ordering::Relaxed);
+        self.bytes.fetch_add(records.iter().map(size).sum(), Ordering::Relaxed);
+    }
+
+    /// Stops counting records that were consumed.
+    pub fn remove(&self, records: &[Record]) {
+        self.records.fetch_sub(records.len(), Ordering::Relaxed);
+        self.bytes.fetch_sub(records.iter().map(size).sum(), Ordering::Relaxed);
+    }
+
+    /// The number of records.
+    pub fn records(&self) -> usize {
+        self.records.load(Ordering::Relaxed)
+    }
+
+    /// The limit that it exceeds, if any, such as `100000 records`.
+    pub fn exceeded(&self, limits: &Limits) -> Option<String> {
+        if self.records() > limits.backlog {
+            return Some(format!("{} records", limits.backlog));
+        }
+        let is_large = self.bytes.load(Ordering::Relaxed) > limits.backlog_bytes;
+        is_large.then(|| format!("{} bytes of records", limits.backlog_bytes))
+    }
+}
+
+/// The size of the parts of a record that clients can make large.
+fn size(record: &Record) -> usize {
+    match &record.change {
+        Change::ProcessDeployed(definition) => definition.resource.len(),
+        Change::ResourceDeployed(resource) => resource.content.len(),
+        Change::VariablesSet { entries, .. } => entries.iter().map(|(_, value)| value.len()).sum(),
+        Change::ItemCollected { value, .. } => value.len(),
+        Change::Job { job, .. } => job.error_message.len(),
+        Change::Incident { incident, .. } => incident.message.len(),
+        Change::UserTask(step) => step.record.variables.as_msgpack().len(),
+        Change::MessageRejected(message) => message.variables.as_msgpack().len(),
+        Change::Trigger(step) => match &**step {
+            TriggerStep::Message { message, .. } | TriggerStep::Start { message, .. } => {
+                message.variables.as_msgpack().len()
+            }
+            _ => 0,
+        },
+        Change::DecisionEvaluated { record, .. } => {
+            let inputs = record.evaluated_decisions.iter().flat_map(|it| &it.evaluated_inputs);
+            let inputs: usize = inputs.map(|input| input.input_value.0.len()).sum();
+            inputs + record.variables.as_msgpack().len() + record.decision_output.0.len()
+        }
+        _ => 0,
+    }
+}
