@@ -276,9 +276,11 @@ fn brokers_decide_about_tenants() {
         };
         assert_eq!(publish(json!("t1")).await.json()["tenantId"], "t1");
         assert_eq!(publish(Value::Null).await.json()["tenantId"], "<default>");
-        // The cluster did not list this tenant, yet the command reaches the broker. The embedded
-        // one has no memberships and accepts it.
-        assert_eq!(publish(json!("t2")).await.json()["tenantId"], "t2");
+        // The cluster did not list this tenant, yet the command reaches the broker, whose
+        // rejection this is.
+        let refused = publish(json!("t2")).await;
+        assert_eq!(refused.status, 403);
+        assert!(refused.body.contains("user is not assigned to this tenant"), "{refused:?}");
     });
 }
 
