@@ -52,6 +52,11 @@ def definitions(call: Session) -> None:
     call("get_agent_definition", call.items("search_agent_definitions")[0]["agentDefinitionKey"])
     call("delete_resource", key, body={})
     call("create_deployment", files={"resources": [{"name": "broken.bpmn", "text": "<"}]}, status=400)
+    model = resource("contract/processes.bpmn")
+    start_event = '<bpmn:startEvent id="shipping-start"'
+    dangling = f"{start_event}><bpmn:outgoing>missing</bpmn:outgoing></bpmn:startEvent>"
+    model["text"] = model["text"].replace(f"{start_event} />", dangling)
+    call("create_deployment", files={"resources": [model]}, status=400)
 
     decision = call.items("search_decision_definitions")[0]
     call.items("search_decision_requirements")
