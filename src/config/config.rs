@@ -73,7 +73,9 @@ impl Config {
         let table: toml::Table =
             toml::from_str(DEFAULTS).expect("the compiled-in defaults.toml is tested");
         // Deserialize from a table, as the merge does, so that only one deserializer is compiled.
-        Self::deserialize(table).expect("the compiled-in defaults.toml is tested")
+        let mut config = Self::deserialize(table).expect("the compiled-in defaults.toml is tested");
+        config.resolve_broker_callers();
+        config
     }
 
     /// Whether the embedded broker runs: it is enabled and no contact points are set.
