@@ -119,6 +119,10 @@ fn reader(path: &Path) -> rusqlite::Result<Connection> {
         | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let database = Connection::open_with_flags(path, flags)?;
     schema::configure(&database)?;
+    // Large sorts spill to temporary files, where those can be created.
+    if tempfile::tempfile().is_err() {
+        database.pragma_update(None, "temp_store", "MEMORY")?;
+    }
     // The first read opens the WAL.
     database.pragma_query_value(None, "user_version", |_| Ok(()))?;
     Ok(database)
