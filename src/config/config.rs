@@ -90,7 +90,7 @@ impl Config {
         self.broker.authorizations && self.embedded_broker()
     }
 
-    /// Tells the embedded broker about its callers. If they are its stored users, it verifies their
+    /// Describes the callers to the embedded broker. If they are its stored users, it verifies their
     /// passwords as a cluster would, so the mode is `cluster`.
     pub(crate) fn resolve_broker_callers(&mut self) {
         use AuthenticationMode::{Auto, Basic, Cluster};

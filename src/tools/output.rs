@@ -17,6 +17,10 @@ pub fn print(text: impl Display) {
     let lines: String = text.lines().flat_map(|line| [printable(line), "\n".to_owned()]).collect();
     match io::stdout().write_all(lines.as_bytes()) {
         // A reader such as `head` may leave early, and the command must still finish its work.
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "a script must not take lost output for success"
+        )]
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             warn(format!("standard output: {error}"));
             std::process::exit(1);

@@ -69,12 +69,12 @@ async fn a_limit_holds_for_three_gateways_wherever_the_workers_are() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pause_survives_a_rolling_restart_and_does_not_reach_or_come_from_strangers() {
+async fn a_pause_survives_a_rolling_restart_and_does_not_reach_or_come_from_outsiders() {
     let broker = Broker::start();
     let mut gateways = fleet(&broker, 3, SECRET).await;
-    let stranger = member(&broker, "stranger", "another secret, as long").await;
+    let outsider = member(&broker, "outsider", "another secret, as long").await;
     until(&gateways[0], "/fleet", |it| it["ignored"]["unproven"] == 1).await;
-    change(&stranger, "POST", "foreign/pause", json!({})).await;
+    change(&outsider, "POST", "foreign/pause", json!({})).await;
     change(&gateways[0], "POST", "mail/pause", json!({})).await;
     gateways[0].deploy("mail").await;
     let mut workers = Vec::new();
@@ -91,7 +91,7 @@ async fn a_pause_survives_a_rolling_restart_and_does_not_reach_or_come_from_stra
     tokio::time::sleep(QUIET).await;
     let total = || workers.iter().map(Worker::count).sum::<usize>();
     assert_eq!(total(), 0);
-    assert_eq!(get(&stranger, "/job-types").await["rules"][1], Value::Null);
+    assert_eq!(get(&outsider, "/job-types").await["rules"][1], Value::Null);
     change(&gateways[2], "POST", "mail/resume", json!({})).await;
     eventually("the backlog arrives", || total() >= DEPLOYED + 5).await;
 }

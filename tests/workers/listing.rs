@@ -68,7 +68,7 @@ async fn names_are_bounded_in_the_list_and_in_the_metrics() {
     connected(&gateway, "real", 1).await;
     let mut client = gateway.client().await;
     for number in 0..1_100 {
-        // Without a wish for jobs, a poll does not reach the broker.
+        // If it asks for no jobs, a poll does not reach the broker.
         let request = poll(&format!("type-{number}"), "w");
         let request =
             pb::ActivateJobsRequest { max_jobs_to_activate: 0, request_timeout: -1, ..request };

@@ -12,7 +12,8 @@ use xtask::conda;
 pub fn run_tour() -> Result<()> {
     let binary = gateway::build()?.canonicalize()?;
     let script = "tests/interop/shipping/shipping.py";
-    let mut path: Vec<_> = std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).collect();
+    let mut path: Vec<_> =
+        std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).collect();
     if !["helm", "docker-compose"].iter().all(|name| path.iter().any(|it| it.join(name).exists())) {
         // Without them, the script skips the chart or fails, as for its other programs.
         match conda(&["kubernetes-helm", "docker-compose"]) {

@@ -30,7 +30,7 @@ pub(crate) struct Recorder {
     threads: PerThread<Mutex<Observations>>,
     ledger: Mutex<Ledger>,
     retention: AtomicI64,
-    /// Tells the actor that there is something to collect.
+    /// Notifies the actor that there is something to collect.
     wake: OnceLock<Box<dyn Fn() + Send + Sync>>,
     trace_variable: Option<String>,
     request_log: Arc<RequestLog>,

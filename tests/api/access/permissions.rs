@@ -141,22 +141,22 @@ async fn task_workers_handle_only_the_tasks_that_name_them() {
     }
     // `carl` is a candidate user, and `pat` is in a candidate group.
     for name in ["carl", "pat"] {
-        let (worker, stranger) = (system.user(name), system.user("nobody"));
+        let (worker, outsider) = (system.user(name), system.user("nobody"));
         let own = json!({"processInstanceKey": start(&ann, DEFAULT, "order", "o").await});
         let task = text(&first(&worker, "user-tasks", own.clone()).await["userTaskKey"]);
-        assert_eq!(stranger.search("user-tasks", own).await, [Value::Null; 0]);
+        assert_eq!(outsider.search("user-tasks", own).await, [Value::Null; 0]);
         let status = async |client: &Client<'_>, method: &str, path: &str, body: Value| {
             client.call(&format!("{method} /v2/user-tasks/{task}{path}"), body).await.status
         };
         let claim = json!({"assignee": name, "allowOverride": false});
         assert_eq!(status(&worker, "DELETE", "/assignee", json!({})).await, 403, "it is ann's");
         assert_eq!(status(&ann, "DELETE", "/assignee", json!({})).await, 204);
-        assert_eq!(status(&stranger, "POST", "/assignment", claim.clone()).await, 403);
+        assert_eq!(status(&outsider, "POST", "/assignment", claim.clone()).await, 403);
         assert_eq!(status(&worker, "POST", "/assignment", json!({"assignee": name})).await, 403);
         assert_eq!(status(&worker, "POST", "/assignment", claim).await, 204);
         assert_eq!(status(&worker, "DELETE", "/assignee", json!({})).await, 204, "its own");
         assert_eq!(status(&worker, "PATCH", "", json!({"changeset": {"priority": 1}})).await, 403);
-        assert_eq!(status(&stranger, "POST", "/completion", json!({})).await, 403);
+        assert_eq!(status(&outsider, "POST", "/completion", json!({})).await, 403);
         assert_eq!(status(&worker, "POST", "/completion", json!({})).await, 204);
     }
     let own = json!({"processInstanceKey": start(&ann, DEFAULT, "order", "o").await});

@@ -31,7 +31,7 @@ ALWAYS = [
         rf"^model .*: (repeat process|move \w+ into taskDefinition) {STRICTER}which does not exist",
     ),
     (
-        "an ad-hoc sub-process with nothing to run, or with two job types, is a mistake",
+        "an ad-hoc sub-process with nothing to run, or with two job types, is an error",
         rf"^model ad-hoc (with <dataObject|\+ twice <z:taskDefinition).*{STRICTER}Must have",
     ),
     (

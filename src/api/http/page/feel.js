@@ -15,7 +15,7 @@ export class FeelUnavailable extends Error {}
 
 export const isExpression = (value) => typeof value === 'string' && value.startsWith('=');
 
-/** Forgets the results that depend on more than their variables. */
+/** Drops the results that depend on more than their variables. */
 export function forgetResults() {
   for (const key of results.keys()) if (/\b(now|today|uuid|random number|camunda\.vars)\b/.test(key)) results.delete(key);
 }

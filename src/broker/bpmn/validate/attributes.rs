@@ -185,7 +185,8 @@ fn static_values(node: Node<'_, '_>, report: Report<'_>) {
             }
         }
         "calledElement" => {
-            if fixed("businessId").is_some_and(|id| id.chars().count() > BUSINESS_ID_CHARS_MAX) {
+            let length = fixed("businessId").map_or(0, |id| id.chars().count());
+            if length > BUSINESS_ID_CHARS_MAX {
                 report(format!("The business id exceeds {BUSINESS_ID_CHARS_MAX} characters."));
             }
         }
