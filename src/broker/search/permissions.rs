@@ -16,7 +16,8 @@ pub struct Rule {
 pub enum Shows {
     /// Not at all.
     Everything,
-    /// To the data of the processes on which the caller has this permission.
+    /// To the data of the processes on which the caller has this permission. Messages and
+    /// decision evaluations need their own permissions to be read.
     Processes(Permission),
     /// To the user tasks that the caller may read.
     UserTasks,
@@ -101,7 +102,8 @@ static ROUTES: &[(&str, Rule)] = &[
     ("timers", INSTANCES),
     ("gateway-evaluations", INSTANCES),
     ("variable-changes", INSTANCES),
-    ("published-messages", rows(read("MESSAGE"), "published-messages", "messageName")),
+    // The messages need `READ` on their name. Their reasons describe instances.
+    ("published-messages", INSTANCES),
     ("user-tasks", shows(Shows::UserTasks)),
     ("decision-definitions", decisions("READ_DECISION_DEFINITION", "decision-definitions")),
     ("decision-instances/deletion", batch!("DELETE_DECISION_INSTANCE", EVALUATIONS)),

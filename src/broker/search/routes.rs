@@ -177,10 +177,14 @@ fn lookup(
         )?
         .map(ApiResponse::Xml),
         ["process-definitions", _, "form"] => {
-            form(database, column("SELECT startForm FROM \"process-definitions\" p WHERE processDefinitionKey = ?")?)?
+            let latest = "SELECT CAST(f.formKey AS TEXT) FROM \"process-definitions\" p JOIN forms f \
+                ON f.formId = p.startForm AND f.tenantId = p.tenantId \
+                WHERE p.processDefinitionKey = ? ORDER BY f.version DESC LIMIT 1";
+            Some(form(database, column(latest)?)?)
         }
         ["user-tasks", _, "form"] => {
-            form(database, column("SELECT CAST(formKey AS TEXT) FROM \"user-tasks\" WHERE userTaskKey = ?")?)?
+            let linked = "SELECT CAST(formKey AS TEXT) FROM \"user-tasks\" WHERE userTaskKey = ?";
+            Some(form(database, column(linked)?)?)
         }
         ["process-instances", _, "sequence-flows"] => {
             let own = Condition::new("t.processInstanceKey = ?", [Value::Integer(number)]);
@@ -213,14 +217,11 @@ fn cluster_variable(
     paging::one(database, &CLUSTER_VARIABLES, Value::Text(ClusterVariable::id(tenant, name)))
 }
 
-/// The form with this id or key, or 204 if there is none.
-fn form(database: &Connection, id: Option<String>) -> QueryResult<Option<ApiResponse>> {
-    let Some(id) = id else { return Ok(Some(ApiResponse::Nothing)) };
-    let sql =
-        "SELECT formKey FROM forms WHERE formId = ?1 OR formKey = ?1 ORDER BY version DESC LIMIT 1";
-    let found = database.query_row(sql, params![id], |row| row.get::<_, i64>(0)).optional()?;
-    let Some(key) = found else { return Ok(Some(ApiResponse::Nothing)) };
-    Ok(paging::one(database, &FORMS, Value::Integer(key))?.map(ApiResponse::Json))
+/// The form with this key, or 204 if there is none.
+fn form(database: &Connection, key: Option<String>) -> QueryResult<ApiResponse> {
+    let Some(key) = key else { return Ok(ApiResponse::Nothing) };
+    let found = paging::one(database, &FORMS, Value::Text(key))?;
+    Ok(found.map_or(ApiResponse::Nothing, ApiResponse::Json))
 }
 
 /// The variables visible to a user task: for each name, the one in the nearest scope.

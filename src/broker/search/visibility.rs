@@ -16,6 +16,7 @@ use beegate_engine::{Access, Permission};
 use beegate_model::{Key, Tenants};
 
 const READ_TASKS: Permission = Permission::process("READ_USER_TASK");
+const READ_DECISIONS: Permission = Permission::new("DECISION_DEFINITION", "READ_DECISION_INSTANCE");
 
 /// Runs `query` with only the rows visible that the caller of `request` may see, or responds with
 /// 403.
@@ -203,6 +204,11 @@ impl Visible<'_> {
 
     fn by_permission(&self, table: &Table) -> Option<String> {
         match self.shows {
+            // The explanation of an instance includes its decisions, which have their own permission.
+            Shows::Processes(_) if table.name == "decision-instances" => Some(format!(
+                "decisionDefinitionId IN {}",
+                one_of(self.access.ids(READ_DECISIONS)?)
+            )),
             Shows::Processes(_) if has(table, "processDefinitionId") => self.process_condition(),
             Shows::Processes(_) if has(table, "processInstanceKey") => {
                 Some(of_instances(&self.process_condition()?))

@@ -4,6 +4,7 @@ mod batches;
 mod combinations;
 mod costs;
 pub mod index;
+mod permissions;
 mod rebuilds;
 mod requests;
 mod statistics;
@@ -52,9 +53,13 @@ impl Fixture {
     }
 
     fn deploy_for(&mut self, tenant: &str, process: &str) {
+        self.deploy_file(tenant, "order.bpmn", process);
+    }
+
+    fn deploy_file(&mut self, tenant: &str, name: &str, content: &str) {
         let resource = DeploymentResource {
-            resource_name: "order.bpmn".to_owned(),
-            resource: Binary(process.as_bytes().to_vec().into()),
+            resource_name: name.to_owned(),
+            resource: Binary(content.as_bytes().to_vec().into()),
         };
         let resources = vec![resource];
         let tenant_id = tenant.to_owned();

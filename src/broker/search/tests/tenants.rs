@@ -78,3 +78,31 @@ async fn a_batch_operation_changes_only_granted_tenants() {
     let batches = fixture.items("batch-operations/search", json!({})).await;
     assert_eq!(batches[0]["operationsTotalCount"], 1);
 }
+
+#[tokio::test]
+async fn a_start_form_is_the_latest_of_the_tenant_of_its_process() {
+    let start = r#"<bpmn:startEvent id="start"><bpmn:extensionElements>
+        <zeebe:formDefinition formId="apply" /></bpmn:extensionElements></bpmn:startEvent>"#;
+    let process = PROCESS.replace(r#"<bpmn:startEvent id="start" />"#, start);
+    let mut fixture = Fixture::new(10);
+    for (tenant, versions) in [("a", 2), ("b", 1), ("c", 0)] {
+        fixture.deploy_for(tenant, &process);
+        for version in 1..=versions {
+            let form = json!({"id": "apply", "components": [], "revision": version});
+            fixture.deploy_file(tenant, "apply.form", &form.to_string());
+        }
+    }
+    let mut found = Vec::new();
+    let with_form = json!({"filter": {"hasStartForm": true}});
+    for definition in fixture.items("process-definitions/search", with_form).await {
+        let key = definition["processDefinitionKey"].as_str().unwrap();
+        found.push(
+            match fixture.query(&format!("process-definitions/{key}/form"), Json::Null).await {
+                ApiResponse::Json(form) => json!([form["tenantId"], form["version"]]),
+                ApiResponse::Nothing => Json::Null,
+                other => panic!("{other:?}"),
+            },
+        );
+    }
+    assert_eq!(json!(found), json!([["a", 2], ["b", 1], null]));
+}

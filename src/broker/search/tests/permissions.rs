@@ -1,0 +1,78 @@
+//! Explanations reveal nothing that the caller's permissions hide from the other searches.
+
+use std::sync::Arc;
+
+use super::*;
+use beegate_engine::{Grant, GrantScope, Grants};
+use beegate_wire::record::MessageRecord;
+
+const READ_ORDERS: [&str; 3] = ["PROCESS_DEFINITION", "READ_PROCESS_INSTANCE", "order"];
+
+const DECISION: &str = r#"<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/"
+    id="rates" name="Rates" namespace="test">
+  <decision id="rate" name="Rate"><literalExpression><text>1</text></literalExpression></decision>
+</definitions>"#;
+
+/// An instance of `order` that has evaluated `rate`, and waits for `payment` with the key `o-1`.
+fn waiting() -> Fixture {
+    let decide = r#"<zeebe:calledDecision decisionId="rate" resultVariable="rate" />"#;
+    let process = PROCESS
+        .replace("serviceTask", "businessRuleTask")
+        .replace(r#"<zeebe:taskDefinition type="charge" />"#, decide);
+    let mut fixture = Fixture::new(10);
+    fixture.deploy_file(DEFAULT_TENANT, "rates.dmn", DECISION);
+    fixture.deploy(&process);
+    fixture.create("o-1");
+    fixture
+}
+
+/// The response to a caller with these permissions, each a resource type, a permission and an id.
+async fn seen(fixture: &Fixture, path: &str, body: Json, permissions: &[[&str; 3]]) -> Json {
+    let grant = |[resource, action, id]: &[&str; 3]| {
+        Arc::new(Grant {
+            key: String::new(),
+            resource: (*resource).to_owned(),
+            actions: vec![(*action).to_owned()],
+            scope: GrantScope::Id((*id).to_owned()),
+        })
+    };
+    let grants = Grants { entries: permissions.iter().map(grant).collect(), ..Grants::default() };
+    let access = Access { grants: Some(Arc::new(grants)), ..Access::UNRESTRICTED };
+    match fixture.search.query(ApiRequest { access, ..fixture.request(path, &body) }).await {
+        Some(ApiResponse::Json(json)) => json,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn an_explanation_has_only_the_decisions_that_the_caller_may_read() {
+    let fixture = waiting();
+    let instance = fixture.items("process-instances/search", json!({})).await.remove(0);
+    let key = instance["processInstanceKey"].as_str().unwrap();
+    let path = format!("process-instances/{key}/explanation");
+    for (decision, count) in [("rate", 1), ("other", 0)] {
+        let read = ["DECISION_DEFINITION", "READ_DECISION_INSTANCE", decision];
+        let explanation = seen(&fixture, &path, Json::Null, &[READ_ORDERS, read]).await;
+        assert_eq!(explanation["decisions"]["totalItems"], count, "{decision}");
+    }
+}
+
+#[tokio::test]
+async fn the_reason_of_a_message_describes_only_instances_that_the_caller_may_read() {
+    let mut fixture = waiting();
+    let message = MessageRecord {
+        name: "payment".to_owned(),
+        correlation_key: "o-2".to_owned(),
+        ..MessageRecord::default()
+    };
+    fixture.command(CommandKind::PublishMessage, Key::NONE, message.to_bytes());
+    let search = async |permissions: &[[&str; 3]]| {
+        seen(&fixture, "published-messages/search", json!({}), permissions).await["items"].take()
+    };
+    let read = ["MESSAGE", "READ", "payment"];
+    assert!(search(&[read, READ_ORDERS]).await.to_string().contains("o-1"));
+    let restricted = search(&[read]).await;
+    assert_eq!(restricted[0]["correlationKey"], "o-2");
+    assert!(!restricted.to_string().contains("o-1"), "{restricted}");
+    assert_eq!(search(&[READ_ORDERS]).await, json!([]));
+}
