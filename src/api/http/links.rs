@@ -12,7 +12,7 @@ pub(super) fn redirect(request: &HttpRequest, base: &BasePath) -> Option<HttpRes
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
         return None;
     }
-    let view = view(base.within(request.path())?)?;
+    let view = view(base.within(request.path())?, request.query_string())?;
     // Not permanent, because a real cluster may later run at the same address.
     Some(
         HttpResponse::Found()
@@ -21,8 +21,8 @@ pub(super) fn redirect(request: &HttpRequest, base: &BasePath) -> Option<HttpRes
     )
 }
 
-/// The view of the page that corresponds to a path.
-fn view(path: &str) -> Option<String> {
+/// The view of the page that corresponds to a path and its query.
+fn view(path: &str, query: &str) -> Option<String> {
     let is_key = |text: &str| text.parse::<u64>().is_ok();
     let segments: Vec<_> = path.split('/').filter(|segment| !segment.is_empty()).collect();
     Some(match segments[..] {
@@ -30,9 +30,44 @@ fn view(path: &str) -> Option<String> {
         [_, "v1" | "api", ..] => return None,
         _ if segments.contains(&"..") => return None,
         ["operate", "processes", key, ..] if is_key(key) => format!("instances/{key}"),
+        ["operate", "processes"] => instances(query).unwrap_or_else(|| "processes".to_owned()),
+        ["operate", "decisions", ..] => "decisions".to_owned(),
         ["operate", ..] => "processes".to_owned(),
         ["tasklist", key, ..] if is_key(key) => format!("tasks/{key}"),
         ["tasklist", ..] => "tasks".to_owned(),
         _ => return None,
     })
+}
+
+/// The instances of the process that the query names, as in Modeler's link after a deployment. The
+/// values stay encoded, because the page's filter is a query too.
+fn instances(query: &str) -> Option<String> {
+    let value = |prefix| query.split('&').find_map(|pair| pair.strip_prefix(prefix));
+    let process = value("process=").filter(|id| !id.is_empty())?;
+    // Operate also has the version `all`.
+    Some(match value("version=").and_then(|version| version.parse::<u32>().ok()) {
+        Some(version) => format!("instances?process={process}&version={version}"),
+        None => format!("instances?process={process}"),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::view;
+
+    #[test]
+    fn links_after_a_deployment_lead_to_what_was_deployed() {
+        for (path, query, expected) in [
+            (
+                "/operate/processes",
+                "process=order&version=2&active=true&incidents=true",
+                "instances?process=order&version=2",
+            ),
+            ("/operate/processes", "version=all&process=caf%C3%A9", "instances?process=caf%C3%A9"),
+            ("/operate/processes", "process=&version=2", "processes"),
+            ("/operate/decisions", "name=price&version=1", "decisions"),
+        ] {
+            assert_eq!(view(path, query).as_deref(), Some(expected), "{path}?{query}");
+        }
+    }
 }
