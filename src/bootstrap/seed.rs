@@ -92,6 +92,10 @@ impl Seed {
         let is_folder = fs::metadata(given).map_err(|e| seed_error(given.display(), e))?.is_dir();
         let file = if is_folder { given.join(MANIFEST) } else { given.to_owned() };
         let manifest = match fs::read(&file) {
+            Ok(_) if models::has_model_ending(&file) => Manifest {
+                deploy: Some(file.file_name().into_iter().map(PathBuf::from).collect()),
+                start: Vec::new(),
+            },
             Err(error) if is_folder && error.kind() == std::io::ErrorKind::NotFound => {
                 Manifest::default()
             }
@@ -232,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_seed_is_a_directory_or_a_manifest() {
+    fn a_seed_is_a_directory_a_model_or_a_manifest() {
         let folder = tempfile::tempdir().expect("a folder");
         let at = |name: &str| folder.path().join(name);
         for name in ["b.bpmn", "a.dmn", "notes.txt"] {
@@ -241,6 +245,7 @@ mod tests {
         let names = |seed: Seed| seed.files.into_iter().map(|file| file.name).collect::<Vec<_>>();
         let found = read(folder.path(), |_| ()).expect("usable").expect("there");
         assert_eq!((found.start.len(), names(found)), (0, vec!["a.dmn".into(), "b.bpmn".into()]));
+        assert_eq!(names(read(&at("b.bpmn"), |_| ()).expect("usable").expect("there")), ["b.bpmn"]);
 
         let manifest = r#"{"deploy": ["notes.txt"], "start": [{"process": "p", "times": 2}]}"#;
         fs::write(at(MANIFEST), manifest).expect("written");

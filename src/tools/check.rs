@@ -72,13 +72,14 @@ pub(super) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
     let version = version(arguments, loader);
     let rejection = dry_run(Clock::system().now(), version, resources.collect()).err();
     let rejection = rejection.map(|reason| models::locate(&reason, &models));
+    let ok = rejection.is_none() && !(arguments.strict && models.iter().any(Model::is_plain));
     if arguments.json {
         let files: Vec<String> = models.iter().map(Model::file).collect();
-        print_json(&json!({"ok": rejection.is_none(), "files": files, "error": rejection}));
+        print_json(&json!({"ok": ok, "files": files, "error": rejection}));
     } else {
         print(rejection.as_deref().unwrap_or("can be deployed"));
     }
-    if rejection.is_none() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// The release to check against. Models can be checked even if the configuration is invalid.
@@ -90,5 +91,24 @@ fn version(arguments: &CheckArguments, loader: &Loader) -> CamundaVersion {
             let named = serde_json::from_value(json!(arguments.camunda));
             named.unwrap_or(CamundaVersion::Unset)
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn strict_fails_on_a_file_that_is_not_read_as_a_model() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let check = |name: &str, strict| {
+            let file = folder.path().join(name);
+            std::fs::write(&file, r#"{"id": "a"}"#).expect("written");
+            let arguments = CheckArguments { files: vec![file], strict, ..Default::default() };
+            models(&arguments, &Loader::default())
+        };
+        assert_eq!(check("a.FORM", true), ExitCode::SUCCESS);
+        assert_eq!(check("a.from", false), ExitCode::SUCCESS);
+        assert_eq!(check("a.from", true), ExitCode::FAILURE);
     }
 }

@@ -13,6 +13,8 @@ use super::output::{printable, warn};
 
 /// The endings by which brokers recognize a resource. They accept them in lower case only.
 const ENDINGS: [&str; 5] = [".bpmn", ".bpmn20.xml", ".dmn", ".form", ".rpa"];
+/// Brokers also read a process from a file with this ending. Folders have too many other such files.
+const XML: &str = ".xml";
 /// Folders of build tools, which hold copies of the project's models or those of other projects.
 const GENERATED: [&str; 2] = ["node_modules", "target"];
 
@@ -56,6 +58,12 @@ impl Model {
         self.path.display().to_string()
     }
 
+    /// Whether its name hides it from a broker's validation. From 8.10 on, a broker stores such a
+    /// file as it is, so a mistyped ending would go unnoticed.
+    pub(super) fn is_plain(&self) -> bool {
+        ending(&self.name).is_none() && !self.name.ends_with(XML)
+    }
+
     /// Whether a broker's rejection names this file.
     pub(super) fn is_named_in(&self, reason: &str) -> bool {
         reason.contains(&format!("'{}'", self.name))
@@ -91,7 +99,7 @@ impl fmt::Display for Deployed {
     }
 }
 
-/// Finds and reads the models, and reports folders that are left out.
+/// Finds and reads the models, and reports folders that are left out and files that are no models.
 ///
 /// # Errors
 /// [`ModelError`].
@@ -101,7 +109,14 @@ pub fn load(paths: &[PathBuf]) -> Result<Vec<Model>, ModelError> {
     if found.is_empty() {
         return Err(ModelError::Empty);
     }
-    found.into_iter().map(Model::read).collect()
+    let models = found.into_iter().map(Model::read).collect::<Result<Vec<_>, _>>()?;
+    for model in models.iter().filter(|model| model.is_plain()) {
+        let file = printable(&model.file());
+        warn(format!(
+            "warning: {file} is not read as a model: only .bpmn, .dmn, .form and .rpa are"
+        ));
+    }
+    Ok(models)
 }
 
 /// The paths and resource names of the named files and of the models anywhere below the named
@@ -171,7 +186,13 @@ fn leads_nowhere(error: &walkdir::Error) -> bool {
 }
 
 fn is_model(entry: &DirEntry) -> bool {
-    entry.file_type().is_file() && ending(&entry.file_name().to_string_lossy()).is_some()
+    entry.file_type().is_file() && has_model_ending(entry.path())
+}
+
+/// Whether the name is that of a process, decision, form or RPA script.
+#[must_use]
+pub fn has_model_ending(path: &Path) -> bool {
+    ending(&path.to_string_lossy()).is_some()
 }
 
 fn ending(name: &str) -> Option<&'static str> {
@@ -182,7 +203,8 @@ fn ending(name: &str) -> Option<&'static str> {
 /// The path with its ending in lower case.
 fn resource_name(path: &Path) -> String {
     let name = path.to_string_lossy();
-    let ending = ending(&name).unwrap_or_default();
+    let xml = name.to_ascii_lowercase().ends_with(XML).then_some(XML);
+    let ending = ending(&name).or(xml).unwrap_or_default();
     format!("{}{ending}", &name[..name.len() - ending.len()])
 }
 
@@ -251,6 +273,12 @@ mod tests {
             names(folder.path(), &[], &["target", "a/notes.txt"]),
             ["classes/B.bpmn", "notes.txt"]
         );
+    }
+
+    #[test]
+    fn an_xml_file_counts_only_if_it_is_named() {
+        let folder = tempfile::tempdir().expect("a folder");
+        assert_eq!(names(folder.path(), &["A.XML", "pom.xml"], &["", "A.XML"]), ["A.xml"]);
     }
 
     #[test]

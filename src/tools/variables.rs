@@ -10,7 +10,9 @@ use super::error::CallError;
 pub(super) fn read(given: &str) -> Result<String, CallError> {
     match given.strip_prefix('@') {
         Some(file) => {
-            std::fs::read_to_string(file).map_err(|e| CallError::file(Path::new(file), e))
+            let file = Path::new(file);
+            let content = std::fs::read(file).map_err(|error| CallError::file(file, error))?;
+            beegate_config::decode(&content).map_err(|error| CallError::file(file, error))
         }
         None => Ok(given.to_owned()),
     }
@@ -19,4 +21,16 @@ pub(super) fn read(given: &str) -> Result<String, CallError> {
 /// Parses a gateway's JSON. What is nested too deeply for that remains a string.
 pub(super) fn parse(json: &str) -> Value {
     serde_json::from_str(json).unwrap_or_else(|_| json.into())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_file_may_be_utf16_as_powershell_writes_it() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let units = "\u{feff}{\"a\": \"é\"}".encode_utf16().flat_map(u16::to_le_bytes);
+        std::fs::write(&file, units.collect::<Vec<u8>>()).expect("written");
+        let read = super::read(&format!("@{}", file.path().display())).expect("decoded");
+        assert_eq!(read, r#"{"a": "é"}"#);
+    }
 }
