@@ -164,8 +164,10 @@ fn metrics_are_well_formed_and_count_requests() {
     });
 }
 
-/// The only metric with a client-controlled label, the job type. The JVM gateway has it too.
+/// A metric with a client-controlled label, the job type. The JVM gateway has it too.
 const POLLS: &str = "zeebe_long_polling_queued_current";
+/// The prefixes of the only others. `tests/workers` checks their limits.
+const WORKERS: [&str; 2] = ["beegate_worker_", "beegate_job_type_"];
 
 #[test]
 fn clients_cannot_inflate_metric_cardinality() {
@@ -181,6 +183,7 @@ fn clients_cannot_inflate_metric_cardinality() {
             let scrape = get(to, "/metrics").await.body;
             let samples = scrape.lines().filter(|line| !line.starts_with('#'));
             let series = samples.filter_map(|line| line.rsplit_once(' ')).map(|(name, _)| name);
+            let series = series.filter(|name| !WORKERS.iter().any(|it| name.starts_with(it)));
             let (polls, others): (BTreeSet<String>, BTreeSet<String>) =
                 series.map(str::to_owned).partition(|name| name.starts_with(POLLS));
             assert!(!others.iter().any(|name| name.contains("marker")), "{scrape}");
