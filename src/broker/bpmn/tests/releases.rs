@@ -39,6 +39,25 @@ fn rejection(body: &str, release: Option<Release>) -> Option<String> {
 }
 
 #[test]
+fn a_missing_flow_is_rejected_where_camunda_resolves_it() {
+    let timer = "<timerEventDefinition><timeDuration>PT1S</timeDuration></timerEventDefinition>";
+    let event = |id: &str, listed: &str| {
+        format!(r#"<intermediateCatchEvent id="{id}">{listed}{timer}</intermediateCatchEvent>"#)
+    };
+    let (incoming, outgoing) = ("<incoming>gone</incoming>", "<outgoing>gone</outgoing>");
+    let gateway = r#"<eventBasedGateway id="g"><outgoing>g_a</outgoing><outgoing>g_b</outgoing>
+        </eventBasedGateway>"#;
+    let choice = [gateway, &event("b", ""), &flows(&[("g", "a"), ("g", "b")])].concat();
+    for release in RELEASES.map(Some).into_iter().chain([None]) {
+        assert_eq!(rejection(&event("a", incoming), release), None);
+        for body in [event("a", outgoing), event("a", incoming) + &choice] {
+            let reason = rejection(&body, release).expect("a rejection");
+            assert!(reason.contains("The sequence flow 'gone' does not exist"), "{reason}");
+        }
+    }
+}
+
+#[test]
 fn features_need_their_release() {
     let task_listener = r#"<z:userTask/><z:taskListeners>
         <z:taskListener eventType="creating" type="l"/></z:taskListeners>"#;

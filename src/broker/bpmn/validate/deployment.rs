@@ -27,8 +27,7 @@ pub(crate) fn new_file(
         findings.add("definitions", "Attribute 'targetNamespace' must be present");
     }
     let parts = root.children().filter(|node| !is_skipped(node));
-    let flows = root.descendants().filter(|node| node.bpmn() == Some("sequenceFlow"));
-    let flows: HashSet<&str> = flows.filter_map(|flow| flow.attribute("id")).collect();
+    let flows = Flows::of(root);
     let hosts = root.descendants().filter_map(|node| node.attribute("attachedToRef"));
     let hosts: HashSet<&str> = hosts.collect();
     for node in parts.flat_map(|part| part.descendants()) {
@@ -119,12 +118,39 @@ fn problem(node: Node<'_, '_>, hosts: &HashSet<&str>, release: Release) -> Optio
     })
 }
 
+/// The sequence flows of a file.
+struct Flows<'a> {
+    ids: HashSet<&'a str>,
+    /// The elements that follow an event-based gateway.
+    gateway_targets: HashSet<&'a str>,
+}
+
+impl<'a> Flows<'a> {
+    fn of(root: Node<'a, '_>) -> Self {
+        let all = |tag| root.descendants().filter(move |node| node.bpmn() == Some(tag));
+        let ids = |tag| all(tag).filter_map(|node| node.attribute("id")).collect::<HashSet<_>>();
+        let gateways = ids("eventBasedGateway");
+        let gateway_targets = all("sequenceFlow")
+            .filter(|flow| flow.attribute("sourceRef").is_some_and(|id| gateways.contains(id)))
+            .filter_map(|flow| flow.attribute("targetRef"))
+            .collect();
+        Self { ids: ids("sequenceFlow"), gateway_targets }
+    }
+
+    /// Whether Camunda resolves the `incoming` children of an element. It ignores most.
+    fn resolves_incoming(&self, element: Node<'_, '_>) -> bool {
+        element.bpmn() == Some("boundaryEvent")
+            || element.attribute("id").is_some_and(|id| self.gateway_targets.contains(id))
+    }
+}
+
 /// Checks the `incoming` and `outgoing` children, by which Camunda finds the flows of a node.
-fn listed_flows(node: Node<'_, '_>, flows: &HashSet<&str>, is_exact: bool) -> Option<String> {
+fn listed_flows(node: Node<'_, '_>, flows: &Flows<'_>, is_exact: bool) -> Option<String> {
     match node.bpmn()? {
+        "incoming" if !flows.resolves_incoming(node.parent()?) => None,
         "incoming" | "outgoing" => {
             let id = node.text().unwrap_or("").trim();
-            (!flows.contains(id)).then(|| format!("The sequence flow '{id}' does not exist"))
+            (!flows.ids.contains(id)).then(|| format!("The sequence flow '{id}' does not exist"))
         }
         "eventBasedGateway" if is_exact && node.bpmn_children("outgoing").count() < 2 => Some(
             "Event-based gateway must have at least 2 outgoing sequence flows. Each needs an \
