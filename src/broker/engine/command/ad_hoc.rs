@@ -25,11 +25,11 @@ pub fn activate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let (requested, cancel_rest) = (&record.activate_elements, record.cancel_remaining_instances);
     match element::plan_ad_hoc(tx, key, requested, false, cancel_rest) {
         Ok(plan) => element::execute_ad_hoc_plan(tx, key, plan),
-        Err(problem) => {
+        Err((rejection, problem)) => {
             let reason = format!(
                 "Expected to activate elements of ad-hoc sub-process with key '{key}', but {problem}"
             );
-            return reject(RejectionType::InvalidArgument, reason);
+            return reject(rejection, reason);
         }
     }
     event(key, ValueType::AdHocSubProcessInstruction, intents::ACTIVATED, &record)

@@ -88,7 +88,7 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
             return reject(RejectionType::InvalidArgument, reason);
         }
         element::check_task_result(tx, job.element_instance, event, &result)
-            .or_else(|problem| result_refused(&job, &problem))?;
+            .or_else(|problem| result_refused(&job, RejectionType::InvalidArgument, &problem))?;
         removed(tx, &job, named);
         element::task_listener_completed(tx, &job, result);
         return job_event(&job, record.variables, intents::COMPLETED);
@@ -98,7 +98,7 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         let (done, cancel_rest) =
             (result.is_completion_condition_fulfilled, result.is_cancel_remaining_instances);
         let plan = element::plan_ad_hoc(tx, scope, &result.activate_elements, done, cancel_rest)
-            .or_else(|problem| result_refused(&job, &problem))?;
+            .or_else(|(rejection, problem)| result_refused(&job, rejection, &problem))?;
         removed(tx, &job, named);
         scope::propagate(tx, scope, variables);
         element::execute_ad_hoc_plan(tx, scope, plan);
@@ -120,10 +120,10 @@ fn removed(tx: &mut Transaction<'_>, job: &Job, named: Option<Event>) {
     tx.emit(Event::JobRemoved { key: job.key, element_instance: job.element_instance });
 }
 
-fn result_refused<T>(job: &Job, problem: &str) -> Result<T, Refusal> {
+fn result_refused<T>(job: &Job, rejection: RejectionType, problem: &str) -> Result<T, Refusal> {
     let key = job.key;
     let reason = format!("Expected to complete job with key '{key}' with a result, but {problem}");
-    reject(RejectionType::InvalidArgument, reason)
+    reject(rejection, reason)
 }
 
 /// JOB FAIL.

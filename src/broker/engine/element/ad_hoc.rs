@@ -13,7 +13,7 @@ use crate::state::{
 use crate::transaction::Transaction;
 use beegate_bpmn::{AdHoc, ElementIndex, ElementKind};
 use beegate_feel::Value;
-use beegate_model::Key;
+use beegate_model::{Key, RejectionType};
 use beegate_wire::msgpack::Reader;
 use beegate_wire::record::ActivateElement;
 
@@ -193,30 +193,36 @@ pub struct Plan {
 /// Validates instructions for an active ad-hoc sub-process.
 ///
 /// # Errors
-/// The reason, as the end of a rejection sentence.
+/// The type of the rejection, and the end of its sentence.
 pub fn plan(
     tx: &Transaction<'_>,
     sub_process: Key,
     requested: &[ActivateElement],
     done: bool,
     cancel_rest: bool,
-) -> Result<Plan, String> {
-    let found = tx.state.elements.get(sub_process).filter(|found| {
-        found.phase == Phase::Active && !found.interrupted && is_ad_hoc(tx.state, found.key)
-    });
+) -> Result<Plan, (RejectionType, String)> {
+    if !is_ad_hoc(tx.state, sub_process) {
+        return Err((RejectionType::InvalidArgument, "it is no ad-hoc sub-process".to_owned()));
+    }
+    let found = tx.state.elements.get(sub_process);
+    let found = found.filter(|found| found.phase == Phase::Active && !found.interrupted);
     let Some(context) = found.map(Context::of) else {
-        return Err("it is not active".to_owned());
+        return Err((RejectionType::InvalidState, "it is not active".to_owned()));
     };
     if done && !requested.is_empty() {
-        return Err("it cannot be done and activate elements at once".to_owned());
+        let problem = "it cannot be done and activate elements at once";
+        return Err((RejectionType::InvalidArgument, problem.to_owned()));
     }
     let mut elements = Vec::with_capacity(requested.len());
     for ActivateElement { element_id, variables } in requested {
         let Some(element) = inside(&context, element_id) else {
-            return Err(format!("it contains no element with id '{element_id}'"));
+            let problem = format!("it contains no element with id '{element_id}'");
+            return Err((RejectionType::NotFound, problem));
         };
-        let variables = entries(variables)
-            .map_err(|error| format!("the variables of '{element_id}' cannot be read: {error}"))?;
+        let variables = entries(variables).map_err(|error| {
+            let problem = format!("the variables of '{element_id}' cannot be read: {error}");
+            (RejectionType::InvalidArgument, problem)
+        })?;
         elements.push((element, variables));
     }
     Ok(Plan { elements, done, cancel_rest })

@@ -63,7 +63,7 @@ fn a_worker_activates_elements_and_completes_the_sub_process() {
     // Neither an element outside nor one with an incoming flow can be activated.
     for wrong in [begin(&[("e", json!({}))]), begin(&[("b", json!({}))])] {
         let response = cluster.complete_with(job, json!({}), &wrong);
-        assert_eq!(rejected(&response).0, RejectionType::InvalidArgument);
+        assert_eq!(rejected(&response).0, RejectionType::NotFound);
     }
     let first = begin(&[("a", json!({})), ("c", json!({"toolCall": {"city": "Bern"}}))]);
     cluster.complete_with(job, json!({"memory": 1}), &first);
@@ -145,7 +145,7 @@ fn clients_activate_elements() {
     };
     let kind = CommandKind::ActivateAdHocActivities;
     let refused = cluster.call(1, kind, sub, &activate("e", false));
-    assert_eq!(rejected(&refused).0, RejectionType::InvalidArgument);
+    assert_eq!(rejected(&refused).0, RejectionType::NotFound);
     let unknown = AdHocInstructionRecord::default();
     assert_eq!(rejected(&cluster.call(1, kind, sub, &unknown)).0, RejectionType::NotFound);
     cluster.call(1, kind, sub, &activate("a", false));
