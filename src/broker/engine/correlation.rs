@@ -132,7 +132,7 @@ pub fn accepted(tx: &mut Transaction<'_>, id: SubscriptionId, message: Key) {
     let subscription = tx.state.messages.subscription(&id);
     let process_instance = subscription.map_or(Key::NONE, |s| s.process_instance);
     if subscription.is_some_and(|subscription| subscription.interrupting) {
-        tx.emit(Event::SubscriptionClosed { id });
+        tx.emit(Event::SubscriptionConsumed { id });
     } else {
         serve(tx, &id);
     }

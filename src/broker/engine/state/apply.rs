@@ -303,7 +303,9 @@ impl State {
                 self.keys.used(subscription.key);
                 self.messages.subscribe(*subscription);
             }
-            Event::SubscriptionClosed { id } => self.messages.unsubscribe(&id),
+            Event::SubscriptionClosed { id } | Event::SubscriptionConsumed { id } => {
+                self.messages.unsubscribe(&id);
+            }
             Event::SubscriptionMigrated { id, process_id, interrupting } => {
                 self.migrate_subscription(&id, process_id, interrupting);
             }

@@ -303,6 +303,8 @@ pub enum Event {
     SubscriptionOpened { subscription: Box<Subscription> },
     /// A message subscription was closed.
     SubscriptionClosed { id: SubscriptionId },
+    /// An interrupting message subscription ended with its correlation.
+    SubscriptionConsumed { id: SubscriptionId },
     /// The process instance of a message subscription was migrated.
     SubscriptionMigrated { id: SubscriptionId, process_id: Arc<str>, interrupting: bool },
     /// A message was sent to a subscription.

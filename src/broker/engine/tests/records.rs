@@ -3,7 +3,9 @@
 use serde_json::json;
 
 use super::harness::Cluster;
-use super::models::{boundary, end, flows, on_timer, process, start, task};
+use super::models::{
+    boundary, catch, end, flows, message, on_message, on_timer, process, process_with, start, task,
+};
 use crate::{Change, Engine, JobStep, Restoration, TriggerStep};
 use beegate_model::{CommandKind, Millis};
 
@@ -107,4 +109,21 @@ fn timers_and_messages_are_recorded() {
     let expected = "timer CREATED, message PUBLISHED, timer TRIGGERED, timer CREATED, \
                     message EXPIRED, timer CANCELED";
     assert_eq!(steps.collect::<Vec<_>>().join(", "), expected);
+}
+
+#[test]
+fn a_subscription_ends_as_correlated_or_as_deleted() {
+    let mut cluster = Cluster::configured(1, |config| config.keep_records = true);
+    let body = [start("s"), catch("c", &on_message("m")), flows("s>c")].concat();
+    cluster.deploy(&process_with("p", &body, &message("m", "=key")));
+    cluster.create(1, "p", json!({"key": "k"}));
+    cluster.publish(1, "m", "k", 0, json!({}));
+    let instance = cluster.create(1, "p", json!({"key": "k"}));
+    cluster.cancel(instance);
+    let steps = cluster.engines[0].take_records().into_iter().filter_map(|record| {
+        let Change::Subscription { state, .. } = record.change else { return None };
+        Some(state)
+    });
+    assert_eq!(steps.collect::<Vec<_>>(), ["CREATED", "CORRELATED", "CREATED", "DELETED"]);
+    cluster.check_empty();
 }
