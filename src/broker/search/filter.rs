@@ -72,7 +72,8 @@ fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid
         }
         ("process-instances", "errorMessage") => {
             let message = error_message(requested)?;
-            Ok(exists("incidents i", "i.processInstanceKey = t.processInstanceKey", message))
+            let joined = "i.processInstanceKey = t.processInstanceKey";
+            Ok(related("incidents i", joined, requested, message))
         }
         ("process-instances", "hasRetriesLeft") => {
             let left = property("j.hasFailedWithRetriesLeft", Kind::Flag, requested)?;
@@ -81,7 +82,7 @@ fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid
         ("process-instances", "batchOperationId" | "batchOperationKey") => {
             let operation = property("b.batchOperationKey", Kind::OpaqueKey, requested)?;
             let joined = "b.processInstanceKey = t.processInstanceKey";
-            Ok(exists("\"batch-operation-items\" b", joined, operation))
+            Ok(related("\"batch-operation-items\" b", joined, requested, operation))
         }
         ("process-instances", "incidentErrorHashCode") => {
             let hash = property("error_hash(i.errorMessage)", Kind::Number, requested)?;
@@ -106,6 +107,14 @@ fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid
 fn exists(table: &str, joined: &str, condition: Condition) -> Condition {
     let sql = format!("EXISTS (SELECT 1 FROM {table} WHERE {joined} AND ({}))", condition.sql);
     Condition::new(sql, condition.values)
+}
+
+/// The condition on a property of related rows. It does not exist if there is no such row.
+fn related(table: &str, joined: &str, requested: &Json, condition: Condition) -> Condition {
+    if requested["$exists"] == false {
+        return Condition::new(format!("NOT EXISTS (SELECT 1 FROM {table} WHERE {joined})"), []);
+    }
+    exists(table, joined, condition)
 }
 
 /// The element properties of a process instance filter, which must all match the same element.

@@ -88,10 +88,14 @@ async fn an_incident_marks_everything_that_it_blocks() {
         (json!("Expect"), 0),
         (json!({"$in": ["other", "answer but got"]}), 1),
         (json!({"$neq": "an answer"}), 0),
+        (json!({"$exists": true}), 1),
+        (json!({"$exists": false}), 5),
     ] {
         let items = fixture.matching("process-instances", json!({"errorMessage": message})).await;
         assert_eq!(items.len(), found, "{message}");
     }
+    let untouched = json!({"batchOperationKey": {"$exists": false}});
+    assert_eq!(fixture.matching("process-instances", untouched).await.len(), 6);
 
     let incident = fixture.matching("incidents", json!({})).await.remove(0);
     let retry = JobRecord { retries: 1, ..JobRecord::default() };
