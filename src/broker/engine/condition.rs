@@ -1,11 +1,13 @@
 //! Subscriptions of conditional events. A condition is re-evaluated when one of its variables
 //! changes.
 
+use std::borrow::Cow;
+
 use super::references::paths;
 use super::state::{ConditionWait, Event, Name, Step};
 
 use super::transaction::Transaction;
-use beegate_bpmn::{Condition, ElementKind, Trigger};
+use beegate_bpmn::Condition;
 use beegate_model::Key;
 
 /// Subscribes to a condition, which may already be true.
@@ -48,16 +50,6 @@ pub fn check(tx: &mut Transaction<'_>, mut waits: Vec<ConditionWait>) {
 }
 
 /// The model of the condition that a subscription waits for.
-pub fn model<'a>(tx: &'a Transaction<'_>, wait: &ConditionWait) -> Option<&'a Condition> {
-    let owner = tx.state.elements.get(wait.owner)?;
-    let trigger = match &owner.definition.process.element(wait.event).kind {
-        ElementKind::IntermediateCatchEvent(trigger) => Some(trigger),
-        ElementKind::BoundaryEvent(boundary) => Some(&boundary.trigger),
-        ElementKind::StartEvent(start) => start.trigger.as_ref(),
-        _ => None,
-    };
-    match trigger? {
-        Trigger::Condition(condition) => Some(condition),
-        _ => None,
-    }
+pub fn model<'a>(tx: &'a Transaction<'_>, wait: &ConditionWait) -> Option<Cow<'a, Condition>> {
+    wait.condition(&tx.state.elements.get(wait.owner)?.definition.process)
 }

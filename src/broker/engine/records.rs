@@ -12,7 +12,7 @@ use super::state::{
 };
 use super::task_records::TaskStep;
 use super::trigger_records::TriggerStep;
-use beegate_bpmn::{ElementIndex, ElementKind, Trigger};
+use beegate_bpmn::{ElementIndex, ElementKind};
 use beegate_model::{Key, Millis};
 use beegate_wire::record::{DecisionEvaluationRecord, Record as _};
 
@@ -258,11 +258,10 @@ fn awaits_signal(state: &State, wait: &SignalWait) -> Option<Change> {
 
 fn awaits_condition(state: &State, wait: &ConditionWait) -> Option<Change> {
     let element_ref = catch_event(state, wait.owner, wait.event)?;
-    let ElementKind::IntermediateCatchEvent(Trigger::Condition(condition)) =
-        &element_ref.element().kind
-    else {
+    if !matches!(element_ref.element().kind, ElementKind::IntermediateCatchEvent(_)) {
         return None;
-    };
+    }
+    let condition = wait.condition(&state.elements.get(wait.owner)?.definition.process)?;
     let events = match (condition.on_create, condition.on_update) {
         (true, false) => vec!["create"],
         (false, true) => vec!["update"],

@@ -138,6 +138,7 @@ pub fn wait(tx: &mut Transaction<'_>, context: &Context, waits: Vec<Wait>) {
                     owner: context.key,
                     event,
                     scope: context.key,
+                    kept: None,
                 };
                 condition::wait(tx, wait);
             }

@@ -1,10 +1,12 @@
 //! Conditions that element instances wait for.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use beegate_bpmn::ElementIndex;
+use beegate_bpmn::{Condition, ElementIndex, ElementKind, Process, Trigger};
+use beegate_feel::Expression;
 use beegate_model::Key;
 
 /// An element instance waits for a condition.
@@ -18,6 +20,50 @@ pub struct ConditionWait {
     pub event: ElementIndex,
     /// The scope in which the condition is evaluated.
     pub scope: Key,
+    /// The condition from before a migration, which replaces that of `event`.
+    #[serde(default)]
+    pub kept: Option<Box<KeptCondition>>,
+}
+
+/// A condition that is stored without its process, which may be deleted after a migration.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct KeptCondition {
+    feel: String,
+    on_create: bool,
+    on_update: bool,
+}
+
+impl ConditionWait {
+    /// The condition. `process` is that of the owner.
+    #[must_use]
+    pub fn condition<'a>(&self, process: &'a Process) -> Option<Cow<'a, Condition>> {
+        if let Some(KeptCondition { feel, on_create, on_update }) = self.kept.as_deref() {
+            // It was parsed before, as part of its process.
+            let expression = Expression::parse_feel(feel).ok()?;
+            let (on_create, on_update) = (*on_create, *on_update);
+            return Some(Cow::Owned(Condition { expression, on_create, on_update }));
+        }
+        let trigger = match &process.element(self.event).kind {
+            ElementKind::IntermediateCatchEvent(trigger) => trigger,
+            ElementKind::BoundaryEvent(boundary) => &boundary.trigger,
+            ElementKind::StartEvent(start) => start.trigger.as_ref()?,
+            _ => return None,
+        };
+        match trigger {
+            Trigger::Condition(condition) => Some(Cow::Borrowed(condition)),
+            _ => None,
+        }
+    }
+
+    /// The subscription as one of `event` in another process, with the condition from `source`.
+    #[must_use]
+    pub fn migrated(self, source: &Process, event: ElementIndex) -> Self {
+        let kept = self.condition(source).map(|it| {
+            let feel = it.expression.text().to_owned();
+            Box::new(KeptCondition { feel, on_create: it.on_create, on_update: it.on_update })
+        });
+        Self { event, kept, ..self }
+    }
 }
 
 /// All condition subscriptions, by process instance, owner and event.

@@ -112,10 +112,14 @@ impl State {
                 wait.event = plan.element(wait.event);
                 self.signals.insert(wait);
             }
-            for mut wait in self.conditions.of_owner(process_instance, key) {
+            // All are removed first, because a target may have the index of another source.
+            let conditions = self.conditions.of_owner(process_instance, key);
+            for wait in &conditions {
                 self.conditions.remove(process_instance, key, wait.event);
-                wait.event = plan.element(wait.event);
-                self.conditions.insert(wait);
+            }
+            for wait in conditions {
+                let event = plan.element(wait.event);
+                self.conditions.insert(wait.migrated(&before.process, event));
             }
             // Only logs of earlier releases have compensations left here; `element::migrate` removes
             // them before this event and adds the mapped ones after it.

@@ -11,7 +11,7 @@ use crate::Response;
 use beegate_model::{CommandKind, Key, RejectionType};
 use beegate_wire::record::ConditionalEvaluationRecord;
 
-fn on(condition: &str, filter: &str) -> String {
+pub(super) fn on(condition: &str, filter: &str) -> String {
     format!(
         r#"<bpmn:conditionalEventDefinition><bpmn:extensionElements>{filter}</bpmn:extensionElements>
 <bpmn:condition>{condition}</bpmn:condition></bpmn:conditionalEventDefinition>"#

@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::compensation::{ALL, undoable};
+use super::conditions::on;
 use super::harness::{Cluster, done, rejected};
 use super::models::{
     associations_last, boundary, element, end, event_sub_process, flows, for_each, gateway,
@@ -276,4 +277,31 @@ fn a_job_based_user_task_becomes_a_native_one() {
     assert_eq!(task.candidate_groups, ["hr"]);
     cluster.call(1, CommandKind::CompleteUserTask, task.key, &UserTaskRecord::default());
     cluster.check_empty();
+}
+
+#[test]
+fn mapped_conditional_events_keep_their_conditions() {
+    let mut cluster = Cluster::new(1);
+    let body = |first: &str, second: &str| {
+        [
+            start("s"),
+            task("t", "work"),
+            boundary("a", "t", false, &on(first, "")),
+            boundary("b", "t", false, &on(second, "")),
+            task("after-a", "a"),
+            task("after-b", "b"),
+            flows("s>t, a>after-a, b>after-b"),
+        ]
+        .concat()
+    };
+    deploy(&mut cluster, "old", &body("=x", "=y"));
+    let new = deploy(&mut cluster, "new", &body("=z", "=z"));
+    let instance = cluster.create(1, "old", json!({}));
+    let plan = [("t", "t"), ("a", "b"), ("b", "a")];
+    done::<ProcessInstanceMigrationRecord>(&migrate(&mut cluster, instance, new, &plan));
+    for (variable, expected) in [("z", [0, 0]), ("x", [0, 1]), ("y", [1, 0])] {
+        cluster.set_variables(instance, json!({variable: true}), false);
+        let jobs = ["a", "b"].map(|job_type| cluster.activate(1, job_type, 9).len());
+        assert_eq!(jobs, expected, "{variable}");
+    }
 }
