@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use beegate_model::text::controls_terminal;
 
-/// Prints lines to standard output. Pass values through [`printable`] if they must stay on one line.
+/// Prints lines to standard output. Pass values through `printable` if they must stay on one line.
 pub fn print(text: impl Display) {
     let text = text.to_string();
     let lines: String = text.lines().flat_map(|line| [printable(line), "\n".to_owned()]).collect();

@@ -39,6 +39,10 @@ INTENDED_DIFFERENCES: dict = {
     "rest/02-deployments/unknown extension": (
         "any file can be deployed, as in 8.10", {"status": 200}
     ),
+    "grpc/20-multitenancy-without-identity/DeployProcess": (
+        "it deploys to the default tenant, which this caller lacks; brokers of 8.6 did not check that",
+        {"code": "PERMISSION_DENIED"},
+    ),
     "rest/01-get/status (8.8)": ("served, as in 8.8", {"status": 204, "body_text": ""}),
     "rest/01-get/authentication/me (8.8)": ("served, as in 8.8", {"status": 200}),
     "rest/01-get/topology with vendor accept string keys": (

@@ -83,8 +83,9 @@ function waitsOf(element, { jobs, messages, tasks, called, incidents, timers }, 
   const events = isBlocked ? [] : listenedTo(model, element).filter((event) => !timers || event.event !== 'timer');
   // The subscription of a non-interrupting event stays open after a message.
   const isOpen = (one) => one.messageSubscriptionState !== 'CORRELATED' || model.elements.get(one.elementId)?.interrupts === false;
+  const isWaiting = (job) => !incidents.some((one) => one.jobKey === job.jobKey);
   const work = [
-    ...here(incidents).map(forIncident), ...here(jobs).filter((job) => job.retries > 0).map(forJob), ...here(tasks).map(forTask),
+    ...here(incidents).map(forIncident), ...here(jobs).filter(isWaiting).map(forJob), ...here(tasks).map(forTask),
     ...called.filter((one) => one.parentElementInstanceKey === element.elementInstanceKey).map(forCalled),
   ];
   const children = work.length === 0 && forChildren(model, element);
