@@ -293,10 +293,10 @@ pub struct ChangeStep {
 pub struct Routing {
     /// Incremented with each change.
     pub version: i64,
-    /// The partitions that accept commands without a key, as brokers before 8.7 list them.
+    /// The partitions that accept commands without a key, as brokers before 8.8 list them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub active_partitions: Option<Vec<i32>>,
-    /// Those partitions as brokers from 8.7 on describe them.
+    /// Those partitions as brokers from 8.8 on describe them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub request_handling: Option<RequestHandling>,
     /// How a message's partition is chosen.

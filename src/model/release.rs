@@ -12,8 +12,7 @@ pub struct Release {
 impl Release {
     /// The first with job UPDATE, message correlation and clock commands.
     pub const V8_6: Self = Self::new(8, 6);
-    /// The first whose cluster configuration describes the partitions that accept commands without
-    /// a key, instead of listing them.
+    /// The first that returns a deployed resource.
     pub const V8_7: Self = Self::new(8, 7);
     /// The first whose brokers authorize commands themselves.
     pub const V8_8: Self = Self::new(8, 8);
