@@ -1,7 +1,7 @@
 # Install this chart in the namespace of Camunda's chart, where the brokers' names resolve.
 
 image:
-  # Your registry's image, built from the Dockerfile or by the release workflow.
+  # Your registry's image, built from the Dockerfile.
   repository: beegate
   # Empty means the chart's appVersion.
   tag: ""

@@ -6,6 +6,7 @@ use rusqlite::{Connection, params};
 
 use beegate_bpmn::ElementKind;
 
+use super::explain::text::json;
 use super::explain::{gateways, messages, timers, variables};
 use super::row::Row;
 use super::tables::{
@@ -19,7 +20,6 @@ use beegate_engine::{
 };
 use beegate_feel::{Value, parse_due_date};
 use beegate_model::{Key, Millis, PartitionId};
-use beegate_wire::msgpack::json::msgpack_to_json;
 use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord};
 
 type Written = rusqlite::Result<()>;
@@ -27,11 +27,6 @@ type Written = rusqlite::Result<()>;
 /// Maps an empty string to `None`.
 fn some(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
-}
-
-fn json(bytes: &bytes::Bytes) -> String {
-    // Values from the engine are valid. An unreadable one is rendered as null.
-    msgpack_to_json(bytes).unwrap_or_else(|_| "null".to_owned())
 }
 
 fn list(items: &[String]) -> String {

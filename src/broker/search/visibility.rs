@@ -1,7 +1,7 @@
 //! The check that every request to the search API passes.
 //!
 //! Temporary views shadow the tables with the rows that the caller may see, so no query needs a
-//! condition of its own, and none can forget one.
+//! condition of its own, and none can omit one.
 
 use percent_encoding::percent_decode_str;
 use rusqlite::{Connection, OptionalExtension as _};

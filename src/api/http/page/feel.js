@@ -16,7 +16,7 @@ export class FeelUnavailable extends Error {}
 export const isExpression = (value) => typeof value === 'string' && value.startsWith('=');
 
 /** Drops the results that depend on more than their variables. */
-export function forgetResults() {
+export function clearResults() {
   for (const key of results.keys()) if (/\b(now|today|uuid|random number|camunda\.vars)\b/.test(key)) results.delete(key);
 }
 

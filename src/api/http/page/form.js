@@ -2,7 +2,7 @@
 
 import { upload } from './documents.js';
 import { make, text } from './dom.js';
-import { FeelUnavailable, forgetResults } from './feel.js';
+import { FeelUnavailable, clearResults } from './feel.js';
 import { fieldView, firstLine, hasControl } from './form-controls.js';
 import { initialize, isList, resolve, submitted } from './form-data.js';
 import { displayView } from './form-displays.js';
@@ -129,7 +129,7 @@ class Form {
     this.#schema = schema;
     this.#initial = initialize(schema, [], structuredClone(variables));
     this.element = make('div', { class: 'form' }, this.#notes, this.#content);
-    forgetResults();
+    clearResults();
     this.reset();
   }
 
@@ -227,7 +227,7 @@ class Form {
     if (this.#fallback) return this.#fallback.read();
     // If the first evaluation failed, the user has not seen the fields yet.
     const wasShown = this.#root !== undefined;
-    forgetResults();
+    clearResults();
     this.#showsAllErrors = wasShown;
     await this.#update(wasShown).catch((error) => {
       this.#failed(error);

@@ -8,6 +8,6 @@ pub mod instance;
 pub mod messages;
 pub mod reasons;
 pub mod tables;
-mod text;
+pub mod text;
 pub mod timers;
 pub mod variables;

@@ -69,7 +69,7 @@ fn operate(
     random: &mut StdRng,
 ) -> Option<()> {
     let (instance, process) = (element.process_instance, &element.definition.process);
-    // An activated gateway consumes no tokens, which `History` could not tell.
+    // An activated gateway consumes no tokens, which `History` could not detect.
     let targets = process.elements.iter().filter(|it| !it.bpmn_element_type().ends_with("GATEWAY"));
     let target = &targets.choose(random)?.id;
     let instructions = match random.random_range(0..8) {
