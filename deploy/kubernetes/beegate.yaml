@@ -18,7 +18,7 @@ data:
     reads_from = ["http://zeebe-broker:8080"]
 
     [authentication]
-    # The cluster checks passwords and tokens. For 8.5 to 8.7, see docs/authentication.md.
+    # The cluster checks passwords and tokens. For 8.5 to 8.7, see docs/concepts/authentication.md.
     mode = "cluster"
 
     [drain]

@@ -1,4 +1,4 @@
-//! Generates the tables of docs/configuration.md from those of the code, and fails when they are
+//! Generates the tables of docs/concepts/configuration.md from those of the code, and fails when they are
 //! outdated. `BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites them.
 
 use std::fmt::Write as _;
@@ -83,8 +83,8 @@ fn tables() -> String {
 
 #[test]
 fn the_manual_has_the_tables_of_the_code() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/configuration.md");
-    let text = std::fs::read_to_string(&path).expect("docs/configuration.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/concepts/configuration.md");
+    let text = std::fs::read_to_string(&path).expect("docs/concepts/configuration.md");
     let (before, rest) = text.split_once(BEGIN).expect("the begin mark");
     let (within, after) = rest.split_once(END).expect("the end mark");
     let tables = tables();
@@ -98,7 +98,7 @@ fn the_manual_has_the_tables_of_the_code() {
     }
     let first_missing = tables.lines().find(|line| !within.contains(line));
     panic!(
-        "docs/configuration.md is outdated, starting at {first_missing:?}; run \
+        "docs/concepts/configuration.md is outdated, starting at {first_missing:?}; run \
          BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual"
     );
 }

@@ -1,4 +1,4 @@
-//! Generates `docs/configuration-reference.md` from `defaults.toml`, and fails when the page is
+//! Generates `docs/reference/configuration.md` from `defaults.toml`, and fails when the page is
 //! outdated. `BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual` rewrites it.
 
 use std::fmt::Write as _;
@@ -12,7 +12,7 @@ const HEADER: &str = "\
 
 <!-- Generated from src/config/defaults.toml: BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual -->
 
-Every key with its default. `beegate --print-defaults` prints the same as TOML. [Configuration](configuration.md) explains the sources and the syntax of values.
+Every key with its default. `beegate --print-defaults` prints the same as TOML. [Configuration](../concepts/configuration.md) explains the sources and the syntax of values.
 The variable `BEEGATE_<SECTION>_<KEY>` sets any key: `BEEGATE_GRPC_TLS_ENABLED` sets `enabled` in `[grpc.tls]`. Keys marked ↻ change without a restart.
 ";
 const TABLE: &str = "\n| key | default | description |\n|---|---|---|\n";
@@ -60,13 +60,13 @@ fn the_manual_has_the_current_reference() {
     let reference = reference();
     let rows = reference.lines().filter(|line| line.starts_with("| `")).count();
     assert_eq!(rows, reload::values(&Config::defaults()).len());
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/configuration-reference.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/configuration.md");
     if std::env::var_os("BEEGATE_UPDATE_DOCS").is_some() {
         std::fs::write(&path, &reference).expect("writable");
     }
     assert!(
         std::fs::read_to_string(&path).is_ok_and(|page| page == reference),
-        "docs/configuration-reference.md is outdated; run \
+        "docs/reference/configuration.md is outdated; run \
          BEEGATE_UPDATE_DOCS=1 cargo test -p beegate-config manual"
     );
 }
@@ -75,6 +75,6 @@ fn the_manual_has_the_current_reference() {
 fn the_manual_lists_the_aliases_of_keys() {
     for (alias, key) in KEY_ALIASES {
         let row = format!("| `{key}` | `{alias}` |");
-        assert!(include_str!("../../docs/aliases.md").contains(&row), "{row}");
+        assert!(include_str!("../../docs/reference/aliases.md").contains(&row), "{row}");
     }
 }

@@ -249,7 +249,7 @@ mod tests {
         let mut command = Arguments::command();
         command.clone().debug_assert();
         let help = command.render_help().to_string();
-        let manual = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/cli.md");
+        let manual = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/cli.md");
         let manual = std::fs::read_to_string(manual).expect("the manual");
         for name in command.get_subcommands().map(clap::Command::get_name) {
             assert!(help.contains(name), "{name} in {help}");

@@ -1,4 +1,4 @@
-//! Checks that every metric of the JVM gateway is exported, or that docs/monitoring.md explains why
+//! Checks that every metric of the JVM gateway is exported, or that docs/reference/metrics.md explains why
 //! not.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,9 +38,9 @@ fn shape(family: &Family) -> Shape {
     (family.kind.clone(), (!family.samples.is_empty()).then_some(names))
 }
 
-/// The names and patterns in the table of differences in docs/monitoring.md.
+/// The names and patterns in the table of differences in docs/reference/metrics.md.
 fn excused() -> Vec<String> {
-    let text = repository("docs/monitoring.md");
+    let text = repository("docs/reference/metrics.md");
     let (_, rest) = text.split_once("## What differs from the JVM gateway").expect("the section");
     let (section, _) = rest.split_once("\n## ").expect("another section");
     let rows = section.lines().filter_map(|line| line.strip_prefix("| `")?.split_once(" | "));

@@ -40,9 +40,9 @@ pub async fn scraped(config: &str) -> BTreeMap<String, Family> {
     read(&text)
 }
 
-/// Rows of the table in docs/monitoring.md: name and kind.
+/// Rows of the table in docs/reference/metrics.md: name and kind.
 fn documented() -> BTreeMap<String, String> {
-    let text = repository("docs/monitoring.md");
+    let text = repository("docs/reference/metrics.md");
     let rows = text.lines().filter_map(|line| line.strip_prefix("| `"));
     let row = |row: &str| {
         let (name, rest) = row.split_once("` | ")?;
@@ -96,7 +96,7 @@ async fn metrics_are_well_formed_documented_and_cover_the_dashboard() {
     let families = scraped("").await;
     let exported: BTreeMap<String, String> =
         families.iter().map(|(name, family)| (name.clone(), family.kind.clone())).collect();
-    assert_eq!(exported, documented(), "docs/monitoring.md");
+    assert_eq!(exported, documented(), "docs/reference/metrics.md");
 
     for name in on_dashboard() {
         let known = families.iter().any(|(family, parsed)| {

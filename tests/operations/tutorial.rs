@@ -1,4 +1,4 @@
-//! Runs the incident tutorial of `docs/embedded-broker.md`.
+//! Runs the incident tutorial of `docs/concepts/embedded-broker.md`.
 
 use std::process::Command;
 
@@ -6,7 +6,7 @@ use crate::process::{Process, address, beegate, run};
 
 /// The shell blocks of the tutorial, joined into one script.
 fn script() -> String {
-    let page = include_str!("../../docs/embedded-broker.md");
+    let page = include_str!("../../docs/concepts/embedded-broker.md");
     let (_, section) = page.split_once("## A job that fails").expect("the tutorial");
     let section = section.split("\n## ").next().unwrap_or(section);
     section.split("```sh\n").skip(1).filter_map(|block| block.split("```").next()).collect()

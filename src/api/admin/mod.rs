@@ -3,7 +3,8 @@
 //!
 //! They read the snapshots that actors publish and never wait for an actor. The exception is the
 //! management operations under `/actuator`, which have their own deadlines, as do the
-//! requests to other gateways about workers and job rules. `docs/admin.md` describes the JSON.
+//! requests to other gateways about workers and job rules. `docs/reference/admin.md` describes the
+//! JSON.
 
 mod access;
 mod actors;
@@ -163,7 +164,7 @@ impl Admin {
 const INDEX: &[(&str, &str)] = &[
     ("/actors", "every actor with its state"),
     ("/actors/{name}", "one actor, by percent-encoded name"),
-    ("/actuator/…", "management operations of the JVM gateway: see docs/admin.md"),
+    ("/actuator/…", "management operations of the JVM gateway: see docs/reference/admin.md"),
     ("/gateway", "this process: version, uptime, limits and their usage"),
     ("/history", "request rate, errors and latency of the last ten minutes"),
     ("/partitions", "each partition: leader, requests in flight, latency, errors"),
@@ -171,14 +172,17 @@ const INDEX: &[(&str, &str)] = &[
     ("/sessions/{id}", "DELETE ends this session and closes its connection"),
     ("/workers", "job types and their workers in the whole fleet: ?job_type=, ?scope=local"),
     ("/job-types", "the pauses and limits of job types"),
-    ("/job-types/{type}/…", "POST pause or resume; PUT or DELETE limit: see docs/workers.md"),
+    (
+        "/job-types/{type}/…",
+        "POST pause or resume; PUT or DELETE limit: see docs/concepts/workers.md",
+    ),
     ("/quotas", "quota usage of clients and tenants, most refused first"),
     ("/cluster", "members, partitions and leaders, each with the age and source of the fact"),
     ("/cluster/gateways", "the fleet as clients discover it: ?client=, ?rack=, ?format=plain"),
     ("/fleet", "the gateways of this fleet, ignored peers, and the mapping"),
     ("/drain", "the shutdown state; POST starts a shutdown, like SIGTERM"),
     ("/loggers", "log levels; PUT or POST {\"configuredLevel\":…} to one changes it"),
-    ("/requests/tap", "finished requests, live; filters: see docs/admin.md"),
+    ("/requests/tap", "finished requests, live; filters: see docs/reference/admin.md"),
     ("/requests/slow", "the slowest requests of the last hour, and the most recent slow ones"),
 ];
 

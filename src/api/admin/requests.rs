@@ -6,7 +6,7 @@ use beegate_actors::gateway::Gateway;
 use beegate_config::SlowLog;
 use beegate_request_log::Entry;
 
-/// The slow calls, as `docs/admin.md` describes them.
+/// The slow calls, as `docs/reference/admin.md` describes them.
 pub(super) fn slow(gateway: &Gateway, settings: &SlowLog) -> HttpResponse {
     let (count, slowest, recent) = {
         let mut slow = gateway.request_log().slow();

@@ -135,7 +135,7 @@ const IN_MEMORY: &[&str] = &["", "in-memory", "inmemory"];
 const KEY_STORE: &str = "key stores (PKCS#12, JKS) are not supported, only PEM. Convert with openssl \
                          pkcs12 -in STORE -nokeys -out chain.pem, openssl pkcs12 -in STORE -nocerts \
                          -nodes -out key.pem (JKS first with keytool -importkeystore \
-                         -deststoretype PKCS12), and configure these files; see docs/tls.md";
+                         -deststoretype PKCS12), and configure these files; see docs/concepts/tls.md";
 
 const DOCUMENTS: &str = "beegate has no such store: set rest.reads_from to use the cluster's, or \
                          documents.store for memory, files or none";
@@ -171,10 +171,13 @@ pub(crate) const IGNORED: &[(&str, &str)] = &[
     ("zeebe.gateway.threads.*", "beegate has no JVM threads; see [threads]"),
     ("zeebe.gateway.monitoring.*", "the JVM gateway ignores it too; see [monitoring]"),
     ("zeebe.gateway.cluster.security.authentication.*", "the JVM gateway ignores it too"),
-    ("zeebe.gateway.security.keyStore.*", "key stores are not supported; see docs/tls.md"),
-    ("zeebe.gateway.cluster.security.keyStore.*", "key stores are not supported; see docs/tls.md"),
-    ("server.ssl.*", "beegate supports only the TLS options in docs/tls.md"),
-    ("management.server.ssl.*", "beegate supports only the TLS options in docs/tls.md"),
+    ("zeebe.gateway.security.keyStore.*", "key stores are not supported; see docs/concepts/tls.md"),
+    (
+        "zeebe.gateway.cluster.security.keyStore.*",
+        "key stores are not supported; see docs/concepts/tls.md",
+    ),
+    ("server.ssl.*", "beegate supports only the TLS options in docs/concepts/tls.md"),
+    ("management.server.ssl.*", "beegate supports only the TLS options in docs/concepts/tls.md"),
     ("zeebe.actor.idle.*", "beegate has no JVM actor scheduler"),
     (
         "zeebe.clock.controlled",

@@ -72,7 +72,7 @@ impl Environment {
 mod tests {
     #[test]
     fn the_manual_lists_every_variable() {
-        let manual = include_str!("../../../docs/cli.md");
+        let manual = include_str!("../../../docs/reference/cli.md");
         let (source, _) = include_str!("environment.rs").split_once("struct").expect("the names");
         for name in source.split('"').skip(1).step_by(2) {
             assert!(manual.contains(&format!("`{name}")), "{name}");

@@ -17,7 +17,7 @@ from catalogue import OPERATIONS, Operation, samples
 from sdks import Python, TypeScript
 from session import Session
 
-# The operations that respond with 501, by their paths. docs/rest.md lists them.
+# The operations that respond with 501, by their paths. docs/reference/rest.md lists them.
 UNSUPPORTED = re.compile(
     r"\w+ /(backups|restore|mode|exporting|secrets|cluster/v2)\b|post /agent-instances$|patch /agent-instances/"
 )
