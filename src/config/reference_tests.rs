@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use crate::sources::key_aliases::KEY_ALIASES;
+use crate::sources::non_empty;
 use crate::{Config, DEFAULTS, reload};
 
 const HEADER: &str = "\
@@ -55,11 +56,31 @@ fn reference() -> String {
     page
 }
 
+/// The tables that follow the keys.
+fn rules() -> String {
+    let mut page = String::from(
+        "\n## Keys that a variable or `--set` must not leave empty\n\n\
+         | key | consequence of an empty value |\n|---|---|\n",
+    );
+    for (key, open) in non_empty::OPENS {
+        let _ = writeln!(page, "| `{key}` | {open} |");
+    }
+    page += "\n## Why keys need a restart\n\n| keys without ↻ | why |\n|---|---|\n";
+    let mut fixed = reload::FIXED.to_vec();
+    fixed.sort_by_key(|&(start, _)| (start.is_empty(), start));
+    for (start, why) in fixed {
+        let name = if start.is_empty() { "all others".to_owned() } else { format!("`{start}`") };
+        let _ = writeln!(page, "| {name} | {why} |");
+    }
+    page
+}
+
 #[test]
 fn the_manual_has_the_current_reference() {
     let reference = reference();
     let rows = reference.lines().filter(|line| line.starts_with("| `")).count();
     assert_eq!(rows, reload::values(&Config::defaults()).len());
+    let reference = format!("{reference}{}", rules());
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/configuration.md");
     if std::env::var_os("BEEGATE_UPDATE_DOCS").is_some() {
         std::fs::write(&path, &reference).expect("writable");

@@ -51,7 +51,7 @@ fn every_sample_is_valid_and_requires_credentials() {
 #[test]
 fn the_threat_model_names_tests_that_exist() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let text = include_str!("../../docs/concepts/security.md");
+    let text = include_str!("../../docs/development/security-tests.md");
     let named: Vec<&str> = text.split('`').filter(|word| word.ends_with(".rs")).collect();
     assert!(named.len() > 15);
     for file in named {
