@@ -90,6 +90,8 @@ pub struct Arguments {
 pub enum Task {
     /// Runs the embedded broker for development: on loopback, for the newest clients.
     Dev(dev::DevArguments),
+    /// Prints a small process to try things with: `beegate example > order.bpmn`.
+    Example,
     /// Deploys a process, starts an instance and follows it to its end.
     Run(run::RunArguments),
     /// Validates the configuration, or the given models.
@@ -110,7 +112,7 @@ pub enum Task {
     /// Lists user tasks.
     #[command(alias = "task", alias = "user-tasks")]
     Tasks(Listing<tasks::TasksArguments>),
-    /// Lists open jobs, or activates and completes those of a type.
+    /// Lists open jobs, or activates those of a type and completes or fails them.
     Jobs(jobs::JobsArguments),
     /// Publishes a message.
     Publish(publish::PublishArguments),
@@ -189,12 +191,18 @@ impl Task {
             Self::Verify(it) => {
                 Client::run(&it.gateway, loader, async |c| Ok(verify::run(it, c).await))
             }
+            Self::Example => example(),
             Self::HashPassword => password::run(),
             Self::Convert { file } => convert::run(file),
             Self::Completions { shell } => completions(*shell),
             Self::Dev(_) | Self::Check(_) | Self::Health(_) => return None,
         })
     }
+}
+
+fn example() -> ExitCode {
+    print(include_str!("order.bpmn"));
+    ExitCode::SUCCESS
 }
 
 fn completions(shell: Shell) -> ExitCode {

@@ -1,4 +1,4 @@
-//! `beegate jobs`: lists open jobs, or activates and completes them like a worker.
+//! `beegate jobs`: lists open jobs, or activates them and completes or fails them like a worker.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -12,7 +12,9 @@ use super::output::{json_line, print, printable, warn};
 use super::search::{Search, not_ended};
 use super::variables;
 use beegate_config::parse_duration;
-use beegate_proto::gateway::{ActivateJobsRequest, ActivatedJob, CompleteJobRequest};
+use beegate_proto::gateway::{
+    ActivateJobsRequest, ActivatedJob, CompleteJobRequest, FailJobRequest,
+};
 use beegate_runtime::clock::whole_millis;
 
 /// Arguments of `beegate jobs`.
@@ -22,7 +24,7 @@ pub struct JobsArguments {
     job_type: Option<String>,
 
     /// Only lists the open jobs. They stay available to workers.
-    #[arg(long, visible_alias = "list", conflicts_with_all = ["complete", "hold"])]
+    #[arg(long, visible_alias = "list", conflicts_with_all = ["complete", "fail", "hold"])]
     peek: bool,
 
     /// The maximum number of jobs.
@@ -33,6 +35,10 @@ pub struct JobsArguments {
     /// Completes each job with these variables: a JSON object, or @FILE.
     #[arg(long, value_name = "JSON", requires = "job_type")]
     complete: Option<String>,
+
+    /// Fails each job with this error message and no retries, which raises an incident.
+    #[arg(long, value_name = "MESSAGE", requires = "job_type", conflicts_with = "complete")]
+    fail: Option<String>,
 
     /// The job timeout: how long other workers cannot activate the jobs.
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_duration)]
@@ -105,12 +111,20 @@ async fn activate(
         if let Some(variables) = completion.clone() {
             let request = CompleteJobRequest { job_key: job.key, variables, ..Default::default() };
             client.call(gateway.complete_job(request)).await?;
+        } else if let Some(error_message) = arguments.fail.clone() {
+            let request = FailJobRequest {
+                job_key: job.key,
+                retries: 0,
+                error_message,
+                ..Default::default()
+            };
+            client.call(gateway.fail_job(request)).await?;
         }
         print(json_line(&described(job)));
     }
     if jobs.is_empty() && !client.json {
         print(format!("there is no job of type {}", printable(job_type)));
-    } else if !jobs.is_empty() && completion.is_none() {
+    } else if !jobs.is_empty() && completion.is_none() && arguments.fail.is_none() {
         let hold = arguments.hold;
         warn(format!("workers cannot activate these jobs for {hold:?}; --peek only lists jobs"));
     }

@@ -110,6 +110,13 @@ async fn a_process_runs_from_a_shell() {
     assert_eq!(job["variables"]["amount"], 20);
     assert!(call(&["publish", "parcel-received", "--key", "o-1"]).contains("is published"));
     assert_eq!(call(&["jobs", "none"]), "there is no job of type none\n");
+    call(&["start", "order", "--variables", r#"{"orderId":"o-2","amount":20}"#]);
+    call(&["jobs", "charge-card", "--fail", "the bank is closed"]);
+    let incidents: Value = serde_json::from_str(&call(&["incidents", "--json"])).expect("JSON");
+    assert_eq!(incidents[0]["errorType"], "JOB_NO_RETRIES");
+    assert_eq!(incidents[0]["errorMessage"], "the bank is closed");
+    let (_, example, _) = run(beegate().arg("example"));
+    assert_eq!(example, std::fs::read_to_string(model).expect("the model"));
     let (code, _, err) =
         run(beegate().args(["resolve", "2251799813685249", "--address", address(&gateway.grpc)]));
     assert_eq!(code, 2, "{err}");
