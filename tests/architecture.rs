@@ -4,6 +4,8 @@
 
 #[path = "architecture/cycles.rs"]
 mod cycles;
+#[path = "architecture/manual.rs"]
+mod manual;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -185,33 +187,6 @@ fn crate_dependencies_match_the_manual() {
             "{folder} uses {used}"
         );
     }
-}
-
-#[test]
-fn links_in_the_manual_resolve() {
-    let anchor = |heading: &str| -> String {
-        let text = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-        text.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
-    };
-    let folders = [".", "deploy", "docs", "docs/development", "docs/development/adr"];
-    let files = folders.iter().flat_map(|folder| fs::read_dir(folder).expect("a folder"));
-    let files = files.map(|entry| entry.expect("an entry").path());
-    let mut wrong = Vec::new();
-    for page in files.filter(|file| file.extension().is_some_and(|e| e == "md")) {
-        let text = fs::read_to_string(&page).expect("readable");
-        let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
-        for link in links.filter(|link| !link.contains("://")) {
-            let (file, heading) = link.split_once('#').unwrap_or((link, ""));
-            let file = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
-            let has_heading = |text: String| text.lines().any(|line| anchor(line) == heading);
-            if !(file.exists() && heading.is_empty()
-                || fs::read_to_string(file).is_ok_and(has_heading))
-            {
-                wrong.push(format!("{}: {link}", page.display()));
-            }
-        }
-    }
-    assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
 }
 
 #[test]
