@@ -17,7 +17,6 @@ mod metrics;
 mod processes;
 mod reload;
 mod security;
-mod tutorial;
 mod verify;
 
 use harness::process;

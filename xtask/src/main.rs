@@ -6,6 +6,7 @@ mod counts;
 mod differential;
 mod figures;
 mod forms;
+mod guides;
 mod interop;
 mod load;
 mod page;
@@ -41,6 +42,9 @@ cargo xtask <command>
   interop --fleet [HOST:PORT,...]
                             run three gateways behind HAProxy, kill one and replace all, in front
                             of the embedded broker or of running brokers
+  guides [PAGE...]          run the commands of the README, the getting-started pages and the
+                            guides, and check their output; needs the default ports
+  screenshots               make the images in docs/images; needs chromium and chromedriver
   page                      test the web pages in headless Chromium and save screenshots to
                             BEEGATE_ARTIFACTS; skipped without chromium and chromedriver
   forms [FOLDER]            test the page's forms and diagrams, and compare them with form-js and
@@ -85,6 +89,8 @@ fn main() -> ExitCode {
         ["interop", words @ ..] => interop::run(words),
         ["forms"] => forms::run_suite(None),
         ["forms", folder] => forms::run_suite(Some(folder)),
+        ["guides", pages @ ..] => guides::run_pages(pages),
+        ["screenshots"] => page::screenshots(&root().join("docs/images")),
         ["page"] => page::run_tour(),
         ["peers", options @ ..] => peers::run(options),
         ["differential", options @ ..] => differential::run(options),

@@ -1,7 +1,7 @@
 //! Tests the web pages in Chromium with the tours in
 //! `tests/interop/python`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
@@ -45,7 +45,16 @@ pub fn run_tour() -> Result<()> {
     open.stop()?;
     let mut tour = script(&python, "trouble_tour.py");
     run(tour.env("BEEGATE_BINARY", &binary).env("BEEGATE_ARTIFACTS", &artifacts))?;
-    Ok(())
+    screenshots(&artifacts)
+}
+
+/// Saves the images of the manual in a folder.
+pub fn screenshots(folder: &Path) -> Result<()> {
+    browser()?;
+    let mut script = script(Path::new("python3"), "screenshots.py");
+    run(script
+        .env("BEEGATE_BINARY", gateway::build()?.canonicalize()?)
+        .env("BEEGATE_ARTIFACTS", folder))
 }
 
 fn browser() -> Result<()> {
