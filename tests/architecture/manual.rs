@@ -1,4 +1,4 @@
-//! The links of the manual.
+//! The links of the manual, and the keys and source files that it names.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -54,4 +54,50 @@ fn links_resolve() {
         }
     }
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
+}
+
+/// The spans of a page that are set as code.
+fn code_spans(page: &str) -> Vec<String> {
+    let text = fs::read_to_string(page).expect("readable");
+    let prose = text.split("```").step_by(2);
+    prose.flat_map(|part| part.split('`').skip(1).step_by(2)).map(str::to_owned).collect()
+}
+
+/// The configuration keys that are in a section, as `section.key`.
+fn configuration_keys() -> Vec<String> {
+    let defaults = fs::read_to_string("src/config/defaults.toml").expect("the defaults");
+    let (mut section, mut keys) = (None, Vec::new());
+    for line in defaults.lines().filter(|line| !line.starts_with('#')) {
+        if let Some(name) = line.strip_prefix('[') {
+            section = name.strip_suffix(']');
+        } else if let (Some(section), Some((key, _))) = (section, line.split_once(" = ")) {
+            keys.push(format!("{section}.{key}"));
+        }
+    }
+    keys
+}
+
+#[test]
+fn the_page_of_limits_names_every_limit_and_no_unknown_key() {
+    let (keys, named) = (configuration_keys(), code_spans("docs/reference/limits.md"));
+    let limits: Vec<_> = keys.iter().filter(|key| key.starts_with("limits.")).collect();
+    assert!(!limits.is_empty());
+    for key in limits {
+        assert!(named.contains(key), "the page lacks {key}");
+    }
+    for name in named.iter().filter(|name| name.contains('.') && *name != "search.db") {
+        assert!(keys.contains(name), "{name} is not a key");
+    }
+}
+
+#[test]
+fn the_architecture_names_only_source_files_that_exist() {
+    let named = code_spans("docs/development/architecture.md");
+    let is_source = |name: &&String| Path::new(name).extension().is_some_and(|ext| ext == "rs");
+    let files: Vec<_> = named.iter().filter(is_source).filter(|name| name.contains('/')).collect();
+    assert!(!files.is_empty());
+    for file in files {
+        let exists = |root: &&str| Path::new(root).join(file).exists();
+        assert!([".", "src", "src/broker"].iter().any(exists), "{file} does not exist");
+    }
 }
