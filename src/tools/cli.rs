@@ -1,13 +1,14 @@
 //! The command line: the list of commands, and the options of serving. Doc comments here are the
 //! text of `--help`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 use clap_complete::Shell;
 
 use super::connection::{AdminClient, Client};
+use super::error::CallError;
 use super::output::print;
 use super::search::Listing;
 use super::{
@@ -145,6 +146,11 @@ pub enum Task {
         /// The shell.
         shell: Shell,
     },
+    /// Writes the man pages, one for each command.
+    Man {
+        /// The folder, for example ~/.local/share/man/man1; it is created if necessary.
+        folder: PathBuf,
+    },
 }
 
 impl Task {
@@ -195,6 +201,7 @@ impl Task {
             Self::HashPassword => password::run(),
             Self::Convert { file } => convert::run(file),
             Self::Completions { shell } => completions(*shell),
+            Self::Man { folder } => man_pages(folder),
             Self::Dev(_) | Self::Check(_) | Self::Health(_) => return None,
         })
     }
@@ -210,6 +217,12 @@ fn completions(shell: Shell) -> ExitCode {
     clap_complete::generate(shell, &mut Arguments::command(), "beegate", &mut script);
     print(String::from_utf8_lossy(&script));
     ExitCode::SUCCESS
+}
+
+fn man_pages(folder: &Path) -> ExitCode {
+    let written = std::fs::create_dir_all(folder)
+        .and_then(|()| clap_mangen::generate_to(Arguments::command(), folder));
+    written.map_or_else(|error| CallError::file(folder, error).report(), |()| ExitCode::SUCCESS)
 }
 
 fn key_and_value(argument: &str) -> Result<(String, String), String> {

@@ -11,6 +11,7 @@ mod embedded;
 mod explanations;
 mod exposition;
 mod idle;
+mod installation;
 mod jvm_metrics;
 mod logging;
 mod metrics;
