@@ -1,9 +1,15 @@
-"""Makes the images of the manual: runs BEEGATE_BINARY with our own models and saves them in BEEGATE_ARTIFACTS."""
+"""Makes the images of the manual: runs BEEGATE_BINARY with our own models and saves them in BEEGATE_ARTIFACTS.
+
+The argument is the number of seconds of traffic for the charts of the admin page.
+"""
 
 import base64
+import itertools
 import os
 import subprocess
+import sys
 import tempfile
+import time
 from pathlib import Path
 from typing import Any
 
@@ -13,13 +19,20 @@ from pages import ARTIFACTS, Page, eventually
 
 ROOT = Path(__file__).resolve().parents[3]
 CLAIMS = ROOT / "tests/interop/resources/page"
-WIDTH = 1000
+WIDTH = 1120
 BOTTOM = "return document.querySelector(arguments[0]).getBoundingClientRect().bottom + scrollY"
 
 
-def command(broker: Gateway, *arguments: str | Path) -> None:
+def deploy(broker: Gateway, *files: Path) -> None:
     options = ["--address", broker.grpc, "--timeout", f"{TIMEOUT}s"]
-    subprocess.run([os.environ["BEEGATE_BINARY"], *arguments, *options], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run([os.environ["BEEGATE_BINARY"], "deploy", *files, *options], check=True)
+
+
+def work(broker: Gateway, job_type: str, result: str = "completion", **body: Any) -> None:
+    """Activates a job, and completes or fails it."""
+    poll = {"type": job_type, "worker": "shop", "timeout": 60_000, "maxJobsToActivate": 1}
+    (job,) = request(f"{broker.rest}/v2/jobs/activation", poll)["jobs"]
+    request(f"{broker.rest}/v2/jobs/{job['jobKey']}/{result}", body)
 
 
 def start(broker: Gateway, process: str, **variables: Any) -> str:
@@ -31,7 +44,7 @@ def shoot(page: Page, name: str, url: str, shown: dict[str, str], last: str) -> 
     """Saves the page down to the element `last`, once the elements with these ids have these texts."""
     page.browser.open("about:blank")
     page.browser.open(url)
-    page.live()
+    eventually(f"{name} has loaded", lambda: page.text("link") == "live", TIMEOUT)
     for element, text in shown.items():
         eventually(f"{name} shows '{text}'", lambda: text in page.text(element), TIMEOUT)
     page.browser.run("document.activeElement.blur()")
@@ -44,34 +57,46 @@ def shoot(page: Page, name: str, url: str, shown: dict[str, str], last: str) -> 
 
 def orders(page: Page, broker: Gateway) -> None:
     waiting = start(broker, "order", orderId="o-1042", amount=250)
-    command(broker, "jobs", "charge-card", "--complete", '{"charged": true}')
-    command(broker, "jobs", "insure-parcel", "--complete", '{"insured": true}')
+    work(broker, "charge-card")
+    work(broker, "insure-parcel")
     shown = {"waits-rows": "parcel-received", "instance-diagram": "Charge card"}
-    shoot(page, "instance", f"{broker.rest}/#instance/{waiting}", shown, "#waits-rows")
+    shoot(page, "instance", f"{broker.rest}/#instances/{waiting}", shown, "#waits-rows")
 
     failed = start(broker, "order", orderId="o-1043", amount=480)
-    command(broker, "jobs", "charge-card", "--complete", '{"charged": true}')
-    command(broker, "jobs", "insure-parcel", "--fail", "the insurer is closed")
+    work(broker, "charge-card")
+    work(broker, "insure-parcel", "failure", retries=0, errorMessage="the insurer is closed")
     shown = {"incidents-rows": "the insurer is closed", "instance-diagram": "Charge card"}
-    shoot(page, "incident", f"{broker.rest}/#instance/{failed}", shown, "#incidents-rows")
+    shoot(page, "incident", f"{broker.rest}/#instances/{failed}", shown, "#instance-diagram")
 
 
 def task(page: Page, broker: Gateway) -> None:
     start(broker, "claim", customer="Harbour Bakery", amount=1250, damage="water", seenOn="2026-03-12")
     key = request(f"{broker.rest}/v2/user-tasks/search", {})["items"][0]["userTaskKey"]
-    shoot(page, "task", f"{broker.rest}/#task/{key}", {"task-fields": "Amount to pay"}, "#task")
+    shoot(page, "task", f"{broker.rest}/#tasks/{key}", {"task-fields": "Amount to pay"}, "#task")
+
+
+def admin(page: Page, broker: Gateway, seconds: float) -> None:
+    """The admin page after orders have been processed for this long."""
+    page.browser.open("about:blank")
+    end = time.monotonic() + seconds
+    for number in itertools.takewhile(lambda _: time.monotonic() < end, itertools.count(2000)):
+        start(broker, "order", orderId=f"o-{number}", amount=20)
+        work(broker, "charge-card")
+        request(f"{broker.rest}/v2/messages/publication", {"name": "parcel-received", "correlationKey": f"o-{number}"})
+        time.sleep(0.1)
+    shoot(page, "admin", broker.admin, {"facts": "serving"}, "#overview")
 
 
 def main() -> None:
     ARTIFACTS.mkdir(parents=True, exist_ok=True)
     with gateway() as broker, tempfile.TemporaryDirectory() as logs, Browser(Path(logs, "driver.log")) as browser:
-        command(broker, "deploy", ROOT / "docs/tour/order.bpmn", CLAIMS / "claim.bpmn", CLAIMS / "claim-check.form")
+        deploy(broker, ROOT / "docs/tour/order.bpmn", CLAIMS / "claim.bpmn", CLAIMS / "claim-check.form")
         browser.size(WIDTH, 1400)
         browser.prefer(color_scheme="light", reduced_motion="reduce")
         page = Page(browser, "manual")
         orders(page, broker)
         task(page, broker)
-        shoot(page, "admin", broker.admin, {}, "#workers")
+        admin(page, broker, float(sys.argv[1]))
 
 
 if __name__ == "__main__":
