@@ -101,3 +101,18 @@ fn the_architecture_names_only_source_files_that_exist() {
         assert!([".", "src", "src/broker"].iter().any(exists), "{file} does not exist");
     }
 }
+
+#[test]
+fn the_index_lists_every_page() {
+    let real = |file: &Path| file.canonicalize().ok();
+    let mut missing = Vec::new();
+    for page in pages(Path::new("docs")) {
+        // A folder with a README of its own lists its pages there.
+        let own = page.with_file_name("README.md");
+        let index = if own.exists() && own != page { own } else { "docs/README.md".into() };
+        if page != index && !links(&index).iter().any(|(file, _)| real(file) == real(&page)) {
+            missing.push(format!("{} lacks {}", index.display(), page.display()));
+        }
+    }
+    assert!(missing.is_empty(), "\n{}", missing.join("\n"));
+}
