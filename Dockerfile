@@ -1,15 +1,24 @@
 # beegate as a container, without a shell and without root. It replaces `camunda/zeebe`
 # started with ZEEBE_STANDALONE_GATEWAY=true: same ports, variables, probes (deploy/README.md).
-# Build with `docker build -t beegate .`
+#
+#   docker build --build-arg BEEGATE_COMMIT="$(git rev-parse HEAD)" -t beegate .
 
-FROM rust:1.95-bookworm AS build
+# The release workflow replaces this stage with the archives that it has already built.
+FROM rust:1.95-trixie AS build
+RUN apt-get update && apt-get install -y --no-install-recommends python3-venv
 WORKDIR /beegate
 COPY . .
-RUN cargo build --profile dist --locked
+ARG BEEGATE_COMMIT
+ARG TARGETARCH
+RUN cargo xtask package --out /packages \
+    && mkdir -p "/unpacked/$TARGETARCH" \
+    && tar -xzf /packages/*.tar.gz --strip-components=1 -C "/unpacked/$TARGETARCH"
 
-FROM gcr.io/distroless/cc-debian12:nonroot
-COPY --from=build /beegate/target/dist/beegate /usr/local/bin/beegate
-COPY --from=build /beegate/LICENSE /usr/share/doc/beegate/LICENSE
+FROM gcr.io/distroless/static-debian13:nonroot
+ARG TARGETARCH
+COPY --from=build /unpacked/$TARGETARCH/beegate /usr/local/bin/beegate
+COPY --from=build /unpacked/$TARGETARCH/LICENSE /unpacked/$TARGETARCH/NOTICE \
+    /unpacked/$TARGETARCH/THIRD-PARTY-LICENSES /usr/share/doc/beegate/
 
 # A config.toml mounted here is read. Nothing is written, unless `documents.store` is `file`, so the
 # root file system may be read-only.

@@ -9,15 +9,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 
-use crate::{cargo, ports, root, run};
+use crate::{ports, root, run};
 
 /// Builds the binary as it is shipped, unless `BEEGATE_BINARY` names an existing one.
 pub fn build() -> Result<PathBuf> {
     if let Some(binary) = std::env::var_os("BEEGATE_BINARY") {
         return Ok(binary.into());
     }
-    run(cargo().args(["build", "--profile", "dist", "--bin", "beegate"]))?;
-    Ok(target_folder().join("dist/beegate"))
+    Ok(crate::dist::build_for_tests(&["beegate"])?.join("beegate"))
 }
 
 /// The cargo target directory, shared by all builds.

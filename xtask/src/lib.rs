@@ -1,11 +1,12 @@
 //! Helpers shared by the tasks, mainly for running brokers and gateways as child processes.
 
 pub mod cluster;
+pub mod dist;
 pub mod gateway;
 pub mod java;
 
-use std::path::PathBuf;
-use std::process::Command;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -37,6 +38,38 @@ pub fn conda(packages: &[&str]) -> Result<PathBuf> {
         run(&mut install).context("micromamba installs these programs")?;
     }
     Ok(prefix.join("bin"))
+}
+
+/// The folder with the programs of a Python environment in the cache. It is created, and passed to
+/// `check`, whenever its requirements have changed.
+pub fn virtual_environment(
+    name: &str,
+    requirements: &Path,
+    check: impl FnOnce(&Path) -> Result<()>,
+) -> Result<PathBuf> {
+    let wanted = std::fs::read_to_string(requirements)?;
+    let venv = cache()?.join(name);
+    let bin = venv.join("bin");
+    let stamp = venv.join("checked-requirements.txt");
+    if std::fs::read_to_string(&stamp).is_ok_and(|installed| installed == wanted) {
+        return Ok(bin);
+    }
+    run(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&venv))
+        .context("this needs python3 with its venv module")?;
+    let mut pip = Command::new(bin.join("python"));
+    run(pip.args(["-m", "pip", "install", "--quiet", "-r"]).arg(requirements))?;
+    check(&bin)?;
+    std::fs::write(&stamp, wanted)?;
+    Ok(bin)
+}
+
+/// Runs a command and returns its standard output without the trailing newline.
+pub fn output(command: &mut Command) -> Result<String> {
+    let display = format!("{command:?}");
+    let output = command.stderr(Stdio::inherit()).output();
+    let output = output.with_context(|| format!("cannot run {display}"))?;
+    ensure!(output.status.success(), "{display} exited with {}", output.status);
+    Ok(String::from_utf8(output.stdout)?.trim_end().to_owned())
 }
 
 /// Runs a command in the repository root with inherited output.

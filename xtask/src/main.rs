@@ -3,12 +3,15 @@
 mod advisories;
 mod checks;
 mod counts;
+mod crates;
 mod differential;
 mod figures;
 mod forms;
 mod guides;
 mod interop;
 mod load;
+mod metadata;
+mod package;
 mod page;
 mod peers;
 mod pgo;
@@ -23,6 +26,7 @@ const USAGE: &str = "\
 cargo xtask <command>
 
   checks                    check formatting, clippy, documentation and dependencies
+  advisories --live         check dependencies against the current RustSec database; needs a network
   advisories DIRECTORY      regenerate the advisory list from a checkout of RustSec's advisory-db
   interop --embedded        test the release binary and its embedded broker with real clients
                             (pyzeebe, zeebe-rs, curl); installs pyzeebe into a virtual environment
@@ -49,6 +53,10 @@ cargo xtask <command>
                             BEEGATE_ARTIFACTS; skipped without chromium and chromedriver
   forms [FOLDER]            test the page's forms and diagrams, and compare them with form-js and
                             bpmn-js; with a folder, compare the models and forms in it
+  package --out FOLDER [--test]
+                            build the archive, the .deb and their checksums; --test installs both
+                            outside the checkout and runs the README's first process
+  crates                    install beegate from a git URL, and from its packaged crates
   shipping                  test deploy/: the systemd unit under a private systemd, and the
                             Kubernetes pod as a node would run it; needs root, Go and Linux
   peers [--short] [--version 8.8]
@@ -85,6 +93,7 @@ fn main() -> ExitCode {
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let done = match words.as_slice() {
         ["checks"] => checks::run(),
+        ["advisories", "--live"] => checks::live_advisories(),
         ["advisories", database] => advisories::refresh(database.as_ref()),
         ["interop", words @ ..] => interop::run(words),
         ["forms"] => forms::run_suite(None),
@@ -94,6 +103,11 @@ fn main() -> ExitCode {
         ["page"] => page::run_tour(),
         ["peers", options @ ..] => peers::run(options),
         ["differential", options @ ..] => differential::run(options),
+        ["package", "--out", out] => package::build(out.as_ref()),
+        ["package", "--out", out, "--test"] | ["package", "--test", "--out", out] => {
+            package::build_and_test(out.as_ref())
+        }
+        ["crates"] => crates::check(),
         ["shipping"] => shipping::run_tour(),
         ["cluster", "up", options @ ..] => cluster::Shape::from_args(options).and_then(cluster::up),
         ["cluster", "lead", words @ ..] => cluster::lead(words),

@@ -5,19 +5,17 @@ import re
 import shlex
 import shutil
 import subprocess
-from pathlib import Path
 
-BASE = "gcr.io/distroless/cc-debian12:nonroot"
-# The libraries of that image: packages libc6, libgcc-s1 and libstdc++6.
-LIBRARIES = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv|util|gcc_s|stdc\+\+))\.so\.\d+")
+BASE = "gcr.io/distroless/static-debian13:nonroot"
 USERS = """root:x:0:0:root:/root:/sbin/nologin
 nonroot:x:65532:65532:nonroot:/home/nonroot:/sbin/nologin
 """
-BUILT = "/beegate/target/dist/beegate"
+# Where the build stage unpacks the archive. packages.py checks that it has the files taken from there.
+UNPACKED = "/unpacked/$TARGETARCH/"
 
 
 class Unusable(Exception):
-    """The Dockerfile is inconsistent, or does not match the binary."""
+    """The Dockerfile is inconsistent."""
 
 
 def make(dockerfile, binary, root):
@@ -35,14 +33,10 @@ def make(dockerfile, binary, root):
     (root / "etc/nsswitch.conf").write_text("hosts: files dns\n")
     for name, rest in lines[last + 1 :]:
         if name == "COPY":
-            source, target = [part for part in shlex.split(rest) if not part.startswith("--")]
-            # The build stage has the repository in /beegate.
-            file = dockerfile.parent / source.removeprefix("/beegate/")
-            file = binary if source == BUILT else file
-            if not file.is_file():
-                raise Unusable(f"COPY {source}: there is no such file")
-            (root / target.lstrip("/")).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(file, root / target.lstrip("/"))
+            source, *_, target = [part for part in shlex.split(rest) if not part.startswith("--")]
+            if source == UNPACKED + "beegate":
+                (root / target.lstrip("/")).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copy(binary, root / target.lstrip("/"))
         elif name == "WORKDIR":
             made["folder"] = rest
             (root / rest.lstrip("/")).mkdir(parents=True, exist_ok=True)
@@ -54,7 +48,7 @@ def make(dockerfile, binary, root):
             made["entry"] = json.loads(rest)
         elif name == "HEALTHCHECK":
             made["health"] = json.loads(rest.split("CMD", 1)[1])
-        else:
+        elif name != "ARG":
             raise Unusable(f"{name} is not known here")
     if not re.fullmatch(r"[1-9]\d*(:\d+)?", made["user"]):
         raise Unusable(f"USER {made['user']}: with runAsNonRoot Kubernetes accepts only a number")
@@ -63,11 +57,9 @@ def make(dockerfile, binary, root):
 
 
 def libraries(binary, root):
-    """Copies the binary's shared libraries to their expected paths."""
-    output = subprocess.run(["ldd", binary], capture_output=True, text=True, check=True).stdout
+    """Copies the shared libraries of a developer's binary. The shipped one has none."""
+    output = subprocess.run(["ldd", binary], capture_output=True, text=True).stdout
     for path in re.findall(r"(/\S+) \(0x", output):
-        if not LIBRARIES.fullmatch(Path(path).name):
-            raise Unusable(f"the binary needs {path}, which the base image does not have")
         target = root / path.lstrip("/")
         target.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(path, target)

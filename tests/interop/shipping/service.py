@@ -23,9 +23,10 @@ exec unshare --mount --pid --net --uts --ipc --cgroup --fork --kill-child sh -ec
         -o "lowerdir=/,upperdir=$COPY/changes,workdir=$COPY/work"
     cd "$COPY/root"
     rm -rf etc/systemd/system/* usr/lib/systemd/system/*.target.wants
-    install -D "$BINARY" usr/local/bin/beegate
-    install -D -m 644 "$UNIT" etc/systemd/system/beegate.service
-    mkdir -p etc/beegate mnt/before
+    # Images of containers have this file so that packages start and stop no services.
+    rm -f usr/sbin/policy-rc.d
+    mkdir -p mnt/before mnt/files
+    cp -R "$@" mnt/files
     mount -t proc proc proc
     # Its settings apply to the whole machine.
     mount --bind proc/sys proc/sys
@@ -47,24 +48,24 @@ exec unshare --mount --pid --net --uts --ipc --cgroup --fork --kill-child sh -ec
     umount -l mnt/before
     exec env -i PATH="$PATH" container=other /lib/systemd/systemd --unit=basic.target \
         --log-target=journal --show-status=no
-'
+' sh "$@"
 """
 
 
 class Machine:
-    """A running systemd."""
+    """A running systemd, with copies of these files and folders in /mnt/files."""
 
-    def __init__(self, binary, unit, folder):
+    def __init__(self, files: list[Path], folder: Path) -> None:
         copy = folder / "machine"
         copy.mkdir()
         self.group = unified() / f"beegate-shipping-{os.getpid()}"
         self.group.mkdir()
-        names = {"GROUP": self.group, "COPY": copy, "BINARY": binary, "UNIT": unit}
+        names = {"GROUP": self.group, "COPY": copy}
         environment = {**os.environ, **{name: str(path) for name, path in names.items()}}
         self.log = folder / "machine.log"
         with self.log.open("w") as log:
             streams = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
-            self.process = subprocess.Popen(["sh", "-ec", BOOT], env=environment, **streams)
+            self.process = subprocess.Popen(["sh", "-ec", BOOT, "sh", *files], env=environment, **streams)
 
     def __enter__(self):
         return self
@@ -103,6 +104,12 @@ class Machine:
             time.sleep(0.1)
         return False
 
+    def wait_for_boot(self) -> None:
+        """Raises OSError where no systemd can be started."""
+        if not self.until("running|degraded", "systemctl", "is-system-running"):
+            raise OSError(f"no systemd can be started here: {self.log.read_text()}")
+        self.inside("systemctl", "start", "systemd-journald")
+
     def configure(self, text):
         self.inside("sh", "-c", "cat > /etc/beegate/config.toml", text=text)
 
@@ -126,10 +133,11 @@ def unified():
 
 def run(report, binary, unit, folder):
     """Starts, reloads and stops the unit; raises OSError where no systemd can be started."""
-    with Machine(binary, unit, folder) as machine:
-        if not machine.until("running|degraded", "systemctl", "is-system-running"):
-            raise OSError(f"no systemd can be started here: {machine.log.read_text()}")
-        machine.inside("systemctl", "start", "systemd-journald")
+    with Machine([binary, unit], folder) as machine:
+        machine.wait_for_boot()
+        machine.inside("install", "-D", f"/mnt/files/{binary.name}", "/usr/local/bin/beegate")
+        machine.inside("install", "-m", "644", f"/mnt/files/{unit.name}", "/etc/systemd/system")
+        machine.inside("mkdir", "-p", "/etc/beegate")
         machine.configure("[grpc]\nprot = 26500\n")
         code, _ = machine.inside("systemctl", "start", "beegate")
         report(code != 0, "systemctl start fails if the configuration is invalid")

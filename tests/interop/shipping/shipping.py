@@ -18,7 +18,6 @@ official chart with our values, run in its directory:
 import json
 import os
 import re
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -27,48 +26,13 @@ from pathlib import Path
 import helm
 import image
 import service
+from tap import finish, missing, report, run, skip
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 UNIT = ROOT / "deploy/systemd/beegate.service"
 # The maximum rating of `systemd-analyze security`, times ten: 10 is "exposed", 100 the worst.
 EXPOSURE = 12
-
-failures = 0
-count = 0
-
-
-def report(passed, what, details=""):
-    """Prints one line of TAP, followed by the details of a failure."""
-    global failures, count
-    count += 1
-    failures += not passed
-    print(f"{'ok' if passed else 'not ok'} {count} - {what}", flush=True)
-    if not passed:
-        for line in details.strip().splitlines()[-40:]:
-            print(f"    {line}", flush=True)
-
-
-def skip(why):
-    """Reports a skipped check, or a failure if all checks are required."""
-    if os.environ.get("BEEGATE_INTEROP_REQUIRE") == "1":
-        report(False, why, "BEEGATE_INTEROP_REQUIRE is set, so this is not skipped")
-    else:
-        print(f"skipped: {why}", flush=True)
-
-
-def missing(*programs):
-    """Reports and returns those of the programs that are not installed."""
-    found = [name for name in programs if not shutil.which(name)]
-    if found:
-        skip(f"{' and '.join(found)} not installed")
-    return found
-
-
-def run(command, **more):
-    """Returns the exit code, standard output and standard error."""
-    done = subprocess.run([str(part) for part in command], capture_output=True, text=True, **more)
-    return done.returncode, done.stdout, done.stderr
 
 
 def unit(binary, folder):
@@ -149,7 +113,7 @@ def pod(objects, ours, binary, folder):
     except image.Unusable as error:
         report(False, "the Dockerfile makes an image", str(error))
         return
-    report(True, "the base image has all libraries that the binary needs")
+    report(True, "the Dockerfile makes an image")
     (folder / "node.json").write_text(json.dumps({"objects": objects, "ours": ours, "image": made}))
     # Every process started in the namespaces exits with it.
     apart = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
@@ -176,6 +140,8 @@ def chart(binary: Path, folder: Path) -> None:
     folder.mkdir()
     helm.compose(report, binary, folder)
     helm.check(report, decoded)
+    image_tag = "beegate:" + run([binary, "--version"])[1].split()[1]
+    report(f'image: "{image_tag}"' in helm.render({}), "the chart's default image has the binary's version")
     objects = decoded(helm.render({}))
     if objects:
         pod(objects, True, binary, folder)
@@ -197,9 +163,7 @@ def main():
             pod(objects, len(sys.argv) == 1, binary, Path(folder))
         if len(sys.argv) == 1:
             chart(binary, Path(folder) / "chart")
-    print(f"1..{count}")
-    print(f"{count - failures} passed, {failures} failed")
-    sys.exit(1 if failures else 0)
+    finish()
 
 
 if __name__ == "__main__":

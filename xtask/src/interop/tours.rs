@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 
 use super::licences;
 use crate::gateway::{Gateway, target_folder};
@@ -153,20 +153,9 @@ pub fn python() -> Result<PathBuf> {
 /// Installs a requirements file into a cached virtual environment and returns its `bin` directory.
 pub fn environment(name: &str, requirements: &str) -> Result<PathBuf> {
     let requirements = root().join(PYTHON_FOLDER).join(requirements);
-    let wanted = std::fs::read_to_string(&requirements)?;
-    let venv = cache()?.join(name);
-    let bin = venv.join("bin");
-    let stamp = venv.join("checked-requirements.txt");
-    if std::fs::read_to_string(&stamp).is_ok_and(|installed| installed == wanted) {
-        return Ok(bin);
-    }
-    run(Command::new("python3").arg("-m").arg("venv").arg("--clear").arg(&venv))
-        .context("the interop suite needs python3 with its venv module")?;
-    let mut pip = Command::new(bin.join("python"));
-    run(pip.args(["-m", "pip", "install", "--quiet", "-r"]).arg(&requirements))?;
-    licences::check_python(&bin.join("python"))?;
-    std::fs::write(&stamp, wanted)?;
-    Ok(bin)
+    xtask::virtual_environment(name, &requirements, |bin| {
+        licences::check_python(&bin.join("python"))
+    })
 }
 
 /// The zeebe-rs tour.

@@ -1,0 +1,69 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  # New advisories appear without a commit.
+  schedule:
+    - cron: "17 5 * * 1"
+  # A release starts with these checks.
+  workflow_call:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    # .ci/run installs Debian packages. It needs privileges to start a systemd and pods in namespaces.
+    container:
+      image: rust:1.95-trixie
+      options: --privileged --init --shm-size 1g
+    env:
+      CARGO_TARGET_DIR: /cache/target
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - name: Let root use the checkout
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - uses: actions/cache@v4
+        with:
+          path: |
+            /cache/target
+            /usr/local/cargo/registry
+          key: cargo-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml', 'xtask/zig-requirements.txt') }}
+      - name: Run cargo xtask checks, cargo test and all suites
+        run: .ci/run
+
+  advisories:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install --no-self-update
+      - run: cargo xtask advisories --live
+
+  # A release's image skips the Dockerfile's build stage, so it is tested here.
+  dockerfile:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: docker build --build-arg BEEGATE_COMMIT="$GITHUB_SHA" --tag beegate .
+      - run: docker run --rm beegate --version | grep "${GITHUB_SHA:0:9}"

@@ -1,0 +1,128 @@
+# A tag such as v1.2.3 publishes the packages and the image. A manual run builds and tests them only.
+name: Release
+
+on:
+  push:
+    tags: ["v[0-9]+.*"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+
+  package:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { platform: linux-amd64, runner: ubuntu-24.04 }
+          - { platform: linux-arm64, runner: ubuntu-24.04-arm }
+          - { platform: macos-amd64, runner: macos-15-intel }
+          - { platform: macos-arm64, runner: macos-15 }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    env:
+      # The maintainer of the Debian package.
+      DEBEMAIL: ${{ github.repository_owner }} <${{ github.repository_owner }}@users.noreply.github.com>
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install --no-self-update
+      - name: Compare the tag with the version
+        if: github.event_name == 'push'
+        run: |
+          version=$(cargo metadata --no-deps --format-version 1 | jq -r '.packages[] | select(.name == "beegate").version')
+          test "$GITHUB_REF_NAME" = "v$version"
+      - run: cargo xtask package --out packages --test
+      - name: Install the Debian package
+        if: runner.os == 'Linux'
+        run: |
+          sudo apt-get install -y ./packages/*.deb
+          beegate --version
+      - uses: actions/upload-artifact@v5
+        with:
+          name: ${{ matrix.platform }}
+          path: packages
+          if-no-files-found: error
+
+  image:
+    needs: [ci, package]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: read
+      packages: write
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v6
+        with:
+          pattern: linux-*
+          path: artifacts
+      # These replace the Dockerfile's build stage, so nothing is compiled or emulated.
+      - name: Unpack the archives
+        run: |
+          for architecture in amd64 arm64; do
+            mkdir -p "build/unpacked/$architecture"
+            tar -xzf "artifacts/linux-$architecture"/*.tar.gz --strip-components=1 -C "build/unpacked/$architecture"
+          done
+      - uses: docker/setup-buildx-action@v3
+      - name: Start the image
+        run: |
+          docker buildx build --build-context build=build --load --tag beegate .
+          docker compose --file deploy/compose.yaml up --no-build --wait
+          docker compose --file deploy/compose.yaml down
+      - uses: docker/metadata-action@v5
+        id: metadata
+        with:
+          images: ghcr.io/${{ github.repository }}
+          tags: |
+            type=semver,pattern={{version}}
+            type=semver,pattern={{major}}.{{minor}}
+      - uses: docker/login-action@v3
+        if: github.event_name == 'push'
+        with:
+          registry: ghcr.io
+          username: ${{ github.actor }}
+          password: ${{ secrets.GITHUB_TOKEN }}
+      - uses: docker/build-push-action@v6
+        with:
+          context: .
+          build-contexts: build=build
+          platforms: linux/amd64,linux/arm64
+          tags: ${{ steps.metadata.outputs.tags }}
+          labels: ${{ steps.metadata.outputs.labels }}
+          push: ${{ github.event_name == 'push' }}
+
+  release:
+    if: github.event_name == 'push'
+    needs: [image]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v6
+        with:
+          pattern: "{linux,macos}-*"
+          path: artifacts
+      - name: Combine and verify the checksums
+        run: |
+          mv artifacts/*/*.tar.gz artifacts/*/*.deb .
+          cat artifacts/*/SHA256SUMS > SHA256SUMS
+          sha256sum --check --strict SHA256SUMS
+      - name: Publish the release
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+          PRERELEASE: ${{ contains(github.ref_name, '-') }}
+        run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes --prerelease="$PRERELEASE" ./*.tar.gz ./*.deb SHA256SUMS

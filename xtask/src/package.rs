@@ -1,0 +1,101 @@
+//! Builds the release packages for this machine: an archive, on Linux a Debian package, and their
+//! checksums.
+
+mod debian;
+mod files;
+mod licences;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result};
+use xtask::{dist, output};
+
+use crate::metadata::Metadata;
+use crate::{root, run};
+use files::{copy, ignore_umask, write};
+
+/// Each shell's completion script, under the name that the shell looks for.
+const COMPLETIONS: [(&str, &str); 3] =
+    [("bash", "beegate.bash"), ("zsh", "_beegate"), ("fish", "beegate.fish")];
+
+/// Writes the packages to `out`.
+pub fn build(out: &Path) -> Result<()> {
+    let out = std::path::absolute(out)?;
+    fs::create_dir_all(&out).with_context(|| format!("cannot create {}", out.display()))?;
+    let binary = match std::env::var_os("BEEGATE_BINARY") {
+        Some(binary) => PathBuf::from(binary),
+        None => dist::build(&["beegate"])?.join("beegate"),
+    };
+    let target = dist::target()?;
+    let metadata = Metadata::read(&["--filter-platform", &target])?;
+    let version = &metadata.package("beegate")?.version;
+
+    let scratch = tempfile::tempdir()?;
+    let name = format!("beegate-{version}-{target}");
+    let contents = scratch.path().join(&name);
+    collect(&binary, &contents)?;
+    fs::write(contents.join(licences::FILE), licences::text(&metadata, &target)?)?;
+
+    let mut files = vec![archive(scratch.path(), &name, &out)?];
+    if cfg!(target_os = "linux") {
+        files.push(debian::build(&contents, version, &scratch.path().join("deb"), &out)?);
+    }
+    checksums(&out, &files)
+}
+
+/// Builds the packages, installs them outside the checkout, and runs the README's first process.
+pub fn build_and_test(out: &Path) -> Result<()> {
+    build(out)?;
+    let script = "tests/interop/shipping/packages.py";
+    run(Command::new("python3").arg(script).arg(std::path::absolute(out)?))
+}
+
+/// Fills the archive's folder.
+fn collect(binary: &Path, folder: &Path) -> Result<()> {
+    let beegate = folder.join("beegate");
+    copy(binary, &beegate)?;
+    if cfg!(target_os = "linux") {
+        // The names of functions stay, for backtraces and profiles.
+        run(Command::new("strip").arg("--strip-debug").arg(&beegate))?;
+    }
+    for file in ["LICENSE", "NOTICE", "README.md", "config.toml"] {
+        copy(&root().join(file), &folder.join(file))?;
+    }
+    for file in ["beegate.service", "config.toml"] {
+        copy(&root().join("deploy/systemd").join(file), &folder.join("systemd").join(file))?;
+    }
+    for (shell, file) in COMPLETIONS {
+        let script = output(Command::new(&beegate).args(["completions", shell]))?;
+        write(&folder.join("completions").join(file), &(script + "\n"))?;
+    }
+    run(Command::new(&beegate).arg("man").arg(folder.join("man")))
+}
+
+/// Packs the folder `name` of `parent`, and returns the archive's file name.
+fn archive(parent: &Path, name: &str, out: &Path) -> Result<String> {
+    let file = format!("{name}.tar.gz");
+    ignore_umask(&parent.join(name))?;
+    let mut tar = Command::new("tar");
+    if cfg!(target_os = "macos") {
+        tar.args(["--uid=0", "--gid=0", "--no-xattrs"]).env("COPYFILE_DISABLE", "1");
+    } else {
+        tar.args(["--owner=0", "--group=0"]);
+    }
+    run(tar
+        .args(["--numeric-owner", "-czf"])
+        .arg(out.join(&file))
+        .arg("-C")
+        .arg(parent)
+        .arg(name))?;
+    Ok(file)
+}
+
+fn checksums(out: &Path, files: &[String]) -> Result<()> {
+    let (program, options): (_, &[&str]) =
+        if cfg!(target_os = "macos") { ("shasum", &["-a", "256"]) } else { ("sha256sum", &[]) };
+    let sums = output(Command::new(program).args(options).args(files).current_dir(out))?;
+    println!("{sums}");
+    write(&out.join("SHA256SUMS"), &(sums + "\n"))
+}
