@@ -19,7 +19,7 @@ pub fn run() -> Result<()> {
     dependencies(&bin)?;
     crate::run(cargo().args(["fmt", "--all", "--check"]))?;
     crate::run(cargo().args(["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"]))?;
-    crate::run(cargo().args(["test", "--quiet", "--package", "xtask"]))?;
+    crate::run(cargo().args(["test", "--quiet", "-p", "xtask", "-p", "gateway-bench"]))?;
     let simulated = ["clippy", "--features", "simulation", "--test", "turmoil"];
     crate::run(cargo().args(simulated).args(["--", "-D", "warnings"]))?;
     crate::run(

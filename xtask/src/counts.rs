@@ -1,6 +1,7 @@
 //! Compares the counts for parts of the hot path and for complete calls with a baseline.
 
 mod calls;
+mod valgrind;
 
 use std::fmt::Write as _;
 use std::process::Command;
@@ -54,11 +55,11 @@ pub fn run(options: &[&str]) -> Result<()> {
     for ((name, count), guarded) in
         output.lines().filter_map(parse_count).map(|row| (row, true)).chain(per_call)
     {
-        writeln!(report, "{name:<50} {count:>10}")?;
+        writeln!(report, "{name:<62} {count:>10}")?;
         let before = baseline.iter().find(|(baseline, _)| *baseline == name);
         let change = before.map(|(_, before)| (count - before) / before.max(1.0) * 100.0);
         let delta = change.map_or("new".to_owned(), |change| format!("{change:+.1} %"));
-        println!("{name:<50} {count:>10} {delta:>8}");
+        println!("{name:<62} {count:>10} {delta:>8}");
         if guarded && change.is_none_or(|change| change > GROWTH_MAX) {
             grown.push(name);
         }

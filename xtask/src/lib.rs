@@ -4,6 +4,7 @@ pub mod cluster;
 pub mod dist;
 pub mod gateway;
 pub mod java;
+pub mod load;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -75,7 +76,7 @@ pub fn output(command: &mut Command) -> Result<String> {
 /// Runs a command in the repository root with inherited output.
 pub fn run(command: &mut Command) -> Result<()> {
     let display = format!("{command:?}");
-    println!("$ {display}");
+    eprintln!("$ {display}");
     let status =
         command.current_dir(root()).status().with_context(|| format!("cannot run {display}"))?;
     if !status.success() {

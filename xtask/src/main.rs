@@ -1,15 +1,14 @@
 //! Development tasks: `cargo xtask <name>`.
 
 mod advisories;
+mod bench;
 mod checks;
 mod counts;
 mod crates;
 mod differential;
-mod figures;
 mod forms;
 mod guides;
 mod interop;
-mod load;
 mod metadata;
 mod package;
 mod page;
@@ -20,7 +19,7 @@ mod storage;
 
 use std::process::ExitCode;
 
-use xtask::{cache, cargo, cluster, gateway, java, ports, root, run, skipped};
+use xtask::{cache, cargo, cluster, gateway, java, load, ports, root, run, skipped};
 
 const USAGE: &str = "\
 cargo xtask <command>
@@ -76,14 +75,11 @@ cargo xtask <command>
                             the acknowledged responses with engine, searches and export; needs Linux
   soak [--minutes 10] [--ports 30000]
                             run mixed load against three brokers, and check memory and errors
-  figures                   measure startup time, memory, throughput and CPU of the release binary;
-                            run it as `cargo run --release --package xtask -- figures`
-  figures --idle            measure only the cost of idle workers
-  figures --kept            measure the cost of persistence in the embedded broker, and its startup
-                            with 100,000 waiting instances
-  figures --calls           measure the gateway's CPU time for each kind of call
-  figures --scaling         measure how CPU time scales with calls in flight, connections,
-                            partitions and payload size
+  bench [SECTION...] [--write] [--turns N] [--smoke]
+                            measure the release binary and print the tables of
+                            docs/development/benchmarks.md, which lists the sections; --write also
+                            updates that page; needs Linux and nginx
+  bench --compare BINARY    compare the CPU time per call of another binary with this one
   pgo                       build with profile-guided optimization; needs llvm-profdata
   counts [--guard | --keep] compare instruction counts of codecs and calls with benches/counts.txt;
                             --guard fails on growth above 5%, --keep saves them; needs valgrind";
@@ -116,10 +112,7 @@ fn main() -> ExitCode {
             .args(["run", "--quiet", "--package", "beegate-faults", "--"])
             .args(&arguments)),
         ["storage", seeds @ ..] => storage::run_faults(seeds),
-        ["figures"] => figures::run(None),
-        ["figures", part @ ("--idle" | "--kept" | "--calls" | "--scaling")] => {
-            figures::run(Some(part))
-        }
+        ["bench", arguments @ ..] => bench::run(arguments),
         ["pgo"] => pgo::build(),
         ["counts", options @ ..] => counts::run(options),
         _ => {

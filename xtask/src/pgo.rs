@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result};
 
 use crate::gateway::target_folder;
-use crate::load::{Call, Rig};
+use crate::load::{Call, Load, Rig, Security, Setup};
 use crate::{cargo, run};
 
 /// Builds, trains and builds again.
@@ -34,16 +34,22 @@ fn build_with(step: &str, profile: &Path, folder: &Path) -> Result<PathBuf> {
     Ok(folder.join(host).join("dist/beegate"))
 }
 
-/// Runs each kind of call, sequentially and under load.
+/// Runs each kind of call, sequentially and under load, and creations also with TLS and a token.
 fn train(binary: &Path) -> Result<()> {
-    let rig = Rig::start(binary, 3, 1024, &["limits.max_queue_time=0s"])?;
-    for call in Call::ALL {
-        let calls = if call == Call::Activate { 500 } else { 5_000 };
-        for (clients, connections) in [(1, 1), (32, 4)] {
-            rig.run(&mut rig.clients(call, clients, connections)?, calls / clients)?;
+    let security = Security::new()?;
+    for (kinds, security) in [(&Call::TYPICAL[..], None), (&Call::SECURED[..], Some(&security))] {
+        let settings = &["limits.max_queue_time=0s"];
+        let rig = Rig::start(binary, Setup { security, settings, ..Setup::default() })?;
+        for &call in kinds {
+            let calls = if call == Call::Activate { 500 } else { 5_000 };
+            for (in_flight, connections) in [(1, 1), (32, 4)] {
+                let load = Load { in_flight, connections, ..Load::sequential(call) };
+                rig.clients(load)?.run(calls / in_flight)?;
+            }
         }
+        rig.stop()?;
     }
-    rig.stop()
+    Ok(())
 }
 
 /// Finds `llvm-profdata` in rustup's `llvm-tools` component or on the `PATH`.

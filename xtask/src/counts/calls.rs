@@ -2,32 +2,45 @@
 
 use anyhow::{Context as _, Result};
 
+use super::valgrind::{monitor_command, under_valgrind};
 use crate::cache;
-use crate::load::valgrind::{monitor_command, under_valgrind};
-use crate::load::{Call, Rig};
+use crate::load::{Call, Load, Rig, Security, Setup};
 
 /// Number of sequential calls in a window. The lowest count of several windows is used, because
 /// some include timers and gossip.
 const CALLS: usize = 15;
 const WINDOWS: usize = 12;
 /// Settings that prevent valgrind's slowdown from changing behavior.
-const SETTINGS: &[&str] =
-    &["threads.data=1", "limits.max_queue_time=0s", "cluster.membership.probe_timeout=30s"];
+const SETTINGS: &[&str] = &[
+    "threads.data=1",
+    "limits.max_queue_time=0s",
+    "cluster.membership.probe_timeout=30s",
+    "authentication.timeout=60s",
+];
 /// The counted events, in the order of [`read_profile`].
 const COUNTED: [&str; 5] =
     ["instructions", "atomic operations", "system calls", "allocations", "wake-ups by threads"];
 
 /// Returns the name and value of each count for each kind of call.
 pub fn count() -> Result<Vec<(String, f64)>> {
+    let mut counts = count_calls(&Call::TYPICAL, None)?;
+    counts.extend(count_calls(&Call::SECURED, Some(&Security::new()?))?);
+    Ok(counts)
+}
+
+fn count_calls(calls: &[Call], security: Option<&Security>) -> Result<Vec<(String, f64)>> {
     let folder = cache()?.join("counts");
     let options = "--tool=callgrind --collect-bus=yes --collect-systime=yes --compress-strings=no --callgrind-out-file";
-    let rig = Rig::start(&under_valgrind(&folder, options)?, 3, 1024, SETTINGS)?;
+    let setup = Setup { security, settings: SETTINGS, ..Setup::default() };
+    let rig = Rig::start(&under_valgrind(&folder, options)?, setup)?;
+    let suffix = if security.is_some() { ", TLS and token" } else { "" };
     let (mut counts, mut dumps) = (Vec::new(), 0);
-    for call in Call::ALL {
-        let (mut client, mut lowest) = (rig.clients(call, 1, 1)?, [f64::MAX; COUNTED.len()]);
+    for &call in calls {
+        let mut client = rig.clients(Load::sequential(call))?;
+        let mut lowest = [f64::MAX; COUNTED.len()];
         for _ in 0..WINDOWS {
             monitor_command(&rig, "zero")?;
-            rig.run(&mut client, CALLS)?;
+            client.run(CALLS)?;
             monitor_command(&rig, "dump")?;
             dumps += 1;
             let profile = std::fs::read_to_string(folder.join(format!("out.{dumps}")))?;
@@ -35,8 +48,8 @@ pub fn count() -> Result<Vec<(String, f64)>> {
                 *lowest = lowest.min((all / CALLS as f64).round());
             }
         }
-        counts
-            .extend(COUNTED.map(|what| format!("{}: {what}", call.name())).into_iter().zip(lowest));
+        let names = COUNTED.map(|what| format!("{}{suffix}: {what}", call.name()));
+        counts.extend(names.into_iter().zip(lowest));
     }
     Ok(counts)
 }
@@ -57,16 +70,16 @@ pub fn copies() -> Result<Vec<(String, f64)>> {
     let folder = cache()?.join("counts");
     let binary =
         under_valgrind(&folder, "--tool=dhat --mode=copy --num-callers=2 --dhat-out-file")?;
-    let copied = |call, size| -> Result<f64> {
-        let rig = Rig::start(&binary, 3, size, SETTINGS)?;
-        rig.run(&mut rig.clients(call, 1, 1)?, TIMES)?;
+    let copied = |call, variables| -> Result<f64> {
+        let rig = Rig::start(&binary, Setup { variables, settings: SETTINGS, ..Setup::default() })?;
+        rig.clients(Load { variables, ..Load::sequential(call) })?.run(TIMES)?;
         rig.stop()?;
         let report: serde_json::Value =
             serde_json::from_slice(&std::fs::read(folder.join("out"))?)?;
         let call_sites = report["pps"].as_array().context("no call sites")?;
         Ok(call_sites.iter().filter_map(|site| site["tb"].as_f64()).sum())
     };
-    let with_variables = Call::ALL.into_iter().filter(|call| call.documents() > 0);
+    let with_variables = Call::TYPICAL.into_iter().filter(|call| call.documents() > 0);
     with_variables
         .map(|call| {
             let more = copied(call, SIZES[1])? - copied(call, SIZES[0])?;

@@ -1,230 +1,162 @@
-//! Clients that repeat one kind of call. Any unsuccessful response is an error.
+//! A client that repeats one request. Any unsuccessful response is an error.
 //!
 //! gRPC calls use h2 directly and send headers and message in one write, so that the gateway always
 //! does the same work.
 
 use anyhow::{Context as _, Result, bail, ensure};
-use beegate_proto::gateway as pb;
 use bytes::Bytes;
-use h2::client::SendRequest;
-use prost::Message;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use harness::TEST_TIMEOUT;
+use http::HeaderValue;
+use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, TE};
+use http_body_util::{BodyExt as _, Full};
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use super::stub::{BATCH, KEY, Stub};
-use crate::gateway::Gateway;
-
-/// The calls that dominate a gateway's load.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Call {
-    Topology,
-    Create,
-    Complete,
-    Activate,
-    RestCreate,
-    Push,
-}
-
-impl Call {
-    pub const ALL: [Self; 6] = [
-        Self::Topology,
-        Self::Create,
-        Self::Complete,
-        Self::Activate,
-        Self::RestCreate,
-        Self::Push,
-    ];
-
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Topology => "Topology",
-            Self::Create => "CreateProcessInstance",
-            Self::Complete => "CompleteJob",
-            Self::Activate => "ActivateJobs, 32 jobs",
-            Self::RestCreate => "POST /v2/process-instances",
-            Self::Push => "a pushed job",
-        }
-    }
-
-    /// The number of variable documents that the call carries.
-    pub fn documents(self) -> usize {
-        match self {
-            Self::Topology => 0,
-            Self::Activate => BATCH,
-            _ => 1,
-        }
-    }
-}
+use super::request::{Call, JOB_TYPE, Load, Request};
+use super::security::Credentials;
+use super::stub::Stub;
 
 /// The HTTP/2 receive window.
 const WINDOW: u32 = 16 << 20;
 
-/// A client with at most one call in flight.
-pub enum Client {
-    Grpc(SendRequest<Bytes>, Request),
-    Rest(TcpStream, Request),
-    /// The broker initiates the call, and the streams of this job type receive the jobs.
-    Push(Stub, String),
+/// A server on loopback: a gateway, or something to compare it with.
+pub struct Target {
+    /// The gRPC port.
+    pub grpc: u16,
+    /// The REST port.
+    pub rest: u16,
+    /// The processes whose CPU time counts.
+    pub pids: Vec<u32>,
+    /// Present if clients use TLS and send a token.
+    pub credentials: Option<Credentials>,
+    /// The broker that pushes jobs.
+    pub stub: Option<Stub>,
 }
 
-#[derive(Clone)]
-pub struct Request {
-    rpc: &'static str,
-    bytes: Bytes,
-    /// The minimum response size in bytes.
-    min_bytes: usize,
+/// A client with at most one call in flight.
+pub struct Client {
+    connection: Connection,
+    request: Request,
+    authorization: Option<HeaderValue>,
 }
+
+enum Connection {
+    Grpc(h2::client::SendRequest<Bytes>),
+    Rest(http1::SendRequest<Full<Bytes>>),
+    /// The broker initiates the call, and a job stream receives the job.
+    Push(Stub),
+}
+
+trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
 
 impl Client {
-    /// Connects clients. Each REST client has a separate connection.
-    pub(super) async fn connect(
-        gateway: &Gateway,
-        stub: &Stub,
-        call: Call,
-        count: usize,
-        connections: usize,
-    ) -> Result<Vec<Self>> {
-        let mut senders = Vec::new();
-        for _ in 0..connections {
-            let job_type = "charge-0".to_owned();
-            let request = Request::new(call, &job_type, stub.variables.to_string());
-            let mut http = h2::client::Builder::new();
-            http.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
-            let (sender, connection) = http.handshake(dial(gateway.grpc).await?).await?;
-            // If one of these tasks fails, the calls fail too.
+    /// Opens a new connection. If its task fails, the calls fail too.
+    pub async fn connect(target: &Target, load: Load, request: Request) -> Result<Self> {
+        let authorization = target.credentials.as_ref().map(|c| c.authorization.clone());
+        if load.call.is_rest() {
+            let socket = TokioIo::new(dial(target, target.rest, b"http/1.1").await?);
+            let (sender, connection) = http1::handshake(socket).await?;
             tokio::spawn(connection);
-            if call == Call::Push {
-                tokio::spawn(rpc(sender.clone(), request.clone()));
-            }
-            senders.push((sender, request, stub.with_new_connection(), job_type));
+            return Ok(Self { connection: Connection::Rest(sender), request, authorization });
         }
-        let mut clients = Vec::new();
-        for (sender, request, stub, job_type) in senders.into_iter().cycle().take(count) {
-            clients.push(match call {
-                Call::RestCreate => Self::Rest(dial(gateway.rest).await?, request),
-                Call::Push => Self::Push(stub, job_type),
-                _ => Self::Grpc(sender, request),
-            });
+        let mut http = h2::client::Builder::new();
+        http.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
+        let (sender, connection) = http.handshake(dial(target, target.grpc, b"h2").await?).await?;
+        tokio::spawn(connection);
+        let client = Self { connection: Connection::Grpc(sender), request, authorization };
+        if load.call != Call::Push {
+            return Ok(client);
         }
-        Ok(clients)
+        let mut stream = client.share()?;
+        tokio::spawn(async move { stream.exchange().await });
+        let stub = target.stub.as_ref().context("only a gateway receives pushed jobs")?;
+        Ok(Self { connection: Connection::Push(stub.with_new_connection()), ..client })
     }
 
-    pub(super) async fn call(&mut self) -> Result<()> {
-        match self {
-            Self::Grpc(sender, request) => rpc(sender.clone(), request.clone()).await,
-            Self::Rest(stream, request) => post(stream, request).await,
-            Self::Push(stub, job_type) => stub.push(job_type).await,
-        }
-    }
-}
-
-impl Request {
-    fn new(call: Call, job_type: &str, variables: String) -> Self {
-        let (r#type, worker, timeout) = (job_type.to_owned(), "worker".to_owned(), 60_000);
-        match call {
-            Call::Topology => Self::grpc("Topology", &pb::TopologyRequest {}),
-            Call::Create => {
-                let bpmn_process_id = "order".to_owned();
-                let create = pb::CreateProcessInstanceRequest {
-                    bpmn_process_id,
-                    version: -1,
-                    variables,
-                    ..Default::default()
-                };
-                Self::grpc("CreateProcessInstance", &create)
-            }
-            Call::Complete => {
-                let complete =
-                    pb::CompleteJobRequest { job_key: KEY.0, variables, ..Default::default() };
-                Self::grpc("CompleteJob", &complete)
-            }
-            Call::Activate => {
-                let poll = pb::ActivateJobsRequest {
-                    r#type,
-                    worker,
-                    timeout,
-                    max_jobs_to_activate: BATCH as i32,
-                    ..Default::default()
-                };
-                Self { min_bytes: BATCH * variables.len(), ..Self::grpc("ActivateJobs", &poll) }
-            }
-            Call::Push => {
-                let stream = pb::StreamActivatedJobsRequest {
-                    r#type,
-                    worker,
-                    timeout,
-                    ..Default::default()
-                };
-                Self::grpc("StreamActivatedJobs", &stream)
-            }
-            Call::RestCreate => {
-                let body = format!(r#"{{"processDefinitionId":"order","variables":{variables}}}"#);
-                let text = format!(
-                    "POST /v2/process-instances HTTP/1.1\r\nHost: localhost\r\n\
-                     Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",
-                    body.len()
-                );
-                Self { rpc: "", bytes: text.into(), min_bytes: 0 }
-            }
-        }
+    /// Returns another client on the same connection.
+    pub fn share(&self) -> Result<Self> {
+        let connection = match &self.connection {
+            Connection::Grpc(sender) => Connection::Grpc(sender.clone()),
+            Connection::Push(stub) => Connection::Push(stub.clone()),
+            Connection::Rest(_) => bail!("HTTP/1.1 has one call per connection"),
+        };
+        let (request, authorization) = (self.request.clone(), self.authorization.clone());
+        Ok(Self { connection, request, authorization })
     }
 
-    fn grpc(rpc: &'static str, message: &impl Message) -> Self {
-        let length = (message.encoded_len() as u32).to_be_bytes();
-        Self {
-            rpc,
-            bytes: [&[0], &length[..], &message.encode_to_vec()].concat().into(),
-            min_bytes: 1,
+    /// Makes one call and checks its response.
+    pub async fn call(&mut self) -> Result<()> {
+        tokio::time::timeout(TEST_TIMEOUT, self.exchange()).await.context("no response")?
+    }
+
+    async fn exchange(&mut self) -> Result<()> {
+        let Request { uri, body, min_bytes } = &self.request;
+        let mut head = http::Request::post(uri);
+        if let Some(authorization) = &self.authorization {
+            head = head.header(AUTHORIZATION, authorization);
         }
+        let received = match &mut self.connection {
+            Connection::Grpc(sender) => rpc(sender.clone(), head, body.clone()).await?,
+            Connection::Rest(sender) => post(sender, head, body.clone()).await?,
+            Connection::Push(stub) => return stub.push(JOB_TYPE).await,
+        };
+        ensure!(received >= *min_bytes, "{uri} returned {received} bytes, expected {min_bytes}");
+        Ok(())
     }
 }
 
-async fn dial(port: u16) -> Result<TcpStream> {
-    let stream = TcpStream::connect(("127.0.0.1", port)).await?;
-    stream.set_nodelay(true)?;
-    Ok(stream)
+async fn dial(target: &Target, port: u16, protocol: &[u8]) -> Result<Box<dyn Socket>> {
+    let tcp = TcpStream::connect(("127.0.0.1", port)).await?;
+    tcp.set_nodelay(true)?;
+    Ok(match &target.credentials {
+        Some(credentials) => Box::new(credentials.handshake(tcp, protocol).await?),
+        None => Box::new(tcp),
+    })
 }
 
-/// Sends a call with a deadline, as Zeebe's clients do.
-async fn rpc(sender: SendRequest<Bytes>, Request { rpc, bytes, min_bytes }: Request) -> Result<()> {
-    let head = http::Request::post(format!("http://localhost/gateway_protocol.Gateway/{rpc}"))
-        .header("content-type", "application/grpc")
-        .header("te", "trailers")
+/// Sends a call with a deadline, as Zeebe's clients do. Returns the size of the response.
+async fn rpc(
+    sender: h2::client::SendRequest<Bytes>,
+    head: http::request::Builder,
+    message: Bytes,
+) -> Result<usize> {
+    let head = head
+        .header(CONTENT_TYPE, "application/grpc")
+        .header(TE, "trailers")
         .header("grpc-timeout", "10M");
     let (response, mut sending) = sender.ready().await?.send_request(head.body(())?, false)?;
-    sending.send_data(bytes, true)?;
+    // A server that rejects the headers may reset the stream, and its response has the reason.
+    let sent = sending.send_data(message, true);
     let ((head, mut body), mut received) = (response.await?.into_parts(), 0);
-    while let Some(data) = body.data().await.transpose()? {
-        received += data.len();
-        body.flow_control().release_capacity(data.len())?;
-    }
-    let end = body.trailers().await?.unwrap_or(head.headers);
-    let is_ok = end.get("grpc-status").is_some_and(|status| status == "0");
-    ensure!(is_ok && received >= min_bytes, "{rpc} ended after {received} bytes: {end:?}");
-    Ok(())
+    let end = if head.headers.contains_key("grpc-status") {
+        head.headers
+    } else {
+        while let Some(data) = body.data().await.transpose()? {
+            received += data.len();
+            body.flow_control().release_capacity(data.len())?;
+        }
+        body.trailers().await?.unwrap_or_default()
+    };
+    let status = end.get("grpc-status").map_or(Ok("missing"), HeaderValue::to_str)?;
+    ensure!(status == "0", "gRPC status {status}: {end:?}");
+    sent?;
+    Ok(received)
 }
 
-async fn post(stream: &mut TcpStream, request: &Request) -> Result<()> {
-    stream.write_all(&request.bytes).await?;
-    let mut response = Vec::with_capacity(1024);
-    while !complete(&response)? {
-        ensure!(stream.read_buf(&mut response).await? > 0, "closed in the middle of a response");
-    }
-    Ok(())
-}
-
-/// Whether the response is complete. An unsuccessful response is an error.
-fn complete(response: &[u8]) -> Result<bool> {
-    let text = std::str::from_utf8(response)?;
-    let Some((head, body)) = text.split_once("\r\n\r\n") else { return Ok(false) };
-    if !head.starts_with("HTTP/1.1 200") {
-        bail!("{text}");
-    }
-    let length: usize = head
-        .lines()
-        .find_map(|line| {
-            line.to_ascii_lowercase().strip_prefix("content-length:")?.trim().parse().ok()
-        })
-        .with_context(|| format!("no length: {head}"))?;
-    Ok(body.len() >= length)
+/// Sends a REST request and returns the size of the response.
+async fn post(
+    sender: &mut http1::SendRequest<Full<Bytes>>,
+    head: http::request::Builder,
+    json: Bytes,
+) -> Result<usize> {
+    let head = head.header(HOST, "localhost").header(CONTENT_TYPE, "application/json");
+    sender.ready().await?;
+    let (head, body) = sender.send_request(head.body(Full::new(json))?).await?.into_parts();
+    let body = body.collect().await?;
+    ensure!(head.status == 200, "HTTP {}: {:?}", head.status, body.to_bytes());
+    Ok(bytes::Buf::remaining(&body.aggregate()))
 }

@@ -1,102 +1,107 @@
-//! Load generation for counts, figures and PGO training.
+//! Load generation for the benchmarks, the instruction counts and PGO training.
 
 mod client;
+mod clients;
+mod json_server;
+mod request;
+mod security;
 mod stub;
-pub mod valgrind;
+pub mod usage;
 
 use std::path::Path;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Result, ensure};
 use tokio::runtime::Runtime;
-use tokio::task::JoinSet;
 
 use crate::cache;
 use crate::gateway::{Backend, Gateway};
-pub use client::{Call, Client};
-use stub::Stub;
+pub use client::Target;
+pub use clients::Clients;
+pub use json_server::JsonServer;
+pub use request::{Call, Load, search_result};
+pub use security::{Credentials, Security};
+pub use stub::Stub;
 
-/// A gateway between load clients and a stub broker. The clients and the broker share one thread.
+/// How to start a [`Rig`].
+#[derive(Clone, Copy)]
+pub struct Setup<'a> {
+    /// The number of partitions.
+    pub partitions: u16,
+    /// The size of each job's variables, in bytes.
+    pub variables: usize,
+    /// Makes the gateway require TLS and a token.
+    pub security: Option<&'a Security>,
+    /// Additional `--set` settings.
+    pub settings: &'a [&'a str],
+}
+
+impl Default for Setup<'_> {
+    fn default() -> Self {
+        Self { partitions: 3, variables: 1024, security: None, settings: &[] }
+    }
+}
+
+/// A gateway in front of a stub broker, which runs on a thread of this process.
 pub struct Rig {
+    /// The gateway's process.
     pub gateway: Gateway,
-    stub: Stub,
-    runtime: Runtime,
+    /// The broker.
+    pub stub: Stub,
+    credentials: Option<Credentials>,
+    _broker_thread: Runtime,
 }
 
 impl Rig {
-    /// Starts the broker and the gateway. Commands and jobs carry `variables` bytes of variables.
-    pub fn start(
-        binary: &Path,
-        partitions: u16,
-        variables: usize,
-        settings: &[&str],
-    ) -> Result<Self> {
-        let runtime =
-            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-        let stub = runtime.block_on(Stub::start(partitions, order(variables)))?;
+    /// Starts the broker and the gateway.
+    pub fn start(binary: &Path, setup: Setup) -> Result<Self> {
+        let runtime = clients::thread()?;
+        let variables = request::order(setup.variables);
+        let stub = runtime.block_on(Stub::start(setup.partitions, &variables))?;
         let logs = cache()?.join("load");
         std::fs::create_dir_all(&logs)?;
         let (contact, log) =
             ([stub.address.to_string()], logs.join(format!("{}.log", stub.address.port)));
-        let gateway = Gateway::start(binary, Backend::Cluster(&contact), settings, log)?;
-        Ok(Self { gateway, stub, runtime })
+        let secure = setup.security.map(Security::settings).unwrap_or_default();
+        let settings: Vec<_> =
+            secure.iter().map(String::as_str).chain(setup.settings.iter().copied()).collect();
+        let gateway = Gateway::start(binary, Backend::Cluster(&contact), &settings, log)?;
+        let credentials = setup.security.map(|security| security.credentials.clone());
+        let rig = Self { gateway, stub, credentials, _broker_thread: runtime };
+        if let Some(credentials) = &rig.credentials {
+            rig.check_that_tokens_are_verified(credentials)?;
+        }
+        Ok(rig)
     }
 
-    /// Connects `count` clients, spread over `connections` connections.
-    pub fn clients(&self, call: Call, count: usize, connections: usize) -> Result<Vec<Client>> {
-        let Self { gateway, stub, runtime } = self;
-        runtime.block_on(Client::connect(gateway, stub, call, count, connections))
+    /// Guards against measuring a gateway that ignores the token.
+    fn check_that_tokens_are_verified(&self, valid: &Credentials) -> Result<()> {
+        let target = Target { credentials: Some(valid.with_wrong_signature()?), ..self.target() };
+        for (call, rejection) in [(Call::Create, "gRPC status 16"), (Call::RestCreate, "HTTP 401")]
+        {
+            let result = Clients::connect(&target, Load::sequential(call))?.run(1);
+            let rejected = result.as_ref().is_err_and(|e| e.to_string().contains(rejection));
+            ensure!(rejected, "expected {rejection} for an invalid token, got {result:?}");
+        }
+        Ok(())
     }
 
-    /// Makes `calls` sequential calls with each client.
-    pub fn run(&self, clients: &mut Vec<Client>, calls: usize) -> Result<()> {
-        self.runtime.block_on(async {
-            let run = |mut client: Client| async move {
-                for _ in 0..calls {
-                    client.call().await?;
-                }
-                anyhow::Ok(client)
-            };
-            let running: JoinSet<_> = clients.drain(..).map(run).collect();
-            *clients = running.join_all().await.into_iter().collect::<Result<_>>()?;
-            Ok(())
-        })
+    fn target(&self) -> Target {
+        Target {
+            grpc: self.gateway.grpc,
+            rest: self.gateway.rest,
+            pids: vec![self.gateway.pid()],
+            credentials: self.credentials.clone(),
+            stub: Some(self.stub.clone()),
+        }
     }
 
-    /// Like [`Rig::run`], and returns the gateway's CPU time per call in µs.
-    pub fn cost(&self, clients: &mut Vec<Client>, calls: usize) -> Result<f64> {
-        let before = self.cpu_nanos()?;
-        self.run(clients, calls)?;
-        let used = self.cpu_nanos()?.saturating_sub(before);
-        Ok(used as f64 / 1e3 / (calls * clients.len()) as f64)
+    /// Connects clients to the gateway.
+    pub fn clients(&self, load: Load) -> Result<Clients> {
+        Clients::connect(&self.target(), load)
     }
 
-    /// The CPU time of all threads from the scheduler's statistics, which are more precise than
-    /// ticks.
-    fn cpu_nanos(&self) -> Result<u64> {
-        let threads = std::fs::read_dir(format!("/proc/{}/task", self.gateway.pid()))?;
-        threads
-            .map(|thread| {
-                let stat = std::fs::read_to_string(thread?.path().join("schedstat"))?;
-                Ok(stat.split(' ').next().context("schedstat is empty")?.parse::<u64>()?)
-            })
-            .sum()
-    }
-
+    /// Stops the gateway gracefully, and checks that it never panicked.
     pub fn stop(self) -> Result<()> {
         self.gateway.stop().map(drop)
-    }
-}
-
-/// Variables of about this size that resemble an order.
-fn order(bytes: usize) -> String {
-    let item = |n: usize| {
-        serde_json::json!({
-            "sku": format!("ART-{n:05}"), "quantity": n % 9 + 1, "price": 12.25 + (n % 80) as f64,
-            "gift": n.is_multiple_of(2), "note": "leave it at the back door",
-        })
-    };
-    match bytes / 94 {
-        0 => "{}".to_owned(),
-        items => serde_json::json!({"items": (0..items).map(item).collect::<Vec<_>>()}).to_string(),
     }
 }

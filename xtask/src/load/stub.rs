@@ -1,7 +1,7 @@
 //! A stub broker without an engine.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::Result;
@@ -32,15 +32,15 @@ use tokio_util::sync::CancellationToken;
 /// Number of jobs in the response to a poll.
 pub const BATCH: usize = 32;
 /// The key of every created entity.
-pub const KEY: Key = Key((1 << 51) + 1);
+const KEY: Key = Key((1 << 51) + 1);
 
 /// Leads all partitions, responds to each command immediately and always has jobs. It stops with
 /// its runtime.
 #[derive(Clone)]
 pub struct Stub {
+    /// Its address for gossip and commands.
     pub address: Address,
-    /// The variables of its jobs, as JSON.
-    pub variables: Arc<str>,
+    stall: Stall,
     messenger: Messenger,
     streams: watch::Receiver<Streams>,
 }
@@ -48,8 +48,21 @@ pub struct Stub {
 /// For each job type, the gateway with the newest stream and a push for that stream.
 type Streams = HashMap<Bytes, (Address, Bytes)>;
 
+/// The responses that the last partition holds back, while it stalls.
+#[derive(Clone, Default)]
+struct Stall(Arc<Mutex<Option<Held>>>);
+
+type Held = Vec<(Responder, Result<Bytes, DecodeError>)>;
+
+impl Stall {
+    fn held(&self) -> MutexGuard<'_, Option<Held>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 impl Stub {
-    pub async fn start(partitions: u16, variables: String) -> Result<Self> {
+    /// Starts a broker whose jobs have these variables.
+    pub(super) async fn start(partitions: u16, variables: &str) -> Result<Self> {
         let (listener, udp) = net::bind("127.0.0.1", 0).await?;
         let address = Address::new("127.0.0.1", listener.local_addr()?.port());
         let options =
@@ -57,7 +70,8 @@ impl Stub {
         let endpoint = Endpoint::new("zeebe-cluster", address.clone(), options);
         let messenger = Messenger::new(endpoint.clone(), Default::default());
         let (candidate, (added, streams)) = (Candidate::new(), watch::channel(Streams::new()));
-        let mut handlers = handlers(partitions, job(&variables)?, added);
+        let stall = Stall::default();
+        let mut handlers = handlers(partitions, job(variables)?, added, stall.clone());
         candidate.register(&mut handlers);
         tokio::spawn(listener.serve(
             endpoint,
@@ -80,17 +94,33 @@ impl Stub {
             while seen.recv().await.is_some() {}
             drop(membership);
         });
-        Ok(Self { address, variables: variables.into(), messenger, streams })
+        Ok(Self { address, stall, messenger, streams })
+    }
+
+    /// Makes the last partition stop responding while the broker stays alive, like a leader that
+    /// has lost its quorum.
+    pub fn stall(&self) {
+        self.stall.held().get_or_insert_default();
+    }
+
+    /// Ends the stall, responds to the commands that it delayed, and returns their number.
+    pub fn resume(&self) -> usize {
+        let held = self.stall.held().take().unwrap_or_default();
+        let count = held.len();
+        for (responder, response) in held {
+            reply(responder, response);
+        }
+        count
     }
 
     /// Returns a copy that pushes over a separate connection, as another broker would.
-    pub fn with_new_connection(&self) -> Self {
+    pub(super) fn with_new_connection(&self) -> Self {
         let messenger = Messenger::new(self.messenger.endpoint().clone(), Default::default());
         Self { messenger, ..self.clone() }
     }
 
     /// Pushes a job as soon as its type has a stream, and waits until it is accepted.
-    pub async fn push(&mut self, job_type: &str) -> Result<()> {
+    pub(super) async fn push(&mut self, job_type: &str) -> Result<()> {
         let known = self.streams.wait_for(|streams| streams.contains_key(job_type.as_bytes()));
         let (gateway, push) =
             tokio::time::timeout(TEST_TIMEOUT, known).await??[job_type.as_bytes()].clone();
@@ -103,18 +133,31 @@ impl Stub {
     }
 }
 
-fn handlers(partitions: u16, job: JobRecord, added: watch::Sender<Streams>) -> Handlers {
+fn handlers(
+    partitions: u16,
+    job: JobRecord,
+    added: watch::Sender<Streams>,
+    stall: Stall,
+) -> Handlers {
     let mut handlers = Handlers::new();
     let (job_keys, jobs) = (vec![KEY.0; BATCH], vec![job.clone(); BATCH]);
     // Otherwise a gateway that combines several polls would consider the partition empty.
     let batch = JobBatchRecord { job_keys, jobs, truncated: true, ..Default::default() }.to_bytes();
-    for partition in 1..=partitions {
+    for partition in 1..partitions {
         let batch = batch.clone();
         handlers.on(
             &format!("command-api-{partition}"),
             replying(move |message| event(&message.payload, &batch)),
         );
     }
+    let last = move |message: net::Message, responder: Responder| {
+        let response = event(&message.payload, &batch);
+        match stall.held().as_mut() {
+            Some(held) => held.push((responder, response)),
+            None => reply(responder, response),
+        }
+    };
+    handlers.on(&format!("command-api-{partitions}"), last);
     let payload = JobPush { key: KEY.0, record: job }.to_bytes();
     let add = move |message: net::Message| {
         let AddStreamRequest { id, stream_type, .. } = AddStreamRequest::decode(&message.payload)?;
@@ -131,7 +174,11 @@ fn handlers(partitions: u16, job: JobRecord, added: watch::Sender<Streams>) -> H
 fn replying(
     handler: impl Fn(net::Message) -> Result<Bytes, DecodeError> + Send + Sync + 'static,
 ) -> impl net::Handler {
-    move |message, responder: Responder| match handler(message) {
+    move |message, responder| reply(responder, handler(message))
+}
+
+fn reply(responder: Responder, response: Result<Bytes, DecodeError>) {
+    match response {
         Ok(payload) => responder.reply(payload),
         Err(error) => responder.error(error.to_string()),
     }

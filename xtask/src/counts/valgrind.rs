@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 
-use super::Rig;
+use crate::load::Rig;
 use crate::{gateway, root};
 
 /// Writes a script that runs the binary under valgrind with the shipped configuration. The last of

@@ -1,0 +1,120 @@
+//! Starts the servers that beegate is compared with: the bare hop and nginx.
+
+use std::net::TcpStream;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use tempfile::TempDir;
+use xtask::load::{Clients, Credentials, Load, Security, Stub, Target, usage};
+
+use crate::hop;
+
+const START_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// A running server with one port. It stops when it is dropped.
+pub struct Reference {
+    pub port: u16,
+    child: Child,
+    credentials: Option<Credentials>,
+    _folder: Option<TempDir>,
+}
+
+impl Reference {
+    /// The bare hop in front of a broker. With `security` it uses TLS, but ignores the token.
+    pub fn hop(broker: Option<&Stub>, security: Option<&Security>) -> Result<Self> {
+        let port = xtask::ports::free(1)?[0];
+        let files = security.map(|security| (security.certificate.clone(), security.key.clone()));
+        let options: hop::Options = (port, broker.map(|stub| stub.address.port), files);
+        let mut command = Command::new(std::env::current_exe()?);
+        command.arg("--hop").arg(serde_json::to_string(&options)?);
+        Self::start(&mut command, port, security, None)
+    }
+
+    /// nginx, which ends TLS and proxies gRPC to this port.
+    pub fn nginx_for_grpc(upstream: u16, security: &Security) -> Result<Self> {
+        let Security { certificate, key, .. } = security;
+        let server = format!(
+            "ssl_protocols TLSv1.3; ssl_certificate {certificate:?}; ssl_certificate_key {key:?};
+             location / {{ grpc_pass grpc://origin; }}"
+        );
+        Self::nginx(upstream, "ssl http2", &server, Some(security))
+    }
+
+    /// nginx, which proxies HTTP/1.1 to this port.
+    pub fn nginx_for_rest(upstream: u16) -> Result<Self> {
+        let server = r#"location / {
+            proxy_pass http://origin; proxy_http_version 1.1; proxy_set_header Connection "";
+        }"#;
+        Self::nginx(upstream, "", server, None)
+    }
+
+    /// Like beegate, nginx uses every core, keeps its connections open, and logs no requests.
+    fn nginx(upstream: u16, listen: &str, server: &str, tls: Option<&Security>) -> Result<Self> {
+        let (folder, port) = (TempDir::new()?, xtask::ports::free(1)?[0]);
+        let workers = std::thread::available_parallelism()?.get();
+        let config = format!(
+            "daemon off; pid nginx.pid; error_log stderr error; worker_processes {workers};
+             events {{ worker_connections 1000; }}
+             http {{
+                 access_log off; keepalive_requests 1000000000;
+                 client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi;
+                 uwsgi_temp_path uwsgi; scgi_temp_path scgi;
+                 upstream origin {{
+                     server 127.0.0.1:{upstream}; keepalive 256; keepalive_requests 1000000000;
+                 }}
+                 server {{ listen 127.0.0.1:{port} {listen}; {server} }}
+             }}"
+        );
+        std::fs::write(folder.path().join("nginx.conf"), config)?;
+        let mut command = Command::new(nginx_program()?);
+        command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(folder.path());
+        let nginx = Self::start(&mut command, port, tls, Some(folder))?;
+        let started = || Ok(usage::children(nginx.child.id())?.len() == workers);
+        xtask::until("nginx starts its workers", START_TIMEOUT, started)?;
+        Ok(nginx)
+    }
+
+    fn start(
+        command: &mut Command,
+        port: u16,
+        security: Option<&Security>,
+        folder: Option<TempDir>,
+    ) -> Result<Self> {
+        let child = command.spawn().with_context(|| format!("cannot start {command:?}"))?;
+        let credentials = security.map(|security| security.credentials.clone());
+        let mut server = Self { port, child, credentials, _folder: folder };
+        xtask::until("the server listens", START_TIMEOUT, || {
+            ensure!(server.child.try_wait()?.is_none(), "{command:?} exited");
+            Ok(TcpStream::connect(("127.0.0.1", port)).is_ok())
+        })?;
+        Ok(server)
+    }
+
+    /// Connects clients. The CPU time of the server's child processes counts, too.
+    pub fn clients(&self, load: Load) -> Result<Clients> {
+        let mut pids = usage::children(self.child.id())?;
+        pids.push(self.child.id());
+        let (port, credentials) = (self.port, self.credentials.clone());
+        Clients::connect(&Target { grpc: port, rest: port, pids, credentials, stub: None }, load)
+    }
+}
+
+impl Drop for Reference {
+    fn drop(&mut self) {
+        // SIGKILL would leave nginx's workers behind. Errors mean that it has already exited.
+        if let Ok(None) = self.child.try_wait() {
+            Command::new("kill").args(["-TERM", &self.child.id().to_string()]).status().ok();
+            self.child.wait().ok();
+        }
+    }
+}
+
+/// Finds nginx. Debian installs it outside an ordinary user's `PATH`.
+pub fn nginx_program() -> Result<PathBuf> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let folders = std::env::split_paths(&path).chain([Path::new("/usr/sbin").to_owned()]);
+    let found = folders.map(|folder| folder.join("nginx")).find(|file| file.exists());
+    found.context("nginx is not installed")
+}

@@ -1,0 +1,68 @@
+//! The gateway's CPU time per call: with and without TLS and a token, and beside the references.
+
+use anyhow::Result;
+use xtask::load::{Call, JsonServer, Load, Rig, Security, Setup, search_result};
+
+use super::goal::row;
+use crate::references::Reference;
+use crate::run::Run;
+
+/// Calls with TLS and a token, beside the same calls without them and beside nginx.
+pub fn tls(run: &Run) -> Result<Vec<String>> {
+    let security = Security::new()?;
+    let plain = Rig::start(&run.binary, Setup::default())?;
+    let secured = Rig::start(&run.binary, Setup { security: Some(&security), ..Setup::default() })?;
+    let upstream = Reference::hop(None, None)?;
+    let nginx = Reference::nginx_for_grpc(upstream.port, &security)?;
+
+    let load = Load::full(Call::Create);
+    let sides = [plain.clients(load)?, secured.clients(load)?, nginx.clients(load)?];
+    let [without, with, proxy] = run.costs(sides, None)?;
+    let mut rows = vec![
+        row("gRPC creation with TLS and token, to plain", &with, &without, 1.4),
+        row("the same, to nginx that only ends TLS and proxies", &with, &proxy, 0.3),
+    ];
+    for (call, name, goal) in [
+        (Call::RestCreate, "REST creation with TLS and token, to plain", 1.25),
+        (Call::RestActivate, "REST activation of 32 jobs with TLS and token, to plain", 1.15),
+    ] {
+        let load = Load::full(call);
+        let [without, with] = run.costs([plain.clients(load)?, secured.clients(load)?], None)?;
+        rows.push(row(name, &with, &without, goal));
+    }
+    plain.stop()?;
+    secured.stop()?;
+    Ok(rows)
+}
+
+/// Plain gRPC calls beside the bare hop, in front of the same broker.
+pub fn hop(run: &Run) -> Result<Vec<String>> {
+    let rig = Rig::start(&run.binary, Setup::default())?;
+    let hop = Reference::hop(Some(&rig.stub), None)?;
+    let creation = Load::full(Call::Create);
+    let completion = Load { variables: 256, ..Load::full(Call::Complete) };
+    let mut rows = Vec::new();
+    for (name, load, rate, goal) in [
+        ("creation under full load", creation, None, 0.35),
+        ("completion under full load", completion, None, 0.5),
+        ("creation at 500 calls a second", creation, Some(500), 1.0),
+        ("completion at 500 calls a second", completion, Some(500), 1.0),
+    ] {
+        let [gateway, bare] = run.costs([rig.clients(load)?, hop.clients(load)?], rate)?;
+        rows.push(row(&format!("{name}, to the bare hop"), &gateway, &bare, goal));
+    }
+    rig.stop()?;
+    Ok(rows)
+}
+
+/// A forwarded search beside nginx, in front of the same REST API.
+pub fn search(run: &Run) -> Result<Vec<String>> {
+    let upstream = JsonServer::start(search_result())?;
+    let reads_from = format!("rest.reads_from=http://127.0.0.1:{}", upstream.port);
+    let rig = Rig::start(&run.binary, Setup { settings: &[&reads_from], ..Setup::default() })?;
+    let nginx = Reference::nginx_for_rest(upstream.port)?;
+    let load = Load::full(Call::Search);
+    let [gateway, proxy] = run.costs([rig.clients(load)?, nginx.clients(load)?], None)?;
+    rig.stop()?;
+    Ok(vec![row("forwarded search, to nginx `proxy_pass`", &gateway, &proxy, 1.0)])
+}

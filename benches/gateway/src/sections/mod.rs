@@ -1,0 +1,49 @@
+//! The tables of the benchmarks page, and the sections that measure their rows.
+
+mod broker;
+mod calls;
+pub mod compare;
+mod goal;
+mod idle;
+mod latency;
+mod scaling;
+
+use anyhow::Result;
+
+use crate::run::Run;
+
+/// A name, and a function that returns lines of Markdown.
+type Section = (&'static str, fn(&Run) -> Result<Vec<String>>);
+
+/// A table. Its name is also that of its marker in the page.
+pub struct Table {
+    pub name: &'static str,
+    pub header: &'static str,
+    pub sections: &'static [Section],
+}
+
+pub const TABLES: [Table; 4] = [
+    Table {
+        name: "goals",
+        header: goal::HEADER,
+        sections: &[
+            ("tls", calls::tls),
+            ("hop", calls::hop),
+            ("search", calls::search),
+            ("instances", broker::instances),
+            ("memory", broker::memory),
+            ("loop", broker::long_loop),
+        ],
+    },
+    Table { name: "latency", header: latency::HEADER, sections: &[("latency", latency::rows)] },
+    Table { name: "idle", header: idle::HEADER, sections: &[("idle", idle::rows)] },
+    Table { name: "scaling", header: scaling::HEADER, sections: &[("scaling", scaling::rows)] },
+];
+
+/// The names of all tables and sections.
+pub fn names() -> Vec<&'static str> {
+    let of = |table: &Table| [table.name].into_iter().chain(table.sections.iter().map(|s| s.0));
+    let mut names: Vec<_> = TABLES.iter().flat_map(of).collect();
+    names.dedup();
+    names
+}

@@ -1,0 +1,29 @@
+//! Builds the gateway and the benchmarks in `benches/gateway`, and runs them.
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::gateway::{self, target_folder};
+use crate::{cargo, root};
+
+/// Passes the arguments on. Only the tables go to standard output.
+pub fn run(arguments: &[&str]) -> Result<()> {
+    // A smoke run reports no real figures, so it uses what the other suites have already built.
+    let smoke = arguments.contains(&"--smoke");
+    let binary = if smoke || std::env::var_os("BEEGATE_BINARY").is_some() {
+        gateway::build()?
+    } else {
+        // Built on its own, so that the benchmarks' dependencies add no features to it.
+        run_cargo(&["build", "--release", "--bin", "beegate"])?;
+        root().join(target_folder()).join("release/beegate")
+    };
+    let binary = binary.to_str().context("the binary's path is not UTF-8")?;
+    let profile = if smoke { "dev" } else { "release" };
+    let bench = ["run", "--profile", profile, "--package", "gateway-bench", "--", binary];
+    run_cargo(&[&bench, arguments].concat())
+}
+
+fn run_cargo(arguments: &[&str]) -> Result<()> {
+    let status = cargo().args(arguments).status().context("cannot run cargo")?;
+    ensure!(status.success(), "`cargo {}` exited with {status}", arguments.join(" "));
+    Ok(())
+}

@@ -1,0 +1,100 @@
+//! A group of clients on one thread, which call as fast as they can or at a fixed rate.
+
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use tokio::runtime::Runtime;
+use tokio::task::JoinSet;
+
+use super::client::{Client, Target};
+use super::request::{Load, Request};
+use super::usage::CpuTimer;
+
+/// A runtime with one thread.
+pub fn thread() -> Result<Runtime> {
+    Ok(tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?)
+}
+
+/// Connected clients. One failed call fails the whole run.
+pub struct Clients {
+    clients: Vec<Client>,
+    pids: Vec<u32>,
+    runtime: Runtime,
+}
+
+impl Clients {
+    /// Opens the connections, and spreads the clients over them.
+    pub fn connect(target: &Target, load: Load) -> Result<Self> {
+        let (runtime, request) = (thread()?, Request::new(load)?);
+        let connections = if load.call.is_rest() { load.in_flight } else { load.connections };
+        let mut clients: Vec<Client> = Vec::new();
+        for index in 0..load.in_flight {
+            clients.push(match index.checked_sub(connections) {
+                None => runtime.block_on(Client::connect(target, load, request.clone()))?,
+                Some(earlier) => clients[earlier].share()?,
+            });
+        }
+        Ok(Self { clients, pids: target.pids.clone(), runtime })
+    }
+
+    /// Makes `calls` sequential calls with each client.
+    pub fn run(&mut self, calls: usize) -> Result<()> {
+        self.run_until(move |made| made >= calls).map(drop)
+    }
+
+    /// Calls as fast as the responses arrive, and returns the number of calls.
+    pub fn run_for(&mut self, duration: Duration) -> Result<usize> {
+        let end = Instant::now() + duration;
+        self.run_until(move |made| made > 0 && Instant::now() >= end)
+    }
+
+    fn run_until(&mut self, done: impl Fn(usize) -> bool + Copy + Send + 'static) -> Result<usize> {
+        let run = |mut client: Client| async move {
+            let mut made = 0;
+            while !done(made) {
+                client.call().await?;
+                made += 1;
+            }
+            anyhow::Ok((client, made))
+        };
+        self.runtime.block_on(async {
+            let running: JoinSet<_> = self.clients.drain(..).map(run).collect();
+            let mut total = 0;
+            for ended in running.join_all().await {
+                let (client, made) = ended?;
+                self.clients.push(client);
+                total += made;
+            }
+            Ok(total)
+        })
+    }
+
+    /// Starts `rate` gRPC calls a second, whether or not earlier ones have ended, and returns their
+    /// latencies in order. Each counts from the call's planned start, so a delay cannot hide itself
+    /// by holding back the calls behind it.
+    pub fn run_at(&self, rate: u32, duration: Duration) -> Result<Vec<Duration>> {
+        let (interval, began) = (Duration::from_secs(1) / rate, Instant::now());
+        let planned = (0..).map(|n| began + interval * n).take_while(|at| *at < began + duration);
+        let mut calls = Vec::new();
+        for (at, client) in planned.zip(self.clients.iter().cycle()) {
+            let mut client = client.share()?;
+            // Tokio's timers would add up to a millisecond.
+            std::thread::sleep(at.saturating_duration_since(Instant::now()));
+            calls.push(self.runtime.spawn(async move {
+                client.call().await?;
+                anyhow::Ok(at.elapsed())
+            }));
+        }
+        calls.into_iter().map(|call| self.runtime.block_on(call)?).collect()
+    }
+
+    /// The server's CPU time per call in µs, under full load or at a fixed rate.
+    pub fn cost(&mut self, rate: Option<u32>, duration: Duration) -> Result<f64> {
+        let cpu = CpuTimer::start(&self.pids)?;
+        let calls = match rate {
+            Some(rate) => self.run_at(rate, duration)?.len(),
+            None => self.run_for(duration)?,
+        };
+        Ok(cpu.elapsed()?.as_secs_f64() * 1e6 / calls as f64)
+    }
+}

@@ -1,0 +1,205 @@
+//! The kinds of calls, and their requests.
+
+use beegate_proto::gateway as pb;
+use bytes::Bytes;
+use prost::Message;
+use serde_json::json;
+
+use super::stub::BATCH;
+
+/// The type of all jobs that clients ask for.
+pub const JOB_TYPE: &str = "charge-0";
+
+/// A kind of call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "`name` describes them")]
+pub enum Call {
+    Topology,
+    Create,
+    Complete,
+    Activate,
+    RestCreate,
+    RestActivate,
+    Search,
+    Push,
+}
+
+impl Call {
+    /// The calls that dominate a gateway's load.
+    pub const TYPICAL: [Self; 6] = [
+        Self::Topology,
+        Self::Create,
+        Self::Complete,
+        Self::Activate,
+        Self::RestCreate,
+        Self::Push,
+    ];
+    /// The calls that are also counted and compared with TLS and a token.
+    pub const SECURED: [Self; 2] = [Self::Create, Self::RestCreate];
+
+    /// Its name in reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Topology => "Topology",
+            Self::Create => "CreateProcessInstance",
+            Self::Complete => "CompleteJob",
+            Self::Activate => "ActivateJobs, 32 jobs",
+            Self::RestCreate => "POST /v2/process-instances",
+            Self::RestActivate => "POST /v2/jobs/activation, 32 jobs",
+            Self::Search => "POST /v2/process-instances/search",
+            Self::Push => "a pushed job",
+        }
+    }
+
+    /// The number of variable documents that the call carries.
+    pub fn documents(self) -> usize {
+        match self {
+            Self::Topology | Self::Search => 0,
+            Self::Activate | Self::RestActivate => BATCH,
+            Self::Create | Self::Complete | Self::RestCreate | Self::Push => 1,
+        }
+    }
+
+    pub(super) fn is_rest(self) -> bool {
+        matches!(self, Self::RestCreate | Self::RestActivate | Self::Search)
+    }
+}
+
+/// What a group of clients sends.
+#[derive(Clone, Copy, Debug)]
+pub struct Load {
+    /// The call that they repeat.
+    pub call: Call,
+    /// The number of clients, each with one call in flight.
+    pub in_flight: usize,
+    /// The number of gRPC connections. Each REST client has a separate connection.
+    pub connections: usize,
+    /// The size of each variable document, in bytes.
+    pub variables: usize,
+    /// The partition of the job that a completion names.
+    pub partition: u16,
+}
+
+impl Load {
+    /// One call at a time, with 1 KB of variables.
+    pub fn sequential(call: Call) -> Self {
+        Self { call, in_flight: 1, connections: 1, variables: 1024, partition: 1 }
+    }
+
+    /// Enough calls in flight to keep a small machine busy.
+    pub fn full(call: Call) -> Self {
+        let in_flight = match call {
+            Call::Activate => 16,
+            Call::RestCreate | Call::RestActivate | Call::Search => 32,
+            Call::Push => 64,
+            Call::Topology | Call::Create | Call::Complete => 128,
+        };
+        Self { in_flight, connections: 8, ..Self::sequential(call) }
+    }
+}
+
+/// An encoded request.
+#[derive(Clone)]
+pub struct Request {
+    pub uri: http::Uri,
+    pub body: Bytes,
+    /// The minimum size of the response's body, in bytes.
+    pub min_bytes: usize,
+}
+
+impl Request {
+    pub fn new(load: Load) -> anyhow::Result<Self> {
+        let (r#type, worker, timeout) = (JOB_TYPE.to_owned(), "worker".to_owned(), 60_000);
+        let variables = order(load.variables);
+        let batch_bytes = BATCH * variables.len();
+        match load.call {
+            Call::Topology => Self::grpc("Topology", &pb::TopologyRequest {}, 20),
+            Call::Create => {
+                let create = pb::CreateProcessInstanceRequest {
+                    bpmn_process_id: "order".to_owned(),
+                    version: -1,
+                    variables,
+                    ..Default::default()
+                };
+                Self::grpc("CreateProcessInstance", &create, 20)
+            }
+            Call::Complete => {
+                let job_key = (i64::from(load.partition) << 51) + 1;
+                let complete = pb::CompleteJobRequest { job_key, variables, ..Default::default() };
+                Self::grpc("CompleteJob", &complete, 5)
+            }
+            Call::Activate => {
+                let poll = pb::ActivateJobsRequest {
+                    r#type,
+                    worker,
+                    timeout,
+                    max_jobs_to_activate: BATCH as i32,
+                    ..Default::default()
+                };
+                Self::grpc("ActivateJobs", &poll, batch_bytes)
+            }
+            Call::Push => {
+                let stream = pb::StreamActivatedJobsRequest {
+                    r#type,
+                    worker,
+                    timeout,
+                    ..Default::default()
+                };
+                Self::grpc("StreamActivatedJobs", &stream, 0)
+            }
+            Call::RestCreate => {
+                let body = format!(r#"{{"processDefinitionId":"order","variables":{variables}}}"#);
+                Self::rest("/v2/process-instances", body, 30)
+            }
+            Call::RestActivate => {
+                let poll = json!({
+                    "type": r#type, "worker": worker, "timeout": timeout, "maxJobsToActivate": BATCH,
+                });
+                Self::rest("/v2/jobs/activation", poll.to_string(), batch_bytes)
+            }
+            Call::Search => {
+                let query = json!({"filter": {"state": "ACTIVE"}, "page": {"limit": 10}});
+                Self::rest("/v2/process-instances/search", query.to_string(), search_result().len())
+            }
+        }
+    }
+
+    fn grpc(rpc: &str, message: &impl Message, min_bytes: usize) -> anyhow::Result<Self> {
+        let length = u32::try_from(message.encoded_len())?.to_be_bytes();
+        let body = [&[0], &length[..], &message.encode_to_vec()].concat().into();
+        let uri = format!("http://localhost/gateway_protocol.Gateway/{rpc}").parse()?;
+        Ok(Self { uri, body, min_bytes })
+    }
+
+    fn rest(path: &str, body: String, min_bytes: usize) -> anyhow::Result<Self> {
+        Ok(Self { uri: path.parse()?, body: body.into(), min_bytes })
+    }
+}
+
+/// Variables of about this size that resemble an order.
+pub fn order(bytes: usize) -> String {
+    let item = |n: usize| {
+        json!({
+            "sku": format!("ART-{n:05}"), "quantity": n % 9 + 1, "price": 12.25 + (n % 80) as f64,
+            "gift": n.is_multiple_of(2), "note": "leave it at the back door",
+        })
+    };
+    match bytes / 94 {
+        0 => "{}".to_owned(),
+        items => json!({"items": (0..items).map(item).collect::<Vec<_>>()}).to_string(),
+    }
+}
+
+/// The response that [`Call::Search`] expects: ten process instances, about 3 KB.
+pub fn search_result() -> String {
+    let instance = |n: i64| {
+        json!({
+            "processInstanceKey": ((1 << 51) + n).to_string(), "processDefinitionId": "order",
+            "processDefinitionKey": (1_i64 << 51).to_string(), "processDefinitionName": "Order",
+            "processDefinitionVersion": 1, "startDate": "2025-01-01T12:00:00.000Z", "endDate": null,
+            "state": "ACTIVE", "hasIncident": false, "tenantId": "<default>", "tags": [],
+        })
+    };
+    let items: Vec<_> = (1..=10).map(instance).collect();
+    json!({"items": items, "page": {"totalItems": 10}}).to_string()
+}

@@ -1,0 +1,101 @@
+//! TLS and a bearer token, as a production gateway requires them.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use anyhow::Result;
+use harness::certificates::Authority;
+use harness::tokens::{self, Signer};
+use http::HeaderValue;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{ClientConfig, RootCertStore};
+use tempfile::TempDir;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+
+use super::json_server::JsonServer;
+
+/// A server certificate, an identity provider's keys, and a client's credentials.
+pub struct Security {
+    /// The PEM file with the server's certificate.
+    pub certificate: PathBuf,
+    /// The PEM file with the server's key.
+    pub key: PathBuf,
+    /// What clients need to be accepted.
+    pub credentials: Credentials,
+    issuer: String,
+    _keys: JsonServer,
+    _folder: TempDir,
+}
+
+/// Trust in the server's certificate, and a token.
+#[derive(Clone)]
+pub struct Credentials {
+    tls: Arc<ClientConfig>,
+    pub(super) authorization: HeaderValue,
+}
+
+impl Security {
+    /// Issues a certificate and an RS256 token of 1.5 KB, and serves the token's public key.
+    pub fn new() -> Result<Self> {
+        let (folder, authority) = (TempDir::new()?, Authority::new("bench"));
+        let issued = authority.issue("localhost");
+        let (certificate, key) = (folder.path().join("cert.pem"), folder.path().join("key.pem"));
+        std::fs::write(&certificate, issued.chain)?;
+        std::fs::write(&key, issued.key)?;
+        let mut roots = RootCertStore::empty();
+        roots.add(CertificateDer::from_pem_slice(authority.certificate.as_bytes())?)?;
+        let tls = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+
+        let signer = Signer::rsa("k", tokens::RSA_1, "RS256");
+        let keys = JsonServer::start(tokens::jwks(&[&signer]))?;
+        let issuer = format!("http://127.0.0.1:{}", keys.port);
+        let roles: Vec<_> = (0..40).map(|n| format!("role-number-{n}")).collect();
+        let token = signer.token(&serde_json::json!({
+            "iss": issuer, "aud": "zeebe-api", "sub": "worker", "azp": "worker", "roles": roles,
+            "exp": SystemTime::UNIX_EPOCH.elapsed()?.as_secs() + 86_400,
+        }));
+        let authorization = format!("Bearer {token}").try_into()?;
+        let credentials = Credentials { tls: tls.into(), authorization };
+        Ok(Self { certificate, key, credentials, issuer, _keys: keys, _folder: folder })
+    }
+
+    /// The settings with which a gateway requires TLS and the token.
+    pub(super) fn settings(&self) -> Vec<String> {
+        let Self { certificate, key, issuer, .. } = self;
+        let tls = ["grpc", "rest"].into_iter().flat_map(|port| {
+            [
+                format!("{port}.tls.enabled=true"),
+                format!("{port}.tls.certificate_chain_file={}", certificate.display()),
+                format!("{port}.tls.private_key_file={}", key.display()),
+            ]
+        });
+        let tokens = [
+            "authentication.mode=oidc".to_owned(),
+            format!("authentication.issuer={issuer}"),
+            format!("authentication.jwks_url={issuer}/keys"),
+        ];
+        tls.chain(tokens).collect()
+    }
+}
+
+impl Credentials {
+    pub(super) async fn handshake(
+        &self,
+        tcp: TcpStream,
+        protocol: &[u8],
+    ) -> Result<TlsStream<TcpStream>> {
+        let connector = TlsConnector::from(Arc::clone(&self.tls));
+        let name = ServerName::try_from("localhost")?;
+        Ok(connector.with_alpn(vec![protocol.to_vec()]).connect(name, tcp).await?)
+    }
+
+    pub(super) fn with_wrong_signature(&self) -> Result<Self> {
+        let (signed, _) = self.authorization.to_str()?.rsplit_once('.').unwrap_or_default();
+        let authorization = format!("{signed}.{}", tokens::encoded([1; 256])).try_into()?;
+        Ok(Self { authorization, tls: Arc::clone(&self.tls) })
+    }
+}
