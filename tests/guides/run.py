@@ -19,7 +19,7 @@ from steps import Commands, Excerpt, Failure, Save, Step, first_missing, read
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
-DEADLINE = 90.0
+DEADLINE = 180.0  # Some steps install a client library.
 DEFAULT_PORTS = (26500, 26502, 8080, 9600, 9601)
 
 
