@@ -1,5 +1,7 @@
 //! Builds the gateway and the benchmarks in `benches/gateway`, and runs them.
 
+use std::path::PathBuf;
+
 use anyhow::{Context as _, Result, ensure};
 
 use crate::gateway::{self, target_folder};
@@ -9,17 +11,21 @@ use crate::{cargo, root};
 pub fn run(arguments: &[&str]) -> Result<()> {
     // A smoke run reports no real figures, so it uses what the other suites have already built.
     let smoke = arguments.contains(&"--smoke");
-    let binary = if smoke || std::env::var_os("BEEGATE_BINARY").is_some() {
-        gateway::build()?
-    } else {
-        // Built on its own, so that the benchmarks' dependencies add no features to it.
-        run_cargo(&["build", "--release", "--bin", "beegate"])?;
-        root().join(target_folder()).join("release/beegate")
-    };
+    let binary = if smoke { gateway::build()? } else { release_binary()? };
     let binary = binary.to_str().context("the binary's path is not UTF-8")?;
     let profile = if smoke { "dev" } else { "release" };
     let bench = ["run", "--profile", profile, "--package", "gateway-bench", "--", binary];
     run_cargo(&[&bench, arguments].concat())
+}
+
+/// Builds the `release` binary, unless `BEEGATE_BINARY` names an existing one.
+pub fn release_binary() -> Result<PathBuf> {
+    if let Some(binary) = std::env::var_os("BEEGATE_BINARY") {
+        return Ok(binary.into());
+    }
+    // Built on its own, so that the benchmarks' dependencies add no features to it.
+    run_cargo(&["build", "--release", "--package", "beegate"])?;
+    Ok(root().join(target_folder()).join("release/beegate"))
 }
 
 fn run_cargo(arguments: &[&str]) -> Result<()> {

@@ -8,8 +8,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::gateway::target_folder;
-use crate::{cargo, root, skipped};
+use crate::{gateway, root, skipped};
 
 /// The baseline file, with one line per count.
 const BASELINE: &str = "benches/counts.txt";
@@ -36,8 +35,8 @@ pub fn run(options: &[&str]) -> Result<()> {
         return Ok(());
     }
     // Build together with the gateway, so that both use the same compiled crates.
-    crate::run(cargo().args(["build", "--profile", "dist", "-p", "beegate", "-p", "benches"]))?;
-    let mut bench = Command::new(target_folder().join("dist/counts"));
+    let binaries = xtask::dist::build_for_tests(&["beegate", "benches"])?;
+    let mut bench = Command::new(binaries.join("counts"));
     bench.stderr(std::process::Stdio::inherit());
     let output = bench.current_dir(root()).output().context("cannot run the bench")?;
     ensure!(output.status.success(), "the bench ended with {}", output.status);
@@ -46,9 +45,10 @@ pub fn run(options: &[&str]) -> Result<()> {
     let baseline = std::fs::read_to_string(&path).unwrap_or_default();
     let baseline: Vec<_> = baseline.lines().filter_map(parse_count).collect();
     let (mut report, mut grown) = (String::new(), Vec::new());
-    let mut per_call = calls::count()?;
+    let mut per_call = calls::count(&gateway::build()?)?;
     if !guard {
-        per_call.extend(calls::copies()?);
+        // Valgrind intercepts `memcpy` only in a shared C library, which `release` uses.
+        per_call.extend(calls::copies(&crate::bench::release_binary()?)?);
     }
     let per_call =
         per_call.iter().map(|(name, count)| ((name.as_str(), *count), calls::is_steady(name)));

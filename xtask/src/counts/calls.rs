@@ -1,6 +1,8 @@
 //! Counts the cost of complete calls in the shipped binary, from socket to socket, with valgrind.
 
-use anyhow::{Context as _, Result};
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
 
 use super::valgrind::{monitor_command, under_valgrind};
 use crate::cache;
@@ -22,17 +24,21 @@ const COUNTED: [&str; 5] =
     ["instructions", "atomic operations", "system calls", "allocations", "wake-ups by threads"];
 
 /// Returns the name and value of each count for each kind of call.
-pub fn count() -> Result<Vec<(String, f64)>> {
-    let mut counts = count_calls(&Call::TYPICAL, None)?;
-    counts.extend(count_calls(&Call::SECURED, Some(&Security::new()?))?);
+pub fn count(binary: &Path) -> Result<Vec<(String, f64)>> {
+    let mut counts = count_calls(binary, &Call::TYPICAL, None)?;
+    counts.extend(count_calls(binary, &Call::SECURED, Some(&Security::new()?))?);
     Ok(counts)
 }
 
-fn count_calls(calls: &[Call], security: Option<&Security>) -> Result<Vec<(String, f64)>> {
+fn count_calls(
+    binary: &Path,
+    calls: &[Call],
+    security: Option<&Security>,
+) -> Result<Vec<(String, f64)>> {
     let folder = cache()?.join("counts");
     let options = "--tool=callgrind --collect-bus=yes --collect-systime=yes --compress-strings=no --callgrind-out-file";
     let setup = Setup { security, settings: SETTINGS, ..Setup::default() };
-    let rig = Rig::start(&under_valgrind(&folder, options)?, setup)?;
+    let rig = Rig::start(&under_valgrind(binary, &folder, options)?, setup)?;
     let suffix = if security.is_some() { ", TLS and token" } else { "" };
     let (mut counts, mut dumps) = (Vec::new(), 0);
     for &call in calls {
@@ -64,12 +70,12 @@ pub fn is_steady(name: &str) -> bool {
 
 /// How often `memcpy` copies each byte of variables, derived from the increase in copied bytes with
 /// larger variables.
-pub fn copies() -> Result<Vec<(String, f64)>> {
+pub fn copies(binary: &Path) -> Result<Vec<(String, f64)>> {
     const SIZES: [usize; 2] = [1_000, 5_000];
     const TIMES: usize = 500;
     let folder = cache()?.join("counts");
     let binary =
-        under_valgrind(&folder, "--tool=dhat --mode=copy --num-callers=2 --dhat-out-file")?;
+        under_valgrind(binary, &folder, "--tool=dhat --mode=copy --num-callers=2 --dhat-out-file")?;
     let copied = |call, variables| -> Result<f64> {
         let rig = Rig::start(&binary, Setup { variables, settings: SETTINGS, ..Setup::default() })?;
         rig.clients(Load { variables, ..Load::sequential(call) })?.run(TIMES)?;
@@ -83,6 +89,7 @@ pub fn copies() -> Result<Vec<(String, f64)>> {
     with_variables
         .map(|call| {
             let more = copied(call, SIZES[1])? - copied(call, SIZES[0])?;
+            ensure!(more > 0.0, "valgrind saw no copies: is the binary linked statically?");
             let copies = more / ((SIZES[1] - SIZES[0]) * TIMES * call.documents()) as f64;
             Ok((format!("{}: copies of variables", call.name()), (copies * 10.0).round() / 10.0))
         })

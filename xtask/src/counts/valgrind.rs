@@ -7,14 +7,14 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 
 use crate::load::Rig;
-use crate::{gateway, root};
+use crate::root;
 
 /// Writes a script that runs the binary under valgrind with the shipped configuration. The last of
 /// the `options` receives the path of the file `out` in `folder` as its value.
-pub fn under_valgrind(folder: &Path, options: &str) -> Result<PathBuf> {
+pub fn under_valgrind(binary: &Path, folder: &Path, options: &str) -> Result<PathBuf> {
     std::fs::create_dir_all(folder)?;
     let (script, out, binary) =
-        (folder.join("beegate"), folder.join("out"), gateway::build()?.canonicalize()?);
+        (folder.join("beegate"), folder.join("out"), binary.canonicalize()?);
     let config = root().join("config.toml");
     std::fs::write(
         &script,

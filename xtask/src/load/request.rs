@@ -176,18 +176,18 @@ impl Request {
     }
 }
 
-/// Variables of about this size that resemble an order.
+/// Variables of exactly this size that resemble an order, or none if that is too small.
 pub fn order(bytes: usize) -> String {
-    let item = |n: usize| {
-        json!({
-            "sku": format!("ART-{n:05}"), "quantity": n % 9 + 1, "price": 12.25 + (n % 80) as f64,
-            "gift": n.is_multiple_of(2), "note": "leave it at the back door",
-        })
-    };
-    match bytes / 94 {
-        0 => "{}".to_owned(),
-        items => json!({"items": (0..items).map(item).collect::<Vec<_>>()}).to_string(),
-    }
+    let mut order = json!({
+        "orderId": "ORD-2025-000123456", "amount": 1234.5, "currency": "EUR", "approved": false,
+        "customer": {"id": 4_711_234, "name": "Example Ltd", "email": "buy@example.org", "vip": true},
+        "retries": 3, "createdAt": "2025-01-01T12:34:56.789Z", "parent": null, "items": [], "note": "",
+    });
+    let Some(room) = bytes.checked_sub(order.to_string().len()) else { return "{}".to_owned() };
+    let item = |n| json!({"sku": format!("SKU-{n:05}"), "qty": 1 + n % 5, "price": 9.75});
+    order["items"] = (0..room / (item(0).to_string().len() + 1)).map(item).collect();
+    order["note"] = "n".repeat(bytes - order.to_string().len()).into();
+    order.to_string()
 }
 
 /// The response that [`Call::Search`] expects: ten process instances, about 3 KB.
@@ -202,4 +202,15 @@ pub fn search_result() -> String {
     };
     let items: Vec<_> = (1..=10).map(instance).collect();
     json!({"items": items, "page": {"totalItems": 10}}).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn variables_have_the_requested_size() {
+        for bytes in [256, 1_000, 1_024, 1 << 20] {
+            assert_eq!(super::order(bytes).len(), bytes);
+        }
+        assert_eq!(super::order(0), "{}");
+    }
 }
