@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, Result};
+use xtask::dist::rustc_print;
 
 use crate::gateway::target_folder;
 use crate::load::{Call, Load, Rig, Security, Setup};
@@ -26,7 +27,7 @@ pub fn build() -> Result<()> {
 
 fn build_with(step: &str, profile: &Path, folder: &Path) -> Result<PathBuf> {
     // With an explicit target, build scripts and proc macros are not instrumented.
-    let host = rustc_print("host-tuple")?;
+    let host = rustc_print(&["host-tuple"])?;
     run(cargo()
         .args(["build", "--profile", "dist", "--bin", "beegate", "--target", &host, "--target-dir"])
         .arg(folder)
@@ -54,13 +55,8 @@ fn train(binary: &Path) -> Result<()> {
 
 /// Finds `llvm-profdata` in rustup's `llvm-tools` component or on the `PATH`.
 fn profdata() -> Result<PathBuf> {
-    let bundled = Path::new(&rustc_print("target-libdir")?).with_file_name("bin/llvm-profdata");
+    let bundled = Path::new(&rustc_print(&["target-libdir"])?).with_file_name("bin/llvm-profdata");
     let runs = |program: &PathBuf| Command::new(program).arg("--version").output().is_ok();
     let found = [bundled, "llvm-profdata".into()].into_iter().find(runs);
     found.context("no llvm-profdata: `rustup component add llvm-tools` installs it")
-}
-
-fn rustc_print(what: &str) -> Result<String> {
-    let output = Command::new("rustc").args(["--print", what]).output().context("no rustc")?;
-    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
 }
