@@ -9,11 +9,12 @@ mod stub;
 pub mod usage;
 
 use std::path::Path;
+use std::sync::Arc;
 
 use anyhow::{Result, ensure};
+use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
-use crate::cache;
 use crate::gateway::{Backend, Gateway};
 pub use client::Target;
 pub use clients::Clients;
@@ -48,7 +49,8 @@ pub struct Rig {
     /// The broker.
     pub stub: Stub,
     credentials: Option<Credentials>,
-    _broker_thread: Runtime,
+    broker_thread: Arc<Runtime>,
+    _log_folder: TempDir,
 }
 
 impl Rig {
@@ -57,16 +59,28 @@ impl Rig {
         let runtime = clients::thread()?;
         let variables = request::order(setup.variables);
         let stub = runtime.block_on(Stub::start(setup.partitions, &variables))?;
-        let logs = cache()?.join("load");
-        std::fs::create_dir_all(&logs)?;
-        let (contact, log) =
-            ([stub.address.to_string()], logs.join(format!("{}.log", stub.address.port)));
+        Self::start_gateway(binary, setup, stub, runtime.into())
+    }
+
+    /// Starts a second gateway in front of the same broker.
+    pub fn with_another_gateway(&self, binary: &Path, setup: Setup) -> Result<Self> {
+        Self::start_gateway(binary, setup, self.stub.clone(), Arc::clone(&self.broker_thread))
+    }
+
+    fn start_gateway(
+        binary: &Path,
+        setup: Setup,
+        stub: Stub,
+        broker_thread: Arc<Runtime>,
+    ) -> Result<Self> {
+        let folder = TempDir::new()?;
+        let (contact, log) = ([stub.address.to_string()], folder.path().join("beegate.log"));
         let secure = setup.security.map(Security::settings).unwrap_or_default();
         let settings: Vec<_> =
             secure.iter().map(String::as_str).chain(setup.settings.iter().copied()).collect();
         let gateway = Gateway::start(binary, Backend::Cluster(&contact), &settings, log)?;
         let credentials = setup.security.map(|security| security.credentials.clone());
-        let rig = Self { gateway, stub, credentials, _broker_thread: runtime };
+        let rig = Self { gateway, stub, credentials, broker_thread, _log_folder: folder };
         if let Some(credentials) = &rig.credentials {
             rig.check_that_tokens_are_verified(credentials)?;
         }

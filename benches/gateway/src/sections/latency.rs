@@ -28,57 +28,69 @@ enum Meanwhile<'a> {
     Stall(&'a Clients, &'a Stub),
 }
 
-/// Measures beegate, and the bare hop as a control for what the machine contributes.
+/// A name, what happens, and whether the goal applies. It does not apply to controls.
+type Case<'a> = (&'a str, Meanwhile<'a>, bool);
+
+const ALONE: Case = ("nothing", Meanwhile::Nothing, false);
+
+/// Payloads to a second gateway show what the shared cores and the broker contribute.
 pub fn rows(run: &Run) -> Result<Vec<String>> {
     let security = Security::new()?;
-    let rig = Rig::start(&run.binary, Setup { security: Some(&security), ..Setup::default() })?;
+    let setup = Setup { security: Some(&security), ..Setup::default() };
+    let rig = Rig::start(&run.binary, setup)?;
+    let second = rig.with_another_gateway(&run.binary, setup)?;
     let hop = Reference::hop(Some(&rig.stub), Some(&security))?;
+
     let (create, complete) = (Load::full(Call::Create), Load::full(Call::Complete));
     let large = Load { variables: 1 << 20, ..Load::sequential(Call::Create) };
     let (creations, completions) = (rig.clients(create)?, rig.clients(complete)?);
-    let (neighbour, stalled) =
-        (rig.clients(large)?, rig.clients(Load { partition: 3, ..complete })?);
+    let (neighbour, distant) = (rig.clients(large)?, second.clients(large)?);
+    let stalled = rig.clients(Load { partition: setup.partitions, ..complete })?;
     let (hop_creations, hop_neighbour) = (hop.clients(create)?, hop.clients(large)?);
+
     let payloads = format!("{NEIGHBOUR_RATE} payloads of 1 MB a second");
-    let cases = [
-        ("creation", &creations, payloads.as_str(), Meanwhile::Payloads(&neighbour), true),
-        (
-            "completion",
-            &completions,
-            "another partition stalls",
-            Meanwhile::Stall(&stalled, &rig.stub),
-            true,
-        ),
-        (
-            "creation on the bare hop",
-            &hop_creations,
-            &payloads,
-            Meanwhile::Payloads(&hop_neighbour),
-            false,
-        ),
-    ];
+    let beside = (payloads.as_str(), Meanwhile::Payloads(&neighbour), true);
+    let elsewhere = ("the same payloads to a second gateway", Meanwhile::Payloads(&distant), false);
+    let stall = ("another partition stalls", Meanwhile::Stall(&stalled, &rig.stub), true);
+    let beside_hop = (payloads.as_str(), Meanwhile::Payloads(&hop_neighbour), false);
     let mut rows = Vec::new();
-    for (rate, seconds) in [(500, 2.0), (2_000, 1.0)] {
-        for (call, clients, what, meanwhile, has_goal) in cases {
-            window(clients, rate, run.seconds(0.3), meanwhile)?;
-            let measure = |side: &mut _| window(clients, rate, run.seconds(seconds), *side);
-            let turns = run.alternate(5, &mut [Meanwhile::Nothing, meanwhile], measure)?;
-            let [p50, p99] = [0.5, 0.99].map(|at| {
-                turns
-                    .each_ref()
-                    .map(|side| side.iter().map(|w| percentile(w, at)).collect::<Vec<_>>())
-            });
-            let cells = |side: usize| [&p50, &p99].map(|p| rounded(median(&p[side]))).join(" | ");
-            let ratios = ratios(&p99[1], &p99[0]);
-            let goal = if has_goal { goal_cells(median(&ratios), GOAL) } else { "|".to_owned() };
-            rows.push(format!("| {rate} | {call} | nothing | {} | | | |", cells(0)));
-            rows.push(format!("| | | {what} | {} | {} | {goal} |", cells(1), spread(&ratios)));
-        }
+    for rate in [500, 2_000] {
+        rows.extend(compare(run, rate, "creation", &creations, [ALONE, beside, elsewhere])?);
+        rows.extend(compare(run, rate, "completion", &completions, [ALONE, stall])?);
+        rows.extend(compare(run, rate, "creation, bare hop", &hop_creations, [ALONE, beside_hop])?);
     }
     rows.push(String::new());
     rows.push(creations_during_a_stall(run, &creations, &rig.stub)?);
-    drop((creations, completions, neighbour, stalled));
+    drop((creations, completions, neighbour, distant, stalled));
+    second.stop()?;
     rig.stop()?;
+    Ok(rows)
+}
+
+/// A row for each case, with its p99 relative to that of the first case.
+fn compare<const N: usize>(
+    run: &Run,
+    rate: u32,
+    call: &str,
+    clients: &Clients,
+    mut cases: [Case; N],
+) -> Result<Vec<String>> {
+    for (_, meanwhile, _) in cases {
+        window(clients, rate, run.seconds(0.2), meanwhile)?;
+    }
+    // At least 1,000 calls, so that ten are slower than the p99.
+    let length = run.seconds((1_000.0 / f64::from(rate)).max(1.0));
+    let turns = run.alternate(5, &mut cases, |case| window(clients, rate, length, case.1))?;
+    let per_turn = |case: usize, fraction| -> Vec<f64> {
+        turns[case].iter().map(|latencies| percentile(latencies, fraction)).collect()
+    };
+    let times = |case| [0.5, 0.99].map(|at| rounded(median(&per_turn(case, at)))).join(" | ");
+    let mut rows = vec![format!("| {rate} | {call} | {} | {} | | | |", cases[0].0, times(0))];
+    for (case, (name, _, has_goal)) in cases.into_iter().enumerate().skip(1) {
+        let ratios = ratios(&per_turn(case, 0.99), &per_turn(0, 0.99));
+        let goal = if has_goal { goal_cells(median(&ratios), GOAL) } else { "|".to_owned() };
+        rows.push(format!("| | | {name} | {} | {} | {goal} |", times(case), spread(&ratios)));
+    }
     Ok(rows)
 }
 
