@@ -59,8 +59,7 @@ impl Run {
         for clients in &mut sides {
             clients.cost(rate, self.seconds(0.3))?;
         }
-        let window = self.seconds(if rate.is_some() { 1.5 } else { 1.0 });
-        self.alternate(5, &mut sides, |clients| clients.cost(rate, window))
+        self.alternate(5, &mut sides, |clients| clients.cost(rate, self.seconds(1.0)))
     }
 }
 

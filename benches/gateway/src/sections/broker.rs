@@ -39,7 +39,7 @@ pub fn instances(run: &Run) -> Result<Vec<String>> {
         Side::PlainCreation => {
             let mut clients = rig.clients(Load::full(Call::Create))?;
             clients.run_for(run.seconds(0.3))?;
-            clients.cost(None, run.seconds(2.0))
+            clients.cost(None, run.seconds(1.0))
         }
         Side::Instance { persistent } => instance_cost(run, persistent),
     })?;

@@ -104,13 +104,16 @@ fn window(clients: &Clients, rate: u32, length: Duration, other: Meanwhile) -> R
             }
             Meanwhile::Stall(them, stub) => {
                 stub.stall();
-                // One of three partitions gets half as many calls as the other two.
-                Some(scope.spawn(move || them.run_at(rate / 2, length)))
+                // One of three partitions gets half as many calls as the other two. One more
+                // keeps the two schedules from running in lockstep.
+                Some(scope.spawn(move || them.run_at(rate / 2 + 1, length)))
             }
         };
         let latencies = clients.run_at(rate, length);
         if let Meanwhile::Stall(_, stub) = other {
-            stub.resume();
+            // In a smoke run, a window can end before the first call has reached the broker.
+            let is_short = length < Duration::from_secs(1);
+            ensure!(stub.resume() > 0 || is_short, "no call reached the stalled partition");
         }
         if let Some(background) = background {
             background.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
