@@ -3,7 +3,8 @@
 use std::io;
 use std::sync::Arc;
 
-use beegate_model::{Millis, Subject};
+use super::subject::SharedSubject;
+use beegate_model::Millis;
 use beegate_tls::TlsError;
 
 /// An error that prevents authentication from starting.
@@ -34,7 +35,7 @@ pub struct Identity {
     /// The caller's name in logs and quotas, if it has one.
     pub name: Option<Arc<str>>,
     /// The claims that brokers receive.
-    pub subject: Arc<Subject>,
+    pub subject: SharedSubject,
     /// The tenants the caller may use; `None` if multi-tenancy is off.
     pub tenants: Option<Arc<[String]>>,
     /// When the credentials expire, in wall-clock time; `None` if they have no expiry.

@@ -21,6 +21,7 @@ mod cluster;
 mod identity;
 mod passwords;
 mod provider;
+mod subject;
 mod tokens;
 
 pub use authenticator::{Access, Authenticator};
@@ -28,3 +29,4 @@ pub use cluster::{DocumentPermission, Lease, Protection};
 pub use core::{Refusal, caller_header};
 pub use identity::{Identity, StartError};
 pub use passwords::{Passwords, hash_password, hashed};
+pub use subject::SharedSubject;

@@ -25,8 +25,9 @@ use super::core::rules::{Rules, Verified};
 use super::core::tenants::{Freshness, Tenants};
 use super::identity::{Identity, StartError, union};
 use super::provider::{self, KeySource, Keys, Provider, TenantsRequest};
+use super::subject::SharedSubject;
 use beegate_config::{AuthenticationMode, Config, IdentityProvider};
-use beegate_model::{Millis, Subject};
+use beegate_model::Millis;
 use beegate_runtime::clock::{self, Clock, whole_millis};
 
 /// Minimum time between two warnings about tenants, in milliseconds.
@@ -64,7 +65,7 @@ struct Cache {
 struct Cached {
     expires: Millis,
     name: Option<Arc<str>>,
-    subject: Arc<Subject>,
+    subject: SharedSubject,
     /// The tenants from the token's claim and from mapping rules.
     claimed: Arc<[String]>,
     tenants: Mutex<Tenants>,
@@ -162,7 +163,7 @@ impl Tokens {
             (true, false) => Some(Arc::clone(&cached.claimed)),
             (true, true) => Some(self.all_tenants(token, &cached).await?),
         };
-        let (name, subject) = (cached.name.clone(), Arc::clone(&cached.subject));
+        let (name, subject) = (cached.name.clone(), cached.subject.clone());
         Ok(Identity { name, subject, tenants, expires: Some(cached.expires) })
     }
 }
@@ -225,7 +226,7 @@ impl Tokens {
         let cached = Arc::new(Cached {
             expires,
             name: name.map(Arc::from),
-            subject: Arc::new(subject),
+            subject: subject.into(),
             claimed: union(&tenants.unwrap_or_default().into(), mapped),
             tenants: Mutex::default(),
             fetching: tokio::sync::Mutex::default(),

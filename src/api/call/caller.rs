@@ -7,7 +7,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 
 use beegate_actors::gateway::EndReason;
-use beegate_auth::{Identity, Lease, Refusal};
+use beegate_auth::{Identity, Lease, Refusal, SharedSubject};
 use beegate_config::MultiTenancy;
 use beegate_error::GatewayError;
 use beegate_model::{
@@ -25,7 +25,7 @@ pub struct Caller {
     frontend: Frontend,
     multi_tenancy: bool,
     name: Option<Arc<str>>,
-    subject: Arc<Subject>,
+    subject: SharedSubject,
     /// `None` without authentication.
     tenants: Option<Arc<[String]>>,
     /// Whether it may use every tenant.
@@ -94,11 +94,11 @@ impl Caller {
     pub fn new(frontend: Frontend, multi_tenancy: bool, identity: Identity) -> Self {
         let Identity { name, subject, tenants, expires } = identity;
         let authorization = match (multi_tenancy, &tenants) {
-            (true, Some(tenants)) => AuthInfo::of(&subject, tenants),
-            (true, None) if frontend == Frontend::Grpc => AuthInfo::of::<&str>(&subject, &[]),
+            (true, Some(tenants)) => subject.authorization(tenants),
+            (true, None) if frontend == Frontend::Grpc => subject.authorization::<&str>(&[]),
             // Encoded once and shared.
             _ if subject.anonymous => AuthInfo::anonymous(),
-            _ => AuthInfo::of(&subject, &[DEFAULT_TENANT]),
+            _ => subject.authorization(&[DEFAULT_TENANT]),
         };
         Self {
             frontend,
