@@ -329,7 +329,7 @@ async fn attempt(
         *request.method_mut() = prepared.method.clone();
         *request.uri_mut() = uri.clone();
         *request.headers_mut() = prepared.headers.clone();
-        upstream.client.request(request)
+        upstream.request(request)
     };
     Ok(match send().await {
         // The server may just have closed a pooled connection.

@@ -1,4 +1,4 @@
-//! A one-chunk buffer between the task that reads a body and the connection that writes it.
+//! A small buffer between the task that reads a body and the connection that writes it.
 
 use std::io;
 use std::pin::Pin;
@@ -18,7 +18,8 @@ pub(super) type Sender = mpsc::Sender<Option<Bytes>>;
 pub(super) struct Chunks(Arc<Mutex<mpsc::Receiver<Option<Bytes>>>>);
 
 pub(super) fn pipe() -> (Sender, Chunks) {
-    let (sender, receiver) = mpsc::channel(1);
+    // Room for one chunk and the end.
+    let (sender, receiver) = mpsc::channel(2);
     (sender, Chunks(Arc::new(Mutex::new(receiver))))
 }
 

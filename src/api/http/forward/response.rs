@@ -6,6 +6,7 @@ use actix_web::body::{BodyStream, SizedStream};
 use actix_web::http::StatusCode;
 use actix_web::{HttpResponse, HttpResponseBuilder};
 use bytes::Bytes;
+use futures::FutureExt as _;
 use http::Response;
 use http::header::{CONNECTION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE};
 use http_body_util::{BodyExt as _, Limited};
@@ -125,12 +126,16 @@ impl<P: 'static> Relay<P> {
             return head.finish();
         }
         let (sender, chunks) = pipe();
-        actix_web::rt::spawn(async move {
+        let mut copy = Box::pin(async move {
             if let Err(cause) = self.copy(body, &sender, events).await {
                 log::debug!("event=read_cut_off cause=\"{cause}\"");
             }
             drop(self.permits);
         });
+        // What has already arrived leaves with the head, in one write. Often that is everything.
+        if copy.as_mut().now_or_never().is_none() {
+            actix_web::rt::spawn(copy);
+        }
         match length {
             Some(length) => head.body(SizedStream::new(length, chunks)),
             None => head.body(BodyStream::new(chunks)),
@@ -142,10 +147,11 @@ impl<P: 'static> Relay<P> {
         loop {
             let may_idle = events && at_line_start;
             let frame = tokio::select! {
-                () = sender.closed() => return Ok(()),
+                biased;
                 // An event stream never ends by itself; its client reconnects to another gateway.
                 () = self.lifecycle.drains(), if may_idle => Ok(None),
                 frame = timeout(if may_idle { HEARTBEAT } else { self.timeout }, body.frame()) => frame,
+                () = sender.closed() => return Ok(()),
             };
             let chunk = match frame {
                 Ok(None) => None,

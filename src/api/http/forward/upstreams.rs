@@ -13,9 +13,10 @@ use futures::future::join_all;
 use http::{Request, StatusCode};
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::{Client, ResponseFuture};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
+use thread_local::ThreadLocal;
 
 use beegate_config::Rest;
 use beegate_runtime::clock::instant;
@@ -50,7 +51,10 @@ pub(super) struct Upstream {
     pub(super) base: String,
     /// Its name in the log. The path of the embedded broker's URL is a secret.
     name: String,
-    pub(super) client: Client<HttpsConnector<HttpConnector>, Body>,
+    connector: HttpsConnector<HttpConnector>,
+    /// A connection runs on the thread that opened it. With one pool per thread, a request never
+    /// has to wake another thread.
+    clients: ThreadLocal<Client<HttpsConnector<HttpConnector>, Body>>,
     probe_timeout: Duration,
     probing: AtomicBool,
     health: Mutex<Health>,
@@ -67,10 +71,7 @@ impl Upstreams {
         tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
         let connector =
             HttpsConnectorBuilder::new().with_tls_config(tls.map_err(io::Error::other)?);
-        let client = Client::builder(TokioExecutor::new())
-            .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(IDLE_TIMEOUT)
-            .build(connector.https_or_http().enable_http1().wrap_connector(tcp));
+        let connector = connector.https_or_http().enable_http1().wrap_connector(tcp);
         let upstream = |address: &String| {
             Arc::new(Upstream {
                 base: address.trim_end_matches('/').to_owned(),
@@ -78,7 +79,8 @@ impl Upstreams {
                     true => "embedded".to_owned(),
                     false => address.trim_end_matches('/').to_owned(),
                 },
-                client: client.clone(),
+                connector: connector.clone(),
+                clients: ThreadLocal::new(),
                 probe_timeout: rest.reads_timeout.min(PROBE_TIMEOUT),
                 probing: AtomicBool::new(false),
                 health: Mutex::default(),
@@ -127,6 +129,17 @@ impl Upstreams {
 }
 
 impl Upstream {
+    /// Sends a request over one of this thread's connections.
+    pub(super) fn request(&self, request: Request<Body>) -> ResponseFuture {
+        let client = self.clients.get_or(|| {
+            Client::builder(TokioExecutor::new())
+                .pool_timer(TokioTimer::new())
+                .pool_idle_timeout(IDLE_TIMEOUT)
+                .build(self.connector.clone())
+        });
+        client.request(request)
+    }
+
     /// Records that a client's request got a response.
     pub(super) fn succeeded(&self) {
         if std::mem::take(&mut *self.health()).failures > 0 {
@@ -159,16 +172,15 @@ impl Upstream {
     async fn probe(&self) -> Option<StatusCode> {
         let request =
             Request::get(format!("{}{PROBE_PATH}", self.base)).body(Body::default()).ok()?;
-        let cause =
-            match tokio::time::timeout(self.probe_timeout, self.client.request(request)).await {
-                Ok(Ok(response)) if !matches!(response.status().as_u16(), 502..=504) => {
-                    self.health().probe_succeeded(instant());
-                    return Some(response.status());
-                }
-                Ok(Ok(response)) => format!("status {}", response.status().as_u16()),
-                Ok(Err(error)) => causes(&error),
-                Err(_elapsed) => "a probe timed out".to_owned(),
-            };
+        let cause = match tokio::time::timeout(self.probe_timeout, self.request(request)).await {
+            Ok(Ok(response)) if !matches!(response.status().as_u16(), 502..=504) => {
+                self.health().probe_succeeded(instant());
+                return Some(response.status());
+            }
+            Ok(Ok(response)) => format!("status {}", response.status().as_u16()),
+            Ok(Err(error)) => causes(&error),
+            Err(_elapsed) => "a probe timed out".to_owned(),
+        };
         self.failed(cause);
         None
     }
