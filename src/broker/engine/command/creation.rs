@@ -1,5 +1,6 @@
 //! Starting process instances.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::outcome::{Outcome, Processed, Refusal, check_size, reject};
@@ -14,6 +15,11 @@ use beegate_wire::record::{
     CreationInstructions, CreationLabels, CreationVersionTag, ProcessInstanceCreationRecord,
     Record, RuntimeInstruction,
 };
+
+/// Maximum number of different tags of a process instance.
+const TAGS_MAX: usize = 10;
+/// Maximum length of a tag.
+const TAG_CHARS_MAX: usize = 100;
 
 /// A validated creation command.
 struct Creation {
@@ -63,10 +69,36 @@ fn validate(tx: &Transaction<'_>, command: &CommandInput) -> Result<Creation, Re
     let ends_after = ends_after(&definition, command)?;
     check_size(tx, &record.variables)?;
     let CreationLabels { tags, business_id } = CreationLabels::from_bytes(&command.value)?;
+    check_tags(&tags)?;
     let is_named = !tags.is_empty() || !business_id.is_empty();
     let names = is_named.then(|| Box::new(Labels { tags, business_id }));
     let launch = Launch { starts, ends_after, names };
     Ok(Creation { record, definition, launch, variables })
+}
+
+/// Rejects tags with the rules and the messages of a JVM broker.
+fn check_tags(tags: &[String]) -> Result<(), Refusal> {
+    let is_valid = |tag: &str| {
+        tag.len() <= TAG_CHARS_MAX
+            && tag.starts_with(|c: char| c.is_ascii_alphabetic())
+            && tag.chars().all(|c| c.is_ascii_alphanumeric() || "_-:.".contains(c))
+    };
+    let tags = BTreeSet::from_iter(tags.iter().map(String::as_str));
+    let invalid = Vec::from_iter(tags.iter().copied().filter(|tag| !is_valid(tag)));
+    let problem = if tags.len() > TAGS_MAX {
+        format!("the number of tags exceeds the limit of {TAGS_MAX}.")
+    } else if !invalid.is_empty() {
+        format!(
+            "the tags '{}' are invalid. Tag must start with a letter (a-z, A-Z), followed by \
+             alphanumerics, underscores, minuses, colons, or periods. It must not be blank and \
+             must be {TAG_CHARS_MAX} characters or less.",
+            invalid.join("', '")
+        )
+    } else {
+        return Ok(());
+    };
+    let reason = format!("Expected to create instance of process with tags, but {problem}");
+    reject(RejectionType::InvalidArgument, reason)
 }
 
 /// The elements after which the instance is terminated.

@@ -30,6 +30,35 @@ fn responses_carry_tags_and_business_id() {
 }
 
 #[test]
+fn invalid_tags_and_more_than_ten_are_rejected() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(&process("p", &[start("s"), task("t", "work"), flows("s>t")].concat()));
+    let mut create = |kind, tags: Vec<String>| {
+        let command = with_property(&creation("p", json!({})), "tags", &tags);
+        let request = cluster.send(1, kind, Key::NONE, command);
+        cluster.replies.remove(&request).unwrap()
+    };
+    let numbered = |count| (0..count).map(|number| format!("a_-:.Z{number}"));
+    let most = Vec::from_iter(numbered(9).chain(["x".repeat(100)]));
+    let (_, labels): (_, CreationLabels) =
+        done(&create(CommandKind::CreateProcessInstance, most.clone()));
+    assert_eq!(labels.tags, most);
+    let prefix = "Expected to create instance of process with tags, but the";
+    for kind in [CommandKind::CreateProcessInstance, CommandKind::CreateProcessInstanceWithResult] {
+        let reason = format!("{prefix} number of tags exceeds the limit of 10.");
+        let response = create(kind, numbered(11).collect());
+        assert_eq!(rejected(&response), (RejectionType::InvalidArgument, &*reason));
+        for tag in ["", "1a", "a b", "aä", &"x".repeat(101)] {
+            let response = create(kind, vec!["valid".to_owned(), tag.to_owned()]);
+            let (rejection, reason) = rejected(&response);
+            assert_eq!(rejection, RejectionType::InvalidArgument);
+            assert!(reason.starts_with(&format!("{prefix} tags '{tag}' are invalid.")), "{reason}");
+        }
+    }
+    assert_eq!(cluster.running(), 1);
+}
+
+#[test]
 fn a_running_instance_gets_one_business_id() {
     let mut cluster = Cluster::new(1);
     let begin = catch("m", &on_message("begin")).replace("intermediateCatchEvent", "startEvent");
