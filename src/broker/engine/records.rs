@@ -7,8 +7,8 @@ use super::change::{Awaited, Change, Deployment, ElementRef, JobStep, Record};
 use super::explanation::Origin;
 use super::job_records;
 use super::state::{
-    ConditionWait, ElementInstance, Entity, Event, JobState, Part, Repetition, SignalWait, State,
-    Timer,
+    ConditionWait, ElementInstance, Entity, Event, JobState, Name, Part, Repetition, SignalWait,
+    State, Timer,
 };
 use super::task_records::TaskStep;
 use super::trigger_records::TriggerStep;
@@ -95,8 +95,8 @@ fn migration(state: &State, key: Key, mut push: impl FnMut(Change)) {
         push(Change::UserTask(Box::new(TaskStep::new(state, task, "MIGRATED"))));
     }
     let output = state.loops.get(key).and_then(|it| it.output_name());
-    let names: Vec<_> =
-        state.variables.local(key).map(|(name, _)| name).chain(output).cloned().collect();
+    let names = state.variables.local(key).map(|(name, _)| Name(name.into()));
+    let names: Vec<_> = names.chain(output.cloned()).collect();
     if !names.is_empty() {
         push(Change::VariablesMigrated { scope: element_ref, names });
     }

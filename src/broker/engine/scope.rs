@@ -1,5 +1,6 @@
 //! Variable scopes: lookup through the enclosing scopes, and propagation of updates.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -12,13 +13,24 @@ use beegate_wire::record::Document;
 
 /// A local variable of a scope.
 pub fn own(state: &State, scope: Key, name: &Name) -> Option<Bytes> {
-    let set = state.variables.get(scope, name).cloned();
-    set.or_else(|| collected(state, scope).filter(|(known, _)| *known == name).map(|(_, v)| v))
+    value(state, scope, name).map(|value| value.into_owned().into())
 }
 
-/// The output collection so far, which is a local variable of the multi-instance body.
-fn collected(state: &State, scope: Key) -> Option<(&Name, Bytes)> {
-    state.loops.get(scope)?.output()
+fn value<'a>(state: &'a State, scope: Key, name: &Name) -> Option<Cow<'a, [u8]>> {
+    let set = state.variables.get(scope, name).map(Cow::from);
+    set.or_else(|| collected(state, scope, |known| known == &*name.0).map(|(_, value)| value))
+}
+
+/// The output collection so far, which is a local variable of the multi-instance body. It is built
+/// only if its name `is_wanted`: the list may be long.
+fn collected<'a>(
+    state: &'a State,
+    scope: Key,
+    is_wanted: impl FnOnce(&'a str) -> bool,
+) -> Option<(&'a str, Cow<'a, [u8]>)> {
+    let found = state.loops.get(scope)?;
+    found.output_name().filter(|&name| is_wanted(&name.0))?;
+    found.output().map(|(name, value)| (&*name.0, Vec::from(value).into()))
 }
 
 /// The value of a variable as seen from a scope.
@@ -28,24 +40,18 @@ pub fn lookup(state: &State, scope: Key, name: &Name) -> Option<Bytes> {
 }
 
 /// The variables visible in a scope, innermost first. A non-empty `fetch` selects them by name.
-pub fn collect(state: &State, scope: Key, fetch: &[String]) -> Document {
+pub fn collect<'a>(state: &'a State, scope: Key, fetch: &[String]) -> Document {
     let mut seen = BTreeSet::new();
-    let mut entries: Vec<(&Name, Bytes)> = Vec::new();
-    let fetched =
-        |name: &Name| fetch.is_empty() || fetch.iter().any(|fetched| **fetched == *name.0);
+    let mut is_wanted = |name: &'a str| {
+        (fetch.is_empty() || fetch.iter().any(|fetched| fetched == name)) && seen.insert(name)
+    };
+    let mut entries = Vec::new();
     for key in state.elements.enclosing(scope) {
-        for (name, value) in state.variables.local(key) {
-            if fetched(name) && seen.insert(name) {
-                entries.push((name, value.clone()));
-            }
-        }
-        // Built only on demand: the list may be long.
-        let output = state.loops.get(key).and_then(|found| found.output_name());
-        if output.is_some_and(|name| fetched(name) && seen.insert(name)) {
-            entries.extend(collected(state, key));
-        }
+        let local = state.variables.local(key).filter(|&(name, _)| is_wanted(name));
+        entries.extend(local.map(|(name, value)| (name, Cow::from(value))));
+        entries.extend(collected(state, key, &mut is_wanted));
     }
-    document(entries.iter().map(|(name, value)| (*name, value)))
+    document(entries)
 }
 
 /// Sets the variables of a client's command.
@@ -85,7 +91,7 @@ pub fn propagate_from(tx: &mut Transaction<'_>, by: Key, scope: Key, mut entries
 /// Stores the values that differ from the current ones, and returns the conditions that read them.
 fn set(tx: &mut Transaction<'_>, by: Key, scope: Key, mut entries: Entries) -> Vec<ConditionWait> {
     let is_unchanged =
-        |(name, value): &(Name, Bytes)| own(tx.state, scope, name).as_ref() == Some(value);
+        |(name, new): &(Name, Bytes)| value(tx.state, scope, name).as_deref() == Some(&**new);
     if entries.iter().any(is_unchanged) {
         // For a repeated name, the last value counts.
         let last: BTreeMap<Name, Bytes> = entries.into_iter().collect();

@@ -46,8 +46,9 @@ pub const WAY_OUT: &str =
     "Restore the whole data directory from a backup, or move it away to start with an empty one";
 /// How long to wait for the lock: another process may be about to close the file.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum size of one row of a snapshot.
-const ROW_BYTES: usize = 16 << 20;
+/// Maximum size of one row of a snapshot. SQLite copies a row twice, and the system's allocator keeps
+/// that memory for the thread.
+const ROW_BYTES: usize = 256 << 10;
 
 /// The reason why a database file cannot be used.
 #[derive(Debug, thiserror::Error)]

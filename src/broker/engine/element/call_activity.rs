@@ -92,8 +92,7 @@ pub fn start(
         // A document built from the state is always readable.
         entries(&scope::collect(tx.state, context.key, &[])).unwrap_or_default()
     } else {
-        let own = tx.state.variables.local(context.key);
-        own.map(|(name, value)| (name.clone(), value.clone())).collect()
+        tx.state.variables.local_entries(context.key)
     };
     let depth = depth(tx, context) + 1;
     process::start_called(tx, definition, variables, context.key, depth, business_id);

@@ -39,7 +39,9 @@ pub fn trigger(tx: &mut Transaction<'_>, scope: Key, occurrence: Occurrence) {
 /// Activates the interrupting sub-process once all other children of its scope have terminated.
 pub fn activate_interrupting(tx: &mut Transaction<'_>, scope: Key) {
     let container = tx.state.elements.get(scope);
-    if let Some(occurrence) = container.and_then(|container| container.interruption.clone()) {
+    if let Some(occurrence) =
+        container.and_then(|container| container.interruption.as_deref().cloned())
+    {
         begin(tx, scope, occurrence);
     }
 }
@@ -49,6 +51,6 @@ fn begin(tx: &mut Transaction<'_>, scope: Key, occurrence: Occurrence) {
     let start = container.definition.process.element(occurrence.event);
     let Some(sub_process) = start.flow_scope else { return };
     let mut instance = ElementInstance::inside(container, sub_process);
-    instance.entry = Entry::Event(occurrence);
+    instance.entry = Entry::Event(Box::new(occurrence));
     lifecycle::begin(tx, Box::new(instance), Vec::new(), Vec::new());
 }

@@ -78,7 +78,6 @@ fn try_prepare(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failur
         return multi_instance::prepare(tx, context, model);
     }
     if let Part::Flow(_) = context.part {
-        activated(tx, context);
         process::enter(tx, context);
         return Ok(());
     }
@@ -141,7 +140,6 @@ fn start_behaviour(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Fa
         }
         ElementKind::Process | ElementKind::SubProcess | ElementKind::EventSubProcess => {
             subscriptions::subscribe(tx, context)?;
-            activated(tx, context);
             process::enter(tx, context);
         }
         ElementKind::EndEvent(throw) | ElementKind::IntermediateThrowEvent(throw) => {
@@ -377,7 +375,7 @@ pub fn terminated(tx: &mut Transaction<'_>, key: Key) {
         return;
     }
     let context = Context::of(instance);
-    let interruption = instance.interruption.clone();
+    let interruption = instance.interruption.as_deref().cloned();
     let waits = match listener::next(tx, &context, ListenerEvent::Cancel) {
         Ok(false) => task_listener::cancel(tx, &context),
         waits => waits,

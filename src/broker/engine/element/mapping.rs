@@ -48,8 +48,7 @@ pub fn store_results(tx: &mut Transaction<'_>, context: &Context, variables: Ent
     }
     if context.triggered && !element.catches_errors() {
         // The event's variables were set locally when the event was activated.
-        let carried = tx.state.variables.local(context.key);
-        let carried: Entries = carried.map(|(n, v)| (n.clone(), v.clone())).collect();
+        let carried = tx.state.variables.local_entries(context.key);
         if let Some(target) = context.scope {
             scope::propagate_from(tx, context.key, target, carried);
         }

@@ -40,7 +40,7 @@ pub fn start(
     let Launch { starts, ends_after, names } = launch;
     let entry = Entry::Elements(starts);
     let new = ElementInstance::process(Key::NONE, definition.clone());
-    create(tx, ElementInstance { entry, ends_after, names, ..new }, variables)
+    create(tx, ElementInstance { entry, ends_after: ends_after.into(), names, ..new }, variables)
 }
 
 /// Encodes the record of a process instance together with its tags and business id.
@@ -67,7 +67,7 @@ pub fn start_by_event(
     event: ElementIndex,
     carried: Entries,
 ) -> Key {
-    let entry = Entry::Event(Occurrence { event, variables: carried });
+    let entry = Entry::Event(Box::new(Occurrence { event, variables: carried }));
     let new = ElementInstance::process(Key::NONE, definition.clone());
     create(tx, ElementInstance { entry, ..new }, Entries::new())
 }
@@ -91,10 +91,12 @@ fn create(tx: &mut Transaction<'_>, instance: ElementInstance, variables: Entrie
     lifecycle::begin(tx, Box::new(instance), Vec::new(), variables)
 }
 
-/// Starts the content of a scope.
+/// Activates a scope and starts its content.
 pub fn enter(tx: &mut Transaction<'_>, context: &Context) {
     let Some(instance) = tx.state.elements.get(context.key) else { return };
-    match instance.entry.clone() {
+    let entry = instance.entry.clone();
+    tx.emit(Event::ElementActivated { key: context.key });
+    match entry {
         Entry::Start => {
             let start = match context.element().kind {
                 // A modification or a start instruction activated it without its trigger.
@@ -118,7 +120,8 @@ pub fn enter(tx: &mut Transaction<'_>, context: &Context) {
                 }
             }
         }
-        Entry::Event(Occurrence { event, variables }) => {
+        Entry::Event(occurrence) => {
+            let Occurrence { event, variables } = *occurrence;
             lifecycle::activate(tx, event, context.key, Vec::new(), Some(variables));
         }
     }

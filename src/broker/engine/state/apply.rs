@@ -43,7 +43,7 @@ impl State {
             Event::DefinitionDeleted { key } => self.definitions.remove(key),
             Event::VariablesSet { scope, mut entries } => {
                 entries.retain(|(name, value)| !self.loops.replace_output(scope, name, value));
-                self.variables.set(scope, entries);
+                self.variables.set(scope, &entries);
             }
             Event::ResultAwaited { process_instance, request, fetch_variables } => {
                 self.requests.insert(process_instance, Awaiting { request, fetch_variables });
@@ -87,10 +87,14 @@ impl State {
                 if let (Some(scope), Entry::Event(_)) = (instance.scope, &instance.entry) {
                     self.elements.update(scope, |scope| scope.interruption = None);
                 }
-                self.elements.insert(*instance);
+                self.elements.insert(instance);
             }
             Event::ElementActivated { key } => {
-                self.elements.update(key, |instance| instance.phase = Phase::Active);
+                self.elements.update(key, |instance| {
+                    instance.phase = Phase::Active;
+                    // It may hold a copy of the variables of a message or a signal.
+                    instance.entry = Entry::Start;
+                });
             }
             Event::ElementCompleting { key } => {
                 self.elements.update(key, |instance| {
@@ -102,7 +106,7 @@ impl State {
                 self.elements.update(key, |instance| {
                     instance.phase = Phase::Terminating;
                     instance.listeners_done = 0;
-                    instance.interruption = interruption;
+                    instance.interruption = interruption.map(Box::new);
                     instance.tokens.clear();
                 });
             }
@@ -133,7 +137,7 @@ impl State {
             Event::LoopCut { key } => self.loops.update(key, |found| found.cut = true),
             Event::ScopeInterrupted { key, interruption } => {
                 self.elements.update(key, |scope| {
-                    scope.interruption = Some(interruption);
+                    scope.interruption = Some(Box::new(interruption));
                     scope.interrupted = true;
                     scope.tokens.clear();
                 });
@@ -198,6 +202,10 @@ impl State {
                     }
                 }
             }
+            if scope.tokens.is_empty() {
+                // Frees the node that a map keeps after its last removal.
+                scope.tokens.clear();
+            }
         });
     }
 
@@ -208,7 +216,7 @@ impl State {
                 self.keys.used(job.key);
                 let key = job.key;
                 self.elements.update(job.element_instance, |instance| instance.job = Some(key));
-                self.jobs.insert(*job, schedule);
+                self.jobs.insert(job, schedule);
             }
             Event::JobsActivated { keys, worker, deadline, leases } => {
                 let mut leases = leases.into_iter();

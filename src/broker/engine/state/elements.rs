@@ -75,7 +75,7 @@ pub enum Entry {
     /// At these elements.
     Elements(Vec<ElementIndex>),
     /// At a triggered start event.
-    Event(Occurrence),
+    Event(Box<Occurrence>),
 }
 
 /// One execution of an element.
@@ -112,11 +112,11 @@ pub struct ElementInstance {
     /// Its job.
     pub job: Option<Key>,
     /// The event to activate once it has terminated or, in an active scope, once all children have.
-    pub interruption: Option<Occurrence>,
+    pub interruption: Option<Box<Occurrence>>,
     /// Whether an event sub-process or a terminate end event interrupted this scope. No other
     /// element is activated then.
     pub interrupted: bool,
-    /// For a scope: its entry point.
+    /// For a scope: its entry point, until it is activated.
     pub entry: Entry,
     /// For a process instance: the number of its element instances, including itself.
     pub size: usize,
@@ -126,7 +126,7 @@ pub struct ElementInstance {
     /// to it.
     pub triggered: bool,
     /// For a process instance: the elements after which it is terminated.
-    pub ends_after: Vec<ElementIndex>,
+    pub ends_after: Box<[ElementIndex]>,
     /// For a process instance: its tags and business id, if any.
     pub names: Option<Box<Labels>>,
 }
@@ -165,7 +165,7 @@ impl ElementInstance {
             interrupted: false,
             entry: Entry::Start,
             triggered: false,
-            ends_after: Vec::new(),
+            ends_after: Box::default(),
             names: None,
         }
     }
@@ -199,7 +199,8 @@ impl ElementInstance {
 /// All element instances of a partition.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Elements {
-    by_key: BTreeMap<Key, ElementInstance>,
+    /// Boxed, because ascending keys leave the nodes of the map half empty.
+    by_key: BTreeMap<Key, Box<ElementInstance>>,
     children: BTreeSet<(Key, Key)>,
     processes: usize,
     by_definition: BTreeMap<Key, BTreeSet<Key>>,
@@ -209,7 +210,7 @@ impl Elements {
     /// The element instance with this key.
     #[must_use]
     pub fn get(&self, key: Key) -> Option<&ElementInstance> {
-        self.by_key.get(&key)
+        self.by_key.get(&key).map(Box::as_ref)
     }
 
     /// A scope and its enclosing scopes, innermost first.
@@ -263,7 +264,7 @@ impl Elements {
 
     /// All element instances, oldest first.
     pub fn iter(&self) -> impl Iterator<Item = &ElementInstance> {
-        self.by_key.values()
+        self.by_key.values().map(Box::as_ref)
     }
 
     /// The definitions of the running process instances.
@@ -298,7 +299,7 @@ impl Elements {
     }
 
     /// Adds an element instance and counts it in its scope.
-    pub fn insert(&mut self, instance: ElementInstance) {
+    pub fn insert(&mut self, instance: Box<ElementInstance>) {
         if let Some(scope) = instance.scope {
             self.update(scope, |scope| {
                 *scope.running.entry(instance.element).or_default() += 1;
@@ -312,7 +313,7 @@ impl Elements {
     }
 
     /// Adds an element instance that its scope has already counted.
-    pub fn restore(&mut self, instance: ElementInstance) {
+    pub fn restore(&mut self, instance: Box<ElementInstance>) {
         if instance.scope.is_none() {
             self.processes += 1;
             let running = self.by_definition.entry(instance.definition.key).or_default();

@@ -124,10 +124,11 @@ impl State {
         let elements = self.elements.iter().cloned().map(|it| Entity::Element(Box::new(it)));
         elements
             .chain(self.loops.iter().map(|(body, it)| Entity::Loop(body, it.clone())))
-            .chain(self.variables.iter().map(|(scope, it)| {
-                let entries = it.iter().map(|(name, value)| (name.clone(), value.clone()));
-                Entity::Variables(scope, entries.collect())
-            }))
+            .chain(
+                self.variables
+                    .scopes()
+                    .map(|scope| Entity::Variables(scope, self.variables.local_entries(scope))),
+            )
             .chain(self.jobs.iter().cloned().map(|it| Entity::Job(Box::new(it))))
             .chain(self.user_tasks.iter().cloned().map(|it| Entity::UserTask(Box::new(it))))
             .chain(self.timers.iter().cloned().map(Entity::Timer))
@@ -169,10 +170,10 @@ impl State {
             }
             Entity::Deletion(deletion) => drop(self.deletions.insert(deletion.key, deletion)),
             Entity::Resource(resource) => self.resources.insert(resource),
-            Entity::Element(instance) => self.elements.restore(*instance),
+            Entity::Element(instance) => self.elements.restore(instance),
             Entity::Loop(body, it) => self.loops.restore(body, it),
-            Entity::Variables(scope, entries) => self.variables.set(scope, entries),
-            Entity::Job(job) => self.jobs.insert(*job, schedule),
+            Entity::Variables(scope, entries) => self.variables.set(scope, &entries),
+            Entity::Job(job) => self.jobs.insert(job, schedule),
             Entity::UserTask(task) => self.user_tasks.insert(*task),
             Entity::Timer(timer) => self.timers.insert(timer, schedule),
             Entity::MessageWait(wait) => self.waits.insert(wait),

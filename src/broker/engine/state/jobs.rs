@@ -158,7 +158,8 @@ type Activatable = BTreeMap<Arc<str>, BTreeMap<Arc<str>, BTreeSet<(Reverse<i32>,
 /// All jobs of a partition.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Jobs {
-    by_key: BTreeMap<Key, Job>,
+    /// Boxed, because ascending keys leave the nodes of the map half empty.
+    by_key: BTreeMap<Key, Box<Job>>,
     activatable: Activatable,
     activated: usize,
     /// The activatable jobs of suspended process instances, which workers do not get.
@@ -169,7 +170,7 @@ impl Jobs {
     /// The job with this key.
     #[must_use]
     pub fn get(&self, key: Key) -> Option<&Job> {
-        self.by_key.get(&key)
+        self.by_key.get(&key).map(Box::as_ref)
     }
 
     /// The keys of at most `max` activatable, permitted jobs of one type and these tenants, by
@@ -197,7 +198,7 @@ impl Jobs {
 
     /// All jobs, oldest first.
     pub fn iter(&self) -> impl Iterator<Item = &Job> {
-        self.by_key.values()
+        self.by_key.values().map(Box::as_ref)
     }
 
     /// How many jobs are activatable, activated, and neither.
@@ -210,7 +211,7 @@ impl Jobs {
     }
 
     /// Adds a job.
-    pub fn insert(&mut self, job: Job, schedule: &mut Schedule) {
+    pub fn insert(&mut self, job: Box<Job>, schedule: &mut Schedule) {
         self.enter(&job, schedule);
         self.by_key.insert(job.key, job);
     }
@@ -225,7 +226,7 @@ impl Jobs {
     }
 
     /// Removes a job.
-    pub fn remove(&mut self, key: Key, schedule: &mut Schedule) -> Option<Job> {
+    pub fn remove(&mut self, key: Key, schedule: &mut Schedule) -> Option<Box<Job>> {
         let job = self.by_key.remove(&key)?;
         self.leave(&job, schedule);
         Some(job)

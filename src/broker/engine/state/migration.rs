@@ -53,10 +53,13 @@ impl ElementInstance {
         // Only a scope that an incident or a listener holds back still needs its entry point.
         let starts = &definition.process.element(self.element).starts;
         self.entry = match std::mem::take(&mut self.entry) {
-            Entry::Event(Occurrence { event, variables }) if self.phase == Phase::Activating => {
+            Entry::Event(occurrence) if self.phase == Phase::Activating => {
+                let Occurrence { event, variables } = *occurrence;
                 let event = counterpart(event).filter(|event| starts.contains(event));
                 let event = event.or(starts.first().copied());
-                event.map_or(Entry::Start, |event| Entry::Event(Occurrence { event, variables }))
+                event.map_or(Entry::Start, |event| {
+                    Entry::Event(Box::new(Occurrence { event, variables }))
+                })
             }
             _ => Entry::Start,
         };

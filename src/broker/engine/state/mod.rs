@@ -13,6 +13,7 @@ mod event;
 mod incidents;
 mod jobs;
 mod keys;
+mod locals;
 mod loops;
 mod messages;
 mod migration;

@@ -6,25 +6,31 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::locals::{Locals, name_order};
 use beegate_model::Key;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
 use beegate_wire::record::Document;
 
-/// A variable's name. Shorter names sort first, as in a JVM broker's documents (recorded:
-/// grpc/create-with-result).
+/// A variable's name. Shorter names sort first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Name(pub Box<str>);
 
 impl Ord for Name {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.0.len().cmp(&other.0.len()).then_with(|| self.0.cmp(&other.0))
+        name_order(self.0.as_bytes(), other.0.as_bytes())
     }
 }
 
 impl PartialOrd for Name {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
+    }
+}
+
+impl AsRef<str> for Name {
+    fn as_ref(&self) -> &str {
+        &self.0
     }
 }
 
@@ -52,13 +58,15 @@ pub fn entries(document: &Document) -> Result<Entries, DecodeError> {
 
 /// Builds a document with the header width that a JVM broker's engine uses (command-api §2.1).
 #[must_use]
-pub fn document<'a>(entries: impl IntoIterator<Item = (&'a Name, &'a Bytes)>) -> Document {
+pub fn document(
+    entries: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<[u8]>)>,
+) -> Document {
     let mut body = beegate_wire::msgpack::Writer::with_capacity(128);
     body.raw(&[0xdf, 0, 0, 0, 0]);
     let mut count: u32 = 0;
     for (name, value) in entries {
-        body.str(&name.0);
-        body.raw(value);
+        body.str(name.as_ref());
+        body.raw(value.as_ref());
         count += 1;
     }
     let mut bytes = Vec::from(body.finish());
@@ -69,25 +77,32 @@ pub fn document<'a>(entries: impl IntoIterator<Item = (&'a Name, &'a Bytes)>) ->
 /// The variables of all scopes of a partition.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Variables {
-    by_scope: BTreeMap<Key, BTreeMap<Name, Bytes>>,
+    by_scope: BTreeMap<Key, Locals>,
     count: usize,
 }
 
 impl Variables {
     /// The local variables of a scope.
-    pub fn local(&self, scope: Key) -> impl Iterator<Item = (&Name, &Bytes)> {
-        self.by_scope.get(&scope).into_iter().flatten()
+    pub fn local(&self, scope: Key) -> impl Iterator<Item = (&str, &[u8])> {
+        self.by_scope.get(&scope).into_iter().flat_map(Locals::iter)
+    }
+
+    /// A copy of the local variables of a scope.
+    #[must_use]
+    pub fn local_entries(&self, scope: Key) -> Entries {
+        let copy = |(name, value): (&str, _)| (Name(name.into()), Bytes::copy_from_slice(value));
+        self.local(scope).map(copy).collect()
     }
 
     /// A local variable of a scope.
     #[must_use]
-    pub fn get(&self, scope: Key, name: &Name) -> Option<&Bytes> {
-        self.by_scope.get(&scope)?.get(name)
+    pub fn get(&self, scope: Key, name: &Name) -> Option<&[u8]> {
+        self.by_scope.get(&scope)?.get(&name.0)
     }
 
-    /// The variables of every scope.
-    pub fn iter(&self) -> impl Iterator<Item = (Key, &BTreeMap<Name, Bytes>)> {
-        self.by_scope.iter().map(|(scope, variables)| (*scope, variables))
+    /// The scopes that have variables.
+    pub fn scopes(&self) -> impl Iterator<Item = Key> {
+        self.by_scope.keys().copied()
     }
 
     /// The number of variables.
@@ -97,11 +112,11 @@ impl Variables {
     }
 
     /// Sets variables of a scope.
-    pub fn set(&mut self, scope: Key, entries: Entries) {
+    pub fn set(&mut self, scope: Key, entries: &Entries) {
         if !entries.is_empty() {
             let variables = self.by_scope.entry(scope).or_default();
             let before = variables.len();
-            variables.extend(entries);
+            variables.set(entries.iter().map(|(name, value)| (&*name.0, &**value)));
             self.count += variables.len() - before;
         }
     }
@@ -109,8 +124,10 @@ impl Variables {
     /// Removes a local variable of a scope.
     pub fn remove(&mut self, scope: Key, name: &Name) {
         let Some(variables) = self.by_scope.get_mut(&scope) else { return };
-        self.count -= usize::from(variables.remove(name).is_some());
-        if variables.is_empty() {
+        let before = variables.len();
+        variables.remove(&name.0);
+        self.count -= before - variables.len();
+        if variables.len() == 0 {
             self.by_scope.remove(&scope);
         }
     }

@@ -21,6 +21,7 @@ mod jobs;
 mod limits;
 mod linked_resources;
 mod listeners;
+mod memory;
 mod messages;
 mod migrations;
 mod models;

@@ -259,6 +259,13 @@ impl Cluster {
         }
     }
 
+    /// Checks the engines as a drop does, and returns them without their logs.
+    pub fn into_engines(mut self) -> Vec<Engine> {
+        self.check_replay();
+        self.check_restart();
+        std::mem::take(&mut self.engines)
+    }
+
     /// Checks that no execution state is left.
     pub fn check_empty(&self) {
         for engine in &self.engines {
