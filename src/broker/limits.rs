@@ -31,6 +31,9 @@ pub struct Limits {
     pub backlog: usize,
     /// Total size of the variables, messages and resources in those records.
     pub backlog_bytes: usize,
+    /// Records that wait for a working search database before the partitions pause. A search
+    /// waits until all of them are indexed.
+    pub search_lag: usize,
     /// Size of a partition's events above which a snapshot replaces them.
     pub log_bytes: usize,
 }
@@ -50,6 +53,7 @@ impl Default for Limits {
             members: 1000,
             backlog: 100_000,
             backlog_bytes: 256 << 20,
+            search_lag: 20_000,
             log_bytes: 32 << 20,
         }
     }

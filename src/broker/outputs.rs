@@ -78,7 +78,9 @@ impl RecordSink for Sinks {
     /// Search catches up within moments, unless it cannot write.
     fn is_behind(&self) -> bool {
         self.search.as_ref().is_some_and(|search| {
-            search.backlog().exceeded(&self.limits).is_some() && search.failure().is_none()
+            let backlog = search.backlog();
+            let is_long = backlog.records() > self.limits.search_lag;
+            (is_long || backlog.exceeded(&self.limits).is_some()) && search.failure().is_none()
         })
     }
 

@@ -67,10 +67,12 @@ pub struct Column {
     pub visibility: Visibility,
     /// The SQL expression of a computed column, in which `t` is the row.
     pub computed: Option<&'static str>,
+    /// Whether the rows are stored in its order. Neither it nor the key has an index then.
+    pub is_clustered: bool,
 }
 
 const fn column(kind: Kind, name: &'static str) -> Column {
-    Column { name, kind, visibility: Visibility::Always, computed: None }
+    Column { name, kind, visibility: Visibility::Always, computed: None, is_clustered: false }
 }
 
 /// A key column.
@@ -124,6 +126,12 @@ impl Column {
     #[must_use]
     pub const fn computed(self, sql: &'static str) -> Self {
         Self { computed: Some(sql), ..self }
+    }
+
+    /// Stores the rows in its order, for a table that is only read by this column.
+    #[must_use]
+    pub const fn clustered(self) -> Self {
+        Self { is_clustered: true, ..self }
     }
 
     /// Its definition in `CREATE TABLE`.
@@ -182,14 +190,16 @@ impl Table {
     /// The SQL that creates it if it is missing.
     #[must_use]
     pub fn schema(&self) -> String {
-        let columns = self.stored_columns().map(|column| {
-            let is_key = if column.name == self.key { " PRIMARY KEY" } else { "" };
-            format!("{}{is_key}", column.schema())
-        });
-        let columns = columns.collect::<Vec<_>>().join(", ");
-        let mut sql = format!("CREATE TABLE IF NOT EXISTS \"{}\" ({columns}) STRICT;\n", self.name);
+        let Self { name, key, .. } = self;
+        let columns = self.stored_columns().map(Column::schema).collect::<Vec<_>>().join(", ");
+        let end = match self.columns.iter().find(|column| column.is_clustered) {
+            Some(first) => format!("(\"{}\", \"{key}\")) WITHOUT ROWID,", first.name),
+            None => format!("(\"{key}\"))"),
+        };
+        let mut sql = format!(
+            "CREATE TABLE IF NOT EXISTS \"{name}\" ({columns}, PRIMARY KEY {end} STRICT;\n"
+        );
         for index in self.indices {
-            let name = self.name;
             sql += &format!(
                 "CREATE INDEX IF NOT EXISTS \"{name} by {index}\" ON \"{name}\" ({index});\n"
             );

@@ -108,8 +108,8 @@ fn writer(path: &Path, synchronous: &str) -> rusqlite::Result<Connection> {
     // Checkpoint the WAL at 32 MiB. Most pages are rewritten many times before then.
     database.pragma_update(None, "wal_autocheckpoint", 8192)?;
     database.pragma_update(None, "journal_size_limit", 64 << 20)?;
-    // 32 MiB, so that the pages of a transaction are written once.
-    database.pragma_update(None, "cache_size", -32 << 10)?;
+    // 8 MiB, so that the pages of a transaction are written once.
+    database.pragma_update(None, "cache_size", -8 << 10)?;
     Ok(database)
 }
 

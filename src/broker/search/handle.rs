@@ -8,7 +8,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::database::Database;
 use super::readers::{FOR_LOOKUPS, Readers};
-use super::writer::{Retention, Shared, Task, Write, Writer};
+use super::writer::{ENOUGH, Retention, Shared, Task, Write, Writer};
 use super::{mirror, schema};
 use crate::backlog::Backlog;
 use crate::originals::{Directory, Originals};
@@ -148,12 +148,20 @@ impl Search {
             // The writer has exited, and partitions must not wait for it.
             self.shared.backlog.remove(write.records());
         }
+        if self.shared.backlog.records() >= ENOUGH {
+            self.wake_writer();
+        }
     }
 
     pub(super) fn send(&self, task: Task) {
         if self.queue.send(task).is_err() {
             log::debug!("event=search_ended");
         }
+        self.wake_writer();
+    }
+
+    fn wake_writer(&self) {
+        self.thread.iter().for_each(|writer| writer.thread().unpark());
     }
 }
 

@@ -76,7 +76,9 @@ pub fn clear(database: &Connection) -> rusqlite::Result<()> {
 /// Applies an entry. Fields without a column, such as a password's hash, are left out.
 pub fn write(database: &Connection, Entry { table, id, fields }: &Entry) -> rusqlite::Result<()> {
     match (table.as_str(), id.parse(), fields) {
-        (DELETED_INSTANCES, Ok(key), Some(_)) => return retention::delete_instance(database, key),
+        (DELETED_INSTANCES, Ok(key), Some(_)) => {
+            return retention::delete_instances(database, &[key]);
+        }
         (DELETED_DECISIONS, Ok(key), Some(_)) => return retention::delete_decision(database, key),
         _ => {}
     }

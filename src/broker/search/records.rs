@@ -1,14 +1,12 @@
 //! Indexing of records in the tables. It is idempotent, so records can be replayed.
 
-use std::collections::BTreeMap;
-
 use rusqlite::{Connection, params};
 
-use beegate_bpmn::ElementKind;
+use beegate_bpmn::{ElementKind, FlowIndex};
 
 use super::explain::text::json;
 use super::explain::{gateways, messages, timers, variables};
-use super::row::Row;
+use super::row::{PendingRows, Row};
 use super::tables::{
     CORRELATED_MESSAGES, DECISION_INSTANCES, ELEMENT_INSTANCES, INCIDENTS, JOBS,
     MESSAGE_SUBSCRIPTIONS, PROCESS_DEFINITIONS, PROCESS_INSTANCES, SEQUENCE_FLOWS, USER_TASKS,
@@ -45,49 +43,34 @@ pub fn ends_instance(record: &Record) -> bool {
     matches!(&record.change, Change::ElementEnded { element_ref, .. } if element_ref.scope.is_none())
 }
 
-/// Whether the record ends an element other than a process.
+/// The process instance in which the record ends an element, if it does.
 #[must_use]
-pub fn ends_element(record: &Record) -> bool {
-    matches!(&record.change, Change::ElementEnded { element_ref, .. } if element_ref.scope.is_some())
+pub fn ends_element_in(record: &Record) -> Option<Key> {
+    let Change::ElementEnded { element_ref, .. } = &record.change else { return None };
+    element_ref.scope.map(|_| element_ref.process_instance)
 }
 
-fn end_state(completed: bool) -> &'static str {
-    if completed { "COMPLETED" } else { "TERMINATED" }
-}
+/// Maximum number of records whose rows are merged in memory.
+const MERGED: usize = 20_000;
 
-/// The end time and state of elements that start and end within one batch.
-type Ends = BTreeMap<Key, (Millis, &'static str)>;
-
-/// Indexes the records of a partition.
-pub fn write(database: &Connection, partition: PartitionId, records: &[Record]) -> Written {
-    let mut ends = Ends::new();
-    for record in records {
-        match &record.change {
-            Change::ElementBegan(element_ref) => {
-                ends.insert(element_ref.key, (record.at, ""));
-            }
-            Change::ElementEnded { element_ref, completed } => {
-                if let Some(end) = ends.get_mut(&element_ref.key) {
-                    *end = (record.at, end_state(*completed));
-                }
-            }
-            // Merging the end into the start would let this record overwrite it.
-            Change::Suspended { element_ref, .. } | Change::ElementMigrated(element_ref) => {
-                ends.remove(&element_ref.key);
-            }
-            _ => {}
+/// Indexes records, each with its partition.
+pub fn write(database: &Connection, records: &[(PartitionId, &Record)]) -> Written {
+    for records in records.chunks(MERGED) {
+        // For process instances, elements and jobs, which no other statement here reads.
+        let mut rows = PendingRows::default();
+        for (partition, record) in records {
+            write_one(database, &mut rows, *partition, record)?;
         }
+        rows.write(database)?;
     }
-    ends.retain(|_, (_, state)| !state.is_empty());
-    records.iter().try_for_each(|record| write_one(database, partition, record, &ends))?;
-    collections::write(database, records)
+    collections::write(database, records.iter().map(|(_, record)| *record))
 }
 
 fn write_one(
     database: &Connection,
+    rows: &mut PendingRows,
     partition: PartitionId,
     record: &Record,
-    ends: &Ends,
 ) -> Written {
     let at = record.at;
     match &record.change {
@@ -109,29 +92,27 @@ fn write_one(
         },
         Change::Awaited { element_ref, what } => waits::insert(database, element_ref, what),
         Change::ElementBegan(element_ref) => {
-            element_began(database, at, element_ref, ends.get(&element_ref.key).copied())
+            rows.put(began(at, element_ref));
+            Ok(())
         }
-        Change::ElementEnded { element_ref, .. } if ends.contains_key(&element_ref.key) => Ok(()),
         Change::ElementEnded { element_ref, completed } => {
-            let state = end_state(*completed);
-            let table =
-                if element_ref.scope.is_none() { &PROCESS_INSTANCES } else { &ELEMENT_INSTANCES };
-            Row::new(table, element_ref.key).set("endDate", at).set("state", state).change(database)
+            rows.change(ended(at, element_ref, *completed));
+            Ok(())
         }
-        Change::ElementMigrated(element_ref) => migrated(database, element_ref),
-        Change::BusinessIdAssigned(element_ref) => Row::new(&PROCESS_INSTANCES, element_ref.key)
-            .set("businessId", element_ref.names.as_deref().map(|names| &*names.business_id))
-            .change(database),
+        Change::ElementMigrated(element_ref) => {
+            rows.change(migrated(element_ref));
+            migrate_dependents(database, element_ref)
+        }
+        Change::BusinessIdAssigned(element_ref) => {
+            let id = element_ref.names.as_deref().map(|names| &*names.business_id);
+            rows.change(Row::new(&PROCESS_INSTANCES, element_ref.key).set("businessId", id));
+            Ok(())
+        }
         Change::Suspended { element_ref, resumed } => {
-            suspended(database, at, element_ref.key, *resumed)
+            rows.change(suspended(at, element_ref.key, *resumed));
+            Ok(())
         }
-        Change::FlowTaken { scope, flow, .. } => {
-            let id = &scope.definition.process.flow(*flow).id;
-            Row::new(&SEQUENCE_FLOWS, format!("{}_{id}", scope.process_instance))
-                .at(scope)
-                .set("elementId", &**id)
-                .put(database)
-        }
+        Change::FlowTaken { scope, flow, .. } => flow_taken(scope, *flow).put(database),
         Change::VariablesSet { scope, entries, are_new, origin } => {
             variables::write(database, at, scope, (entries, are_new), origin)
         }
@@ -139,13 +120,13 @@ fn write_one(
             gateways::write(database, at, element_ref, choices)
         }
         Change::MessageRejected(message) => messages::rejected(database, at, message),
-        Change::Job { job, step, .. } => job_changed(database, at, job, *step),
+        Change::Job { job, step, .. } => job_changed(database, rows, at, job, *step),
         Change::Trigger(step) => {
             timers::write(database, step)?;
             messages::write(database, at, step)?;
             start_event(database, partition, at, step)
         }
-        Change::UserTask(step) => user_task(database, at, step),
+        Change::UserTask(step) => user_task(database, rows, at, step),
         Change::Incident { incident, element_ref, resolved } => {
             incident_changed(database, at, incident, element_ref, *resolved)
         }
@@ -163,24 +144,18 @@ fn write_one(
     }
 }
 
-fn element_began(
-    database: &Connection,
-    at: Millis,
-    element_ref: &ElementRef,
-    end: Option<(Millis, &'static str)>,
-) -> Written {
+fn began(at: Millis, element_ref: &ElementRef) -> Row {
     let element = element_ref.definition.process.element(element_ref.element);
     if element_ref.scope.is_some() {
         return Row::new(&ELEMENT_INSTANCES, element_ref.key)
             .at(element_ref)
             .set("startDate", at)
-            .set("endDate", end.map(|(at, _)| at))
+            .set("endDate", None::<Millis>)
             .set("elementId", element_ref.element_id())
             .set("elementName", element.name.as_deref().unwrap_or(&element.id))
             .set("type", element_ref.element_type())
-            .set("state", end.map_or("ACTIVE", |(_, state)| state))
-            .set("elementInstanceScopeKey", element_ref.scope)
-            .put(database);
+            .set("state", "ACTIVE")
+            .set("elementInstanceScopeKey", element_ref.scope);
     }
     let parent = element_ref.caller.map(|(_, parent)| parent);
 
@@ -191,13 +166,25 @@ fn element_began(
     with_definition(element_ref)
         .set("businessId", business_id)
         .set("startDate", at)
-        .set("endDate", end.map(|(at, _)| at))
-        .set("state", end.map_or("ACTIVE", |(_, state)| state))
+        .set("endDate", None::<Millis>)
+        .set("state", "ACTIVE")
         .set("parentProcessInstanceKey", parent)
         .set("parentElementInstanceKey", element_ref.caller.map(|(element, _)| element))
         .set("rootProcessInstanceKey", element_ref.root)
         .set("tags", tags)
-        .put(database)
+}
+
+fn ended(at: Millis, element_ref: &ElementRef, completed: bool) -> Row {
+    let table = if element_ref.scope.is_none() { &PROCESS_INSTANCES } else { &ELEMENT_INSTANCES };
+    let state = if completed { "COMPLETED" } else { "TERMINATED" };
+    Row::new(table, element_ref.key).set("endDate", at).set("state", state)
+}
+
+fn flow_taken(scope: &ElementRef, flow: FlowIndex) -> Row {
+    let id = &scope.definition.process.flow(flow).id;
+    Row::new(&SEQUENCE_FLOWS, format!("{}_{id}", scope.process_instance))
+        .at(scope)
+        .set("elementId", &**id)
 }
 
 /// The columns of a process instance that describe its definition.
@@ -221,27 +208,30 @@ fn migrate_dependents(database: &Connection, element_ref: &ElementRef) -> Writte
     database.prepare_cached(waits)?.execute(params![definition.key.0, key]).map(drop)
 }
 
-fn migrated(database: &Connection, element_ref: &ElementRef) -> Written {
-    migrate_dependents(database, element_ref)?;
+fn migrated(element_ref: &ElementRef) -> Row {
     if element_ref.scope.is_none() {
-        return with_definition(element_ref).change(database);
+        return with_definition(element_ref);
     }
     let element = element_ref.definition.process.element(element_ref.element);
     Row::new(&ELEMENT_INSTANCES, element_ref.key)
         .at(element_ref)
         .set("elementId", element_ref.element_id())
         .set("elementName", element.name.as_deref().unwrap_or(&element.id))
-        .change(database)
 }
 
-fn suspended(database: &Connection, at: Millis, instance: Key, resumed: bool) -> Written {
+fn suspended(at: Millis, instance: Key, resumed: bool) -> Row {
     Row::new(&PROCESS_INSTANCES, instance)
         .set("state", if resumed { "ACTIVE" } else { "SUSPENDED" })
         .set("suspendedDate", (!resumed).then_some(at))
-        .change(database)
 }
 
-fn job_changed(database: &Connection, at: Millis, job: &Job, step: JobStep) -> Written {
+fn job_changed(
+    database: &Connection,
+    rows: &mut PendingRows,
+    at: Millis,
+    job: &Job,
+    step: JobStep,
+) -> Written {
     let it = job.to_record(Document::empty());
     let state = match step {
         JobStep::Created => Some("CREATED"),
@@ -283,7 +273,8 @@ fn job_changed(database: &Connection, at: Millis, job: &Job, step: JobStep) -> W
     if step == JobStep::Created {
         row = row.set("creationTime", at).set("customHeaders", json(&it.custom_headers.0));
     }
-    row.put(database)
+    rows.put(row);
+    Ok(())
 }
 
 fn job_failed(database: &Connection, at: Millis, job: &Job, it: &JobRecord) -> Written {
@@ -294,13 +285,15 @@ fn job_failed(database: &Connection, at: Millis, job: &Job, it: &JobRecord) -> W
     database.prepare_cached(sql)?.execute(values).map(drop)
 }
 
-fn user_task(database: &Connection, at: Millis, step: &TaskStep) -> Written {
+fn user_task(
+    database: &Connection,
+    rows: &mut PendingRows,
+    at: Millis,
+    step: &TaskStep,
+) -> Written {
     let TaskStep { task, state, owner, denial, .. } = step;
     if let Some((job, reason)) = denial {
-        Row::new(&JOBS, *job)
-            .set("isDenied", true)
-            .set("deniedReason", some(reason))
-            .change(database)?;
+        rows.change(Row::new(&JOBS, *job).set("isDenied", true).set("deniedReason", some(reason)));
     }
     let process = &task.definition.process;
     let element = process.find(&task.element_id).map(|index| process.element(index));

@@ -3,6 +3,7 @@
 use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::tables::{ALL, AUXILIARY, of_instances};
+use beegate_model::Key;
 
 type Written = rusqlite::Result<()>;
 
@@ -35,10 +36,7 @@ pub fn prune_finished(database: &Connection, retained: usize) -> Written {
         ORDER BY endDate DESC, processInstanceKey DESC LIMIT -1 OFFSET ?";
     let mut select = database.prepare_cached(old)?;
     let keys = select.query_map(params![retained as i64], |row| row.get::<_, i64>(0))?;
-    for key in keys.collect::<rusqlite::Result<Vec<_>>>()? {
-        delete_instance(database, key)?;
-    }
-    Ok(())
+    delete_instances(database, &keys.collect::<rusqlite::Result<Vec<_>>>()?)
 }
 
 /// The size of the tables in bytes.
@@ -62,16 +60,12 @@ pub fn prune_to_size(database: &Connection, bytes: usize) -> Written {
     Ok(())
 }
 
-/// Deletes the oldest ended elements of process instances with more than `retained` elements, since
-/// a loop may never end.
-pub fn prune_elements(database: &Connection, retained: usize) -> Written {
-    let large = "SELECT processInstanceKey FROM \"element-instances\" GROUP BY processInstanceKey \
-        HAVING count(*) > ?";
-    let mut select = database.prepare_cached(large)?;
-    let instances = select.query_map(params![retained as i64], |row| row.get::<_, i64>(0))?;
+/// Deletes the oldest ended elements of those `instances` that have more than `retained` elements,
+/// since a loop may never end.
+pub fn prune_elements(database: &Connection, instances: &[Key], retained: usize) -> Written {
     let oldest = "SELECT elementInstanceKey FROM \"element-instances\" WHERE processInstanceKey = ? \
         ORDER BY elementInstanceKey DESC LIMIT 1 OFFSET ?";
-    for instance in instances.collect::<rusqlite::Result<Vec<_>>>()? {
+    for &Key(instance) in instances {
         let mut oldest = database.prepare_cached(oldest)?;
         let found =
             oldest.query_row(params![instance, retained as i64], |row| row.get::<_, i64>(0));
@@ -91,13 +85,16 @@ pub fn prune_elements(database: &Connection, retained: usize) -> Written {
     Ok(())
 }
 
-/// Deletes a process instance with its related rows.
-pub fn delete_instance(database: &Connection, process_instance: i64) -> Written {
-    for name in of_instances() {
-        let sql = format!("DELETE FROM \"{name}\" WHERE processInstanceKey = ?");
-        database.prepare_cached(&sql)?.execute(params![process_instance])?;
-    }
-    Ok(())
+/// Deletes process instances with their related rows.
+pub fn delete_instances(database: &Connection, keys: &[i64]) -> Written {
+    let keys = serde_json::Value::from(keys).to_string();
+    of_instances()
+        .try_for_each(|table| database.prepare_cached(&deletion(table))?.execute([&keys]).map(drop))
+}
+
+/// The SQL that deletes the rows of the process instances in a JSON list.
+pub fn deletion(table: &str) -> String {
+    format!("DELETE FROM \"{table}\" WHERE processInstanceKey IN (SELECT value FROM json_each(?))")
 }
 
 /// The condition that a decision instance belongs to the evaluation `?1`. Their keys start with

@@ -1,4 +1,7 @@
-//! A builder for inserting and updating rows.
+//! A builder for inserting and updating rows, and a buffer that merges the changes to a row.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
@@ -18,7 +21,7 @@ pub struct Row {
 impl Row {
     /// The row with this key.
     pub fn new(table: &'static Table, key: impl Into<Cell>) -> Self {
-        Self { table, columns: vec![(table.key, key.into().0)] }
+        Self { table, columns: Vec::with_capacity(table.columns.len()) }.set(table.key, key)
     }
 
     pub fn set(mut self, column: &'static str, value: impl Into<Cell>) -> Self {
@@ -41,7 +44,8 @@ impl Row {
     pub fn put(self, database: &Connection) -> Written {
         let names = || self.columns.iter().map(|(name, _)| *name);
         // Built in a single buffer, because this runs for every record.
-        let mut sql = format!("INSERT INTO \"{}\" (", self.table.name);
+        let mut sql = String::with_capacity(64 * self.columns.len());
+        sql.extend(["INSERT INTO \"", self.table.name, "\" ("]);
         list_of(&mut sql, names(), quote);
         sql.push_str(") VALUES (");
         list_of(&mut sql, names(), |sql, _| sql.push('?'));
@@ -68,6 +72,51 @@ impl Row {
         sql.push_str(" = ?");
         let values = self.columns.into_iter().map(|(_, value)| value).chain([value]);
         database.prepare_cached(&sql)?.execute(params_from_iter(values)).map(drop)
+    }
+}
+
+/// Rows with numeric keys that are not written yet. Most elements and jobs end soon after they begin, and are then
+/// written once instead of being inserted and updated.
+#[derive(Default)]
+pub struct PendingRows(BTreeMap<(i64, &'static str), PendingRow>);
+
+struct PendingRow {
+    row: Row,
+    may_insert: bool,
+}
+
+impl PendingRows {
+    /// Defers [`Row::put`].
+    pub fn put(&mut self, row: Row) {
+        self.merge(row).may_insert = true;
+    }
+
+    /// Defers [`Row::change`].
+    pub fn change(&mut self, row: Row) {
+        self.merge(row);
+    }
+
+    fn merge(&mut self, row: Row) -> &mut PendingRow {
+        let Value::Integer(key) = row.columns[0].1 else { panic!("its key is not a number") };
+        let pending = match self.0.entry((key, row.table.name)) {
+            Entry::Vacant(place) => return place.insert(PendingRow { row, may_insert: false }),
+            Entry::Occupied(place) => place.into_mut(),
+        };
+        for (name, value) in row.columns {
+            match pending.row.columns.iter_mut().find(|(known, _)| *known == name) {
+                Some(column) => column.1 = value,
+                None => pending.row.columns.push((name, value)),
+            }
+        }
+        pending
+    }
+
+    /// Writes the rows.
+    pub fn write(self, database: &Connection) -> Written {
+        self.0.into_values().try_for_each(|PendingRow { row, may_insert }| match may_insert {
+            true => row.put(database),
+            false => row.change(database),
+        })
     }
 }
 

@@ -436,14 +436,14 @@ pub static SEQUENCE_FLOWS: Table = Table {
     key: "sequenceFlowId",
     columns: &[
         text("sequenceFlowId"),
-        key("processInstanceKey"),
+        key("processInstanceKey").clustered(),
         ROOT,
         key("processDefinitionKey"),
         text("processDefinitionId"),
         text("elementId"),
         text("tenantId"),
     ],
-    indices: &["processInstanceKey"],
+    indices: &[],
 };
 
 /// Batch operations.

@@ -3,12 +3,12 @@
 //! It keeps each change until that is committed, together with the position of its partition. If a
 //! commit fails, it retries the same changes until the fault is gone.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rusqlite::{Connection, ErrorCode, params};
 use tokio::sync::{RwLock, oneshot};
@@ -17,12 +17,14 @@ use super::{mirror, records, retention};
 use crate::backlog::Backlog;
 use crate::partition::entry::Entry;
 use beegate_engine::Record;
-use beegate_model::PartitionId;
+use beegate_model::{Key, PartitionId};
 
 /// The number of records after which a commit takes no more.
-const BATCH: usize = 5_000;
+const BATCH: usize = 10_000;
+/// The number of records that are committed without waiting for more.
+pub const ENOUGH: usize = BATCH / 2;
 /// How long a commit waits for more records, unless a query needs it.
-const COMMIT_DELAY: Duration = Duration::from_millis(50);
+const COMMIT_DELAY: Duration = Duration::from_millis(100);
 /// Delay between attempts to commit.
 const PAUSE: Duration = Duration::from_millis(200);
 /// Number of finished process instances between two retention checks.
@@ -97,18 +99,14 @@ pub struct Writer {
     shared: Arc<Shared>,
     retention: Retention,
     /// The changes that are not committed, oldest first.
-    pending: VecDeque<Write>,
-    /// How many of them the open transaction has, and how many records these are.
-    applied: (usize, usize),
-    /// The positions that the open transaction reaches.
-    positions: BTreeMap<PartitionId, u64>,
+    pending: Vec<Write>,
     commits: Vec<oneshot::Sender<Result<(), String>>>,
     syncs: Vec<oneshot::Sender<()>>,
     is_stopping: bool,
     /// Process instances that ended since the last retention check.
     ended: usize,
-    /// Elements that ended since the last retention check.
-    elements: usize,
+    /// The process instance of each element that ended since the last retention check.
+    elements: Vec<Key>,
 }
 
 impl Writer {
@@ -124,14 +122,12 @@ impl Writer {
             wal,
             shared,
             retention,
-            pending: VecDeque::new(),
-            applied: (0, 0),
-            positions: BTreeMap::new(),
+            pending: Vec::new(),
             commits: Vec::new(),
             syncs: Vec::new(),
             is_stopping: false,
             ended: 0,
-            elements: 0,
+            elements: Vec::new(),
         }
     }
 
@@ -139,82 +135,68 @@ impl Writer {
     /// With `turns`, a transaction is open only while it holds that lock.
     pub fn run(mut self, queue: &mpsc::Receiver<Task>, turns: Option<&RwLock<()>>) {
         while !self.is_stopping {
-            // Records that arrive in quick succession share a commit.
-            let first = match self.pending.is_empty() {
-                true => Some(queue.recv().unwrap_or(Task::Stop)),
-                false => queue.recv_timeout(COMMIT_DELAY).ok(),
-            };
-            let is_idle = first.is_none();
-            let turn = turns.map(RwLock::blocking_write);
-            first.into_iter().chain(queue.try_iter()).for_each(|task| self.accept(task));
-            let is_awaited = !self.commits.is_empty() || !self.syncs.is_empty();
-            match self.write(is_idle || is_awaited || self.is_stopping || turn.is_some()) {
-                Ok(()) if self.pending.is_empty() => self.succeeded(),
-                Ok(()) => {}
+            self.gather(queue);
+            let _turn = turns.map(RwLock::blocking_write);
+            match self.commit_all() {
+                Ok(()) => self.succeeded(),
                 Err(error) => self.failed(&error),
             }
         }
     }
 
+    /// Accepts tasks until a commit is due, so that records in quick succession share one. The
+    /// thread is parked meanwhile, and only a sender that makes the commit due unparks it.
+    fn gather(&mut self, queue: &mpsc::Receiver<Task>) {
+        if self.pending.is_empty() {
+            self.accept(queue.recv().unwrap_or(Task::Stop));
+        }
+        let deadline = Instant::now() + COMMIT_DELAY;
+        loop {
+            queue.try_iter().for_each(|task| self.accept(task));
+            let is_awaited = !self.commits.is_empty() || !self.syncs.is_empty() || self.is_stopping;
+            let left = deadline.saturating_duration_since(Instant::now());
+            if is_awaited || left.is_zero() || self.shared.backlog.records() >= ENOUGH {
+                return;
+            }
+            std::thread::park_timeout(left);
+        }
+    }
+
     fn accept(&mut self, task: Task) {
         match task {
-            Task::Write(write) => self.pending.push_back(write),
+            Task::Write(write) => self.pending.push(write),
             Task::Commit(done) => self.commits.push(done),
             Task::Sync(done) => self.syncs.push(done),
             Task::Stop => self.is_stopping = true,
         }
     }
 
-    /// Applies the pending changes, and commits full batches. The rest is committed if it `is_due`.
-    fn write(&mut self, is_due: bool) -> rusqlite::Result<()> {
-        while let Some(write) = self.pending.get(self.applied.0) {
-            if self.database.is_autocommit() {
-                self.database.execute_batch("BEGIN IMMEDIATE")?;
-            }
-            apply(&self.database, write)?;
-            let reached = match write {
-                Write::Records(partition, all) => {
-                    self.ended += all.iter().filter(|one| records::ends_instance(one)).count();
-                    self.elements += all.iter().filter(|one| records::ends_element(one)).count();
-                    all.last().map(|last| (*partition, last.position))
-                }
-                Write::Position(partition, position) => Some((*partition, *position)),
-                Write::Clear => {
-                    self.positions.clear();
-                    None
-                }
-                Write::Entries(_) | Write::AllEntries(_) => None,
-            };
-            self.positions.extend(reached);
-            self.applied = (self.applied.0 + 1, self.applied.1 + write.records().len());
-            if self.applied.1.max(self.applied.0) >= BATCH {
-                self.commit()?;
-            }
-        }
-        let is_retry = self.shared.failure().is_some();
-        if !self.pending.is_empty()
-            && (is_due
-                || is_retry
-                || retention::size_in_bytes(&self.database)? > self.retention.bytes)
-        {
-            self.commit()?;
+    /// Commits the pending changes in batches.
+    fn commit_all(&mut self) -> rusqlite::Result<()> {
+        while !self.pending.is_empty() {
+            let mut size = 0;
+            let last = self.pending.iter().position(|write| {
+                size += write.records().len().max(1);
+                size >= BATCH
+            });
+            self.commit(last.map_or(self.pending.len(), |last| last + 1))?;
         }
         Ok(())
     }
 
-    fn commit(&mut self) -> rusqlite::Result<()> {
-        self.prune()?;
-        for (partition, position) in std::mem::take(&mut self.positions) {
-            let known = "INSERT INTO partitions VALUES (?) ON CONFLICT DO NOTHING";
-            self.database.prepare_cached(known)?.execute(params![partition.0])?;
-            let sql = "INSERT INTO told VALUES (?1, ?2) \
-                ON CONFLICT DO UPDATE SET position = max(position, ?2)";
-            let values = params![partition.0, position.cast_signed()];
-            self.database.prepare_cached(sql)?.execute(values)?;
+    /// Commits the first `count` pending changes.
+    fn commit(&mut self, count: usize) -> rusqlite::Result<()> {
+        self.database.execute_batch("BEGIN IMMEDIATE")?;
+        let batch = &self.pending[..count];
+        apply(&self.database, batch)?;
+        write_positions(&self.database, batch)?;
+        for record in batch.iter().flat_map(Write::records) {
+            self.ended += usize::from(records::ends_instance(record));
+            self.elements.extend(records::ends_element_in(record));
         }
+        self.prune()?;
         self.database.execute_batch("COMMIT")?;
-        let (writes, _) = std::mem::take(&mut self.applied);
-        self.pending.drain(..writes).for_each(|write| self.shared.backlog.remove(write.records()));
+        self.pending.drain(..count).for_each(|write| self.shared.backlog.remove(write.records()));
         Ok(())
     }
 
@@ -241,7 +223,6 @@ impl Writer {
         {
             log::error!("event=search_not_rolled_back cause=\"{error}\"");
         }
-        (self.applied, self.positions) = Default::default();
         let cause = describe(error);
         if self.shared.failure().replace(cause.clone()).is_none() {
             let records = self.shared.backlog.records();
@@ -257,9 +238,11 @@ impl Writer {
 
     fn prune(&mut self) -> rusqlite::Result<()> {
         let Retention { finished, bytes } = self.retention;
-        if self.elements >= CHECK_AFTER.max(finished) {
-            self.elements = 0;
-            retention::prune_elements(&self.database, finished)?;
+        if self.elements.len() >= CHECK_AFTER.max(finished) {
+            let mut instances = std::mem::take(&mut self.elements);
+            instances.sort_unstable();
+            instances.dedup();
+            retention::prune_elements(&self.database, &instances, finished)?;
         }
         if self.ended >= CHECK_AFTER {
             self.ended = 0;
@@ -286,19 +269,50 @@ pub fn describe(error: &rusqlite::Error) -> String {
     .to_owned()
 }
 
-fn apply(database: &Connection, write: &Write) -> rusqlite::Result<()> {
+/// Applies changes in order. Consecutive records are indexed together, whatever their partitions.
+fn apply(database: &Connection, batch: &[Write]) -> rusqlite::Result<()> {
+    let index = |all: &[_]| skip_invalid(all, |some| records::write(database, some));
     let put = |entries: &[Entry]| entries.iter().try_for_each(|one| mirror::write(database, one));
-    match write {
-        Write::Records(partition, all) => {
-            skip_invalid(all, |some| records::write(database, *partition, some))
+    let mut run: Vec<(PartitionId, &Record)> = Vec::new();
+    for write in batch {
+        if !matches!(write, Write::Records(..) | Write::Position(..)) {
+            index(&std::mem::take(&mut run))?;
         }
-        Write::Position(..) => Ok(()),
-        Write::Entries(entries) => skip_invalid(entries, put),
-        Write::AllEntries(entries) => {
-            mirror::clear(database).and_then(|()| skip_invalid(entries, put))
+        match write {
+            Write::Records(partition, all) => run.extend(all.iter().map(|one| (*partition, one))),
+            Write::Position(..) => {}
+            Write::Entries(entries) => skip_invalid(entries, put)?,
+            Write::AllEntries(entries) => {
+                mirror::clear(database)?;
+                skip_invalid(entries, put)?;
+            }
+            Write::Clear => retention::clear(database)?,
         }
-        Write::Clear => retention::clear(database),
     }
+    index(&run)
+}
+
+/// Stores how far these changes have indexed each partition.
+fn write_positions(database: &Connection, batch: &[Write]) -> rusqlite::Result<()> {
+    let mut positions = BTreeMap::new();
+    for write in batch {
+        match write {
+            Write::Records(partition, all) => {
+                positions.extend(all.last().map(|last| (*partition, last.position)));
+            }
+            Write::Position(partition, position) => drop(positions.insert(*partition, *position)),
+            Write::Clear => positions.clear(),
+            Write::Entries(_) | Write::AllEntries(_) => {}
+        }
+    }
+    for (partition, position) in positions {
+        let known = "INSERT INTO partitions VALUES (?) ON CONFLICT DO NOTHING";
+        database.prepare_cached(known)?.execute(params![partition.0])?;
+        let sql = "INSERT INTO told VALUES (?1, ?2) \
+            ON CONFLICT DO UPDATE SET position = max(position, ?2)";
+        database.prepare_cached(sql)?.execute(params![partition.0, position.cast_signed()])?;
+    }
+    Ok(())
 }
 
 /// Writes items. One that can never be written is logged and skipped, because retrying it would

@@ -18,7 +18,8 @@ impl Index {
     }
 
     pub fn write(&self, records: &[Record]) {
-        records::write(&self.0, PartitionId(1), records).unwrap();
+        let records = Vec::from_iter(records.iter().map(|it| (PartitionId(1), it)));
+        records::write(&self.0, &records).unwrap();
     }
 
     /// The items of a collection that match an SQL condition, as the API returns them.

@@ -4,6 +4,7 @@ mod batches;
 mod combinations;
 mod costs;
 pub mod index;
+mod indexing;
 mod permissions;
 mod rebuilds;
 mod requests;
@@ -68,6 +69,16 @@ impl Fixture {
     }
 
     fn command(&mut self, kind: CommandKind, key: Key, value: bytes::Bytes) {
+        let records = self.execute(kind, key, value);
+        self.search.publish(ONE, records);
+    }
+
+    fn execute(
+        &mut self,
+        kind: CommandKind,
+        key: Key,
+        value: bytes::Bytes,
+    ) -> Vec<beegate_engine::Record> {
         self.now += 1000;
         let command = CommandInput {
             request: RequestId(1),
@@ -79,7 +90,7 @@ impl Fixture {
             value,
         };
         self.engine.handle(Millis(self.now), Input::Command(command), &mut Vec::new());
-        self.search.publish(ONE, self.engine.take_records());
+        self.engine.take_records()
     }
 
     fn create(&mut self, order: &str) {

@@ -268,7 +268,6 @@ fn searches_follow_a_long_output_collection_item_by_item() {
     let mut world = World::new();
     world.deploy(&[("p.bpmn", &process("p", &body))]);
     world.start("p");
-    // The second batch needs more than one statement.
     for completions in [1, 70] {
         for _ in 0..completions {
             let job = only_job(&mut world);

@@ -1,0 +1,176 @@
+//! The cost of indexing: how often rows are written, and how the work grows with the data.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, mpsc};
+
+use rusqlite::hooks::Action;
+
+use super::*;
+use crate::limits::Limits;
+use crate::outputs::Sinks;
+use crate::partition::RecordSink as _;
+use crate::search::writer::{Shared, Task, Write, Writer};
+use beegate_engine::{Change, Record};
+
+/// What the writer did.
+#[derive(Debug, Default)]
+struct Work {
+    /// The inserts and updates of each table with row ids.
+    writes: Mutex<BTreeMap<String, usize>>,
+    /// Tens of SQLite instructions.
+    steps: AtomicU64,
+}
+
+/// Runs a writer to its end, with the records of these inputs in its queue.
+fn index(database: Connection, retained: usize, inputs: Vec<Vec<Record>>) -> Arc<Work> {
+    let work = Arc::new(Work::default());
+    let (writes, steps) = (Arc::clone(&work), Arc::clone(&work));
+    let count = move |action, _: &str, table: &str, _| {
+        let mut writes = writes.writes.lock().unwrap();
+        *writes.entry(table.to_owned()).or_default() +=
+            usize::from(action != Action::SQLITE_DELETE);
+    };
+    database.update_hook(Some(count)).unwrap();
+    let count = move || steps.steps.fetch_add(1, Ordering::Relaxed) == u64::MAX;
+    database.progress_handler(10, Some(count)).unwrap();
+    let (shared, (sender, queue)) = (Arc::new(Shared::default()), mpsc::channel());
+    for records in inputs {
+        shared.backlog.add(&records);
+        sender.send(Task::Write(Write::Records(ONE, records))).unwrap();
+    }
+    sender.send(Task::Stop).unwrap();
+    Writer::new(database, None, Arc::clone(&shared), keep(retained)).run(&queue, None);
+    assert_eq!(shared.backlog.records(), 0, "{:?}", shared.failure());
+    work
+}
+
+fn empty() -> Connection {
+    let database = Connection::open_in_memory().unwrap();
+    prepare(&database).unwrap().unwrap();
+    database
+}
+
+/// Runs an instance to its end, completing its jobs. Returns the records of each input.
+fn run(body: &str) -> Vec<Vec<Record>> {
+    let mut fixture = Fixture::new(1);
+    fixture.deploy(&format!(
+        r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="t"
+        xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="p" isExecutable="true">
+        <startEvent id="start"/><sequenceFlow id="in" sourceRef="start" targetRef="a"/>{body}
+        </process></definitions>"#
+    ));
+    let bpmn_process_id = "p".to_owned();
+    let creation = ProcessInstanceCreationRecord { bpmn_process_id, ..Default::default() };
+    let kind = CommandKind::CreateProcessInstance;
+    let mut inputs = vec![fixture.execute(kind, Key::NONE, creation.to_bytes())];
+    while fixture.engine.observe().process_instances > 0 {
+        let job = inputs.last().unwrap().iter().rev().find_map(|record| match &record.change {
+            Change::Job { job, .. } => Some(job.key),
+            _ => None,
+        });
+        inputs.push(match job {
+            Some(job) => {
+                fixture.execute(CommandKind::CompleteJob, job, JobRecord::default().to_bytes())
+            }
+            None => {
+                fixture.engine.handle(Millis(fixture.now), Input::Tick, &mut Vec::new());
+                fixture.engine.take_records()
+            }
+        });
+    }
+    inputs
+}
+
+/// A job for each of this many items, with an output collection.
+fn jobs(count: usize) -> Vec<Vec<Record>> {
+    run(&format!(
+        r#"<serviceTask id="a"><extensionElements><zeebe:taskDefinition type="a"/></extensionElements>
+        <multiInstanceLoopCharacteristics isSequential="true"><extensionElements>
+        <zeebe:loopCharacteristics inputCollection="=for i in 1..{count} return i"
+          outputCollection="outputs" outputElement="=1"/>
+        </extensionElements></multiInstanceLoopCharacteristics></serviceTask>"#
+    ))
+}
+
+/// A loop through a script task and a gateway.
+fn turns(count: usize) -> Vec<Vec<Record>> {
+    run(&format!(
+        r#"<scriptTask id="a"><extensionElements><zeebe:script resultVariable="i"
+          expression="=if i = null then 1 else i + 1"/></extensionElements></scriptTask>
+        <exclusiveGateway id="split" default="out"/><endEvent id="end"/>
+        <sequenceFlow id="on" sourceRef="a" targetRef="split"/>
+        <sequenceFlow id="out" sourceRef="split" targetRef="end"/>
+        <sequenceFlow id="again" sourceRef="split" targetRef="a">
+        <conditionExpression>=i &lt; {count}</conditionExpression></sequenceFlow>"#
+    ))
+}
+
+#[test]
+fn what_begins_and_ends_between_two_commits_is_written_once() {
+    let work = index(empty(), 10, jobs(3));
+    let writes = work.writes.lock().unwrap();
+    // The elements are the start event, the body and three tasks.
+    assert_eq!(["process-instances", "element-instances", "jobs"].map(|it| writes[it]), [1, 5, 3]);
+}
+
+#[test]
+fn a_long_output_collection_is_not_rewritten_for_each_item() {
+    let work = index(empty(), 10_000, jobs(1_100));
+    // Each task has a `loopCounter`.
+    let writes = work.writes.lock().unwrap()["variables"] - 1_100;
+    assert!(writes < 10, "{writes}");
+}
+
+#[test]
+fn each_turn_of_a_loop_costs_the_same() {
+    let cost = |count| index(empty(), 10, turns(count)).steps.load(Ordering::Relaxed);
+    let (short, long) = (cost(400), cost(4_000));
+    assert!(long < short * 11, "{short} and {long}");
+}
+
+#[test]
+fn pruning_the_elements_of_a_loop_does_not_read_those_of_other_instances() {
+    let cost = |others: u32| {
+        let database = empty();
+        let waiting = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?) \
+            INSERT INTO \"element-instances\" (elementInstanceKey, processInstanceKey) SELECT i, i FROM n";
+        database.execute(waiting, [others]).unwrap();
+        index(database, 100, turns(300)).steps.load(Ordering::Relaxed)
+    };
+    let (alone, beside) = (cost(1), cost(20_000));
+    assert!(beside < alone + alone / 100, "{alone} and {beside}");
+}
+
+#[test]
+fn pruning_finished_instances_scans_no_table() {
+    let database = empty();
+    for table in tables::of_instances() {
+        let mut plan = database
+            .prepare(&format!("EXPLAIN QUERY PLAN {}", retention::deletion(table)))
+            .unwrap();
+        let first: String = plan.query_row(["[]"], |row| row.get(3)).unwrap();
+        assert!(first.starts_with("SEARCH"), "{first}");
+    }
+}
+
+#[tokio::test]
+async fn partitions_pause_long_before_the_backlog_is_full() {
+    let dir = tempfile::tempdir().unwrap();
+    let database = Database::temporary(&dir.path().join("missing")).unwrap();
+    let turns = database.turns.clone().unwrap();
+    let originals = crate::originals::Originals::new(None, &[]);
+    let search = Search::start(database, keep(10), originals, Default::default()).unwrap();
+    let sinks = Sinks {
+        exporters: Default::default(),
+        subscribers: Default::default(),
+        search: Some(Arc::new(search)),
+        limits: Limits { search_lag: 20, ..Limits::default() },
+    };
+    let reading = turns.read().await;
+    sinks.publish(ONE, jobs(3).concat());
+    let state = (sinks.is_behind(), sinks.refusal());
+    drop(reading);
+    assert_eq!(state, (true, None));
+    harness::eventually("the writer catches up", || !sinks.is_behind()).await;
+}
