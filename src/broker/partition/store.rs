@@ -395,6 +395,8 @@ fn prepare(database: &mut Connection) -> rusqlite::Result<()> {
     database.pragma_update(None, "synchronous", "FULL")?;
     database.pragma_update(None, "journal_size_limit", 64 << 20)?;
     database.pragma_update(None, "wal_autocheckpoint", 0)?;
+    // 256 KiB: a log is read once, and then only appended to.
+    database.pragma_update(None, "cache_size", -256)?;
     // A container may have no writable directory but that of the data.
     database.pragma_update(None, "temp_store", "MEMORY")?;
     database.transaction_with_behavior(TransactionBehavior::Immediate)?.commit()

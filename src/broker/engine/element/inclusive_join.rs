@@ -51,7 +51,8 @@ fn can_arrive(container: &ElementInstance, join: ElementIndex, flows: &[FlowInde
     let (waiting, moving): (Vec<_>, Vec<_>) = targets
         .filter(|element| *element != join)
         .partition(|element| is_inclusive_join(process.element(*element)));
-    let moving: Vec<_> = container.running.keys().copied().chain(moving).collect();
+    let moving: Vec<_> =
+        container.running.iter().map(|(element, _)| element).chain(moving).collect();
     let comes = |elements: &[ElementIndex]| elements.iter().any(|e| sources.contains(e));
     // Joins that wait only for each other would deadlock.
     comes(&moving) || (!moving.is_empty() && comes(&waiting))

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::definitions::Definition;
+use super::running::Running;
 use super::variables::Entries;
 use beegate_bpmn::{Element, ElementIndex, FlowIndex};
 use beegate_model::Key;
@@ -105,7 +106,7 @@ pub struct ElementInstance {
     /// The number of children. The called process is a child of its call activity.
     pub children: usize,
     /// The number of children per element.
-    pub running: BTreeMap<ElementIndex, usize>,
+    pub running: Running,
     /// The tokens on each flow inside it whose target is not activated yet. At a joining gateway
     /// they may wait for a long time.
     pub tokens: BTreeMap<FlowIndex, usize>,
@@ -156,7 +157,7 @@ impl ElementInstance {
             depth: 1,
             listeners_done: 0,
             children: 0,
-            running: BTreeMap::new(),
+            running: Running::default(),
             size: 1,
             held: Vec::new(),
             tokens: BTreeMap::new(),
@@ -301,9 +302,7 @@ impl Elements {
     /// Adds an element instance and counts it in its scope.
     pub fn insert(&mut self, instance: Box<ElementInstance>) {
         if let Some(scope) = instance.scope {
-            self.update(scope, |scope| {
-                *scope.running.entry(instance.element).or_default() += 1;
-            });
+            self.update(scope, |scope| scope.running.add(instance.element, 1));
             self.update(instance.process_instance, |process| process.size += 1);
         }
         if let Some(container) = instance.container() {
@@ -341,23 +340,13 @@ impl Elements {
         }
         match instance.scope {
             Some(scope) => {
-                self.update(scope, |scope| decrement(&mut scope.running, instance.element));
+                self.update(scope, |scope| scope.running.remove(instance.element));
                 self.update(instance.process_instance, |process| process.size -= 1);
             }
             None => {
                 self.processes -= 1;
                 self.uncount_instance(instance.definition.key, key);
             }
-        }
-    }
-}
-
-/// Decrements a count and removes the entry at zero.
-fn decrement(counts: &mut BTreeMap<ElementIndex, usize>, key: ElementIndex) {
-    if let Some(count) = counts.get_mut(&key) {
-        *count -= 1;
-        if *count == 0 {
-            counts.remove(&key);
         }
     }
 }

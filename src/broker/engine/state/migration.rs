@@ -43,8 +43,8 @@ impl ElementInstance {
         let before = std::mem::replace(&mut self.definition, definition.clone());
         let counterpart = |element| plan.counterpart(&before, definition, element);
         self.element = plan.element(self.element);
-        for (element, count) in std::mem::take(&mut self.running) {
-            *self.running.entry(plan.element(element)).or_default() += count;
+        for (element, count) in std::mem::take(&mut self.running).iter() {
+            self.running.add(plan.element(element), count);
         }
         let tokens = std::mem::take(&mut self.tokens);
         let flow = |flow: FlowIndex| plan.flows.get(&flow).copied().unwrap_or(flow);

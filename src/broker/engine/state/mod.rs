@@ -21,6 +21,7 @@ mod partition;
 mod remote_command;
 mod requests;
 mod resources;
+mod running;
 mod schedule;
 mod signals;
 mod starts;

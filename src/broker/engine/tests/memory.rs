@@ -38,6 +38,6 @@ fn a_waiting_instance_holds_its_variables_once_and_little_more() {
         held(|cluster| _ = cluster.create(1, "p", fields.clone())),
     ];
     let is_small =
-        held.iter().zip([2_500, 2_500, 2_900]).all(|(it, max)| (1_000..max).contains(it));
+        held.iter().zip([2_400, 2_400, 2_850]).all(|(it, max)| (1_000..max).contains(it));
     assert!(is_small, "{held:?}");
 }
