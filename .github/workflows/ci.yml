@@ -25,14 +25,22 @@ jobs:
     container:
       image: rust:1.95-trixie
       options: --privileged --init --shm-size 1g
+      volumes:
+        - /usr/local/lib/android:/unused/android
+        - /usr/share/dotnet:/unused/dotnet
     env:
       CARGO_TARGET_DIR: /cache/target
     steps:
+      # A hosted runner guarantees only 14 GB of free space.
+      - name: Delete the runner's unused SDKs
+        run: rm -rf /unused/android/* /unused/dotnet/*
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - name: Let root use the checkout
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # The image lacks rustfmt and clippy.
+      - run: rustup toolchain install --no-self-update
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
