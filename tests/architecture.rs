@@ -24,6 +24,7 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
             "Identity",
             "Lease",
             "Refusal",
+            "SharedSubject",
             "StartError",
             "caller_header",
         ],
