@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::valgrind::{monitor_command, under_valgrind};
 use crate::cache;
-use crate::load::{Call, Load, Rig, Security, Setup};
+use crate::load::{Call, JsonServer, Load, Rig, Security, Setup, search_result};
 
 /// Number of sequential calls in a window. The lowest count of several windows is used, because
 /// some include timers and gossip.
@@ -25,8 +25,11 @@ const COUNTED: [&str; 5] =
 
 /// Returns the name and value of each count for each kind of call.
 pub fn count(binary: &Path) -> Result<Vec<(String, f64)>> {
-    let mut counts = count_calls(binary, &Call::TYPICAL, None)?;
-    counts.extend(count_calls(binary, &Call::SECURED, Some(&Security::new()?))?);
+    let mut counts = count_calls(binary, &Call::TYPICAL, None, &[])?;
+    counts.extend(count_calls(binary, &Call::SECURED, Some(&Security::new()?), &[])?);
+    let upstream = JsonServer::start(search_result())?;
+    let reads_from = format!("rest.reads_from=http://127.0.0.1:{}", upstream.port);
+    counts.extend(count_calls(binary, &[Call::Search], None, &[&reads_from])?);
     Ok(counts)
 }
 
@@ -34,10 +37,12 @@ fn count_calls(
     binary: &Path,
     calls: &[Call],
     security: Option<&Security>,
+    settings: &[&str],
 ) -> Result<Vec<(String, f64)>> {
     let folder = cache()?.join("counts");
     let options = "--tool=callgrind --collect-bus=yes --collect-systime=yes --compress-strings=no --callgrind-out-file";
-    let setup = Setup { security, settings: SETTINGS, ..Setup::default() };
+    let settings = [SETTINGS, settings].concat();
+    let setup = Setup { security, settings: &settings, ..Setup::default() };
     let rig = Rig::start(&under_valgrind(binary, &folder, options)?, setup)?;
     let suffix = if security.is_some() { ", TLS and token" } else { "" };
     let (mut counts, mut dumps) = (Vec::new(), 0);
