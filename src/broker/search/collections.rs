@@ -7,35 +7,48 @@ use rusqlite::{Connection, OptionalExtension as _, params};
 use serde_json::value::RawValue;
 
 use super::explain::text::json;
-use beegate_engine::{Change, Record};
+use beegate_engine::{Change, Name, Record};
+use beegate_model::Key;
 
-/// Sets the items in the stored collections. That rewrites a whole collection, so the items of all
-/// `records` are set together.
-pub fn write<'a>(
-    database: &Connection,
-    records: impl Iterator<Item = &'a Record>,
-) -> rusqlite::Result<()> {
-    let mut collections = BTreeMap::<_, Vec<_>>::new();
-    for record in records {
+/// Items that are not stored yet. Setting one rewrites its whole collection, so they are set
+/// together.
+#[derive(Default)]
+pub struct PendingItems<'a>(BTreeMap<(Key, &'a Name), Vec<(usize, &'a Bytes)>>);
+
+impl<'a> PendingItems<'a> {
+    /// Takes the item of a record. If the record replaces a collection, its items are stored first,
+    /// because the history keeps the replaced value.
+    pub fn take(&mut self, database: &Connection, record: &'a Record) -> rusqlite::Result<()> {
         match &record.change {
             Change::ItemCollected { scope, name, index, value } => {
-                collections.entry((*scope, name)).or_default().push((*index, value));
+                self.0.entry((*scope, name)).or_default().push((*index, value));
+                Ok(())
             }
-            // A later value of the whole collection is already stored.
-            Change::VariablesSet { scope, entries, .. } => {
-                entries.iter().for_each(|(name, _)| drop(collections.remove(&(scope.key, name))));
-            }
-            _ => {}
+            Change::VariablesSet { scope, entries, .. } => entries
+                .iter()
+                .filter_map(|(name, _)| self.0.remove_entry(&(scope.key, name)))
+                .try_for_each(|(variable, items)| set(database, variable, &items)),
+            _ => Ok(()),
         }
     }
-    for ((scope, name), items) in collections {
-        let select = "SELECT value FROM variables WHERE scopeKey = ? AND name = ?";
-        let mut select = database.prepare_cached(select)?;
-        let stored = select.query_row(params![scope.0, &*name.0], |row| row.get::<_, String>(0));
-        if let Some(list) = stored.optional()?.and_then(|list| with_items(&list, &items)) {
-            let update = "UPDATE variables SET value = ? WHERE scopeKey = ? AND name = ?";
-            database.prepare_cached(update)?.execute(params![list, scope.0, &*name.0])?;
-        }
+
+    /// Stores the remaining items.
+    pub fn write(self, database: &Connection) -> rusqlite::Result<()> {
+        self.0.into_iter().try_for_each(|(variable, items)| set(database, variable, &items))
+    }
+}
+
+fn set(
+    database: &Connection,
+    (scope, name): (Key, &Name),
+    items: &[(usize, &Bytes)],
+) -> rusqlite::Result<()> {
+    let select = "SELECT value FROM variables WHERE scopeKey = ? AND name = ?";
+    let mut select = database.prepare_cached(select)?;
+    let stored = select.query_row(params![scope.0, &*name.0], |row| row.get::<_, String>(0));
+    if let Some(list) = stored.optional()?.and_then(|list| with_items(&list, items)) {
+        let update = "UPDATE variables SET value = ? WHERE scopeKey = ? AND name = ?";
+        database.prepare_cached(update)?.execute(params![list, scope.0, &*name.0])?;
     }
     Ok(())
 }

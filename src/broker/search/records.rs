@@ -4,6 +4,7 @@ use rusqlite::{Connection, params};
 
 use beegate_bpmn::{ElementKind, FlowIndex};
 
+use super::collections::PendingItems;
 use super::explain::text::json;
 use super::explain::{gateways, messages, timers, variables};
 use super::row::{PendingRows, Row};
@@ -11,7 +12,7 @@ use super::tables::{
     CORRELATED_MESSAGES, DECISION_INSTANCES, ELEMENT_INSTANCES, INCIDENTS, JOBS,
     MESSAGE_SUBSCRIPTIONS, PROCESS_DEFINITIONS, PROCESS_INSTANCES, SEQUENCE_FLOWS, USER_TASKS,
 };
-use super::{collections, deployments, waits};
+use super::{deployments, waits};
 use beegate_engine::{
     Change, ElementRef, Incident, Job, JobStep, MessageWait, Record, Subscription, TaskStep,
     TriggerStep, derived_key,
@@ -55,15 +56,17 @@ const MERGED: usize = 20_000;
 
 /// Indexes records, each with its partition.
 pub fn write(database: &Connection, records: &[(PartitionId, &Record)]) -> Written {
+    let mut items = PendingItems::default();
     for records in records.chunks(MERGED) {
         // For process instances, elements and jobs, which no other statement here reads.
         let mut rows = PendingRows::default();
         for (partition, record) in records {
+            items.take(database, record)?;
             write_one(database, &mut rows, *partition, record)?;
         }
         rows.write(database)?;
     }
-    collections::write(database, records.iter().map(|(_, record)| *record))
+    items.write(database)
 }
 
 fn write_one(

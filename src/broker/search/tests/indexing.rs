@@ -123,6 +123,23 @@ fn a_long_output_collection_is_not_rewritten_for_each_item() {
 }
 
 #[test]
+fn the_history_of_a_long_output_collection_does_not_depend_on_the_batches() {
+    let records = jobs(1_100).concat();
+    let records = Vec::from_iter(records.iter().map(|record| (ONE, record)));
+    let history = |size: usize| {
+        let database = empty();
+        records
+            .chunks(size)
+            .for_each(|some| crate::search::records::write(&database, some).unwrap());
+        let mut values = database.prepare("SELECT value FROM \"earlier-values\"").unwrap();
+        let values = values.query_map([], |row| row.get::<_, String>(0)).unwrap();
+        Vec::from_iter(values.map(|value| value.unwrap().matches("null").count()))
+    };
+    // Only the last item was missing when the complete list replaced it.
+    assert_eq!([history(100), history(records.len())], [[1], [1]]);
+}
+
+#[test]
 fn each_turn_of_a_loop_costs_the_same() {
     let cost = |count| index(empty(), 10, turns(count)).steps.load(Ordering::Relaxed);
     let (short, long) = (cost(400), cost(4_000));
