@@ -68,7 +68,10 @@ fn validate(tx: &Transaction<'_>, command: &CommandInput) -> Result<Creation, Re
     let starts = starts(&definition, &record)?;
     let ends_after = ends_after(&definition, command)?;
     check_size(tx, &record.variables)?;
-    let CreationLabels { tags, business_id } = CreationLabels::from_bytes(&command.value)?;
+    let CreationLabels { mut tags, business_id } = CreationLabels::from_bytes(&command.value)?;
+    // They are a set.
+    let mut seen = BTreeSet::new();
+    tags.retain(|tag| seen.insert(tag.clone()));
     check_tags(&tags)?;
     let is_named = !tags.is_empty() || !business_id.is_empty();
     let names = is_named.then(|| Box::new(Labels { tags, business_id }));
@@ -83,8 +86,7 @@ fn check_tags(tags: &[String]) -> Result<(), Refusal> {
             && tag.starts_with(|c: char| c.is_ascii_alphabetic())
             && tag.chars().all(|c| c.is_ascii_alphanumeric() || "_-:.".contains(c))
     };
-    let tags = BTreeSet::from_iter(tags.iter().map(String::as_str));
-    let invalid = Vec::from_iter(tags.iter().copied().filter(|tag| !is_valid(tag)));
+    let invalid = Vec::from_iter(tags.iter().map(String::as_str).filter(|tag| !is_valid(tag)));
     let problem = if tags.len() > TAGS_MAX {
         format!("the number of tags exceeds the limit of {TAGS_MAX}.")
     } else if !invalid.is_empty() {

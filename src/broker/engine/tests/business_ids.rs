@@ -41,8 +41,8 @@ fn invalid_tags_and_more_than_ten_are_rejected() {
     let numbered = |count| (0..count).map(|number| format!("a_-:.Z{number}"));
     let most = Vec::from_iter(numbered(9).chain(["x".repeat(100)]));
     let (_, labels): (_, CreationLabels) =
-        done(&create(CommandKind::CreateProcessInstance, most.clone()));
-    assert_eq!(labels.tags, most);
+        done(&create(CommandKind::CreateProcessInstance, [most.clone(), most.clone()].concat()));
+    assert_eq!(labels.tags, most, "repeated tags count once");
     let prefix = "Expected to create instance of process with tags, but the";
     for kind in [CommandKind::CreateProcessInstance, CommandKind::CreateProcessInstanceWithResult] {
         let reason = format!("{prefix} number of tags exceeds the limit of 10.");
