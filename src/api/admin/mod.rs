@@ -174,7 +174,7 @@ const INDEX: &[(&str, &str)] = &[
     ("/job-types", "the pauses and limits of job types"),
     (
         "/job-types/{type}/…",
-        "POST pause or resume; PUT or DELETE limit: see docs/concepts/workers.md",
+        "POST pause or resume; PUT or DELETE limit: see docs/reference/admin.md",
     ),
     ("/quotas", "quota usage of clients and tenants, most refused first"),
     ("/cluster", "members, partitions and leaders, each with the age and source of the fact"),
