@@ -131,12 +131,11 @@ fn the_history_of_a_long_output_collection_does_not_depend_on_the_batches() {
         records
             .chunks(size)
             .for_each(|some| crate::search::records::write(&database, some).unwrap());
-        let mut values = database.prepare("SELECT value FROM \"earlier-values\"").unwrap();
-        let values = values.query_map([], |row| row.get::<_, String>(0)).unwrap();
-        Vec::from_iter(values.map(|value| value.unwrap().matches("null").count()))
+        let count = "SELECT count(*) FROM \"earlier-values\"";
+        database.query_row(count, [], |row| row.get::<_, i64>(0)).unwrap()
     };
-    // Only the last item was missing when the complete list replaced it.
-    assert_eq!([history(100), history(records.len())], [[1], [1]]);
+    // The list that is recorded at the end equals the collected one, so it is no new value.
+    assert_eq!([history(100), history(records.len())], [0, 0]);
 }
 
 #[test]
