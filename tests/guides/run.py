@@ -33,6 +33,8 @@ class Shell:
         self.logs: dict[int, Path] = {}
         # Background blocks get an input that stays open, like a terminal.
         self.terminal = os.pipe()
+        # If this runs as a background job, SIGINT is ignored, and bash would inherit that.
+        signal.signal(signal.SIGINT, signal.default_int_handler)
         self.bash = subprocess.Popen(
             ["bash"],
             cwd=directory,
