@@ -118,6 +118,7 @@ def starts_with_a_form(page: Page) -> None:
     page.browser.press("ENTER")
     eventually("the invalid field got the focus, and Enter submits", lambda: variable("title") == HOSTILE)
     check(variable("readers") == ["Ada", "Bo"], "tags are chosen by keyboard")
+    eventually("the page opens the new instance", lambda: "#instances/" in page.browser.run("return location.hash"))
 
 
 def completes_jobs(page: Page) -> None:
