@@ -31,7 +31,7 @@ use beegate_runtime::clock::{Clock, whole_millis};
 const WAITING_MAX: usize = 64;
 /// Maximum number of threads. There is one for every four cores.
 const THREADS_MAX: usize = 4;
-/// Iterations of a new hash, as OWASP recommends (2023). The manual states the cost.
+/// Iterations of a new hash, as OWASP recommends (2023).
 const ROUNDS: NonZeroU32 = NonZeroU32::new(600_000).expect("more than 0");
 
 static ALGORITHM: pbkdf2::Algorithm = pbkdf2::PBKDF2_HMAC_SHA256;

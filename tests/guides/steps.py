@@ -36,7 +36,7 @@ class Commands:
 
 @dataclass
 class Save:
-    """A file that the reader is told to save."""
+    """A file that the page asks the reader to save."""
 
     line: int
     path: str
