@@ -220,19 +220,29 @@ def keyboard(page: Page) -> None:
 
 def refreshes(page: Page) -> None:
     browser = page.browser
+    # Smooth scrolling would still move the field after it has the focus.
+    browser.run("document.getElementById('config-filter').scrollIntoView({ behavior: 'instant' })")
     page.focus("#config-filter")
     browser.write("limits.")
-    eventually("a filter leaves what matches", lambda: page.text("config-count").startswith("1"))
+    keys = "return [...document.querySelectorAll('#config-rows th')].map((cell) => cell.textContent)"
+    eventually("a filter leaves what matches", lambda: {"limits." in key for key in browser.run(keys)} == {True})
     row = "const r = document.querySelector('#partition-rows tr'); return r === (window.row ??= r)"
     browser.run(row)
-    browser.run("document.querySelector('#partitions .scroll').scrollLeft = 40")
-    # The position in the viewport, which must not change when rows above are added or removed.
-    place = """const field = document.querySelector('#config-filter');
-        return [Math.round(field.getBoundingClientRect().top), field.value, document.activeElement.id]"""
-    time.sleep(1.0)  # The page may still glide to the field.
-    before, uptime = browser.run(place), page.text("facts")
-    eventually("the page keeps refreshing", lambda: page.text("facts") != uptime)
-    check(browser.run(place) == before, "focus, text and scroll position stay", [before, browser.run(place)])
+    browser.run("document.querySelector('#config .scroll').scrollTop = 20")
+    top = "return document.getElementById('config-filter').getBoundingClientRect().top"
+    before = browser.run(top)
+    with grpc.insecure_channel(os.environ["BEEGATE_TOUR_GRPC"]) as channel:
+        request = pb.StreamActivatedJobsRequest(type="added-above", worker="added-above", timeout=1000)
+        stream = GatewayStub(channel).StreamActivatedJobs(request, timeout=120)
+        eventually("a refresh adds rows above the field", lambda: "added-above" in page.text("stream-rows"))
+        after = browser.run(top)
+        stream.cancel()
+    # Rows have fractional heights, and the browser compensates for them in whole pixels.
+    check(abs(after - before) < 1, "the field stays where it is", [before, after])
+    state = """return [document.activeElement.id, document.activeElement.value,
+        document.querySelector('#config .scroll').scrollTop]"""
+    kept = browser.run(state)
+    check(kept == ["config-filter", "limits.", 20], "focus, text and the table's scroll position stay", kept)
     check(browser.run(row), "rows keep their elements")
     page.focus("#pause")
     browser.press("ENTER")
