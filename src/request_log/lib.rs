@@ -22,7 +22,9 @@ use std::io;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, MutexGuard};
 
-pub use call::{Call, During, Headers, about, current, note, principal, tenant, trace_context};
+pub use call::{
+    Call, Detached, During, Headers, about, current, note, principal, tenant, trace_context,
+};
 pub use entry::{About, Client, Entry, Note, Operation, Status};
 pub use jobs::JobSpan;
 pub use payload::Payload;

@@ -9,7 +9,7 @@ use beegate::api::grpc::proto as pb;
 use beegate::api::server::ServerHandle;
 use beegate::config::{Config, LogFormat};
 use harness::{TEST_TIMEOUT, eventually};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
@@ -119,6 +119,43 @@ async fn slow_calls_report_a_latency_breakdown() {
     let tap = |query: &str| Request::new("GET", &format!("/requests/tap?{query}"));
     assert_eq!(tap("payloads=true").send(admin.address).await.status, 403);
     assert_eq!(tap("colour=red").send(admin.address).await.status, 400);
+    admin.stop().await;
+    drop(client);
+    fixture.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn large_requests_are_translated_and_logged_like_small_ones() {
+    let fixture = Fixture::start(|config| config.slow_log.threshold = Duration::ZERO).await;
+    let admin = Admin::start(&fixture.config, &fixture.gateway);
+    fixture.deploy(&empty_process("quick")).await.expect("deployed");
+    let mut client = fixture.client().await;
+    let variables = json!({"text": "x".repeat(300_000)});
+    let request = pb::CreateProcessInstanceWithResultRequest {
+        request: Some(creation("quick", &variables.to_string())),
+        ..Default::default()
+    };
+    let result = client.create_process_instance_with_result(request).await.expect("completed");
+    assert_eq!(result.into_inner().variables, variables.to_string());
+    let body =
+        json!({"processDefinitionId": "quick", "awaitCompletion": true, "variables": variables});
+    let result = fixture.post("/v2/process-instances", body.to_string().as_bytes()).await;
+    assert_eq!(result.json()["variables"], variables);
+
+    let cut = &variables.to_string()[..200_000];
+    let refused = client.create_process_instance(creation("cut", cut)).await;
+    assert_eq!(refused.expect_err("not JSON").code(), tonic::Code::InvalidArgument);
+    assert_eq!(fixture.post("/v2/process-instances", cut.as_bytes()).await.status, 400);
+    let body = json!({"processDefinitionId": "nobody", "variables": variables}).to_string();
+    assert_eq!(fixture.post("/v2/process-instances", body.as_bytes()).await.status, 404);
+
+    let slow = admin.get("/requests/slow").await;
+    let recent = slow["recent"].as_array().expect("entries");
+    for (status, process) in [("INVALID_ARGUMENT", "cut"), ("404", "nobody")] {
+        let entry = recent.iter().find(|entry| entry["status"] == status).expect("logged");
+        assert_eq!(entry["process_id"], process, "{entry}");
+        assert!(number(entry, "request_bytes") >= 200_000, "{entry}");
+    }
     admin.stop().await;
     drop(client);
     fixture.end().await;

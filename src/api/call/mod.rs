@@ -23,6 +23,7 @@ mod execute;
 mod guard;
 pub(crate) mod job;
 mod kind;
+mod large;
 pub(crate) mod topology;
 mod user_task;
 mod versioned;
@@ -31,6 +32,7 @@ pub(crate) use caller::{Caller, is_blank};
 pub(crate) use execute::{IDEMPOTENCY_HEADERS, created, execute, execute_as};
 pub(crate) use guard::Guard;
 pub(crate) use kind::CallKind;
+pub(crate) use large::{is_large, offload};
 pub(crate) use user_task::UserTask;
 pub(crate) use versioned::{FieldError, VersionedFields};
 

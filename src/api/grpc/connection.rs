@@ -179,8 +179,7 @@ impl Connection {
         let input = Input { rpc: rpc.name, message, caller, gateway, compatibility };
         Ok(match rpc.action {
             Action::Command { translate, respond: answer, .. } => {
-                let command = translate(&input)?;
-                drop(input);
+                let command = input.translate(translate).await?;
                 let reply = call::execute_as(session, command, call.head.idempotency_key()).await;
                 let message = reply.and_then(|reply| answer(&reply, compatibility));
                 Content::Message(message.map_err(|e| self.status(&e))?)

@@ -224,6 +224,20 @@ impl Input<'_> {
         R::decode(self.message.clone()).map_err(|_| undecodable())
     }
 
+    /// The command for the request. A large request is translated on another thread.
+    pub async fn translate(self, translate: Translate) -> Result<Command, Status> {
+        if !call::is_large(self.message.len()) {
+            return translate(&self);
+        }
+        let Self { rpc, message, compatibility, .. } = self;
+        let (caller, gateway) = (self.caller.clone(), self.gateway.clone());
+        let work = move || {
+            translate(&Input { rpc, message, caller: &caller, gateway: &gateway, compatibility })
+        };
+        // Boxed, so that small requests do not carry its state.
+        Box::pin(call::offload(work)).await.map_err(|e| status(&e, compatibility))?
+    }
+
     /// The request of ActivateJobs. No response may exceed `limit` bytes.
     pub fn poll(&self, limit: usize) -> Result<ActivateJobs, Status> {
         let request: pb::ActivateJobsRequest = self.request()?;

@@ -25,7 +25,7 @@ use super::multipart::Part;
 use super::plain::Plain;
 use super::problem::Problem;
 use super::v2;
-use crate::call::{Caller, IDEMPOTENCY_HEADERS, execute, execute_as};
+use crate::call::{Caller, IDEMPOTENCY_HEADERS, execute, execute_as, is_large, offload};
 use crate::fleet::FleetQuery;
 use beegate_actors::gateway::{Gateway, SessionHandle};
 use beegate_auth::Lease;
@@ -107,6 +107,38 @@ impl Call<'_> {
             exact: self.frontend.exact,
             embedded: self.frontend.embedded,
         })
+    }
+
+    /// Like [`Call::read`], but a large request is translated on another thread.
+    async fn translate(
+        &self,
+        kind: CommandKind,
+        translate: impl FnOnce(&Input<'_>) -> Result<Command, Problem> + Send + 'static,
+    ) -> Result<Command, Problem> {
+        if !is_large(self.body.len()) {
+            return self.read(kind, translate);
+        }
+        let (key, path, caller) = (self.key, self.named.clone(), self.caller.clone());
+        let (body, parts, gateway) =
+            (self.body.clone(), self.parts.clone(), self.gateway().clone());
+        let Frontend { exact, embedded, .. } = *self.frontend;
+        let id_pattern = self.frontend.id_pattern.clone();
+        let work = move || {
+            translate(&Input {
+                kind,
+                key,
+                path: &path,
+                body: &body,
+                parts: &parts,
+                caller: &caller,
+                cluster: &gateway.view(),
+                id_pattern: &id_pattern,
+                exact,
+                embedded,
+            })
+        };
+        // Boxed, so that small requests do not carry its state.
+        Box::pin(offload(work)).await?
     }
 
     fn style(&self) -> Style {
@@ -214,7 +246,7 @@ impl Call<'_> {
         translate: Translate,
         respond: Option<WriteResponse>,
     ) -> Result<HttpResponse, Problem> {
-        let command = self.read(kind, translate)?;
+        let command = self.translate(kind, translate).await?;
         let key = IDEMPOTENCY_KEYS.iter().find_map(|name| self.request.headers().get(name));
         let reply = execute_as(&self.session()?, command, key.map(HeaderValue::as_bytes)).await?;
         match respond {
@@ -224,7 +256,7 @@ impl Call<'_> {
     }
 
     async fn plain(&self, plain: Plain) -> Result<HttpResponse, Problem> {
-        let command = self.read(plain.kind, |input| plain.translate(input))?;
+        let command = self.translate(plain.kind, move |input| plain.translate(input)).await?;
         let reply = execute(&self.session()?, command).await?;
         let Some((status, fields)) = plain.response else {
             return Ok(HttpResponse::NoContent().finish());
