@@ -45,6 +45,12 @@ pub enum DecodeError {
         /// The limit.
         limit: usize,
     },
+    /// A list is valid, but would need more memory than a message of its size may take.
+    #[error("a list of {len} elements is too long for a message of this size")]
+    ListTooLong {
+        /// The number of its elements.
+        len: usize,
+    },
     /// A property that has no default is absent.
     #[error("property `{property}` is missing")]
     MissingProperty {
@@ -80,6 +86,15 @@ pub enum DecodeError {
 }
 
 impl DecodeError {
+    /// The error without the properties that it is attributed to.
+    #[must_use]
+    pub fn root(&self) -> &Self {
+        match self {
+            Self::InProperty { cause, .. } => cause.root(),
+            other => other,
+        }
+    }
+
     /// Attributes the error to a property.
     #[must_use]
     pub fn in_property(self, property: &'static str) -> Self {

@@ -60,7 +60,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// [`DecodeError::UnexpectedEnd`] if there are more elements than remaining bytes,
-    /// [`DecodeError::OutOfRange`] if the list would need too much memory.
+    /// [`DecodeError::ListTooLong`] if the list would need too much memory.
     pub fn list<T>(&mut self) -> Result<usize, DecodeError> {
         let offset = self.pos;
         let len = self.array()?;
@@ -69,8 +69,7 @@ impl<'a> Reader<'a> {
             return Err(DecodeError::UnexpectedEnd { offset, missing, what: "a list" });
         }
         let left = len.checked_mul(size_of::<T>()).and_then(|size| self.budget.checked_sub(size));
-        let what = "a list in a message of this size";
-        self.budget = left.ok_or(DecodeError::OutOfRange { offset, what })?;
+        self.budget = left.ok_or(DecodeError::ListTooLong { len })?;
         Ok(len)
     }
 

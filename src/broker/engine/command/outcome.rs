@@ -18,7 +18,14 @@ pub enum Refusal {
 
 impl From<DecodeError> for Refusal {
     fn from(error: DecodeError) -> Self {
-        Self::Unreadable(error)
+        match error.root() {
+            // The client chose its length. Anything else is a fault of the gateway that encoded it.
+            DecodeError::ListTooLong { .. } => Self::Rejected(
+                RejectionType::InvalidArgument,
+                format!("Expected to process a command, but it exceeds a limit: {error}"),
+            ),
+            _ => Self::Unreadable(error),
+        }
     }
 }
 

@@ -111,6 +111,19 @@ fn a_command_beyond_the_limit_is_refused() {
 }
 
 #[test]
+fn a_list_that_needs_too_much_memory_is_an_invalid_argument() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(&process("p", &[start("s"), end("e"), flows("s>e")].concat()));
+    let mut record = creation("p", json!({}));
+    record.fetch_variables = vec!["a".to_owned(); 5_000];
+    let response =
+        cluster.call(1, CommandKind::CreateProcessInstanceWithResult, Key::NONE, &record);
+    let reason = "Expected to process a command, but it exceeds a limit: property \
+        `fetchVariables`: a list of 5000 elements is too long for a message of this size";
+    assert_eq!(rejected(&response), (RejectionType::InvalidArgument, reason));
+}
+
+#[test]
 fn unreadable_records_are_malformed_requests() {
     let mut cluster = Cluster::new(1);
     for bytes in [&b""[..], b"\xc1", b"\x81", b"\x81\xa4name\x05", b"\x81\xa4name\xa1m"] {
