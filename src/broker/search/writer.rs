@@ -188,7 +188,11 @@ impl Writer {
     fn commit(&mut self, count: usize) -> rusqlite::Result<()> {
         self.database.execute_batch("BEGIN IMMEDIATE")?;
         let batch = &self.pending[..count];
-        apply(&self.database, batch)?;
+        if cause_of_refusal(|| apply(&self.database, batch, Mode::Together))?.is_some() {
+            // Updates that were applied twice would repeat in the history of their variables.
+            self.database.execute_batch("ROLLBACK; BEGIN IMMEDIATE")?;
+            apply(&self.database, batch, Mode::OneByOne)?;
+        }
         write_positions(&self.database, batch)?;
         for record in batch.iter().flat_map(Write::records) {
             self.ended += usize::from(records::ends_instance(record));
@@ -270,8 +274,8 @@ pub fn describe(error: &rusqlite::Error) -> String {
 }
 
 /// Applies changes in order. Consecutive records are indexed together, whatever their partitions.
-fn apply(database: &Connection, batch: &[Write]) -> rusqlite::Result<()> {
-    let index = |all: &[_]| skip_invalid(all, |some| records::write(database, some));
+fn apply(database: &Connection, batch: &[Write], mode: Mode) -> rusqlite::Result<()> {
+    let index = |all: &[_]| mode.write(all, |some| records::write(database, some));
     let put = |entries: &[Entry]| entries.iter().try_for_each(|one| mirror::write(database, one));
     let mut run: Vec<(PartitionId, &Record)> = Vec::new();
     for write in batch {
@@ -281,10 +285,10 @@ fn apply(database: &Connection, batch: &[Write]) -> rusqlite::Result<()> {
         match write {
             Write::Records(partition, all) => run.extend(all.iter().map(|one| (*partition, one))),
             Write::Position(..) => {}
-            Write::Entries(entries) => skip_invalid(entries, put)?,
+            Write::Entries(entries) => mode.write(entries, put)?,
             Write::AllEntries(entries) => {
                 mirror::clear(database)?;
-                skip_invalid(entries, put)?;
+                mode.write(entries, put)?;
             }
             Write::Clear => retention::clear(database)?,
         }
@@ -315,13 +319,38 @@ fn write_positions(database: &Connection, batch: &[Write]) -> rusqlite::Result<(
     Ok(())
 }
 
-/// Writes items. One that can never be written is logged and skipped, because retrying it would
-/// stop all others. Writing an item twice has no further effect.
-fn skip_invalid<T>(
-    items: &[T],
-    write: impl Fn(&[T]) -> rusqlite::Result<()>,
-) -> rusqlite::Result<()> {
-    let cause_of_refusal = |items| match catch_unwind(AssertUnwindSafe(|| write(items))) {
+/// How the items of a batch are written.
+#[derive(Clone, Copy)]
+enum Mode {
+    Together,
+    /// An item that can never be written is logged and skipped, because retrying it would stop all
+    /// others.
+    OneByOne,
+}
+
+impl Mode {
+    fn write<T>(
+        self,
+        items: &[T],
+        write: impl Fn(&[T]) -> rusqlite::Result<()>,
+    ) -> rusqlite::Result<()> {
+        if matches!(self, Self::Together) {
+            return write(items);
+        }
+        for item in items.chunks(1) {
+            if let Some(cause) = cause_of_refusal(|| write(item))? {
+                log::error!("event=search_record_skipped cause=\"{cause}\"");
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Runs `write`. If it fails because of what it writes, returns the cause instead of an error.
+fn cause_of_refusal(
+    write: impl FnOnce() -> rusqlite::Result<()>,
+) -> rusqlite::Result<Option<String>> {
+    match catch_unwind(AssertUnwindSafe(write)) {
         Ok(Ok(())) => Ok(None),
         Ok(Err(error)) => match error.sqlite_error_code() {
             Some(ErrorCode::ConstraintViolation | ErrorCode::TypeMismatch | ErrorCode::TooBig) => {
@@ -330,13 +359,5 @@ fn skip_invalid<T>(
             _ => Err(error),
         },
         Err(_) => Ok(Some("a panic".to_owned())),
-    };
-    if cause_of_refusal(items)?.is_some() {
-        for item in items.chunks(1) {
-            if let Some(cause) = cause_of_refusal(item)? {
-                log::error!("event=search_record_skipped cause=\"{cause}\"");
-            }
-        }
     }
-    Ok(())
 }

@@ -139,6 +139,23 @@ fn the_history_of_a_long_output_collection_does_not_depend_on_the_batches() {
 }
 
 #[test]
+fn a_rejected_record_is_skipped_and_the_others_are_applied_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let open = || Connection::open(dir.path().join("search.db")).unwrap();
+    let database = open();
+    prepare(&database).unwrap().unwrap();
+    let reject = "CREATE TRIGGER reject BEFORE INSERT ON \"sequence-flows\" \
+        WHEN NEW.elementId = 'out' BEGIN SELECT RAISE(ABORT, 'rejected'); END";
+    database.execute_batch(reject).unwrap();
+    index(database, 10, turns(4));
+    let text = |sql| open().query_row(sql, [], |row| row.get::<_, String>(0)).unwrap();
+    let history = "SELECT group_concat(value ORDER BY revision) FROM \"earlier-values\"";
+    let flows = "SELECT group_concat(elementId ORDER BY elementId) FROM \"sequence-flows\"";
+    let state = "SELECT state FROM \"process-instances\"";
+    assert_eq!([history, flows, state].map(text), ["1,2,3", "again,in,on", "COMPLETED"]);
+}
+
+#[test]
 fn each_turn_of_a_loop_costs_the_same() {
     let cost = |count| index(empty(), 10, turns(count)).steps.load(Ordering::Relaxed);
     let (short, long) = (cost(400), cost(4_000));
