@@ -190,9 +190,11 @@ def edits_a_list(page: Page) -> None:
 
 
 def drills_down(page: Page) -> None:
+    eventually("the page returns to the tasks", lambda: page.focused() == "tasks-h")
     press(page, "#notice", "See its instance")
     badge = "#instance-diagram [data-for='{}'] .incidents"
     eventually("a collapsed sub-process shows the incident inside it", lambda: exists(page, badge.format("closing")))
+    page.live()
     counted = page.browser.run("return document.querySelector(arguments[0]).textContent", badge.format("closing"))
     check(counted == "! 1", "and counts it once", counted)
     looks(page, "diagram")

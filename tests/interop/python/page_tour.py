@@ -142,7 +142,7 @@ def levels(page: Page) -> None:
     page.focus("#level-module")
     page.browser.write("beegate::net")
     page.browser.press("TAB")
-    page.browser.write("DEB")
+    page.browser.write("D")
     page.browser.press("TAB")
     page.browser.press("ENTER")
     eventually("a level is set by keyboard", lambda: "DEBUG" in page.text("level-state"))
@@ -152,7 +152,7 @@ def levels(page: Page) -> None:
     there = "return Boolean(document.querySelector(arguments[0]))"
     eventually("the module has a row of its own", lambda: page.browser.run(there, select))
     page.focus(select)
-    page.browser.write("WAR")
+    page.browser.write("W")
     eventually("its row changes it, too", lambda: level() == "WARN")
 
 
@@ -191,6 +191,7 @@ def keyboard(page: Page) -> None:
     # Problems come and go with their links, so the page must not update during the count.
     toggle_updates = "document.getElementById('pause').click()"
     browser.run(toggle_updates)
+    page.live("paused")
     count = browser.run(FOCUSABLE)
     reached = set()
     for _ in range(count + 2):
@@ -283,7 +284,7 @@ def themes(page: Page) -> None:
         page.shoot(scheme)
     check(grounds["light"] != grounds["dark"], "the system's theme is followed")
     page.focus("#theme")
-    browser.write("Li")
+    browser.write("L")
     eventually("the switch overrules the system", lambda: browser.run(ground) == grounds["light"])
     browser.open(f"{ADMIN}/")
     check(browser.run(ground) == grounds["light"], "and is remembered")
@@ -327,6 +328,10 @@ def guarded(page: Page) -> None:
     page.browser.open(f"{GUARDED}/")
     page.live("token needed")
     check(page.focused() == "token", "the page asks for it, ready to type")
+    requests = "return performance.getEntriesByName(`${location.origin}/index.json`).length"
+    sent = page.browser.run(requests)
+    time.sleep(2.5)
+    check(page.browser.run(requests) == sent, "and does not poll meanwhile", sent)
     page.browser.write("not-the-right-one")
     page.browser.press("ENTER")
     eventually("a wrong token is reported", lambda: "did not accept" in page.text("login-why"))

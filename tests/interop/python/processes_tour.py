@@ -100,6 +100,7 @@ def completes_a_task(page: Page) -> None:
     page.browser.press("SPACE")
     press(page, "task", "Complete")
     eventually("it can be completed", lambda: "is completed" in page.text("notice"))
+    eventually("the page returns to the tasks", lambda: page.focused() == "tasks-h")
     press(page, "notice", "See its instance")
     eventually("the instance continues", lambda: marked(page, "pay", "active"))
     eventually("it shows the job type that it waits for", lambda: "jobs of type “pay-claim”" in page.text("waits-rows"))

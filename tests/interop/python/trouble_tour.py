@@ -62,9 +62,11 @@ def rules(page: Page, other: Gateway) -> None:
     shows(page, "rule-rows", "limited to 2.5/s")
     page.browser.run("document.getElementById('workers').scrollIntoView({ behavior: 'instant' })")
     page.browser.screenshot(ARTIFACTS / "trouble-workers.png", whole=False)
-    for left in ([("limit", 2.5)], []):
+    shows(page, "rule-state", "is limited.")
+    for left, done in (([("limit", 2.5)], "is resumed."), ([], "has no limit now.")):
         page.focus("#rule-rows button")
         page.browser.press("ENTER")
+        shows(page, "rule-state", done)
         eventually("a button removes a rule", lambda: kinds() == left and page.rows("rule-rows") == len(left), TIMEOUT)
 
 
@@ -91,7 +93,6 @@ def frozen(page: Page, broker: Gateway) -> None:
     shows(page, "problems", "requests failed in the last minute")
     for scheme in ("dark", "light"):
         page.browser.prefer(color_scheme=scheme)
-        time.sleep(0.3)  # Controls change their colours gradually.
         check(not (poor := page.browser.run(CONTRAST)), f"problems are legible in the {scheme} theme", poor[:5])
         page.browser.screenshot(ARTIFACTS / f"trouble-failing-{scheme}.png", whole=False)
     check(not (wrong := page.browser.run(STRUCTURE)), "the structure is in order", wrong)
