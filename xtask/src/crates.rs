@@ -1,7 +1,8 @@
 //! Checks that beegate installs from source: from a git URL, and from its packaged crates.
 //!
 //! Both builds are unoptimised and use the shared target directory. Their sources are at fixed paths
-//! in the cache, so that each run replaces the artifacts of the previous one.
+//! in the cache, so that each run replaces the artifacts of the previous one. A run also removes the
+//! debug artifacts of beegate's own crates.
 
 use std::fs;
 use std::path::Path;
@@ -28,11 +29,16 @@ pub fn check() -> Result<()> {
 
     let unpacked = folder.join("unpacked");
     let published = metadata.packages.iter().filter(|package| package.publish.is_none());
-    let patches = package(&repository, &published.collect::<Vec<_>>(), &unpacked)?;
+    let published: Vec<_> = published.collect();
+    let patches = package(&repository, &published, &unpacked)?;
     let mut from_crates = cargo();
     from_crates.args(["install", "--path"]).arg(unpacked.join(format!("beegate-{version}")));
     install(from_crates.args(patches), &folder.join("from-crates"), &expected)?;
 
+    // cargo assumes that git sources never change, and would reuse an earlier commit's artifacts.
+    let mut clean = cargo();
+    clean.args(["clean", "--profile", "dev", "--target-dir"]).arg(target_folder());
+    run(clean.args(published.iter().flat_map(|package| ["--package", &package.name])))?;
     let url = format!("file://{}", repository.display());
     install(
         cargo().args(["install", "--git", &url, "beegate"]),
@@ -74,8 +80,9 @@ fn package(repository: &Path, packages: &[&Package], unpacked: &Path) -> Result<
         ensure!(file.metadata()?.len() < 10 << 20, "crates.io rejects {name}: it exceeds 10 MiB");
         // The times in a crate are constant. Without -m, cargo would not notice a change.
         run(Command::new("tar").arg("-xmzf").arg(file).arg("-C").arg(unpacked))?;
+        let path = unpacked.join(format!("{name}-{version}"));
+        ensure!(path.join("LICENSE").is_file(), "{name} is packaged without the licence text");
         if name != "beegate" {
-            let path = unpacked.join(format!("{name}-{version}"));
             patches.push(format!("--config=patch.crates-io.{name}.path={path:?}"));
         }
     }
