@@ -1,4 +1,4 @@
-//! Builds the gateway's release binary and runs it on free ports.
+//! Builds the gateway's shipped binary and runs it on free ports.
 
 use std::fs::File;
 use std::io::{Read, Write};

@@ -27,7 +27,7 @@ cargo xtask <command>
   checks                    check formatting, clippy, documentation and dependencies
   advisories --live         check dependencies against the current RustSec database; needs a network
   advisories DIRECTORY      regenerate the advisory list from a checkout of RustSec's advisory-db
-  interop --embedded        test the release binary and its embedded broker with real clients
+  interop --embedded        test the shipped binary and its embedded broker with real clients
                             (pyzeebe, zeebe-rs, curl); installs pyzeebe into a virtual environment
   interop --examples        run the projects in examples/, each with several brokers at once
   interop --newest          run only the newest SDKs with the API contract, and MCP
@@ -35,7 +35,7 @@ cargo xtask <command>
   interop --proxies         run only the tests with HAProxy and nginx
   interop --opensearch      test exporters against a real OpenSearch that is killed mid-run;
                             installs it with micromamba unless BEEGATE_OPENSEARCH names its folder
-  interop --recorded        replay the 8.6.0 recordings against the release binary and its
+  interop --recorded        replay the 8.6.0 recordings against the shipped binary and its
                             embedded broker
   interop --rolling HOST:PORT[,...]
                             run only the rolling restart, in front of running brokers

@@ -7,7 +7,7 @@ use anyhow::Result;
 use crate::{gateway, run};
 use xtask::conda;
 
-/// Runs the release binary as the systemd unit, the Dockerfile, the Kubernetes manifest and the Helm
+/// Runs the shipped binary as the systemd unit, the Dockerfile, the Kubernetes manifest and the Helm
 /// chart specify.
 pub fn run_tour() -> Result<()> {
     let binary = gateway::build()?.canonicalize()?;

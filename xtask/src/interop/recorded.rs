@@ -1,4 +1,4 @@
-//! Replays the exchanges recorded with 8.6.0 against the release binary and its embedded broker.
+//! Replays the exchanges recorded with 8.6.0 against the shipped binary and its embedded broker.
 
 use std::path::{Path, PathBuf};
 use std::process::Child;
