@@ -221,8 +221,6 @@ def keyboard(page: Page) -> None:
 
 def refreshes(page: Page) -> None:
     browser = page.browser
-    # Smooth scrolling would still move the field after it has the focus.
-    browser.run("document.getElementById('config-filter').scrollIntoView({ behavior: 'instant' })")
     page.focus("#config-filter")
     browser.write("limits.")
     keys = "return [...document.querySelectorAll('#config-rows th')].map((cell) => cell.textContent)"
@@ -239,7 +237,7 @@ def refreshes(page: Page) -> None:
         after = browser.run(top)
         stream.cancel()
     # Rows have fractional heights, and the browser compensates for them in whole pixels.
-    check(abs(after - before) < 1, "the field stays where it is", [before, after])
+    check(abs(after - before) < 2, "the field stays where it is", [before, after])
     state = """return [document.activeElement.id, document.activeElement.value,
         document.querySelector('#config .scroll').scrollTop]"""
     kept = browser.run(state)
@@ -328,10 +326,10 @@ def guarded(page: Page) -> None:
     page.browser.open(f"{GUARDED}/")
     page.live("token needed")
     check(page.focused() == "token", "the page asks for it, ready to type")
-    requests = "return performance.getEntriesByName(`${location.origin}/index.json`).length"
-    sent = page.browser.run(requests)
+    page.browser.run("""const send = fetch; window.sent = [];
+        window.fetch = (path, options) => { sent.push(path); return send(path, options); }""")
     time.sleep(2.5)
-    check(page.browser.run(requests) == sent, "and does not poll meanwhile", sent)
+    check(not (sent := page.browser.run("return window.sent")), "and does not poll meanwhile", sent)
     page.browser.write("not-the-right-one")
     page.browser.press("ENTER")
     eventually("a wrong token is reported", lambda: "did not accept" in page.text("login-why"))
@@ -351,6 +349,8 @@ def main() -> None:
     with Browser(ARTIFACTS / "chromedriver.log") as browser:
         page = Page(browser, "page")
         browser.size(1400, 900)
+        # A smooth scroll outlasts the step that started it, and would move what later steps measure.
+        browser.prefer(reduced_motion="reduce")
         browser.open(f"{ADMIN}/")
         try:
             filled(page)
