@@ -5,7 +5,6 @@ BEEGATE_BINARY is the binary to start. Screenshots go to BEEGATE_ARTIFACTS.
 
 import signal
 import threading
-import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
