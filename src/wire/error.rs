@@ -88,9 +88,9 @@ pub enum DecodeError {
 impl DecodeError {
     /// The error without the properties that it is attributed to.
     #[must_use]
-    pub fn root(&self) -> &Self {
+    pub fn root_cause(&self) -> &Self {
         match self {
-            Self::InProperty { cause, .. } => cause.root(),
+            Self::InProperty { cause, .. } => cause.root_cause(),
             other => other,
         }
     }

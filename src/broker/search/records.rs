@@ -1,4 +1,5 @@
-//! Indexing of records in the tables. It is idempotent, so records can be replayed.
+//! Indexing of records in the tables. Repeated records leave the same current state, but repeat
+//! in a variable's history, so a replay starts after the stored position.
 
 use rusqlite::{Connection, params};
 

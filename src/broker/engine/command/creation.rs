@@ -69,7 +69,7 @@ fn validate(tx: &Transaction<'_>, command: &CommandInput) -> Result<Creation, Re
     let ends_after = ends_after(&definition, command)?;
     check_size(tx, &record.variables)?;
     let CreationLabels { mut tags, business_id } = CreationLabels::from_bytes(&command.value)?;
-    // They are a set.
+    // A repeated tag counts once, as in a JVM broker.
     let mut seen = BTreeSet::new();
     tags.retain(|tag| seen.insert(tag.clone()));
     check_tags(&tags)?;

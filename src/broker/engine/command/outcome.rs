@@ -18,8 +18,8 @@ pub enum Refusal {
 
 impl From<DecodeError> for Refusal {
     fn from(error: DecodeError) -> Self {
-        match error.root() {
-            // The client chose its length. Anything else is a fault of the gateway that encoded it.
+        match error.root_cause() {
+            // A long list is the client's fault. Other errors are the encoding gateway's.
             DecodeError::ListTooLong { .. } => Self::Rejected(
                 RejectionType::InvalidArgument,
                 format!("Expected to process a command, but it exceeds a limit: {error}"),

@@ -51,8 +51,7 @@ pub fn changes() -> Rows<'static> {
     Rows { table: &CHANGES, from, within: Condition::new("1", []) }
 }
 
-/// Stores the values of variables. A value that is stored already changes nothing, so records can
-/// be replayed.
+/// Stores the values of variables. A value that equals the current one changes nothing.
 pub fn write(
     database: &Connection,
     at: Millis,
