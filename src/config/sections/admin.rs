@@ -11,6 +11,7 @@ use crate::host::is_loopback;
 #[allow(missing_docs, reason = "defaults.toml documents every key")]
 pub struct Admin {
     pub enabled: bool,
+    #[serde(deserialize_with = "crate::host::deserialize")]
     pub host: String,
     pub port: u16,
     pub tap_payloads: bool,

@@ -29,6 +29,7 @@ pub struct Broker {
     #[serde(skip)]
     pub callers: BrokerCallers,
     pub camunda_version: CamundaVersion,
+    #[serde(deserialize_with = "crate::host::deserialize")]
     pub host: String,
     pub command_port: u16,
     pub internal_port: u16,

@@ -15,8 +15,10 @@ pub struct Cluster {
     pub name: String,
     pub initial_contact_points: Vec<String>,
     pub member_id: String,
+    #[serde(deserialize_with = "crate::host::deserialize")]
     pub host: String,
     pub port: u16,
+    #[serde(deserialize_with = "crate::host::deserialize")]
     pub advertised_host: String,
     pub advertised_port: u16,
     #[serde(with = "value::duration")]

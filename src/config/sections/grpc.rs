@@ -13,6 +13,7 @@ use crate::value;
 #[serde(deny_unknown_fields)]
 #[allow(missing_docs, reason = "defaults.toml documents every key")]
 pub struct Grpc {
+    #[serde(deserialize_with = "crate::host::deserialize")]
     pub host: String,
     pub port: u16,
     #[serde(with = "value::size")]

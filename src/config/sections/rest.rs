@@ -16,6 +16,7 @@ use crate::value;
 #[allow(missing_docs, reason = "defaults.toml documents every key")]
 pub struct Rest {
     pub enabled: bool,
+    #[serde(deserialize_with = "crate::host::deserialize")]
     pub host: String,
     pub port: u16,
     pub base_path: BasePath,
