@@ -67,6 +67,7 @@ pub(super) const FIXED: &[(&str, &str)] = &[
     ("grpc", "it is fixed when a connection is established"),
     ("limits.frame_size", "it is fixed when a connection is established"),
     ("limits.members", "the membership protocol is started with it"),
+    ("limits.name_length", "the listeners are created with it"),
     ("limits.reads", "the listeners are created with it"),
     ("limits.sessions", "the listeners are created with it"),
     ("access_log", "its file is opened at startup"),

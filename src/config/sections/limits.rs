@@ -31,5 +31,6 @@ pub struct Limits {
     pub pushed_bytes: usize,
     #[serde(with = "value::size")]
     pub frame_size: usize,
+    pub name_length: usize,
     pub members: usize,
 }

@@ -188,6 +188,7 @@ impl Config {
             ("limits.job_streams", self.limits.job_streams),
             ("limits.pushed_jobs", self.limits.pushed_jobs),
             ("limits.pushed_bytes", self.limits.pushed_bytes),
+            ("limits.name_length", self.limits.name_length),
             ("limits.members", self.limits.members),
             ("grpc.max_message_size", self.grpc.max_message_size),
             ("rest.max_body_size", self.rest.max_body_size),
