@@ -17,14 +17,14 @@ pub(crate) async fn execute(
     session: &SessionHandle,
     command: Command,
 ) -> Result<Reply, GatewayError> {
-    execute_as(session, command, None).await
+    execute_with_key(session, command, None).await
 }
 
 /// Like [`execute`], with an optional idempotency key. The key applies only to creations.
 ///
 /// # Errors
 /// As [`SessionHandle::execute_once`].
-pub(crate) async fn execute_as(
+pub(crate) async fn execute_with_key(
     session: &SessionHandle,
     command: Command,
     idempotency_key: Option<&[u8]>,

@@ -180,7 +180,8 @@ impl Connection {
         Ok(match rpc.action {
             Action::Command { translate, respond: answer, .. } => {
                 let command = input.translate(translate).await?;
-                let reply = call::execute_as(session, command, call.head.idempotency_key()).await;
+                let reply =
+                    call::execute_with_key(session, command, call.head.idempotency_key()).await;
                 let message = reply.and_then(|reply| answer(&reply, compatibility));
                 Content::Message(message.map_err(|e| self.status(&e))?)
             }

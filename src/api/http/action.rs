@@ -25,7 +25,7 @@ use super::multipart::Part;
 use super::plain::Plain;
 use super::problem::Problem;
 use super::v2;
-use crate::call::{Caller, IDEMPOTENCY_HEADERS, execute, execute_as, is_large, offload};
+use crate::call::{Caller, IDEMPOTENCY_HEADERS, execute, execute_with_key, is_large, offload};
 use crate::fleet::FleetQuery;
 use beegate_actors::gateway::{Gateway, SessionHandle};
 use beegate_auth::Lease;
@@ -248,7 +248,8 @@ impl Call<'_> {
     ) -> Result<HttpResponse, Problem> {
         let command = self.translate(kind, translate).await?;
         let key = IDEMPOTENCY_KEYS.iter().find_map(|name| self.request.headers().get(name));
-        let reply = execute_as(&self.session()?, command, key.map(HeaderValue::as_bytes)).await?;
+        let reply =
+            execute_with_key(&self.session()?, command, key.map(HeaderValue::as_bytes)).await?;
         match respond {
             Some(respond) => self.json(|fields| respond(&reply, fields)),
             None => Ok(HttpResponse::NoContent().finish()),

@@ -10,6 +10,19 @@ const ZEEBE: &str = "http://camunda.org/schema/zeebe/1.0";
 /// Maximum number of elements in the path of a finding. Extensions can nest without limit.
 const MAX_PATH: usize = 8;
 
+/// Whether a BPMN tag is `task` or one of its kinds, such as `userTask`.
+pub(super) fn is_task(tag: &str) -> bool {
+    tag == "task" || tag.ends_with("Task")
+}
+
+/// Whether a BPMN tag is an activity, an event or a gateway.
+pub(super) fn is_flow_node(tag: &str) -> bool {
+    is_task(tag)
+        || matches!(tag, "subProcess" | "adHocSubProcess" | "callActivity")
+        || tag.ends_with("Event")
+        || tag.ends_with("Gateway")
+}
+
 /// BPMN accessors for XML nodes.
 pub(super) trait NodeExt<'a, 'input: 'a> {
     /// The local name, when the node is a BPMN element.

@@ -1,12 +1,14 @@
 //! The engine: runs each input in a transaction and exposes the results.
 
-use super::api::{EngineConfig, EngineStats, IncidentView, Input, Output, UserTaskView};
-use super::change::Record;
-use super::records;
-use super::state::{Event, EventBatch, Incident, State, UserTask};
-use super::streams::Streams;
-use super::transaction::Transaction;
-use super::{command, executor, jobs, remote, timers};
+use crate::api::{EngineConfig, EngineStats, IncidentView, Input, Output, UserTaskView};
+use crate::execution::transaction::Transaction;
+use crate::execution::{deadlines, executor};
+use crate::jobs::streams::Streams;
+use crate::partitions::remote;
+use crate::records;
+use crate::records::change::Record;
+use crate::state::{Event, EventBatch, Incident, State, UserTask};
+use crate::{command, jobs};
 use beegate_model::Millis;
 
 /// The engine of one partition.
@@ -56,7 +58,7 @@ impl Engine {
             Input::StreamsChanged { streams } => tx.streams.replace(streams),
             Input::ClusterWide(_) => {}
             Input::Tick => {
-                timers::fire(&mut tx);
+                deadlines::fire(&mut tx);
                 tx.resume();
             }
         }

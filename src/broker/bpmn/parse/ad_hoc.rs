@@ -8,7 +8,7 @@ use super::attributes::{attribute, extension, flag};
 use super::extensions;
 use super::reader::{Reader, local};
 use crate::model::{AdHoc, ElementKind, JobTaskKind};
-use crate::xml::NodeExt;
+use crate::xml::{NodeExt, is_flow_node};
 
 /// `adHocSubProcess`.
 pub(super) fn ad_hoc(reader: &mut Reader<'_, '_, '_>, node: Node<'_, '_>) -> Option<ElementKind> {
@@ -66,12 +66,7 @@ fn elements(node: Node<'_, '_>) -> Value {
     let flows = node.bpmn_children("sequenceFlow").filter_map(|flow| flow.attribute("targetRef"));
     let targets: Vec<&str> = flows.map(local).collect();
     let can_activate = |element: &Node<'_, '_>| {
-        let is_node = element.bpmn().is_some_and(|name| {
-            name != "boundaryEvent"
-                && ["ask", "Event", "Gateway", "Process", "Activity"]
-                    .iter()
-                    .any(|k| name.ends_with(k))
-        });
+        let is_node = element.bpmn().is_some_and(|tag| tag != "boundaryEvent" && is_flow_node(tag));
         is_node
             && element.attribute("triggeredByEvent") != Some("true")
             && element.attribute("isForCompensation") != Some("true")

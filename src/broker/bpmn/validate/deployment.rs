@@ -9,7 +9,7 @@ use super::process::{duplicates, message_name, triggers, unique_names};
 use super::{attributes, extensions, loops};
 use crate::error::Findings;
 use crate::model::{ElementIndex, ElementKind, Process, Trigger};
-use crate::xml::NodeExt;
+use crate::xml::{NodeExt, is_task};
 
 /// Validates a file, given as XML and as its executable processes. Without a chosen release, the
 /// rules of the newest apply.
@@ -75,8 +75,8 @@ fn newer_feature(node: Node<'_, '_>, release: Release) -> Option<&'static str> {
 /// `hosts` has the ids of the activities with boundary events.
 fn problem(node: Node<'_, '_>, hosts: &HashSet<&str>, release: Release) -> Option<&'static str> {
     let has = |name| node.bpmn_children(name).next().is_some();
-    let is_handler = node.attribute("isForCompensation") == Some("true")
-        && node.bpmn().is_some_and(|tag| tag.ends_with("ask"));
+    let is_handler =
+        node.attribute("isForCompensation") == Some("true") && node.bpmn().is_some_and(is_task);
     let scope = node.parent_element()?;
     Some(match node.bpmn()? {
         "boundaryEvent" if has("compensateEventDefinition") && has("outgoing") => {

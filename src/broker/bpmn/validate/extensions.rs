@@ -4,7 +4,7 @@ use beegate_model::Release;
 use roxmltree::Node;
 
 use crate::error::Findings;
-use crate::xml::NodeExt;
+use crate::xml::{NodeExt, is_flow_node};
 
 /// Validates the set of extensions of an element.
 pub(super) fn check(element: Node<'_, '_>, release: Release, findings: &mut Findings) {
@@ -43,10 +43,6 @@ fn named<'a, 'i>(element: Node<'a, 'i>, name: &str) -> impl Iterator<Item = Node
 
 fn count(element: Node<'_, '_>, name: &str) -> usize {
     named(element, name).count()
-}
-
-fn is_flow_node(tag: &str) -> bool {
-    ["ask", "Event", "Gateway", "Process", "Activity"].iter().any(|end| tag.ends_with(end))
 }
 
 fn at_most_once(tag: &str) -> impl Iterator<Item = &'static str> {

@@ -4,7 +4,7 @@ use super::outcome::{Processed, event, reject};
 use super::suspension;
 use crate::api::CommandInput;
 use crate::element;
-use crate::transaction::Transaction;
+use crate::execution::transaction::Transaction;
 use beegate_model::intent::ad_hoc_sub_process_instruction as intents;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{AdHocInstructionRecord, Record};

@@ -7,11 +7,12 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use super::{conditional, creation, decision};
-use crate::access::{Access, CREATE_INSTANCE, Permission, UPDATE_INSTANCE};
 use crate::api::CommandInput;
+use crate::api::access::{Access, CREATE_INSTANCE, Permission, UPDATE_INSTANCE};
+use crate::element;
+use crate::execution::transaction::Transaction;
 use crate::state::{Address, Definition, ResourceKind, UserTask};
-use crate::transaction::Transaction;
-use crate::{element, signal};
+use crate::trigger::signal;
 use beegate_model::{CommandKind as Kind, DEFAULT_TENANT, Key, RejectionType};
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;

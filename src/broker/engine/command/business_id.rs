@@ -3,8 +3,8 @@
 use super::outcome::{Processed, Refusal, event, reject};
 use super::suspension;
 use crate::api::CommandInput;
+use crate::execution::transaction::Transaction;
 use crate::state::Event;
-use crate::transaction::Transaction;
 use beegate_model::intent::process_instance_business_id as intents;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{BusinessIdRecord, Record};

@@ -2,8 +2,8 @@
 
 use super::outcome::{Processed, event, reject};
 use crate::api::CommandInput;
+use crate::execution::transaction::Transaction;
 use crate::state::Event;
-use crate::transaction::Transaction;
 use beegate_model::intent::clock;
 use beegate_model::{Millis, RejectionType, ValueType};
 use beegate_wire::record::{ClockRecord, Record};

@@ -3,9 +3,9 @@
 use super::outcome::{Processed, event, reject};
 use super::variables_scope::CommandScope;
 use crate::api::CommandInput;
-use crate::decision;
+use crate::execution::decision;
+use crate::execution::transaction::Transaction;
 use crate::state::{DeployedDecision, Event, entries};
-use crate::transaction::Transaction;
 use beegate_model::intent::decision_evaluation;
 use beegate_model::{Key, RejectionType, Release, ValueType};
 use beegate_wire::record::{DecisionEvaluationRecord, Record};

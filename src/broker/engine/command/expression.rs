@@ -3,9 +3,9 @@
 use super::outcome::{Processed, check_size, event, reject};
 use super::variables_scope::CommandScope;
 use crate::api::CommandInput;
-use crate::cluster_variables::ClusterVariables;
+use crate::api::cluster_variables::ClusterVariables;
+use crate::execution::transaction::Transaction;
 use crate::state::{Event, Name, entries};
-use crate::transaction::Transaction;
 use beegate_feel::{Expression, Warning};
 use beegate_model::intent::expression as intents;
 use beegate_model::{Key, RejectionType, ValueType};

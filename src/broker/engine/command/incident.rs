@@ -2,9 +2,10 @@
 
 use super::outcome::{Processed, event, reject};
 use crate::api::CommandInput;
+use crate::execution::transaction::Transaction;
+use crate::execution::{incident, overload};
 use crate::state::{Event, IncidentKind, Phase, Step};
-use crate::transaction::Transaction;
-use crate::{element, incident, jobs, overload};
+use crate::{element, jobs};
 use beegate_model::intent::incident as intents;
 use beegate_model::{Key, RejectionType, Release, ValueType};
 use beegate_wire::record::{IncidentRecord, Record};

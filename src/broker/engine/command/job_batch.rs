@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use super::outcome::{Processed, Refusal, event, reject};
-use crate::access::{Access, UPDATE_INSTANCE};
 use crate::api::CommandInput;
+use crate::api::access::{Access, UPDATE_INSTANCE};
+use crate::execution::transaction::Transaction;
 use crate::jobs;
 use crate::state::{Event, Job};
-use crate::transaction::Transaction;
 use beegate_model::intent::job_batch;
 use beegate_model::{DEFAULT_TENANT, Key, Millis, RejectionType, Tenants, ValueType};
 use beegate_wire::record::{JobBatchRecord, JobRecord, JobTenants, Leasing, Property, Record};

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use super::outcome::{Outcome, Processed, check_size, event, reject};
 use crate::api::CommandInput;
-use crate::change::Change;
-use crate::correlation;
 use crate::element;
+use crate::execution::transaction::Transaction;
+use crate::records::change::Change;
 use crate::state::{Address, Event, Message, entries};
-use crate::transaction::Transaction;
+use crate::trigger::correlation;
 use beegate_model::intent::message;
 use beegate_model::{Millis, RejectionType, ValueType};
 use beegate_wire::record::{BusinessIdRecord, MessageCorrelationRecord, MessageRecord, Record};

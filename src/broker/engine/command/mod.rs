@@ -34,12 +34,12 @@ mod variables_scope;
 use authorization::Denial;
 use outcome::{Outcome, Processed, Refusal, reject};
 
-use super::api::{CommandInput, EngineConfig, Response};
-use super::explanation::Cause;
-use super::overload;
-use super::state::State;
-use super::streams::Streams;
-use super::transaction::Transaction;
+use crate::api::{CommandInput, EngineConfig, Response};
+use crate::execution::overload;
+use crate::execution::transaction::Transaction;
+use crate::jobs::streams::Streams;
+use crate::records::explanation::Cause;
+use crate::state::State;
 use beegate_model::{CommandKind, ErrorCode, Millis, PartitionId, RejectionType, ValueType};
 
 /// Executes a command and responds to it.

@@ -5,7 +5,7 @@ use beegate_wire::DecodeError;
 use beegate_wire::record::{Document, Record};
 
 use crate::api::Response;
-use crate::transaction::Transaction;
+use crate::execution::transaction::Transaction;
 
 /// The reason why a command failed.
 #[derive(Clone, Debug, PartialEq)]

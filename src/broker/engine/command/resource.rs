@@ -2,9 +2,9 @@
 
 use super::outcome::{Outcome, Processed, event, reject};
 use crate::api::{CommandInput, Response};
-use crate::deletion;
+use crate::execution::transaction::Transaction;
+use crate::partitions::deletion;
 use crate::state::{Event, RemoteCommand, Resource, ResourceKind};
-use crate::transaction::Transaction;
 use beegate_model::intent::resource_deletion;
 use beegate_model::{Key, PartitionId, RejectionType, ValueType};
 use beegate_wire::record::{

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use md5::{Digest, Md5};
 
+use crate::execution::transaction::Transaction;
 use crate::state::{Event, Resource, ResourceKind};
-use crate::transaction::Transaction;
 use beegate_dmn::DecisionRequirements;
 use beegate_model::{Key, Release};
 use beegate_wire::record::{

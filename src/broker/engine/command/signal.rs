@@ -2,9 +2,9 @@
 
 use super::outcome::{Processed, check_size, event};
 use crate::api::CommandInput;
-use crate::signal;
+use crate::execution::transaction::Transaction;
 use crate::state::{Event, entries};
-use crate::transaction::Transaction;
+use crate::trigger::signal;
 use beegate_model::ValueType;
 use beegate_model::intent::signal as intents;
 use beegate_wire::record::{Record, SignalRecord};

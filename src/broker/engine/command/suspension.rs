@@ -2,9 +2,9 @@
 
 use super::outcome::{Processed, Refusal, event, reject};
 use crate::api::CommandInput;
+use crate::execution::suspension;
+use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Event, Phase};
-use crate::suspension;
-use crate::transaction::Transaction;
 use beegate_model::intent::process_instance;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{ProcessInstanceRecord, Record};

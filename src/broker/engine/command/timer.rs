@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::outcome::{Outcome, Processed, reject};
 use super::suspension;
 use crate::api::{CommandInput, Response};
-use crate::transaction::Transaction;
+use crate::execution::transaction::Transaction;
 use crate::trigger;
 use beegate_model::intent::timer;
 use beegate_model::{RejectionType, ValueType};

@@ -3,9 +3,9 @@
 use super::outcome::{Processed, check_size, event, reject};
 use super::user_task;
 use crate::api::CommandInput;
-use crate::scope;
+use crate::execution::transaction::Transaction;
 use crate::state::{Event, VariableUpdate, entries};
-use crate::transaction::Transaction;
+use crate::variables::scope;
 use beegate_model::intent::variable_document;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{Record, VariableDocumentRecord};

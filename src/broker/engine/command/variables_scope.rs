@@ -1,8 +1,8 @@
 //! The variables of a command, as a FEEL scope.
 
 use crate::element;
+use crate::execution::transaction::Transaction;
 use crate::state::Entries;
-use crate::transaction::Transaction;
 use beegate_feel::{FeelError, Scope, Value};
 use beegate_model::Key;
 use beegate_wire::msgpack::Reader;

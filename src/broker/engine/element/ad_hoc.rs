@@ -5,12 +5,12 @@
 use super::context::{Context, Failure};
 use super::lifecycle::{self, activated};
 use super::{compensation, expression, job_task, subscriptions};
-use crate::scope;
+use crate::execution::transaction::Transaction;
 use crate::state::{
     ElementInstance, Entries, Entry, Event, IncidentKind, Job, Name, Part, Phase, State, Step,
     entries,
 };
-use crate::transaction::Transaction;
+use crate::variables::scope;
 use beegate_bpmn::{AdHoc, ElementIndex, ElementKind};
 use beegate_feel::Value;
 use beegate_model::{Key, RejectionType};

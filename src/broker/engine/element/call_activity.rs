@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::context::{Context, Failure};
 use super::{expression, lifecycle, process};
-use crate::scope;
+use crate::execution::transaction::Transaction;
 use crate::state::{Definition, Entries, IncidentKind, Phase, entries};
-use crate::transaction::Transaction;
+use crate::variables::scope;
 use beegate_bpmn::{BUSINESS_ID_CHARS_MAX, Binding, CallActivity, ElementIndex, ElementKind};
 use beegate_model::Key;
 

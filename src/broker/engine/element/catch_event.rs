@@ -1,8 +1,8 @@
 //! The effect of a triggered catch event on the element instance that subscribed to it.
 
 use super::{event_sub_process, lifecycle};
+use crate::execution::transaction::Transaction;
 use crate::state::{Entries, Event, MessageWait, Occurrence, Part, Phase};
-use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind};
 use beegate_model::Key;
 

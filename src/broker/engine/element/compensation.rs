@@ -5,8 +5,8 @@
 
 use super::context::Context;
 use super::lifecycle;
+use crate::execution::transaction::Transaction;
 use crate::state::{Compensation, ElementInstance, Event, Part, Step};
-use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind, Trigger};
 use beegate_model::Key;
 

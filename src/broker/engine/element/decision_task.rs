@@ -2,9 +2,9 @@
 
 use super::context::{Context, Failure};
 use super::expression;
-use crate::decision;
+use crate::execution::decision;
+use crate::execution::transaction::Transaction;
 use crate::state::{DeployedDecision, Entries, Event, IncidentKind, Name};
-use crate::transaction::Transaction;
 use beegate_bpmn::{Binding, CalledDecision};
 use beegate_wire::record::DecisionEvaluationRecord;
 

@@ -2,8 +2,8 @@
 
 use super::context::{Context, Failure};
 use super::{catch_event, expression};
+use crate::execution::transaction::Transaction;
 use crate::state::{Entries, IncidentKind, Phase};
-use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind, Trigger};
 use beegate_feel::Expression;
 use beegate_model::Key;

@@ -1,8 +1,8 @@
 //! Event sub-processes, interrupting and non-interrupting.
 
 use super::{job_task, lifecycle, subscriptions};
+use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Entry, Event, Occurrence, Phase, Step};
-use crate::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind};
 use beegate_model::Key;
 

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 
 use super::context::Failure;
-use crate::cluster_variables::ClusterVariables;
-use crate::scope;
+use crate::api::cluster_variables::ClusterVariables;
+use crate::execution::transaction::Transaction;
 use crate::state::{IncidentKind, Name};
-use crate::transaction::Transaction;
+use crate::variables::scope;
 use beegate_feel::{
     Budget, Evaluation, Expression, FeelError, Number, Scope, Value, Warning, WarningKind,
 };

@@ -2,10 +2,10 @@
 
 use super::context::{Context, Failure};
 use super::trace;
-use crate::change::Change;
-use crate::explanation::FlowChoice;
+use crate::execution::transaction::Transaction;
+use crate::records::change::Change;
+use crate::records::explanation::FlowChoice;
 use crate::state::{ElementInstance, IncidentKind};
-use crate::transaction::Transaction;
 use beegate_bpmn::{Branching, Element, ElementKind, FlowIndex};
 
 /// Whether an element waits for a token on each of its incoming flows.

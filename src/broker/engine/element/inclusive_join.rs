@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::lifecycle;
+use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Phase, Step};
-use crate::transaction::Transaction;
 use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex, Process};
 use beegate_model::Key;
 

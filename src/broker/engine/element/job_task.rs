@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use super::context::{Context, Failure};
 use super::{expression, linked, user_task};
+use crate::execution::incident;
+use crate::execution::transaction::Transaction;
+use crate::jobs;
 use crate::state::{Event, Job, JobState};
-use crate::transaction::Transaction;
-use crate::{incident, jobs};
 use beegate_bpmn::{Element, ElementKind, JobTask, UserTask};
 use beegate_model::Key;
 use beegate_wire::msgpack::Writer;

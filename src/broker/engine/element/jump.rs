@@ -5,10 +5,10 @@
 
 use super::context::{Context, Failure};
 use super::{ad_hoc, lifecycle, subscriptions};
-use crate::incident;
-use crate::scope;
+use crate::execution::incident;
+use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Entries, Event, Part, Phase, State};
-use crate::transaction::Transaction;
+use crate::variables::scope;
 use beegate_bpmn::{ElementIndex, ElementKind, Process};
 use beegate_model::Key;
 

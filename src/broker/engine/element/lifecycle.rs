@@ -9,11 +9,12 @@ use super::{
 
 use crate::state::{ElementInstance, Entries, Event, ListenerEvent, Occurrence, Part, Phase, Step};
 
-use crate::overload;
+use crate::execution::overload;
 
-use crate::suspension;
-use crate::transaction::Transaction;
-use crate::{incident, scope};
+use crate::execution::incident;
+use crate::execution::suspension;
+use crate::execution::transaction::Transaction;
+use crate::variables::scope;
 use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex, Throw, Trigger};
 use beegate_model::Key;
 

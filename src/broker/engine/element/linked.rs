@@ -2,8 +2,8 @@
 
 use super::context::{Context, Failure};
 use super::expression;
+use crate::execution::transaction::Transaction;
 use crate::state::{IncidentKind, ResourceKind};
-use crate::transaction::Transaction;
 use beegate_bpmn::{Binding, LinkedResource};
 use beegate_feel::Expression;
 use beegate_model::Key;

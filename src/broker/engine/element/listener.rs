@@ -2,9 +2,9 @@
 
 use super::context::{Context, Failure};
 use super::{expression, job_task, lifecycle};
-use crate::scope;
+use crate::execution::transaction::Transaction;
 use crate::state::{Entries, Event, Job, ListenerEvent, Phase, Step};
-use crate::transaction::Transaction;
+use crate::variables::scope;
 use beegate_bpmn::Listener;
 use beegate_model::Key;
 

@@ -2,10 +2,10 @@
 
 use super::context::{Context, Failure};
 use super::expression;
-use crate::cluster_variables::ClusterVariables;
+use crate::api::cluster_variables::ClusterVariables;
+use crate::execution::transaction::Transaction;
 use crate::state::{Entries, IncidentKind, Name, Part};
-use crate::transaction::Transaction;
-use crate::{references, scope};
+use crate::variables::{references, scope};
 use beegate_bpmn::Mapping;
 use beegate_feel::{Context as FeelContext, Value};
 use beegate_model::Key;

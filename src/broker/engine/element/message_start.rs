@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::process;
-use crate::message::settle;
+use crate::execution::transaction::Transaction;
 use crate::state::{Address, Definition, Event, Message, StartLock, StartSubscription, entries};
-use crate::transaction::Transaction;
+use crate::trigger::message::settle;
 use beegate_bpmn::Trigger;
 use beegate_model::Key;
 

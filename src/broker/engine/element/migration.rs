@@ -6,11 +6,11 @@ use std::sync::Arc;
 use super::context::Context;
 use super::subscriptions::{self, Wait};
 use super::{jump, message_start, user_task_migration};
+use crate::execution::transaction::Transaction;
 use crate::state::{
     Compensation, Definition, ElementInstance, Event, MessageWait, MigrationPlan, Phase,
     RemoteCommand, SubscriptionId,
 };
-use crate::transaction::Transaction;
 use beegate_bpmn::{Boundary, ElementIndex, ElementKind, Process, Trigger};
 use beegate_model::Key;
 

@@ -9,10 +9,10 @@ use bytes::Bytes;
 
 use super::context::{Context, Failure};
 use super::{compensation, expression, lifecycle, subscriptions};
-use crate::overload;
-use crate::scope;
+use crate::execution::overload;
+use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Entries, Event, Name, Part, Phase, Step};
-use crate::transaction::Transaction;
+use crate::variables::scope;
 use beegate_bpmn::MultiInstance;
 use beegate_feel::Value;
 use beegate_model::Key;

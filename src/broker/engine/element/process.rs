@@ -5,12 +5,12 @@ use std::sync::Arc;
 use super::context::Context;
 use super::{jump, lifecycle, message_start};
 use crate::api::Response;
-use crate::scope;
 use crate::state::{
     Definition, ElementInstance, Entries, Entry, Event, Labels, Occurrence, Phase, Step, entries,
 };
+use crate::variables::scope;
 
-use crate::transaction::Transaction;
+use crate::execution::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind};
 use beegate_model::intent::{process_instance_creation, process_instance_result};
 use beegate_model::{Key, RejectionType, ValueType};

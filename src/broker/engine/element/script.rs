@@ -2,8 +2,8 @@
 
 use super::context::{Context, Failure};
 use super::expression;
+use crate::execution::transaction::Transaction;
 use crate::state::{Entries, Name};
-use crate::transaction::Transaction;
 use beegate_bpmn::Script;
 
 /// Evaluates the script and returns its result variable.

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use super::context::{Context, Failure};
 use super::expression;
 use super::time::{self, Firing};
-use crate::condition;
 use crate::state::{
     Address, ConditionWait, Event, MessageWait, Part, RemoteCommand, Repetition, SubscribeCommand,
     SubscriptionId, Timer,
 };
+use crate::trigger::condition;
 
-use crate::message::partition_of_correlation_key;
-use crate::signal;
+use crate::trigger::message::partition_of_correlation_key;
+use crate::trigger::signal;
 
-use crate::transaction::Transaction;
+use crate::execution::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind, Message, Timer as TimerModel, Trigger};
 use beegate_feel::Expression;
 use beegate_model::{Key, Millis};

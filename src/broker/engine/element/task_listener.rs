@@ -5,13 +5,14 @@ use super::context::{Context, Failure};
 use super::listener as execution_listener;
 use super::{expression, job_task, lifecycle, user_task};
 use crate::api::Response;
-use crate::cluster_wide::TaskListener;
+use crate::api::cluster_wide::TaskListener;
+use crate::execution::incident;
+use crate::execution::transaction::Transaction;
 use crate::state::{
     Entries, Event, Job, ListenerEvent, TASK_ATTRIBUTES, UserTask, UserTaskChange, VariableUpdate,
     entries,
 };
-use crate::transaction::Transaction;
-use crate::{incident, scope};
+use crate::variables::scope;
 use beegate_bpmn::{ElementKind, Listener, TaskEvent};
 use beegate_model::intent::{user_task as intents, variable_document};
 use beegate_model::{Key, RejectionType, ValueType};

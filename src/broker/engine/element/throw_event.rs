@@ -4,10 +4,10 @@ use super::context::{Context, Failure};
 use super::error::{self, Thrown};
 use super::lifecycle::activated;
 use super::{compensation, expression, job_task};
-use crate::access::Access;
-use crate::signal;
+use crate::api::access::Access;
+use crate::execution::transaction::Transaction;
 use crate::state::{Entries, Step, document};
-use crate::transaction::Transaction;
+use crate::trigger::signal;
 use beegate_bpmn::Throw;
 
 /// Executes a throw event.

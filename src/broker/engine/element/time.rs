@@ -2,8 +2,8 @@
 
 use super::context::Failure;
 use super::expression;
+use crate::execution::transaction::Transaction;
 use crate::state::{Every, Repetition};
-use crate::transaction::Transaction;
 use beegate_bpmn::Timer;
 use beegate_feel::{Cron, Cycle, Interval, parse_due_date};
 use beegate_model::{Key, Millis};

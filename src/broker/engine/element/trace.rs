@@ -3,8 +3,8 @@
 use std::cell::RefCell;
 
 use super::expression;
-use crate::explanation::{Read, Trace};
-use crate::transaction::Transaction;
+use crate::execution::transaction::Transaction;
+use crate::records::explanation::{Read, Trace};
 use beegate_feel::{Budget, Expression, FeelError, Scope, Value, Warning};
 use beegate_model::Key;
 

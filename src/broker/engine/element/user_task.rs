@@ -3,8 +3,8 @@
 use super::context::{Context, Failure};
 use super::job_task::{encode_headers, headers_of};
 use super::{expression, linked, task_listener};
+use crate::execution::transaction::Transaction;
 use crate::state::{Event, IncidentKind, UserTask as OpenTask, UserTaskChange};
-use crate::transaction::Transaction;
 use beegate_bpmn::{Element, Form, TaskEvent, UserTask};
 use beegate_feel::{Expression, Value, iso_date_time, parse_due_date};
 use beegate_model::Key;

@@ -2,8 +2,8 @@
 
 use super::context::Context;
 use super::{job_task, user_task};
+use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Event, UserTask};
-use crate::transaction::Transaction;
 use beegate_bpmn::{ElementKind, Form};
 use beegate_model::Key;
 use beegate_wire::DecodeError;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::request::RequestId;
+use crate::api::request::RequestId;
 use beegate_model::{Key, PartitionId};
 
 /// A pending deletion of a process definition.

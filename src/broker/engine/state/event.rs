@@ -23,7 +23,7 @@ use super::timers::Timer;
 use super::user_tasks::UserTask;
 use super::variables::{Entries, Name};
 use super::waits::MessageWait;
-use crate::request::RequestId;
+use crate::api::request::RequestId;
 use beegate_bpmn::{ElementIndex, FlowIndex};
 use beegate_model::{Key, Millis, PartitionId};
 

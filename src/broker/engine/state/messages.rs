@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::schedule::{Deadline, Schedule};
-use crate::request::RequestId;
+use crate::api::request::RequestId;
 use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::record::Document;
 

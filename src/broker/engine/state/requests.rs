@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::request::RequestId;
+use crate::api::request::RequestId;
 use beegate_model::Key;
 
 /// A waiting request and the variables it fetches.

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::definitions::Definition;
 use super::variables::entries;
-use crate::cluster_wide::TaskListener;
-use crate::request::RequestId;
+use crate::api::cluster_wide::TaskListener;
+use crate::api::request::RequestId;
 use beegate_bpmn::TaskEvent;
 use beegate_model::{Key, Millis};
 use beegate_wire::record::{Document, RawValue, UserTaskRecord};

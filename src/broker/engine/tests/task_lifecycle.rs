@@ -66,7 +66,7 @@ fn set_variables(cluster: &mut Cluster, variables: Value, semantics: &'static st
 }
 
 fn variables_of(cluster: &Cluster, scope: Key) -> Value {
-    to_json(&crate::scope::collect(&cluster.engines[0].state, scope, &[]))
+    to_json(&crate::variables::scope::collect(&cluster.engines[0].state, scope, &[]))
 }
 
 #[test]

@@ -91,7 +91,7 @@ pub const DECISIONS: (&str, &str) = (
 
 impl Kind {
     pub fn is_activity(self) -> bool {
-        self.tag.ends_with("ask") || self.tag == "callActivity"
+        matches!(self.tag, "task" | "callActivity") || self.tag.ends_with("Task")
     }
 
     pub fn is_end(self) -> bool {

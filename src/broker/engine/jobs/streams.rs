@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use super::access::UPDATE_INSTANCE;
-use super::api::JobStream;
-use super::state::Definition;
+use crate::api::JobStream;
+use crate::api::access::UPDATE_INSTANCE;
+use crate::state::Definition;
 
 /// Registered streams by job type.
 #[derive(Debug, Default)]

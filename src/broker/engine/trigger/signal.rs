@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::access::{Access, CREATE_INSTANCE, Permission, UPDATE_INSTANCE};
-use super::state::{BroadcastCommand, Event, RemoteCommand, SignalWait, State};
-use super::transaction::Transaction;
+use crate::api::access::{Access, CREATE_INSTANCE, Permission, UPDATE_INSTANCE};
+use crate::execution::transaction::Transaction;
+use crate::state::{BroadcastCommand, Event, RemoteCommand, SignalWait, State};
 use beegate_bpmn::ElementIndex;
 use beegate_model::{Key, PartitionId};
 use beegate_wire::record::Document;

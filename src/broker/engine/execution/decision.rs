@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 
-use super::state::DeployedDecision;
-use super::transaction::Transaction;
+use crate::execution::transaction::Transaction;
+use crate::state::DeployedDecision;
 use beegate_dmn::{Evaluated, MatchedRule, Outcome};
 use beegate_feel::{Scope, Value};
 use beegate_wire::msgpack::Writer;

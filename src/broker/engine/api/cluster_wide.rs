@@ -5,7 +5,7 @@ use beegate_bpmn::{Listener, TaskEvent};
 use beegate_feel::Expression;
 use serde::{Deserialize, Serialize};
 
-use super::cluster_variables::ClusterVariables;
+use crate::api::cluster_variables::ClusterVariables;
 
 /// Settings that apply to all processes.
 #[derive(Clone, Debug, Default, PartialEq)]

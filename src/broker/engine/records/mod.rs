@@ -3,15 +3,20 @@
 //! Events hold only what the state needs. A record adds the entities that an event refers to. It is
 //! built before the event is applied, which may remove them.
 
-use super::change::{Awaited, Change, Deployment, ElementRef, JobStep, Record};
-use super::explanation::Origin;
-use super::job_records;
-use super::state::{
+pub mod change;
+pub mod explanation;
+pub mod job;
+pub mod trigger;
+pub mod user_task;
+
+use self::change::{Awaited, Change, Deployment, ElementRef, JobStep, Record};
+use self::explanation::Origin;
+use self::trigger::TriggerStep;
+use self::user_task::TaskStep;
+use crate::state::{
     ConditionWait, ElementInstance, Entity, Event, JobState, Name, Part, Repetition, SignalWait,
     State, Timer,
 };
-use super::task_records::TaskStep;
-use super::trigger_records::TriggerStep;
 use beegate_bpmn::{ElementIndex, ElementKind};
 use beegate_model::{Key, Millis};
 use beegate_wire::record::{DecisionEvaluationRecord, Record as _};
@@ -62,7 +67,7 @@ pub fn apply(state: &mut State, at: Millis, event: Event, records: &mut Vec<Reco
     let mut push =
         |change| records.push(Record { position, at, operation_reference: None, change });
     change(state, &event).into_iter().for_each(&mut push);
-    job_records::changes(state, &event, &mut push);
+    job::changes(state, &event, &mut push);
     TriggerStep::all_of(state, &event, |step| push(Change::Trigger(Box::new(step))));
     let collection = changed_collection(state, &event);
     let migrated = match &event {
@@ -84,7 +89,7 @@ fn migration(state: &State, key: Key, mut push: impl FnMut(Change)) {
     let element_ref = state.element_ref(instance);
     push(Change::ElementMigrated(element_ref.clone()));
     if let Some(job) = instance.job.and_then(|job| state.jobs.get(job)) {
-        push(job_records::step(state, job.clone(), JobStep::Migrated));
+        push(job::step(state, job.clone(), JobStep::Migrated));
     }
     let incidents = state.incidents.of_element_instance(key).into_iter();
     for incident in incidents.filter_map(|incident| state.incidents.get(incident)) {
@@ -310,7 +315,7 @@ pub fn all(state: &State, at: Millis, records: &mut Vec<Record>) {
                 Change::VariablesSet { scope, entries, are_new, origin: Box::default() }
             }
             Entity::Loop(key, _) => collection_set(state, key, true)?,
-            Entity::Job(job) => job_records::step(state, *job, JobStep::Created),
+            Entity::Job(job) => job::step(state, *job, JobStep::Created),
             Entity::UserTask(task) => {
                 Change::UserTask(Box::new(TaskStep::new(state, &task, "CREATED")))
             }
@@ -356,7 +361,7 @@ fn later_states(state: &State) -> impl Iterator<Item = Change> + '_ {
                 JobState::ErrorThrown => JobStep::ErrorThrown,
                 _ => return None,
             };
-            Some(job_records::step(state, *job, step))
+            Some(job::step(state, *job, step))
         }
         _ => None,
     })

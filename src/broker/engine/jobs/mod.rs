@@ -1,15 +1,17 @@
 //! Job activation: pushes to streams and notifications for polling workers.
 
+pub mod streams;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::api::JobStream;
-use super::incident;
-use super::scope;
-use super::state::{
+use crate::api::JobStream;
+use crate::execution::incident;
+use crate::execution::transaction::Transaction;
+use crate::state::{
     Definition, Event, IncidentKind, Job, JobState, Name, State, document, entries,
 };
-use super::transaction::Transaction;
+use crate::variables::scope;
 use beegate_model::{Key, Millis};
 use beegate_wire::record::{Document, JobRecord, Property};
 

@@ -1,10 +1,10 @@
 //! Limits on the size of processes. A fork in an endless loop or a fast repeating timer must not
 //! exhaust memory: it pauses with one incident, and everything else keeps running.
 
-use super::api::Response;
-use super::incident;
-use super::state::{Event, IncidentKind, Phase, Step, Timer};
-use super::transaction::Transaction;
+use crate::api::Response;
+use crate::execution::incident;
+use crate::execution::transaction::Transaction;
+use crate::state::{Event, IncidentKind, Phase, Step, Timer};
 use beegate_model::{CommandKind, ErrorCode, Key, Millis};
 
 /// How long a repeating timer pauses at the limit.

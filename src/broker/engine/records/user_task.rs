@@ -1,6 +1,6 @@
 //! The records of user tasks: which lifecycle step an event stands for.
 
-use super::state::{Event, Owner, State, UserTask};
+use crate::state::{Event, Owner, State, UserTask};
 use beegate_bpmn::TaskEvent;
 use beegate_model::Key;
 use beegate_wire::record::UserTaskRecord;

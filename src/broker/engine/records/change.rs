@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::explanation::{FlowChoice, Origin};
-use super::state::{
+use crate::records::explanation::{FlowChoice, Origin};
+use crate::records::trigger::TriggerStep;
+use crate::records::user_task::TaskStep;
+use crate::state::{
     Definition, Entries, Incident, Job, Labels, Message, MessageWait, Name, Owner, Resource,
     Subscription,
 };
-use super::task_records::TaskStep;
-use super::trigger_records::TriggerStep;
 use beegate_bpmn::{Element, ElementIndex, FlowIndex};
 use beegate_model::{Key, Millis};
 use beegate_wire::record::DecisionEvaluationRecord;

@@ -1,8 +1,10 @@
 //! Execution of queued steps.
 
-use super::state::{ElementInstance, Entries, RemoteCommand, Step};
-use super::transaction::Transaction;
-use super::{element, jobs, remote, suspension, trigger};
+use crate::execution::suspension;
+use crate::execution::transaction::Transaction;
+use crate::partitions::remote;
+use crate::state::{ElementInstance, Entries, RemoteCommand, Step};
+use crate::{element, jobs, trigger};
 
 /// Executes one step.
 pub fn run(tx: &mut Transaction<'_>, step: Step) {

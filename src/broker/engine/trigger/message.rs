@@ -1,7 +1,7 @@
 //! Message helpers that correlation and element behaviours share.
 
-use super::state::Event;
-use super::transaction::Transaction;
+use crate::execution::transaction::Transaction;
+use crate::state::Event;
 use beegate_model::{Key, PartitionId};
 
 /// The partition that holds the subscriptions of a correlation key (command-api §3.3).

@@ -1,8 +1,8 @@
 //! Deferral of steps while a process instance is suspended. Nothing activates or completes, but
 //! terminations proceed so that the instance can be canceled.
 
-use super::state::{Event, Phase, State, Step};
-use super::transaction::Transaction;
+use crate::execution::transaction::Transaction;
+use crate::state::{Event, Phase, State, Step};
 use beegate_model::Key;
 
 /// The process instance of an element instance, if it is suspended.

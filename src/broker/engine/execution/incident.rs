@@ -1,8 +1,8 @@
 //! Raising and discarding incidents, and their records.
 
-use super::state::{Definition, ElementInstance, Event, Incident, IncidentKind, State};
+use crate::state::{Definition, ElementInstance, Event, Incident, IncidentKind, State};
 
-use super::transaction::Transaction;
+use crate::execution::transaction::Transaction;
 use beegate_model::Key;
 use beegate_wire::record::IncidentRecord;
 

@@ -6,10 +6,10 @@
 
 use std::sync::Arc;
 
-use super::element::{self, Failure};
-use super::signal;
-use super::state::{Definition, Event, StartSubscription, Timer};
-use super::transaction::Transaction;
+use crate::element::{self, Failure};
+use crate::execution::transaction::Transaction;
+use crate::state::{Definition, Event, StartSubscription, Timer};
+use crate::trigger::signal;
 use beegate_bpmn::{ElementIndex, Process, Trigger};
 use beegate_model::{Key, PartitionId};
 

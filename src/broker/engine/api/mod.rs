@@ -1,13 +1,18 @@
 //! The inputs and outputs of an engine: its contract with the shell that does the I/O.
 
+pub mod access;
+pub mod cluster_variables;
+pub mod cluster_wide;
+pub mod request;
+
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::access::Access;
-use super::cluster_wide::ClusterWide;
-use super::request::RequestId;
-use super::state::PartitionMessage;
+use self::access::Access;
+use self::cluster_wide::ClusterWide;
+use self::request::RequestId;
+use crate::state::PartitionMessage;
 use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
 use beegate_wire::record::JobRecord;
 
@@ -40,9 +45,9 @@ pub struct EngineConfig {
     pub max_due: usize,
     /// Milliseconds after which an unacknowledged message to another partition is resent.
     pub resend_after_ms: i64,
-    /// Whether to collect events for the log; see [`super::Engine::take_history`].
+    /// Whether to collect events for the log; see [`crate::Engine::take_history`].
     pub keep_history: bool,
-    /// Whether to collect records for search and exporters; see [`super::Engine::take_records`].
+    /// Whether to collect records for search and exporters; see [`crate::Engine::take_records`].
     pub keep_records: bool,
     /// The Camunda release whose rules apply to deployments and expressions. `None` means the
     /// newest, with our FEEL and DMN extensions.
@@ -143,7 +148,7 @@ pub enum Input {
     },
     /// New cluster variables and global task listeners.
     ClusterWide(Arc<ClusterWide>),
-    /// Time passed; see [`super::Engine::next_due`].
+    /// Time passed; see [`crate::Engine::next_due`].
     Tick,
 }
 

@@ -1,11 +1,18 @@
-//! Triggering of timer, signal and conditional events.
+//! What triggers catch events. This file fires timers, signals and conditions.
 
-use super::signal::is_permitted;
-use super::state::{
+pub mod condition;
+pub mod correlation;
+pub mod message;
+pub mod signal;
+pub mod start_event;
+
+use self::signal::is_permitted;
+use crate::element;
+use crate::execution::transaction::Transaction;
+use crate::execution::{overload, suspension};
+use crate::state::{
     BroadcastCommand, ConditionWait, Entries, Event, Phase, Repetition, Timer, entries,
 };
-use super::transaction::Transaction;
-use super::{condition, element, overload, suspension};
 use beegate_bpmn::ElementIndex;
 use beegate_model::Key;
 

@@ -5,12 +5,12 @@
 //! and ignores commands that arrive early. The shell may therefore lose, duplicate and reorder
 //! messages.
 
-use super::correlation;
-use super::deletion;
-use super::start_event;
-use super::state::{Event, PartitionMessage, RemoteCommand};
-use super::transaction::Transaction;
-use super::trigger;
+use crate::execution::transaction::Transaction;
+use crate::partitions::deletion;
+use crate::state::{Event, PartitionMessage, RemoteCommand};
+use crate::trigger;
+use crate::trigger::correlation;
+use crate::trigger::start_event;
 use beegate_model::{Millis, PartitionId};
 
 /// Handles a message from another partition.

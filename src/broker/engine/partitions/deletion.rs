@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use super::api::Response;
-use super::request::RequestId;
-use super::start_event;
-use super::state::{Deletion, Event, RemoteCommand};
-use super::transaction::Transaction;
+use crate::api::Response;
+use crate::api::request::RequestId;
+use crate::execution::transaction::Transaction;
+use crate::state::{Deletion, Event, RemoteCommand};
+use crate::trigger::start_event;
 use beegate_model::intent::resource_deletion;
 use beegate_model::{Key, PartitionId, RejectionType, ValueType};
 

@@ -3,10 +3,10 @@
 
 use std::borrow::Cow;
 
-use super::references::paths;
-use super::state::{ConditionWait, Event, Name, Step};
+use crate::state::{ConditionWait, Event, Name, Step};
+use crate::variables::references::paths;
 
-use super::transaction::Transaction;
+use crate::execution::transaction::Transaction;
 use beegate_bpmn::Condition;
 use beegate_model::Key;
 

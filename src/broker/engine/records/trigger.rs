@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::state::{Definition, Event, Message, StartSubscription, State, Timer};
+use crate::state::{Definition, Event, Message, StartSubscription, State, Timer};
 use beegate_bpmn::ElementIndex;
 use beegate_model::Key;
 

@@ -1,7 +1,7 @@
 //! The records of jobs: which lifecycle steps an event stands for.
 
-use super::change::{Change, JobStep};
-use super::state::{Event, Job, JobState, State};
+use crate::records::change::{Change, JobStep};
+use crate::state::{Event, Job, JobState, State};
 use beegate_model::Key;
 
 /// A step after which the job is as given.

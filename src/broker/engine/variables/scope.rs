@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use super::condition;
-use super::state::{ConditionWait, Entries, Event, Name, State, VariableUpdate, document};
-use super::transaction::Transaction;
+use crate::execution::transaction::Transaction;
+use crate::state::{ConditionWait, Entries, Event, Name, State, VariableUpdate, document};
+use crate::trigger::condition;
 use beegate_model::Key;
 use beegate_wire::record::Document;
 

@@ -1,11 +1,11 @@
 //! Firing of timers, timeouts and other deadlines.
 
-use super::jobs;
-use super::remote;
-use super::state::{Deadline, Event};
-use super::suspension;
-use super::transaction::Transaction;
-use super::trigger;
+use crate::execution::suspension;
+use crate::execution::transaction::Transaction;
+use crate::jobs;
+use crate::partitions::remote;
+use crate::state::{Deadline, Event};
+use crate::trigger;
 use beegate_model::Key;
 
 /// Fires the due deadlines, oldest first, up to the limit of one transaction.

@@ -7,15 +7,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::api::Response;
-use super::element;
-use super::message::settle;
-use super::state::{
+use crate::api::Response;
+use crate::element;
+use crate::execution::suspension;
+use crate::execution::transaction::Transaction;
+use crate::state::{
     Address, CorrelateCommand, Event, Message, Phase, RemoteCommand, Step, SubscribeCommand,
     Subscription, SubscriptionId, entries,
 };
-use super::suspension;
-use super::transaction::Transaction;
+use crate::trigger::message::settle;
 use beegate_model::intent::message_correlation;
 use beegate_model::{Key, PartitionId, RejectionType, ValueType};
 use beegate_wire::record::{MessageCorrelationRecord, Record};

@@ -3,13 +3,13 @@
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeSet, VecDeque};
 
-use super::api::{EngineConfig, Output, Response, StreamId};
-use super::change::{Change, Record};
-use super::explanation::Cause;
-use super::records;
-use super::request::RequestId;
-use super::state::{Event, EventBatch, PartitionMessage, RemoteCommand, State, Step};
-use super::streams::Streams;
+use crate::api::request::RequestId;
+use crate::api::{EngineConfig, Output, Response, StreamId};
+use crate::jobs::streams::Streams;
+use crate::records;
+use crate::records::change::{Change, Record};
+use crate::records::explanation::Cause;
+use crate::state::{Event, EventBatch, PartitionMessage, RemoteCommand, State, Step};
 use beegate_model::{CommandKind, Key, Millis, PartitionId};
 use beegate_wire::record::{DecisionEvaluationRecord, JobRecord, Record as _};
 

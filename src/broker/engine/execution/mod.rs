@@ -1,0 +1,9 @@
+//! How an input is executed: its transaction, its steps and deadlines, and what halts them.
+
+pub mod deadlines;
+pub mod decision;
+pub mod executor;
+pub mod incident;
+pub mod overload;
+pub mod suspension;
+pub mod transaction;

@@ -1,0 +1,4 @@
+//! Work that involves other partitions.
+
+pub mod deletion;
+pub mod remote;

@@ -1,0 +1,4 @@
+//! Variables: where they are visible, and which of them an expression reads.
+
+pub mod references;
+pub mod scope;
