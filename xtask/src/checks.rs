@@ -32,7 +32,7 @@ pub fn run() -> Result<()> {
 /// Lints the Python suites and the JavaScript of the pages and the tour.
 fn scripts(bin: &Path) -> Result<()> {
     crate::run(Command::new(bin.join("ruff")).args(["check", "--no-cache", "."]))?;
-    let pages = ["src/api/assets", "src/api/admin/page", "src/api/http/page"];
+    let pages = ["src/api/assets", "src/api/admin/page", "src/api/http/page/assets"];
     let tests = ["tests/interop/node-client", "tests/interop/page-reference"];
     let scripts = pages.into_iter().chain(tests).chain(["examples/node"]);
     crate::run(Command::new(bin.join("oxlint")).arg("--deny-warnings").args(scripts))

@@ -9,7 +9,7 @@ use ring::hmac;
 
 use super::responses::problem;
 use super::tap;
-use crate::pages::Pages;
+use crate::cross_origin::CrossOrigin;
 use beegate_config as config;
 
 /// Security headers of every response.
@@ -28,7 +28,7 @@ const DEFAULT_POLICY: &str = "default-src 'none'; frame-ancestors 'none'";
 pub(super) struct Access {
     /// The HMAC of the token, for a constant-time comparison.
     token: Option<(hmac::Key, hmac::Tag)>,
-    pages: Pages,
+    cross_origin: CrossOrigin,
 }
 
 impl Access {
@@ -40,8 +40,8 @@ impl Access {
             let tag = hmac::sign(&key, config.token.as_bytes());
             (key, tag)
         });
-        let pages = Pages::new(token.is_some(), &[]);
-        Self { token, pages }
+        let cross_origin = CrossOrigin::new(token.is_some(), &[]);
+        Self { token, cross_origin }
     }
 
     /// The error response for a request that is not allowed. The page's files are public, since the
@@ -51,7 +51,7 @@ impl Access {
         let reads = matches!(*request.method(), Method::GET | Method::HEAD);
         // Another site could not read a live stream, but would occupy one of its few slots.
         if let Some(refused) =
-            self.pages.refusal(request, reads && ![tap::PATH, tap::EVENTS].contains(&path))
+            self.cross_origin.refusal(request, reads && ![tap::PATH, tap::EVENTS].contains(&path))
         {
             return Some(refused.response(path));
         }

@@ -14,10 +14,10 @@ use actix_web::web::ServiceConfig;
 use tokio::net::TcpStream;
 use tokio_util::either::Either;
 
+use crate::cross_origin::Arrived;
 use crate::handshakes::HttpTls;
 use crate::http::Listening;
 use crate::listeners;
-use crate::pages::Arrived;
 use crate::server::{Port, Server, Threads};
 use beegate_actors::gateway::Gateway;
 

@@ -18,10 +18,10 @@ use super::responses::{actuator, path};
 use super::testing::{self, Pending, TestBroker, Time};
 use super::{clock, configprops, drain, gateway_metrics, job_streams, listen, management, process};
 use crate::call::topology::gateway_version;
+use crate::cross_origin::CrossOrigin;
 use crate::handshakes::HttpTls;
 use crate::http::{Listening, Miss};
 use crate::lifecycle::Lifecycle;
-use crate::pages::Pages;
 use crate::proxies::Proxies;
 use beegate_actors::gateway::Gateway;
 use beegate_config::{BasePath, Config, LiveConfig, ProxyProtocol};
@@ -30,7 +30,7 @@ use beegate_metrics::{Created, Exposition, text};
 #[derive(Debug)]
 struct Monitoring {
     gateway: Gateway,
-    pages: Pages,
+    cross_origin: CrossOrigin,
     proxies: Proxies,
     /// Whether it is served over TLS.
     secure: bool,
@@ -75,7 +75,7 @@ pub fn serve_reloadable(
     let tls = HttpTls::load("monitoring", "monitoring.tls", table, gateway.metrics())?;
     let monitoring = Arc::new(Monitoring {
         gateway,
-        pages: Pages::new(false, &config.rest.allowed_origins),
+        cross_origin: CrossOrigin::new(false, &config.rest.allowed_origins),
         proxies: Proxies::new(&config, ProxyProtocol::Off),
         secure: tls.is_some(),
         lifecycle,
@@ -116,7 +116,7 @@ async fn handle(
     monitoring: Data<Monitoring>,
 ) -> HttpResponse {
     let reads = matches!(*request.method(), Method::GET | Method::HEAD);
-    if let Some(refused) = monitoring.pages.refusal(&request, reads) {
+    if let Some(refused) = monitoring.cross_origin.refusal(&request, reads) {
         return refused.response(request.path());
     }
     if path(&request).is_none() {

@@ -10,20 +10,20 @@ use actix_web::{HttpRequest, HttpResponse};
 use bytes::Bytes;
 use futures::future::join_all;
 
-use super::connection::Connection;
 use super::documents::handler::decoded;
 use super::endpoint::{Action, OCTETS, Translate, WriteResponse};
 use super::forward;
 use super::frontend::Frontend;
 use super::input::Input;
-use super::jobs_body::JobsBody;
 use super::json::{Object, Style, object};
-use super::library;
-use super::markdown;
-use super::media::{self, ResponseFormat};
-use super::multipart::Part;
+use super::page::markdown;
 use super::plain::Plain;
 use super::problem::Problem;
+use super::request::media::{self, ResponseFormat};
+use super::request::multipart::Part;
+use super::request::user_agent;
+use super::response::jobs_body::JobsBody;
+use super::transport::connection::Connection;
 use super::v2;
 use crate::call::{Caller, IDEMPOTENCY_HEADERS, execute, execute_with_key, is_large, offload};
 use crate::fleet::FleetQuery;
@@ -142,7 +142,7 @@ impl Call<'_> {
     }
 
     fn style(&self) -> Style {
-        let fields = library::fields(self.request.headers(), self.frontend.exact);
+        let fields = user_agent::fields(self.request.headers(), self.frontend.exact);
         Style { keys: self.response_format.keys, fields }
     }
 
@@ -172,7 +172,7 @@ impl Call<'_> {
             }
             Action::CommandOf89 { kind, translate, respond } => {
                 let newer = self.response_format.keys == KeyForm::String;
-                let needed = library::needs_content_of_8_9(self.request.headers(), newer);
+                let needed = user_agent::needs_content_of_8_9(self.request.headers(), newer);
                 let wanted = needed && !self.frontend.exact;
                 self.command(kind, translate, wanted.then_some(respond)).await
             }

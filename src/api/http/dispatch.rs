@@ -15,27 +15,27 @@ use futures::FutureExt;
 use futures::future::Either;
 
 use super::action::{Call, Names, named, session};
-use super::body::{BodyError, announced_length};
-use super::charset;
-use super::connection::Connection;
 use super::documents::handler as documents;
 use super::endpoint::{Action, Body};
-use super::fallback::{filter_issue, options};
 use super::forward::{Access, ForwardError, Forwarded, Forwarder, RequestBody, Target};
 use super::frontend::{Frontend, LocalFrontend};
 use super::internal::Api;
-use super::links;
 use super::mcp;
-use super::media;
-use super::multipart;
+use super::openapi::searches;
 use super::page;
+use super::page::links;
 use super::problem::Problem;
+use super::request::body::{BodyError, announced_length};
+use super::request::charset;
+use super::request::media;
+use super::request::multipart;
+use super::response::fallback::{filter_issue, options};
+use super::response::unauthenticated;
 use super::router::Found;
-use super::searches;
-use super::unauthenticated;
+use super::transport::connection::Connection;
 use crate::call::{self, Caller, Guard};
 use crate::physical_tenant;
-use beegate_actors::gateway::{Gateway, Purpose, RequestBytes};
+use beegate_actors::gateway::{Gateway, Purpose};
 use beegate_auth::Refusal;
 use beegate_error::GatewayError;
 use beegate_model::{self as model, Key};
@@ -65,7 +65,7 @@ pub(super) async fn handle(
         }
         _ => serving.await,
     };
-    frontend.pages.share(&request, &mut response);
+    frontend.cross_origin.share(&request, &mut response);
     if let BodySize::Sized(bytes) = response.body().size() {
         call.add_response_bytes(usize::try_from(bytes).unwrap_or(usize::MAX));
     }
@@ -141,7 +141,7 @@ async fn guarded(
         failed(problem, frontend, path)
     };
     let reads = matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS);
-    if let Some(refused) = frontend.pages.refusal(request, reads) {
+    if let Some(refused) = frontend.cross_origin.refusal(request, reads) {
         return unrouted(refused);
     }
     // A CORS preflight carries no credentials.
@@ -149,7 +149,7 @@ async fn guarded(
         let forwarded = frontend.forwarder.as_ref().and_then(|it| it.routes.methods(path));
         forwarded.unwrap_or_else(|| frontend.router.methods(path))
     };
-    if let Some(response) = frontend.pages.preflight(request, methods) {
+    if let Some(response) = frontend.cross_origin.preflight(request, methods) {
         return response;
     }
     if !frontend.exact
@@ -307,7 +307,7 @@ async fn forward(
         // Held until the response begins.
         let bytes = frontend.gateway.request_bytes(Purpose::Ordinary);
         let (body, length) = if forwarder.buffers(request, &target) {
-            let body = read_body(request, payload, frontend, &bytes).await;
+            let body = frontend.read(request.headers(), payload, frontend.body_max, &bytes).await;
             let body = body.map_err(ForwardError::Body)?;
             let length = body.len() as u64;
             (RequestBody::Buffered(body), length)
@@ -326,20 +326,6 @@ async fn forward(
         ForwardError::Problem(problem) => failed(problem, frontend, request.path()),
         ForwardError::Body(error) => unreadable(error, Body::Any, frontend, request.path()),
     })
-}
-
-async fn read_body(
-    request: &HttpRequest,
-    payload: Payload,
-    frontend: &Frontend,
-    bytes: &RequestBytes,
-) -> Result<Bytes, BodyError> {
-    if let Some(connection) = request.conn_data::<Connection>()
-        && request.version() < Version::HTTP_2
-    {
-        connection.turn.pass().await;
-    }
-    frontend.read(request.headers(), payload, frontend.body_max, bytes).await
 }
 
 /// Reads the body and runs an endpoint of the gateway.
@@ -381,7 +367,7 @@ async fn respond(
     let bytes = frontend.gateway.request_bytes(found.endpoint.kind().purpose());
     let body = match kind {
         Body::None => Bytes::new(),
-        _ => match read_body(request, payload, frontend, &bytes).await {
+        _ => match frontend.read(request.headers(), payload, frontend.body_max, &bytes).await {
             Ok(body) if matches!(kind, Body::Multipart | Body::Any) => body,
             Ok(body) => charset::to_utf8(body),
             Err(error) => return unreadable(error, kind, frontend, path),

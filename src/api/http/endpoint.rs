@@ -4,9 +4,9 @@ use actix_web::http::Method;
 
 use super::input::Input;
 use super::json::Object;
-use super::media::{self, JSON, PLAIN, PROBLEM};
 use super::plain::Plain;
 use super::problem::Problem;
+use super::request::media::{self, JSON, PLAIN, PROBLEM};
 use crate::call::CallKind;
 use beegate_model::{Command, CommandKind, Reply};
 use beegate_request_log::Operation;

@@ -9,18 +9,18 @@ use actix_web::http::header::HeaderMap;
 use actix_web::web::Payload;
 use bytes::Bytes;
 
-use super::body::{self, BodyError};
 use super::documents::store::Store;
 use super::endpoint::Endpoint;
 use super::forward::{self, Forwarder};
-use super::media;
 use super::openapi;
+use super::request::body::{self, BodyError};
+use super::request::media;
 use super::router::Router;
 use super::v2::ENDPOINTS;
 use crate::call::{Caller, Guard};
+use crate::cross_origin::CrossOrigin;
 use crate::fleet::Fleet;
 use crate::lifecycle::Lifecycle;
-use crate::pages::Pages;
 use crate::proxies::Proxies;
 use beegate_actors::gateway::{Gateway, RequestBytes};
 use beegate_auth::Authenticator;
@@ -50,7 +50,7 @@ pub(super) struct Frontend {
     /// `None` without authentication.
     pub(super) guard: Option<Guard>,
     /// The policy for requests from web pages.
-    pub(super) pages: Pages,
+    pub(super) cross_origin: CrossOrigin,
     /// The proxies that are trusted to name a request's client.
     pub(super) proxies: Proxies,
     /// Maximum number of open requests on one connection.
@@ -120,7 +120,7 @@ impl Frontend {
                 .below(config.rest.base_path.clone()),
             base: config.rest.base_path.clone(),
             openapi: openapi::document(&config.rest.base_path),
-            pages: Pages::new(needs_credentials, &config.rest.allowed_origins),
+            cross_origin: CrossOrigin::new(needs_credentials, &config.rest.allowed_origins),
             anonymous: Arc::new(Caller::unauthenticated(Rest, &config.multi_tenancy)),
             guard,
             proxies: Proxies::new(config, config.rest.proxy_protocol),

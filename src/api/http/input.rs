@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use super::json::{FromJson, Unreadable};
-use super::multipart::Part;
 use super::problem::Problem;
+use super::request::multipart::Part;
 use crate::call::business_id::{InvalidBusinessId, LENGTH_MAX};
 use crate::call::{Caller, FieldError, VersionedFields};
 use beegate_config::IdPattern;

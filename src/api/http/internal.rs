@@ -8,11 +8,11 @@ use bytes::Bytes;
 use serde_json::Value as Json;
 
 use super::action::{Call, named, session};
-use super::connection::Connection;
 use super::forward::{self, ForwardError, Forwarded, RequestBody, Target};
 use super::frontend::Frontend;
-use super::media::{self, ResponseFormat};
 use super::problem::Problem;
+use super::request::media::{self, ResponseFormat};
+use super::transport::connection::Connection;
 use crate::call::Caller;
 use beegate_config::KeyForm;
 use beegate_request_log::note;

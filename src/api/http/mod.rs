@@ -1,10 +1,10 @@
 //! The REST frontend: `/v2` as the JVM gateway serves it, over HTTP/1.1 and h2c, or TLS.
 //!
-//! The path of a request: `router` finds its row in `v2::ENDPOINTS`, `body` reads the body, the
-//! row's translation turns it into a command, the connection's session executes that, and the row
-//! writes the response from the reply. `dispatch` and `action` implement this sequence. `forward`
-//! relays everything else to the cluster's REST API. `fallback` writes the errors of requests that
-//! match no endpoint; all other errors are a `problem::Problem`.
+//! The path of a request: `router` finds its row in `v2::ENDPOINTS`, `request` reads the body,
+//! the row's translation turns it into a command, the connection's session executes that, and the
+//! row writes the response from the reply. `dispatch` and `action` implement this sequence.
+//! `forward` relays everything else to the cluster's REST API. `response::fallback` writes the
+//! errors of requests that match no endpoint; all other errors are a `problem::Problem`.
 //!
 //! Differences from the JVM gateway, all harmless to clients: a JSON body has a limit
 //! (`rest.max_body_size`, 413), explicit nulls get a clear message, polls may exceed 30 s, jobs of
@@ -13,38 +13,25 @@
 //! backpressure is 429 or 500 without Retry-After, a multipart body without a boundary is a 500,
 //! keys are always numbers, and nothing newer than 8.6 exists.
 
-mod accept;
 mod action;
-mod body;
-mod charset;
-mod connection;
 mod dispatch;
 mod documents;
 mod endpoint;
-mod fallback;
 mod forward;
 mod frontend;
 mod ids;
 mod input;
 mod internal;
-mod jobs_body;
 mod json;
-mod library;
-mod links;
-mod markdown;
 mod mcp;
-mod media;
-mod multipart;
 mod openapi;
 mod page;
 mod plain;
 pub(crate) mod problem;
+mod request;
+mod response;
 mod router;
-mod searches;
-mod socket;
-mod turn;
-mod unauthenticated;
-mod upgrade;
+mod transport;
 mod v2;
 
 use std::io;
@@ -60,9 +47,9 @@ use actix_web::dev::AppConfig;
 use actix_web::web::{self, ThinData};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 
-use accept::{Accepting, ConnectionContext};
-pub(crate) use fallback::Miss;
-use socket::ClientIo;
+pub(crate) use response::fallback::Miss;
+use transport::accept::{Accepting, ConnectionContext};
+use transport::socket::ClientIo;
 
 use crate::handshakes::HttpTls;
 use crate::lifecycle::Lifecycle;

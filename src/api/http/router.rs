@@ -4,8 +4,8 @@ use actix_web::http::Method;
 use actix_web::http::header::{CONTENT_TYPE, HeaderMap};
 
 use super::endpoint::{Body, Endpoint};
-use super::fallback::Miss;
-use super::media;
+use super::request::media;
+use super::response::fallback::Miss;
 use crate::physical_tenant;
 use beegate_config::BasePath;
 use beegate_model::DEFAULT_GROUP;

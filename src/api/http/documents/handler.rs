@@ -12,15 +12,15 @@ use futures::{Stream, stream};
 use percent_encoding::percent_decode_str;
 use tokio::io::AsyncReadExt;
 
-use super::super::body::BodyError;
 use super::super::endpoint::{DocumentAction, OCTETS};
-use super::super::fallback::filter_issue;
 use super::super::frontend::Frontend;
 use super::super::json::{Object, Style, object, request};
-use super::super::library;
-use super::super::media;
 use super::super::problem::{Problem, Violations};
-use super::super::unauthenticated;
+use super::super::request::body::BodyError;
+use super::super::request::media;
+use super::super::request::user_agent;
+use super::super::response::fallback::filter_issue;
+use super::super::response::unauthenticated;
 use super::document::{Content, Document, DocumentInfo, DocumentKey, StoreError};
 use super::failure::Failure;
 use super::metadata::{Expiry, Metadata};
@@ -250,7 +250,7 @@ impl Call<'_> {
     }
 
     fn style(&self) -> Style {
-        let members = library::fields(self.request.headers(), self.frontend.exact);
+        let members = user_agent::fields(self.request.headers(), self.frontend.exact);
         Style { keys: self.keys(), fields: members }
     }
 

@@ -11,11 +11,11 @@ use actix_web::web::Payload;
 use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 
-use super::super::body::announced_length;
 use super::super::json::FromJson;
-use super::super::media;
-use super::super::multipart::{CHUNK, Names, form, names, text};
 use super::super::problem::Problem;
+use super::super::request::body::announced_length;
+use super::super::request::media;
+use super::super::request::multipart::{CHUNK, Names, form, names, text};
 use super::document::StoreError;
 use super::failure::Failure;
 use super::metadata::{ClientMetadata, Metadata};

@@ -32,8 +32,8 @@ use http::{HeaderMap, Request, Response};
 use hyper::body::Incoming;
 use tokio::sync::Semaphore;
 
-use super::body::{BodyError, announced_length};
 use super::problem::Problem;
+use super::request::body::{BodyError, announced_length};
 use crate::call::Caller;
 use crate::lifecycle::Lifecycle;
 use crate::proxies::Proxies;

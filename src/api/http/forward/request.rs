@@ -13,7 +13,7 @@ use http_body::Frame;
 use http_body_util::{BodyExt as _, Full, StreamBody};
 use tokio::time::timeout;
 
-use super::super::body::BodyError;
+use super::super::request::body::BodyError;
 use super::hop::HopByHop;
 use super::pipe::{Chunks, Sender};
 use super::upstreams::Body;

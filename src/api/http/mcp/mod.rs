@@ -13,7 +13,8 @@ use actix_web::http::{Method, StatusCode};
 use serde_json::{Value as Json, json};
 
 use super::internal::Api;
-use super::{media, searches};
+use super::openapi::searches;
+use super::request::media;
 use tools::TOOLS;
 
 /// The supported versions of the protocol, newest first.

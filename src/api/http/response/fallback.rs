@@ -4,8 +4,8 @@ use actix_web::http::header::{self, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder};
 
-use super::json::{Style, object};
-use super::media::{ErrorForm, error_form};
+use super::super::json::{Style, object};
+use super::super::request::media::{ErrorForm, error_form};
 
 /// Why no endpoint matched.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,7 +95,7 @@ fn body(
 }
 
 /// The response to a multipart body that the JVM's servlet filter cannot parse (rest-v2 §3.2).
-pub(super) fn filter_issue(path: &str) -> HttpResponse {
+pub(in crate::http) fn filter_issue(path: &str) -> HttpResponse {
     let mut body = String::with_capacity(256);
     let written = object(&mut body, Style::PLAIN, |o| {
         o.string("type", "about:blank");
@@ -126,7 +126,7 @@ fn join(methods: &[Method], separator: &str) -> String {
 
 /// The response to OPTIONS on a path with these methods. A preflight that gets here is from an
 /// origin that is not allowed, and is rejected.
-pub(super) fn options(request: &HttpRequest, methods: &[Method]) -> HttpResponse {
+pub(in crate::http) fn options(request: &HttpRequest, methods: &[Method]) -> HttpResponse {
     let headers = request.headers();
     if headers.contains_key(header::ORIGIN)
         && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD)

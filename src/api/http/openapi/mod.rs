@@ -1,5 +1,7 @@
 //! The OpenAPI document of the endpoints that beegate serves itself.
 
+pub(super) mod searches;
+
 use bytes::Bytes;
 
 use beegate_config::BasePath;

@@ -9,7 +9,6 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::connection::{Connection, HalfClose};
-use super::turn::Turn;
 
 /// A bidirectional byte stream.
 pub(super) trait Bytes: AsyncRead + AsyncWrite + Unpin {}
@@ -17,10 +16,9 @@ pub(super) trait Bytes: AsyncRead + AsyncWrite + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Unpin> Bytes for T {}
 
 /// A client's byte stream, carrying the state for its requests.
-pub(super) struct ClientIo {
+pub(in crate::http) struct ClientIo {
     io: Box<dyn Bytes>,
     half_close: Rc<HalfClose>,
-    turn: Rc<Turn>,
     /// The unwritten rest of a probe.
     probe: &'static [u8],
     connection: RefCell<Option<Connection>>,
@@ -32,12 +30,12 @@ const PROBE: &[u8] = b"HTTP/1.1 100 Continue\r\n\r\n";
 impl ClientIo {
     /// Wraps `io`, which belongs to `connection`.
     pub(super) fn new(io: Box<dyn Bytes>, connection: Connection) -> Self {
-        let (half_close, turn) = (Rc::clone(&connection.half_close), Rc::clone(&connection.turn));
-        Self { io, half_close, turn, probe: &[], connection: RefCell::new(Some(connection)) }
+        let half_close = Rc::clone(&connection.half_close);
+        Self { io, half_close, probe: &[], connection: RefCell::new(Some(connection)) }
     }
 
     /// Takes the state for the requests. Returns `Some` only once.
-    pub(super) fn take_connection(&self) -> Option<Connection> {
+    pub(in crate::http) fn take_connection(&self) -> Option<Connection> {
         self.connection.take()
     }
 
@@ -76,7 +74,6 @@ impl AsyncWrite for ClientIo {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        self.turn.end(cx);
         ready!(self.poll_probe(cx))?;
         Pin::new(&mut self.io).poll_write(cx, bytes)
     }
@@ -86,7 +83,6 @@ impl AsyncWrite for ClientIo {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.turn.end(cx);
         ready!(self.poll_probe(cx))?;
         Pin::new(&mut self.io).poll_write_vectored(cx, slices)
     }
@@ -97,7 +93,6 @@ impl AsyncWrite for ClientIo {
 
     /// actix-http calls this after each poll, once its output is written.
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.turn.end(cx);
         if self.half_close.should_probe() {
             self.probe = PROBE;
         }

@@ -5,7 +5,7 @@
 use pulldown_cmark::{Event, Options, Parser, html};
 use serde::Deserialize;
 
-use super::problem::Problem;
+use super::super::problem::Problem;
 
 /// Bounds the time that a conversion takes on a data thread.
 const BYTES_MAX: usize = 128 * 1024;
@@ -17,7 +17,7 @@ struct Request {
 
 /// Converts the Markdown in a request body. The dialect is that of Camunda Forms: GitHub's, where
 /// every line break is kept.
-pub(super) fn to_html(body: &[u8]) -> Result<String, Problem> {
+pub(in crate::http) fn to_html(body: &[u8]) -> Result<String, Problem> {
     let Request { markdown } = serde_json::from_slice(body)
         .map_err(|error| Problem::bad_request(format!("Failed to read request: {error}")))?;
     if markdown.len() > BYTES_MAX {

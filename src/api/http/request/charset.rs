@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 /// Converts the body to UTF-8 without a byte order mark. Invalid input is returned unchanged, for
 /// the parser to reject.
-pub(super) fn to_utf8(body: Bytes) -> Bytes {
+pub(in crate::http) fn to_utf8(body: Bytes) -> Bytes {
     let decoded = match *body {
         [0xef, 0xbb, 0xbf, ..] => return body.slice(3..),
         [0xff, 0xfe, ref text @ ..] => utf16(text, u16::from_le_bytes),

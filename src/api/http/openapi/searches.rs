@@ -3,16 +3,16 @@
 use actix_web::http::StatusCode;
 use serde_json::{Value as Json, json};
 
-use super::forward;
-use super::internal::Api;
-use super::problem::Problem;
+use super::super::forward;
+use super::super::internal::Api;
+use super::super::problem::Problem;
 
 /// The error statuses of a forwarded operation.
 const ERRORS: [&str; 12] =
     ["400", "403", "404", "405", "408", "409", "413", "429", "500", "502", "503", "504"];
 
 /// The OpenAPI document of the gateway and its embedded broker.
-pub(super) async fn document(api: &Api<'_>) -> Result<Json, Problem> {
+pub(in crate::http) async fn document(api: &Api<'_>) -> Result<Json, Problem> {
     let described = api.get_from_broker("/v2/openapi.json").await;
     let failed = |why: String| {
         let detail = format!("The embedded broker did not describe its searches: {why}");

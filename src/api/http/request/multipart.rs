@@ -12,22 +12,25 @@ use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 
 /// The parser is fed chunks of this size, which is below its own limit for a header.
-pub(super) const CHUNK: usize = 32 * 1024;
+pub(in crate::http) const CHUNK: usize = 32 * 1024;
 
 /// One part of a form.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Part {
-    pub(super) name: String,
+pub(in crate::http) struct Part {
+    pub(in crate::http) name: String,
     /// The name of the uploaded file; parts without one are plain form fields.
-    pub(super) file_name: Option<String>,
-    pub(super) content: Bytes,
+    pub(in crate::http) file_name: Option<String>,
+    pub(in crate::http) content: Bytes,
 }
 
 /// The parts of `body`, in order.
 ///
 /// # Errors
 /// The body does not match its `Content-Type`.
-pub(super) async fn parts(headers: &HeaderMap, body: Bytes) -> Result<Vec<Part>, MultipartError> {
+pub(in crate::http) async fn parts(
+    headers: &HeaderMap,
+    body: Bytes,
+) -> Result<Vec<Part>, MultipartError> {
     let mut rest = body;
     let chunks = stream::iter(std::iter::from_fn(move || {
         (!rest.is_empty()).then(|| Ok::<_, PayloadError>(rest.split_to(CHUNK.min(rest.len()))))
@@ -47,7 +50,7 @@ pub(super) async fn parts(headers: &HeaderMap, body: Bytes) -> Result<Vec<Part>,
 
 /// The fields of a form. For `form-data` the parser rejects names that it cannot decode, so the
 /// body is presented as `multipart/mixed` and [`names`] decodes them.
-pub(super) fn form<S>(headers: &HeaderMap, body: S) -> Multipart
+pub(in crate::http) fn form<S>(headers: &HeaderMap, body: S) -> Multipart
 where
     S: Stream<Item = Result<Bytes, PayloadError>> + 'static,
 {
@@ -63,23 +66,23 @@ where
 
 /// The names of a form field.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Names {
-    pub(super) name: String,
+pub(in crate::http) struct Names {
+    pub(in crate::http) name: String,
     /// The name of the uploaded file.
-    pub(super) file_name: Option<String>,
+    pub(in crate::http) file_name: Option<String>,
 }
 
 /// Parses the names of a field.
 ///
 /// # Errors
 /// The field has no name.
-pub(super) fn names(field: &Field) -> Result<Names, MultipartError> {
+pub(in crate::http) fn names(field: &Field) -> Result<Names, MultipartError> {
     let value = field.headers().get(CONTENT_DISPOSITION);
     read(value.map(HeaderValue::as_bytes).ok_or(MultipartError::ContentDispositionMissing)?)
 }
 
 /// Decodes a part's header value: UTF-8 if valid, otherwise Latin-1, as Java clients write it.
-pub(super) fn text(value: &[u8]) -> Cow<'_, str> {
+pub(in crate::http) fn text(value: &[u8]) -> Cow<'_, str> {
     match std::str::from_utf8(value) {
         Ok(text) => text.into(),
         Err(_) => value.iter().copied().map(char::from).collect(),

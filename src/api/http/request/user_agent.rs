@@ -3,7 +3,7 @@
 
 use actix_web::http::header::{self, HeaderMap};
 
-use super::json::Fields;
+use super::super::json::Fields;
 
 /// The user agent prefix of clients up to 8.7.
 const ZEEBE: &str = "zeebe-client-java/";
@@ -23,7 +23,7 @@ const STRICT: [(Version, Version, Fields); 4] = [
 ];
 
 /// The fields that the client can parse.
-pub(super) fn fields(headers: &HeaderMap, exact: bool) -> Fields {
+pub(in crate::http) fn fields(headers: &HeaderMap, exact: bool) -> Fields {
     if exact {
         return Fields::Of8_6_0;
     }
@@ -35,7 +35,7 @@ pub(super) fn fields(headers: &HeaderMap, exact: bool) -> Fields {
 /// Whether the client needs the body that 8.9 added to a former 204 response. Java clients from 8.9
 /// on fail without it (observed with 8.9.0) and older ones do not support it. Other clients get it
 /// if they get the `newer` format anyway.
-pub(super) fn needs_content_of_8_9(headers: &HeaderMap, newer: bool) -> bool {
+pub(in crate::http) fn needs_content_of_8_9(headers: &HeaderMap, newer: bool) -> bool {
     match version(headers, CAMUNDA).or_else(|| version(headers, ZEEBE)) {
         Some(version) => version >= (8, 9, 0) && self::version(headers, CAMUNDA).is_some(),
         None => newer,

@@ -25,13 +25,13 @@ use super::connection::{Connection, HalfClose};
 use super::socket::{self, ClientIo, Timeouts};
 use super::upgrade::WithoutOffers;
 use crate::addresses::{Addresses, Counted};
+use crate::cross_origin::Arrived;
 use crate::handshakes::HttpTls;
 use crate::lifecycle::Lifecycle;
 use crate::limits::flood::{Allowance, FloodWatch};
 use crate::limits::frame_guard::FrameGuard;
 use crate::limits::goaway::{CloseSignal, GoAwayIo};
 use crate::listeners::finish_handshake;
-use crate::pages::Arrived;
 use crate::proxies::{self, Early, Opening, Proxies, Refused};
 use beegate_actors::gateway::{
     ConnectionControl, ConnectionLimits, Gateway, SessionHandle, SessionInfo,
@@ -52,7 +52,7 @@ const REFUSED_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Shared by all connections of the frontend.
 #[derive(Clone)]
-pub(super) struct ConnectionContext {
+pub(in crate::http) struct ConnectionContext {
     gateway: Gateway,
     lifecycle: Lifecycle,
     proxies: Proxies,
@@ -77,7 +77,7 @@ struct Opened {
 
 impl ConnectionContext {
     /// Applies the settings of `[rest]`.
-    pub(super) fn new(
+    pub(in crate::http) fn new(
         config: &Config,
         gateway: Gateway,
         lifecycle: Lifecycle,
@@ -239,7 +239,7 @@ async fn sniff(
 }
 
 /// Serves the connections of a data thread.
-pub(super) struct Accepting<S> {
+pub(in crate::http) struct Accepting<S> {
     http: Rc<S>,
     context: ConnectionContext,
     thread: usize,
@@ -247,7 +247,7 @@ pub(super) struct Accepting<S> {
 
 impl<S> Accepting<S> {
     /// Serves admitted connections with `http`.
-    pub(super) fn new(http: S, context: ConnectionContext, thread: usize) -> Self {
+    pub(in crate::http) fn new(http: S, context: ConnectionContext, thread: usize) -> Self {
         Self { http: Rc::new(http), context, thread }
     }
 }

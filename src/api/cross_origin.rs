@@ -39,7 +39,7 @@ impl Arrived {
 
 /// The policy for browser requests on one port. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct Pages {
+pub(crate) struct CrossOrigin {
     /// Origins that are treated like any other client.
     allowed: Arc<[String]>,
     /// Whether callers need credentials, which a third-party page does not have.
@@ -98,7 +98,7 @@ fn is_private(host: &str) -> bool {
     !name.contains('.') || name.parse::<IpAddr>().is_ok() || PRIVATE.iter().any(ends)
 }
 
-impl Pages {
+impl CrossOrigin {
     /// Creates the policy for a port. `guarded` says whether it requires credentials.
     pub(crate) fn new(guarded: bool, allowed: &[String]) -> Self {
         let allowed = allowed.iter().map(|origin| origin.to_ascii_lowercase()).collect();
@@ -204,13 +204,13 @@ mod tests {
         }
     }
 
-    fn status(pages: &Pages, source: RequestOrigin<'_>, reads: bool) -> u16 {
-        pages.refusal_by(source, reads).map_or(200, |problem| problem.status().as_u16())
+    fn status(guard: &CrossOrigin, source: RequestOrigin<'_>, reads: bool) -> u16 {
+        guard.refusal_by(source, reads).map_or(200, |problem| problem.status().as_u16())
     }
 
     #[test]
     fn cross_site_writes_are_rejected() {
-        let pages = Pages::new(false, &["https://ops.example".to_owned()]);
+        let guard = CrossOrigin::new(false, &["https://ops.example".to_owned()]);
         let host = Some("localhost:8080");
         for (origin, site, expected) in [
             (None, None, 200),
@@ -227,8 +227,8 @@ mod tests {
             (Some("https://ops.example"), Some("cross-site"), 200),
         ] {
             let source = RequestOrigin { host, origin, site, over_loopback: true };
-            assert_eq!(status(&pages, source, false), expected, "{source:?}");
-            assert_eq!(status(&pages, source, true), 200, "{source:?}");
+            assert_eq!(status(&guard, source, false), expected, "{source:?}");
+            assert_eq!(status(&guard, source, true), 200, "{source:?}");
         }
     }
 
@@ -239,13 +239,13 @@ mod tests {
             over_loopback: true,
             ..RequestOrigin::default()
         };
-        let open = Pages::new(false, &["http://ops.example:8080".to_owned()]);
+        let open = CrossOrigin::new(false, &["http://ops.example:8080".to_owned()]);
         assert_eq!(status(&open, evil, true), 421);
         assert_eq!(
             status(&open, RequestOrigin { host: Some("ops.example:8080"), ..evil }, true),
             200
         );
         assert_eq!(status(&open, RequestOrigin { over_loopback: false, ..evil }, true), 200);
-        assert_eq!(status(&Pages::new(true, &[]), evil, true), 200, "it knows no password");
+        assert_eq!(status(&CrossOrigin::new(true, &[]), evil, true), 200, "it knows no password");
     }
 }

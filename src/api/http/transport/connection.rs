@@ -9,42 +9,39 @@ use std::time::Duration;
 use actix_web::http::Version;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 
-use super::turn::Turn;
 use crate::addresses::Counted;
+use crate::cross_origin::Arrived;
 use crate::limits::goaway::CloseSignal;
-use crate::pages::Arrived;
 use beegate_actors::gateway::{Activity, SessionHandle};
 use beegate_error::GatewayError;
 use beegate_request_log::Client;
 
 /// The state that a connection's requests share.
 #[derive(Debug)]
-pub(super) struct Connection {
+pub(in crate::http) struct Connection {
     /// The session, or the error that the connection's first request receives.
-    pub(super) session: Result<SessionHandle, GatewayError>,
+    pub(in crate::http) session: Result<SessionHandle, GatewayError>,
     /// The client as it appears in the request log.
-    pub(super) client: Arc<Client>,
+    pub(in crate::http) client: Arc<Client>,
     /// Its activity counters.
-    pub(super) activity: Arc<Activity>,
+    pub(in crate::http) activity: Arc<Activity>,
     /// Whether the client should reconnect. HTTP/2 gets GOAWAY at once, HTTP/1.1 `Connection:
     /// close` with the next response.
-    pub(super) close_signal: CloseSignal,
+    pub(in crate::http) close_signal: CloseSignal,
     /// Our own 408 responses that have not been written yet.
-    pub(super) timeouts: Rc<Cell<u32>>,
+    pub(in crate::http) timeouts: Rc<Cell<u32>>,
     /// Whether the client has closed its sending side.
-    pub(super) half_close: Rc<HalfClose>,
-    /// Lets requests wait for their bodies.
-    pub(super) turn: Rc<Turn>,
+    pub(in crate::http) half_close: Rc<HalfClose>,
     /// The local address that it arrived at.
-    pub(super) arrived: Arrived,
-    pub(super) _permit: Option<(OwnedSemaphorePermit, Counted)>,
+    pub(in crate::http) arrived: Arrived,
+    pub(in crate::http) _permit: Option<(OwnedSemaphorePermit, Counted)>,
 }
 
 /// Tracks whether a client has half-closed its connection. Most such clients are gone, but some
 /// still wait for the response. To distinguish them we send an interim response (RFC 9110, 15.2):
 /// the OS of a client that is gone responds with a reset.
 #[derive(Debug, Default)]
-pub(super) struct HalfClose {
+pub(in crate::http) struct HalfClose {
     eof: Cell<bool>,
     /// The number of reads that returned data.
     reads: Cell<u64>,
@@ -59,39 +56,39 @@ const RESET_POLL: Duration = Duration::from_millis(100);
 
 impl HalfClose {
     /// `supported` is whether the client can still receive after a half-close.
-    pub(super) fn new(supported: bool) -> Self {
+    pub(in crate::http) fn new(supported: bool) -> Self {
         Self { supported, ..Self::default() }
     }
 
     /// Records a read that returned data.
-    pub(super) fn record_read(&self) {
+    pub(in crate::http) fn record_read(&self) {
         self.reads.set(self.reads.get() + 1);
     }
 
     /// The number of reads. It changes when the next request arrives.
-    pub(super) fn reads(&self) -> u64 {
+    pub(in crate::http) fn reads(&self) -> u64 {
         self.reads.get()
     }
 
     /// Records the end of the input.
-    pub(super) fn record_eof(&self) {
+    pub(in crate::http) fn record_eof(&self) {
         if !self.eof.replace(true) {
             self.waiting.notify_waiters();
         }
     }
 
     /// Whether the input has ended.
-    pub(super) fn is_eof(&self) -> bool {
+    pub(in crate::http) fn is_eof(&self) -> bool {
         self.eof.get()
     }
 
     /// Whether a half-closed client may still wait for the response to a request of this version.
-    pub(super) fn is_supported(&self, version: Version) -> bool {
+    pub(in crate::http) fn is_supported(&self, version: Version) -> bool {
         self.supported && version == Version::HTTP_11
     }
 
     /// Resolves at the end of the input.
-    pub(super) async fn eof(&self) {
+    pub(in crate::http) async fn eof(&self) {
         // No race: the check and the wait both run on the connection's thread.
         if !self.is_eof() {
             self.waiting.notified().await;
@@ -100,7 +97,7 @@ impl HalfClose {
 
     /// Awaits `serving`. If the client half-closes first, it is probed; if it is gone, the
     /// connection closes and `serving` is dropped.
-    pub(super) async fn watch<T>(&self, serving: impl Future<Output = T>) -> T {
+    pub(in crate::http) async fn watch<T>(&self, serving: impl Future<Output = T>) -> T {
         let probing = async {
             self.eof().await;
             self.should_probe.set(true);
@@ -119,14 +116,14 @@ impl HalfClose {
     }
 
     /// Whether to probe the client now, which happens once per request.
-    pub(super) fn should_probe(&self) -> bool {
+    pub(in crate::http) fn should_probe(&self) -> bool {
         self.should_probe.replace(false)
     }
 }
 
 impl Connection {
     /// Creates the state of a connection from `peer`.
-    pub(super) fn new(
+    pub(in crate::http) fn new(
         session: Result<SessionHandle, GatewayError>,
         peer: SocketAddr,
         arrived: Arrived,
@@ -144,14 +141,13 @@ impl Connection {
             close_signal: CloseSignal::default(),
             timeouts: Rc::default(),
             half_close: Rc::new(half_close),
-            turn: Rc::default(),
             arrived,
             _permit: permit,
         }
     }
 
     /// Whether it can serve no more requests.
-    pub(super) fn is_closed(&self) -> bool {
+    pub(in crate::http) fn is_closed(&self) -> bool {
         self.session.as_ref().map_or(true, |session| !session.is_open())
     }
 }

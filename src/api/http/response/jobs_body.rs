@@ -11,7 +11,7 @@ use actix_web::http::Version;
 use bytes::Bytes;
 use tokio::time::Sleep;
 
-use super::connection::HalfClose;
+use super::super::transport::connection::HalfClose;
 use beegate_actors::gateway::JobDelivery;
 
 /// The body is written in pieces, so that its end is reached only after all but the last piece have
@@ -31,7 +31,7 @@ const LINGER: Duration = Duration::from_millis(100);
 /// dropped. A client that has half-closed its connection can only send a reset, so the body waits
 /// for the full time and then has the connection check for one.
 #[derive(Debug)]
-pub(super) struct JobsBody {
+pub(in crate::http) struct JobsBody {
     rest: Bytes,
     deliveries: Vec<JobDelivery>,
     lingers: Linger,
@@ -49,7 +49,7 @@ enum Linger {
 
 impl JobsBody {
     /// A body that delivers `deliveries` with `json`, for a client of this version.
-    pub(super) fn new(
+    pub(in crate::http) fn new(
         json: String,
         deliveries: Vec<JobDelivery>,
         version: Version,

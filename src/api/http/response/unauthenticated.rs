@@ -5,7 +5,7 @@ use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{self, HeaderName, HeaderValue};
 
-use super::problem::Problem;
+use super::super::problem::Problem;
 use crate::call::Guard;
 use beegate_auth::Refusal;
 
@@ -30,7 +30,7 @@ const PROBLEM: HeaderValue = HeaderValue::from_static("application/problem+json;
 const RETRY_AFTER: HeaderValue = HeaderValue::from_static("1");
 
 /// A 401, or a 503 if the credentials could not be checked.
-pub(super) fn problem(refusal: Refusal) -> Problem {
+pub(in crate::http) fn problem(refusal: Refusal) -> Problem {
     let (status, title) = match refusal.is_unavailable() {
         true => (StatusCode::SERVICE_UNAVAILABLE, "Service Unavailable"),
         false => (StatusCode::UNAUTHORIZED, "Unauthorized"),
@@ -39,7 +39,7 @@ pub(super) fn problem(refusal: Refusal) -> Problem {
 }
 
 /// The response to a refused request.
-pub(super) fn response(refusal: &Refusal, guard: &Guard, path: &str) -> HttpResponse {
+pub(in crate::http) fn response(refusal: &Refusal, guard: &Guard, path: &str) -> HttpResponse {
     let mut response = problem(*refusal).response(path);
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, PROBLEM);
@@ -52,7 +52,7 @@ pub(super) fn response(refusal: &Refusal, guard: &Guard, path: &str) -> HttpResp
 }
 
 /// Adds the security headers.
-pub(super) fn secure(response: &mut HttpResponse) {
+pub(in crate::http) fn secure(response: &mut HttpResponse) {
     let headers = response.headers_mut();
     let has_caching = NO_CACHE_HEADERS.iter().any(|(name, _)| headers.contains_key(name));
     let caching = if has_caching { &[][..] } else { &NO_CACHE_HEADERS[..] };

@@ -1,6 +1,9 @@
-//! The web page for process developers: the files in `page/`, compiled in. It fetches all data from
-//! the REST API like any client, so the page itself is public and shows nothing to unauthenticated
+//! The web page for process developers: the files in `assets/`, compiled in. It fetches all data
+//! from the REST API like any client, so the page itself is public and shows nothing to unauthenticated
 //! users.
+
+pub(super) mod links;
+pub(super) mod markdown;
 
 use actix_web::http::Method;
 use actix_web::{HttpRequest, HttpResponse};
@@ -9,7 +12,7 @@ use crate::assets::{Page, files, respond};
 use beegate_config::BasePath;
 
 const PAGE: Page = Page(files!(
-    "page": "page.html",
+    "assets": "page.html",
     // Diagrams, forms and tasks.
     "diagram.css", "badges.js", "shapes.js", "viewport.js", "form.css", "documents.js", "feel.js",
     "form-controls.js", "form-data.js", "form-displays.js", "form-validation.js", "form-values.js",

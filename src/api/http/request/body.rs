@@ -14,7 +14,7 @@ use beegate_error::GatewayError;
 
 /// Why a body could not be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum BodyError {
+pub(in crate::http) enum BodyError {
     /// It is larger than the limit.
     TooLarge,
     /// It did not arrive in time.
@@ -27,7 +27,7 @@ pub(super) enum BodyError {
 
 impl BodyError {
     /// The HTTP status.
-    pub(super) fn status(&self) -> StatusCode {
+    pub(in crate::http) fn status(&self) -> StatusCode {
         match self {
             Self::TooLarge => StatusCode::PAYLOAD_TOO_LARGE,
             Self::TooSlow => StatusCode::REQUEST_TIMEOUT,
@@ -38,13 +38,13 @@ impl BodyError {
 }
 
 /// The body's length according to `Content-Length`, which `Transfer-Encoding` overrides.
-pub(super) fn announced_length(headers: &HeaderMap) -> Option<u64> {
+pub(in crate::http) fn announced_length(headers: &HeaderMap) -> Option<u64> {
     let length = headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok();
     length.filter(|_| !headers.contains_key(header::TRANSFER_ENCODING))
 }
 
 /// Reads the whole body, up to `limit` bytes, which are reserved in `bytes`.
-pub(super) async fn read(
+pub(in crate::http) async fn read(
     headers: &HeaderMap,
     payload: Payload,
     limit: usize,

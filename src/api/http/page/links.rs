@@ -8,7 +8,7 @@ use actix_web::{HttpRequest, HttpResponse};
 use beegate_config::BasePath;
 
 /// The redirect for such an address; `None` for any other request.
-pub(super) fn redirect(request: &HttpRequest, base: &BasePath) -> Option<HttpResponse> {
+pub(in crate::http) fn redirect(request: &HttpRequest, base: &BasePath) -> Option<HttpResponse> {
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
         return None;
     }

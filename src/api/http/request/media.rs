@@ -6,15 +6,15 @@ use beegate_config::{KeyForm, Keys};
 use beegate_model::{ClusterView, Release};
 
 /// The default media type of requests and responses.
-pub(super) const JSON: &str = "application/json";
+pub(in crate::http) const JSON: &str = "application/json";
 /// The media type of plain lists.
-pub(super) const PLAIN: &str = "text/plain";
+pub(in crate::http) const PLAIN: &str = "text/plain";
 /// The media type of problem details.
-pub(super) const PROBLEM: &str = "application/problem+json";
+pub(in crate::http) const PROBLEM: &str = "application/problem+json";
 /// JSON with keys as strings.
-pub(super) const STRING_KEYS: &str = "application/vnd.camunda.api.keys.string+json";
+pub(in crate::http) const STRING_KEYS: &str = "application/vnd.camunda.api.keys.string+json";
 /// JSON with keys as numbers.
-pub(super) const NUMBER_KEYS: &str = "application/vnd.camunda.api.keys.number+json";
+pub(in crate::http) const NUMBER_KEYS: &str = "application/vnd.camunda.api.keys.number+json";
 
 /// A media type without its parameters, in lower case; `None` if it is malformed.
 fn essence(value: &str) -> Option<String> {
@@ -25,12 +25,12 @@ fn essence(value: &str) -> Option<String> {
 }
 
 /// The media type of the body, if it is present and well-formed.
-pub(super) fn content_type(headers: &HeaderMap) -> Option<String> {
+pub(in crate::http) fn content_type(headers: &HeaderMap) -> Option<String> {
     essence(headers.get(header::CONTENT_TYPE)?.to_str().ok()?)
 }
 
 /// Whether the request announces a body.
-pub(super) fn has_body(headers: &HeaderMap) -> bool {
+pub(in crate::http) fn has_body(headers: &HeaderMap) -> bool {
     headers.contains_key(header::TRANSFER_ENCODING)
         || headers.get(header::CONTENT_LENGTH).is_some_and(|length| length != "0")
 }
@@ -61,7 +61,7 @@ fn weight(range: &str) -> u16 {
 }
 
 /// Whether a body of this type is parsed as JSON.
-pub(super) fn is_json(media_type: &str, exact: bool) -> bool {
+pub(in crate::http) fn is_json(media_type: &str, exact: bool) -> bool {
     media_type == JSON || (!exact && keys_of(media_type).is_some())
 }
 
@@ -76,13 +76,13 @@ fn keys_of(media_type: &str) -> Option<ResponseFormat> {
 
 /// The media type of a response and the JSON type of its keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ResponseFormat {
-    pub(super) media_type: &'static str,
-    pub(super) keys: KeyForm,
+pub(in crate::http) struct ResponseFormat {
+    pub(in crate::http) media_type: &'static str,
+    pub(in crate::http) keys: KeyForm,
 }
 
 /// The type of keys for clients that do not choose one.
-pub(super) fn default_keys(keys: Keys, cluster: &ClusterView) -> KeyForm {
+pub(in crate::http) fn default_keys(keys: Keys, cluster: &ClusterView) -> KeyForm {
     let oldest = || cluster.oldest_leader().map(|(_, leader)| leader.release());
     match keys {
         Keys::String => KeyForm::String,
@@ -93,7 +93,7 @@ pub(super) fn default_keys(keys: Keys, cluster: &ClusterView) -> KeyForm {
 
 /// The response format: from `Accept` or, if that leaves a choice, from the request's
 /// `Content-Type`.
-pub(super) fn response_format(headers: &HeaderMap, default: KeyForm) -> ResponseFormat {
+pub(in crate::http) fn response_format(headers: &HeaderMap, default: KeyForm) -> ResponseFormat {
     let plain = ResponseFormat { media_type: JSON, keys: default };
     let of_body = || match headers.get(header::CONTENT_TYPE).map(HeaderValue::as_bytes) {
         None | Some(b"application/json") => None,
@@ -130,7 +130,7 @@ fn includes(range: &str, media_type: &str) -> bool {
 }
 
 /// Whether the client prefers plain text to JSON.
-pub(super) fn prefers_plain(headers: &HeaderMap) -> bool {
+pub(in crate::http) fn prefers_plain(headers: &HeaderMap) -> bool {
     let either = |range: &String| {
         includes(range, PLAIN) || includes(range, JSON) || keys_of(range).is_some()
     };
@@ -139,7 +139,7 @@ pub(super) fn prefers_plain(headers: &HeaderMap) -> bool {
 }
 
 /// Whether the client accepts one of these types. Unless `exact`, JSON includes the vendor types.
-pub(super) fn accepts(headers: &HeaderMap, produced: &[&str], exact: bool) -> bool {
+pub(in crate::http) fn accepts(headers: &HeaderMap, produced: &[&str], exact: bool) -> bool {
     // The common case needs no parsing.
     if !headers.contains_key(header::ACCEPT) {
         return true;
@@ -152,7 +152,7 @@ pub(super) fn accepts(headers: &HeaderMap, produced: &[&str], exact: bool) -> bo
 
 /// The format of a routing error (rest-v2 §3.2).
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum ErrorForm {
+pub(in crate::http) enum ErrorForm {
     /// JSON, under this media type.
     Json(String),
     /// XML.
@@ -164,7 +164,7 @@ pub(super) enum ErrorForm {
 }
 
 /// The error format that the client prefers.
-pub(super) fn error_form(headers: &HeaderMap) -> ErrorForm {
+pub(in crate::http) fn error_form(headers: &HeaderMap) -> ErrorForm {
     for range in accepted(headers) {
         match range.as_str() {
             "text/html" => return ErrorForm::Html,

@@ -1,0 +1,5 @@
+//! Responses that are neither an endpoint's plain JSON nor a `Problem`.
+
+pub(super) mod fallback;
+pub(super) mod jobs_body;
+pub(super) mod unauthenticated;

@@ -1,0 +1,6 @@
+//! Client connections below actix-web: from the accepted socket to the state of its requests.
+
+pub(super) mod accept;
+pub(super) mod connection;
+pub(super) mod socket;
+mod upgrade;
