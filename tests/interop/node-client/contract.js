@@ -29,7 +29,9 @@ let exchange;
 function connect(address) {
   const config = { CAMUNDA_REST_ADDRESS: address, CAMUNDA_AUTH_STRATEGY: 'NONE', CAMUNDA_SDK_LOG_LEVEL: 'silent' };
   const recording = async (request) => {
-    exchange.response = await fetch(exchange.malformed ? new Request(request, { method: request.method, body: '{"' }) : request);
+    exchange.response = await fetch(
+      exchange.malformed ? new Request(request, { method: request.method, body: '{"' }) : request,
+    );
     return exchange.response.clone();
   };
   if (!clients.has(address)) clients.set(address, createCamundaClient({ config, fetch: recording }));
@@ -39,7 +41,8 @@ function connect(address) {
 async function call(schemas, { address, name, input, files, malformed }) {
   const client = connect(address);
   exchange = { malformed };
-  for (const [field, given] of Object.entries(files)) input[field] = Array.isArray(given) ? given.map(file) : file(given);
+  for (const [field, given] of Object.entries(files))
+    input[field] = Array.isArray(given) ? given.map(file) : file(given);
   const consistency = { consistency: { waitUpToMs: 0 } };
   // The consistency follows the input, which some operations do not have.
   const isEventual = client[name].toString().includes('consistencyManagement');

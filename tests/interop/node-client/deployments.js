@@ -21,7 +21,10 @@ async function topology(tour) {
     .sort();
   const all = Array.from({ length: partitionsCount }, (_, at) => at + 1);
   tour.equal(all, led, 'every partition has one leader, a healthy one');
-  tour.check(brokers.every(({ host, port }) => host && port > 0), 'brokers have an address');
+  tour.check(
+    brokers.every(({ host, port }) => host && port > 0),
+    'brokers have an address',
+  );
 }
 
 /** Resource files by the broker feature that they require. */

@@ -81,8 +81,7 @@ async function modification(tour) {
   const { api } = tour;
   const instance = await tour.start('two');
   const first = await tour.take('first');
-  const modify = () =>
-    api.modify(instance, 'second', { modified: 'yes' }, first.elementInstanceKey);
+  const modify = () => api.modify(instance, 'second', { modified: 'yes' }, first.elementInstanceKey);
   if (tour.lacks('modification')) {
     await tour.notEmbedded(modify, 'modification');
     await api.cancel(instance);

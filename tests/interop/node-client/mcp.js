@@ -30,7 +30,10 @@ function transport() {
 
 async function post(path, body) {
   const json = { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
-  const response = await fetch(`${REST}/v2/${path}`, { method: 'POST', ...(body instanceof FormData ? { body } : json) });
+  const response = await fetch(`${REST}/v2/${path}`, {
+    method: 'POST',
+    ...(body instanceof FormData ? { body } : json),
+  });
   if (!response.ok) throw new Error(await response.text());
   return response.status === 204 ? null : response.json();
 }
@@ -54,13 +57,20 @@ async function definitions(call) {
 
 async function userTasks(call) {
   const note = 'x'.repeat(9000);
-  const { processInstanceKey } = await call('createProcessInstance', { processDefinitionId: 'review', variables: { note } });
+  const { processInstanceKey } = await call('createProcessInstance', {
+    processDefinitionId: 'review',
+    variables: { note },
+  });
   const { startDate } = await call('getProcessInstance', { processInstanceKey });
   const count = async (range) => {
     const search = { filter: { processInstanceKey, startDate: range }, sort: [{ field: 'startDate', order: 'DESC' }] };
     return (await call('searchProcessInstances', search)).items.length;
   };
-  tap.equal([1, 0], [await count({ from: startDate }), await count({ to: startDate })], 'a range includes only its start');
+  tap.equal(
+    [1, 0],
+    [await count({ from: startDate }), await count({ to: startDate })],
+    'a range includes only its start',
+  );
   const [{ userTaskKey }] = (await call('searchUserTasks', { filter: { processInstanceKey, state: 'CREATED' } })).items;
   const assignee = async () => (await call('getUserTask', { userTaskKey })).assignee;
   await call('assignUserTask', { userTaskKey, assignee: 'ann' });
@@ -78,7 +88,8 @@ async function userTasks(call) {
 
 async function incidents(call) {
   const { processInstanceKey } = await call('createProcessInstance', { processDefinitionId: 'shipping' });
-  const activate = async () => (await post('jobs/activation', { type: 'pack', timeout: 60_000, maxJobsToActivate: 1 })).jobs[0];
+  const activate = async () =>
+    (await post('jobs/activation', { type: 'pack', timeout: 60_000, maxJobsToActivate: 1 })).jobs[0];
   await post(`jobs/${(await activate()).jobKey}/failure`, { retries: 0 });
   const [{ incidentKey }] = (await call('searchIncidents', { filter: { processInstanceKey } })).items;
   await call('resolveIncident', { incidentKey });

@@ -43,7 +43,11 @@ async function main() {
     requestTimeout: 10_000,
   });
   const mine = jobs.filter((job) => job.processInstanceKey === created.processInstanceKey);
-  tap.equal([orderId], mine.map((job) => job.variables.orderId), 'its job');
+  tap.equal(
+    [orderId],
+    mine.map((job) => job.variables.orderId),
+    'its job',
+  );
   for (const { jobKey } of jobs) await client.completeJob({ jobKey, variables: { charged: true } });
   const published = await client.publishMessage({
     name: 'parcel-received',

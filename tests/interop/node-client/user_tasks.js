@@ -5,8 +5,7 @@ const { UNKNOWN } = require('./tour');
 /** User tasks: assigned, unassigned, completed. */
 async function tour(tour) {
   const { client } = tour.api;
-  const assign = (userTaskKey, assignee, more) =>
-    client.assignUserTask({ userTaskKey, assignee, ...more });
+  const assign = (userTaskKey, assignee, more) => client.assignUserTask({ userTaskKey, assignee, ...more });
   if (tour.lacks('user_task')) {
     const userTaskKey = UNKNOWN;
     await tour.notEmbedded(() => assign(UNKNOWN, 'a'), 'assigning a user task');

@@ -34,14 +34,22 @@ async function worker(tour, kind, open) {
     const opened = await open(tour.name(`${kind}work`), JOB_TIMEOUT, handle);
     await start(from, to);
     const what = `a ${kind} worker handles all jobs`;
-    await tour.eventually(what, () => numbers.length >= to, () => numbers);
+    await tour.eventually(
+      what,
+      () => numbers.length >= to,
+      () => numbers,
+    );
     await opened.close();
   }
   await pause(300); // for jobs that come twice
   tour.equal(JOBS, keys.length, 'a reopened worker handles the rest');
   tour.equal(JOBS, new Set(keys).size, 'none twice');
   const expected = Array.from({ length: JOBS }, (_, n) => n);
-  tour.equal(expected, numbers.sort((a, b) => a - b), 'each with its variables');
+  tour.equal(
+    expected,
+    numbers.sort((a, b) => a - b),
+    'each with its variables',
+  );
 }
 
 module.exports = { tour };

@@ -18,7 +18,10 @@ function commonStep(field, { type, text }) {
   return true;
 }
 
-const buttonsOf = (field, word) => [...field.querySelectorAll('button')].filter((one) => !one.hidden && (one.ariaLabel ?? one.textContent).trim().toLowerCase().startsWith(word));
+const buttonsOf = (field, word) =>
+  [...field.querySelectorAll('button')].filter(
+    (one) => !one.hidden && (one.ariaLabel ?? one.textContent).trim().toLowerCase().startsWith(word),
+  );
 const isLocked = (field) => field.querySelector('input, textarea, select')?.matches(':disabled, [readonly]');
 
 /** Waits until form-js has run its effects, which follow a frame, and they have changed nothing. */
@@ -48,7 +51,9 @@ async function referenceStep(form, field, step) {
   // Selects and tag lists open a dropdown when they get the focus.
   field.querySelector('input').focus();
   await settled(form);
-  [...field.querySelectorAll('.fjs-dropdownlist-item')].at(text === 'last' ? -1 : 0)?.dispatchEvent(new MouseEvent('mousedown', { bubbles: true }));
+  [...field.querySelectorAll('.fjs-dropdownlist-item')]
+    .at(text === 'last' ? -1 : 0)
+    ?.dispatchEvent(new MouseEvent('mousedown', { bubbles: true }));
   await settled(form);
   return document.activeElement.blur();
 }
@@ -69,7 +74,10 @@ window.referenceForm = async (schema, variables, steps) => {
   await settled(form);
   for (const step of steps) {
     const id = `fjs-form-${form._id}-${step.id}`;
-    const field = ['', '-0', '-date', '-time'].map((end) => document.getElementById(id + end)).find(Boolean)?.closest('.fjs-form-field');
+    const field = ['', '-0', '-date', '-time']
+      .map((end) => document.getElementById(id + end))
+      .find(Boolean)
+      ?.closest('.fjs-form-field');
     if (!field) continue;
     await referenceStep(form, field, step);
     await settled(form);
@@ -78,12 +86,17 @@ window.referenceForm = async (schema, variables, steps) => {
     for (const sheet of view.querySelectorAll('style')) sheet.remove();
     return withoutSpace(view.textContent);
   });
-  const fields = form.get('formFieldInstanceRegistry').getAll().filter(({ id }) => !['default', 'expression'].includes(form.get('formFieldRegistry').get(id).type));
+  const fields = form
+    .get('formFieldInstanceRegistry')
+    .getAll()
+    .filter(({ id }) => !['default', 'expression'].includes(form.get('formFieldRegistry').get(id).type));
   const { data, errors } = form.submit();
   form.destroy();
   const invalid = flatErrors(errors);
   return {
-    data: invalid.length > 0 ? null : JSON.parse(JSON.stringify(data)), errors: Object.fromEntries(invalid), texts,
+    data: invalid.length > 0 ? null : JSON.parse(JSON.stringify(data)),
+    errors: Object.fromEntries(invalid),
+    texts,
     shown: fields.map(({ id, indexes }) => [id, ...Object.values(indexes ?? {})].join('_')).sort(),
   };
 };
@@ -119,6 +132,14 @@ window.ownForm = async (schema, variables, steps) => {
   });
   const components = [...element.querySelectorAll('[data-component]')];
   const data = await form.read().then(JSON.parse, () => null);
-  const errors = components.map((one) => [one.dataset.component, [...one.querySelectorAll(':scope > .errors li')].map((error) => error.textContent)]);
-  return { data, errors: Object.fromEntries(errors.filter(([, messages]) => messages.length > 0)), texts, shown: components.map((one) => one.dataset.component).sort() };
+  const errors = components.map((one) => [
+    one.dataset.component,
+    [...one.querySelectorAll(':scope > .errors li')].map((error) => error.textContent),
+  ]);
+  return {
+    data,
+    errors: Object.fromEntries(errors.filter(([, messages]) => messages.length > 0)),
+    texts,
+    shown: components.map((one) => one.dataset.component).sort(),
+  };
 };

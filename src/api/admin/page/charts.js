@@ -25,13 +25,15 @@ function ceiling(value) {
 
 /** A line with gaps where an interval has no value. A single point becomes a dot. */
 function line(points, field, { now, period, top }) {
-  return points.map((point, index) => {
-    if (point[field] === null) return '';
-    const x = WIDTH - ((now - point.time) / period) * WIDTH;
-    const y = HEIGHT - (point[field] / top) * HEIGHT;
-    const at = `${x.toFixed(1)} ${y.toFixed(1)}`;
-    return (points[index - 1]?.[field] ?? null) === null ? `M${at}h0` : `L${at}`;
-  }).join('');
+  return points
+    .map((point, index) => {
+      if (point[field] === null) return '';
+      const x = WIDTH - ((now - point.time) / period) * WIDTH;
+      const y = HEIGHT - (point[field] / top) * HEIGHT;
+      const at = `${x.toFixed(1)} ${y.toFixed(1)}`;
+      return (points[index - 1]?.[field] ?? null) === null ? `M${at}h0` : `L${at}`;
+    })
+    .join('');
 }
 
 function draw(history) {
@@ -49,7 +51,9 @@ function draw(history) {
     text(figure.querySelector('.axis span'), `${minutes} min ago`);
     text(figure.querySelector('.top'), format(top));
     figure.querySelector('svg').setAttribute('aria-label', `The last ${minutes} minutes; the peak is ${format(peak)}`);
-    figure.querySelectorAll('path').forEach((path, index) => path.setAttribute('d', line(points, fields[index], { now, period, top })));
+    figure
+      .querySelectorAll('path')
+      .forEach((path, index) => path.setAttribute('d', line(points, fields[index], { now, period, top })));
     figure.classList.toggle('nonzero', peak > 0);
   }
 }

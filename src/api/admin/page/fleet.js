@@ -13,9 +13,12 @@ function status(member) {
 
 function note({ cluster_id: id, members, internal_load_balancing: internal, ignored }) {
   if (!id) return 'This gateway is in no fleet (fleet.cluster_id is empty).';
-  const left = Object.entries(ignored).filter(([, number]) => number > 0)
+  const left = Object.entries(ignored)
+    .filter(([, number]) => number > 0)
     .map(([reason, number]) => `${number} ${reason === 'unproven' ? 'unauthenticated' : reason}`);
-  const balancing = internal ? 'Clients receive the address of each gateway.' : 'Clients receive only the advertised listener.';
+  const balancing = internal
+    ? 'Clients receive the address of each gateway.'
+    : 'Clients receive only the advertised listener.';
   return `Fleet ${id}, ${members.length} gateways. ${balancing}${left.length ? ` Ignored: ${left.join(', ')}.` : ''}`;
 }
 
@@ -29,28 +32,54 @@ function name({ member_id: id }) {
 function fleet(view) {
   if (!view) return;
   text($('fleet-note'), note(view));
-  rows($('fleet-rows'), view.members.map((member) => ({
-    key: member.member_id,
-    cells: [
-      name(member), status(member), code(member.rack || NONE), code(member.grpc), code(member.rest || NONE), member.version,
-      num(count(member.load.connections)), num(count(member.load.streams)), num(count(member.load.polls)), num(count(member.load.in_flight)),
-      num(member.own ? NONE : `${span(member.age_ms)} ago`),
-    ],
-  })), 'no gateway is serving yet');
-  rows($('mapping-rows'), view.mapping.map((one) => ({
-    key: one.partition,
-    cells: [`Partition ${one.partition}`, one.broker === null ? state('bad', 'none') : `Broker ${one.broker}`, code(one.gateway)],
-  })), 'no partition is known');
+  rows(
+    $('fleet-rows'),
+    view.members.map((member) => ({
+      key: member.member_id,
+      cells: [
+        name(member),
+        status(member),
+        code(member.rack || NONE),
+        code(member.grpc),
+        code(member.rest || NONE),
+        member.version,
+        num(count(member.load.connections)),
+        num(count(member.load.streams)),
+        num(count(member.load.polls)),
+        num(count(member.load.in_flight)),
+        num(member.own ? NONE : `${span(member.age_ms)} ago`),
+      ],
+    })),
+    'no gateway is serving yet',
+  );
+  rows(
+    $('mapping-rows'),
+    view.mapping.map((one) => ({
+      key: one.partition,
+      cells: [
+        `Partition ${one.partition}`,
+        one.broker === null ? state('bad', 'none') : `Broker ${one.broker}`,
+        code(one.gateway),
+      ],
+    })),
+    'no partition is known',
+  );
 }
 
 show(['/fleet'], 1, fleet);
 show(['/workers'], 1, ({ gateways }) => {
   for (const { member_id: id, admin_url: url } of gateways) if (/^https?:/.test(url)) urls.set(id, url);
-  const others = gateways.filter((one) => urls.has(one.member_id)).map((one) => one.member_id).sort();
+  const others = gateways
+    .filter((one) => urls.has(one.member_id))
+    .map((one) => one.member_id)
+    .sort();
   const links = $('other-gateways');
   links.hidden = others.length === 0;
   const content = JSON.stringify(others.map((id) => [id, urls.get(id)]));
   if (links.dataset.content === content) return;
   links.dataset.content = content;
-  links.replaceChildren(`This is ${gateways.find((one) => one.own).member_id}. Other gateways of the fleet:`, ...others.flatMap((id) => [' ', make('a', { href: urls.get(id) }, id)]));
+  links.replaceChildren(
+    `This is ${gateways.find((one) => one.own).member_id}. Other gateways of the fleet:`,
+    ...others.flatMap((id) => [' ', make('a', { href: urls.get(id) }, id)]),
+  );
 });

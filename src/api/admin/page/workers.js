@@ -21,7 +21,12 @@ async function send(method, jobType, action, options, done) {
     const { gateways } = await change(method, `/job-types/${encodeURIComponent(jobType)}/${action}`, options);
     const failed = gateways.filter((one) => !one.applied);
     if (failed.length === 0) tone(status, 'good', `${jobType} ${done}.`);
-    else tone(status, 'warn', `${jobType} ${done}, but not confirmed by ${failed.map((one) => one.member_id).join(', ')}: ${failed[0].error}.`);
+    else
+      tone(
+        status,
+        'warn',
+        `${jobType} ${done}, but not confirmed by ${failed.map((one) => one.member_id).join(', ')}: ${failed[0].error}.`,
+      );
   } catch (error) {
     tone(status, 'bad', `${jobType}: ${error.message}`);
   }
@@ -47,7 +52,11 @@ function typeState({ rules, without_worker: unserved, workers }) {
 }
 
 const counts = ({ jobs }) => [
-  num(count(jobs.in_progress)), num(count(jobs.activated)), num(count(jobs.completed)), alarming(jobs.failed), alarming(jobs.timed_out),
+  num(count(jobs.in_progress)),
+  num(count(jobs.activated)),
+  num(count(jobs.completed)),
+  alarming(jobs.failed),
+  alarming(jobs.timed_out),
 ];
 
 function typeRow(type) {
@@ -56,7 +65,11 @@ function typeRow(type) {
   return {
     key: keyOf(type),
     cells: [
-      free(nameOf(type)), typeState(type), num(`${connected} of ${type.workers.length}`), num(ago(type.announced_ms_ago)), ...counts(type),
+      free(nameOf(type)),
+      typeState(type),
+      num(`${connected} of ${type.workers.length}`),
+      num(ago(type.announced_ms_ago)),
+      ...counts(type),
       buttons(paused ? ['Resume', () => remove(paused)] : ['Pause', () => pause(type)]),
     ],
   };
@@ -71,8 +84,15 @@ function workerRow(type, worker) {
   return {
     key: keyOf(type) + worker.name,
     cells: [
-      free(worker.name || '(no name)'), free(nameOf(type)), worker.connected ? state('good', 'connected') : state('idle', ago(worker.last_seen_ms_ago)),
-      distinct('mode'), ...counts(worker), code(distinct('address')), distinct('caller'), free(distinct('library')), code(distinct('gateway')),
+      free(worker.name || '(no name)'),
+      free(nameOf(type)),
+      worker.connected ? state('good', 'connected') : state('idle', ago(worker.last_seen_ms_ago)),
+      distinct('mode'),
+      ...counts(worker),
+      code(distinct('address')),
+      distinct('caller'),
+      free(distinct('library')),
+      code(distinct('gateway')),
     ],
   };
 }
@@ -82,8 +102,12 @@ function ruleRow(rule) {
   return {
     key: JSON.stringify([keyOf(rule), rule.tenant, rule.kind]),
     cells: [
-      free(nameOf(rule)), rule.tenant ?? 'all', effect(rule), rule.expires_at ? { text: `in ${span(rule.expires_in_ms)}`, title: rule.expires_at } : 'never',
-      fixed ? `configuration of ${rule.gateway}` : rule.set_by, free(rule.reason),
+      free(nameOf(rule)),
+      rule.tenant ?? 'all',
+      effect(rule),
+      rule.expires_at ? { text: `in ${span(rule.expires_in_ms)}`, title: rule.expires_at } : 'never',
+      fixed ? `configuration of ${rule.gateway}` : rule.set_by,
+      free(rule.reason),
       fixed ? NONE : buttons([rule.kind === 'pause' ? 'Resume' : 'Remove', () => remove(rule)]),
     ],
   };
@@ -94,19 +118,29 @@ function draw() {
   const wanted = $('workers-filter').value.trim().toLowerCase();
   const matches = (name) => name.toLowerCase().includes(wanted);
   const urgency = (type) => Number(type.without_worker) * 2 + Number(type.rules.length > 0);
-  const types = latest.job_types.filter((type) => matches(type.job_type) || type.workers.some((one) => matches(one.name)))
+  const types = latest.job_types
+    .filter((type) => matches(type.job_type) || type.workers.some((one) => matches(one.name)))
     .sort((a, b) => urgency(b) - urgency(a));
   const workers = types.flatMap((type) => type.workers.map((worker) => [type, worker]));
   const { gateways, truncated } = latest;
   const missing = gateways.filter((one) => !one.responded).map((one) => one.member_id);
-  text($('workers-note'), [
-    gateways.length > 1 ? `From ${gateways.length - missing.length} of ${gateways.length} gateways.` : '',
-    missing.length > 0 ? `No response from ${missing.join(', ')}.` : '',
-    Math.max(types.length, workers.length) > ROWS_MAX ? `The first ${ROWS_MAX} rows are shown; use the filter.` : '',
-    truncated ? 'There are more names than a gateway lists.' : '',
-  ].join(' ').trim());
+  text(
+    $('workers-note'),
+    [
+      gateways.length > 1 ? `From ${gateways.length - missing.length} of ${gateways.length} gateways.` : '',
+      missing.length > 0 ? `No response from ${missing.join(', ')}.` : '',
+      Math.max(types.length, workers.length) > ROWS_MAX ? `The first ${ROWS_MAX} rows are shown; use the filter.` : '',
+      truncated ? 'There are more names than a gateway lists.' : '',
+    ]
+      .join(' ')
+      .trim(),
+  );
   rows($('type-rows'), types.slice(0, ROWS_MAX).map(typeRow), 'no job type is known');
-  rows($('worker-rows'), workers.slice(0, ROWS_MAX).map((pair) => workerRow(...pair)), 'no worker has asked for jobs');
+  rows(
+    $('worker-rows'),
+    workers.slice(0, ROWS_MAX).map((pair) => workerRow(...pair)),
+    'no worker has asked for jobs',
+  );
   rows($('rule-rows'), latest.job_types.flatMap((type) => type.rules).map(ruleRow), 'no job type is paused or limited');
 }
 

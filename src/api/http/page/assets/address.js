@@ -56,6 +56,11 @@ export function wireFilter(form, changed) {
 
 /** The filter property for the times `after` and `before` in the URL; undefined without both. */
 export function timeRange() {
-  const bounds = [['$gte', filterValue('after')], ['$lte', filterValue('before')]].filter(([, value]) => localTime(value));
-  return bounds.length > 0 ? Object.fromEntries(bounds.map(([name, value]) => [name, new Date(value).toISOString()])) : undefined;
+  const bounds = [
+    ['$gte', filterValue('after')],
+    ['$lte', filterValue('before')],
+  ].filter(([, value]) => localTime(value));
+  return bounds.length > 0
+    ? Object.fromEntries(bounds.map(([name, value]) => [name, new Date(value).toISOString()]))
+    : undefined;
 }

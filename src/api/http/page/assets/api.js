@@ -24,7 +24,13 @@ async function call(method, path, { body, signal, accept = 'application/json' } 
   const headers = { accept, ...authHeaders() };
   if (typeof body === 'string') headers['content-type'] = 'application/json';
   const deadline = AbortSignal.timeout(TIMEOUT);
-  const request = { method, headers, body, cache: 'no-store', signal: signal ? AbortSignal.any([signal, deadline]) : deadline };
+  const request = {
+    method,
+    headers,
+    body,
+    cache: 'no-store',
+    signal: signal ? AbortSignal.any([signal, deadline]) : deadline,
+  };
   const response = await fetch(new URL(path, ROOT), request);
   if (!response.ok) throw httpError(response.status, await response.json().catch(() => ({})));
   return response.status === 204 ? null : response.json();

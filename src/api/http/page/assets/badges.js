@@ -8,7 +8,12 @@ const HEIGHT = 18;
 const GAP = 2;
 
 /** The states that are counted per element, each with its symbol. */
-export const STATES = [['incidents', '!'], ['active', '▶'], ['completed', '✓'], ['canceled', '×']];
+export const STATES = [
+  ['incidents', '!'],
+  ['active', '▶'],
+  ['completed', '✓'],
+  ['canceled', '×'],
+];
 
 const overlap = (a, b) => a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height;
 
@@ -19,8 +24,14 @@ function row(id, counts) {
   for (const [state, sign] of STATES.filter(([name]) => counts[name])) {
     const label = `${sign} ${SHORT.format(counts[state])}`;
     const width = 8 + label.length * 7;
-    group.append(svg('g', { class: `badge ${state}`, transform: `translate(${left} 0)` },
-      svg('rect', { width, height: HEIGHT, rx: HEIGHT / 2 }), svg('text', { x: width / 2, y: 13 }, label)));
+    group.append(
+      svg(
+        'g',
+        { class: `badge ${state}`, transform: `translate(${left} 0)` },
+        svg('rect', { width, height: HEIGHT, rx: HEIGHT / 2 }),
+        svg('text', { x: width / 2, y: 13 }, label),
+      ),
+    );
     left += width + GAP;
   }
   return { group, width: left };
@@ -37,7 +48,9 @@ function place(shape, width, height, { area, taken, obstacles }) {
   const isInside = ({ y }) => y >= area.y && y + height <= area.y + area.height;
   for (let shift = 0; ; shift += height / 2) {
     const tops = [ys[0] - shift, ys[1] + shift];
-    const corners = tops.flatMap((y) => xs.map((x) => ({ x: Math.max(area.x, Math.min(x, area.x + area.width - width)), y, width, height })));
+    const corners = tops.flatMap((y) =>
+      xs.map((x) => ({ x: Math.max(area.x, Math.min(x, area.x + area.width - width)), y, width, height })),
+    );
     const free = corners.filter(avoids(taken)).filter((box) => isInside(box) || shift > area.height);
     if (free.length > 0) return free.find(avoids(obstacles)) ?? free[0];
   }
@@ -50,11 +63,14 @@ function place(shape, width, height, { area, taken, obstacles }) {
 export function drawBadges(marked, scale, { area, reserved, obstacles }) {
   const taken = [...reserved];
   const urgency = ({ counts }) => STATES.findIndex(([state]) => counts[state]);
-  return marked.filter((one) => urgency(one) >= 0).sort((a, b) => urgency(a) - urgency(b)).map(({ shape, counts }) => {
-    const { group, width } = row(shape.id, counts);
-    const box = place(shape, width * scale, (HEIGHT + GAP) * scale, { area, taken, obstacles });
-    taken.push(box);
-    group.setAttribute('transform', `translate(${box.x} ${box.y}) scale(${scale})`);
-    return group;
-  });
+  return marked
+    .filter((one) => urgency(one) >= 0)
+    .sort((a, b) => urgency(a) - urgency(b))
+    .map(({ shape, counts }) => {
+      const { group, width } = row(shape.id, counts);
+      const box = place(shape, width * scale, (HEIGHT + GAP) * scale, { area, taken, obstacles });
+      taken.push(box);
+      group.setAttribute('transform', `translate(${box.x} ${box.y}) scale(${scale})`);
+      return group;
+    });
 }

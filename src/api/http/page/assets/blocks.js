@@ -6,12 +6,24 @@ import { make } from './dom.js';
 export function table(caption, head, body, kind) {
   for (const { cells } of body) head.forEach((name, index) => cells[index]?.setAttribute('data-label', name));
   const columns = make('tr', {}, ...head.map((name) => make('th', { scope: 'col' }, name)));
-  const grid = make('table', { class: kind }, make('caption', {}, caption), make('thead', {}, columns), make('tbody', {}, ...body));
+  const grid = make(
+    'table',
+    { class: kind },
+    make('caption', {}, caption),
+    make('thead', {}, columns),
+    make('tbody', {}, ...body),
+  );
   return make('div', { class: 'scroll', role: 'region', 'aria-label': caption, tabindex: 0 }, grid);
 }
 
 /** A table row. The first cell is its header. */
-export const row = (kind, first, ...rest) => make('tr', { class: kind }, make('th', { scope: 'row' }, first), ...rest.map((cell) => make('td', {}, ...[cell].flat())));
+export const row = (kind, first, ...rest) =>
+  make(
+    'tr',
+    { class: kind },
+    make('th', { scope: 'row' }, first),
+    ...rest.map((cell) => make('td', {}, ...[cell].flat())),
+  );
 
 /** A value or an expression. */
 export const literal = (value) => make('code', { class: 'pre' }, value);
@@ -36,7 +48,7 @@ function block({ key, summary, fill }, isOpen) {
   details.addEventListener('toggle', async () => {
     if (!details.open || isFilled) return;
     try {
-      content.replaceChildren(...await fill());
+      content.replaceChildren(...(await fill()));
       isFilled = true;
     } catch (error) {
       content.replaceChildren(make('p', { class: 'bad' }, error.message));

@@ -5,13 +5,14 @@ import { layout } from './layout.js';
 const CONTAINERS = new Set(['process', 'subProcess', 'adHocSubProcess', 'transaction']);
 
 /** The first child of an XML element with this local name. */
-export const child = (element, name) => [...element?.children ?? []].find((one) => one.localName === name);
+export const child = (element, name) => [...(element?.children ?? [])].find((one) => one.localName === name);
 
 /** The extension element with this local name, such as `formDefinition`. */
 export const extension = (element, name) => child(child(element, 'extensionElements'), name);
 
 /** An attribute by its local name, whatever its namespace. */
-export const attribute = (element, name) => [...element?.attributes ?? []].find((one) => one.localName === name)?.value;
+export const attribute = (element, name) =>
+  [...(element?.attributes ?? [])].find((one) => one.localName === name)?.value;
 
 /** The JSON text of a form that is part of the model, or an empty text. */
 export function embeddedForm({ elements }, id) {
@@ -63,12 +64,26 @@ function drawn(plane, elements) {
     const id = is('bpmnElement');
     if (!elements.has(id)) continue;
     const labelPart = child(part, 'BPMNLabel');
-    const colours = { fill: is('background-color') ?? is('fill'), stroke: is('border-color') ?? is('stroke'), words: attribute(labelPart, 'color') };
+    const colours = {
+      fill: is('background-color') ?? is('fill'),
+      stroke: is('border-color') ?? is('stroke'),
+      words: attribute(labelPart, 'color'),
+    };
     const common = { id, label: bounds(labelPart), colours };
     const box = bounds(part);
-    const points = [...part.children].filter((one) => one.localName === 'waypoint').map((one) => numbers(one, 'x', 'y'));
-    if (box) shapes.push({ ...common, ...box, open: is('isExpanded') === 'true', flat: is('isHorizontal') !== 'false', isPlain: is('isMarkerVisible') !== 'true' });
-    else if (points.length > 1) edges.push({ ...common, points, isReply: is('messageVisibleKind') === 'non_initiating' });
+    const points = [...part.children]
+      .filter((one) => one.localName === 'waypoint')
+      .map((one) => numbers(one, 'x', 'y'));
+    if (box)
+      shapes.push({
+        ...common,
+        ...box,
+        open: is('isExpanded') === 'true',
+        flat: is('isHorizontal') !== 'false',
+        isPlain: is('isMarkerVisible') !== 'true',
+      });
+    else if (points.length > 1)
+      edges.push({ ...common, points, isReply: is('messageVisibleKind') === 'non_initiating' });
   }
   return { of: plane.getAttribute('bpmnElement'), shapes, edges };
 }
@@ -85,14 +100,23 @@ export function ancestors(elements, id) {
  * plane of its own, or in older files on their parent's. Without either it is laid out automatically.
  */
 function addDrawing(drawings, plane, planes, elements) {
-  const collapsed = new Set(plane.shapes.filter((shape) => !shape.open && elements.get(shape.id).holds && shape.id !== plane.of).map((shape) => shape.id));
+  const collapsed = new Set(
+    plane.shapes
+      .filter((shape) => !shape.open && elements.get(shape.id).holds && shape.id !== plane.of)
+      .map((shape) => shape.id),
+  );
   const hiddenIn = ({ id }) => ancestors(elements, id).findLast((outer) => collapsed.has(outer));
-  const partOf = (id) => ({ of: id ?? plane.of, shapes: plane.shapes.filter((one) => hiddenIn(one) === id), edges: plane.edges.filter((one) => hiddenIn(one) === id) });
+  const partOf = (id) => ({
+    of: id ?? plane.of,
+    shapes: plane.shapes.filter((one) => hiddenIn(one) === id),
+    edges: plane.edges.filter((one) => hiddenIn(one) === id),
+  });
   const drawing = partOf(undefined);
   drawings.push(drawing);
   for (const { id } of drawing.shapes) {
     if (!collapsed.has(id) || drawings.some((one) => one.of === id)) continue;
-    const inner = [planes.find((one) => one.of === id), partOf(id)].find((one) => one?.shapes.length > 0) ?? layout(elements, id);
+    const inner =
+      [planes.find((one) => one.of === id), partOf(id)].find((one) => one?.shapes.length > 0) ?? layout(elements, id);
     if (inner.shapes.length > 0) addDrawing(drawings, inner, planes, elements);
   }
 }
@@ -109,7 +133,9 @@ export function readModel(xml, processId) {
   const own = (id) => id === processId || ancestors(elements, id).includes(processId);
   const planes = [...xml.getElementsByTagNameNS('*', 'BPMNPlane')].map((plane) => drawn(plane, elements));
   const isOwn = ({ id }) => own(id) || elements.get(id).xml.getAttribute('processRef') === processId;
-  const root = planes.find((plane) => (plane.of === processId || !elements.get(plane.of)?.holds) && plane.shapes.some(isOwn));
+  const root = planes.find(
+    (plane) => (plane.of === processId || !elements.get(plane.of)?.holds) && plane.shapes.some(isOwn),
+  );
   const drawings = [];
   addDrawing(drawings, root ?? layout(elements, processId), planes, elements);
   return { elements, drawings, own };

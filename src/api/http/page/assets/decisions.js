@@ -13,9 +13,16 @@ const pages = pager($('decisions-pager'), 20);
 
 async function refresh(signal) {
   const filter = { state: filterValue('state') || undefined, evaluationDate: timeRange() };
-  const found = await search('decision-instances', { filter, sort: [{ field: 'evaluationDate', order: 'DESC' }], page: pages.wanted() }, signal);
+  const found = await search(
+    'decision-instances',
+    { filter, sort: [{ field: 'evaluationDate', order: 'DESC' }], page: pages.wanted() },
+    signal,
+  );
   pages.got(found);
-  blocks($('decisions-list'), found.items.map((one) => decisionBlock(one, true)));
+  blocks(
+    $('decisions-list'),
+    found.items.map((one) => decisionBlock(one, true)),
+  );
   $('decisions-none').hidden = found.items.length > 0;
 }
 

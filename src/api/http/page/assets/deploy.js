@@ -5,7 +5,11 @@ import { send } from './api.js';
 import { reload } from './live.js';
 import { notice } from './notice.js';
 
-const PARTS = [['processDefinition', 'processDefinitionId', 'processDefinitionVersion'], ['decisionDefinition', 'decisionDefinitionId', 'version'], ['form', 'formId', 'version']];
+const PARTS = [
+  ['processDefinition', 'processDefinitionId', 'processDefinitionVersion'],
+  ['decisionDefinition', 'decisionDefinitionId', 'version'],
+  ['form', 'formId', 'version'],
+];
 
 async function deploy(files) {
   if (files.length === 0) return;
@@ -13,9 +17,18 @@ async function deploy(files) {
   for (const file of files) body.append('resources', file, file.name);
   try {
     const { deployments } = await send('POST', 'deployments', body);
-    const names = deployments.flatMap((one) => PARTS.filter(([part]) => one[part]).map(([part, id, version]) => `${one[part][id]} (version ${one[part][version]})`));
+    const names = deployments.flatMap((one) =>
+      PARTS.filter(([part]) => one[part]).map(
+        ([part, id, version]) => `${one[part][id]} (version ${one[part][version]})`,
+      ),
+    );
     const process = deployments.find((one) => one.processDefinition)?.processDefinition;
-    notice('good', `Deployed: ${names.join(', ') || [...files].map((file) => file.name).join(', ')}`, process && `#processes/${process.processDefinitionKey}`, 'Open the process');
+    notice(
+      'good',
+      `Deployed: ${names.join(', ') || [...files].map((file) => file.name).join(', ')}`,
+      process && `#processes/${process.processDefinitionKey}`,
+      'Open the process',
+    );
   } catch (error) {
     notice('bad', `Not deployed: ${error.message}`);
   }

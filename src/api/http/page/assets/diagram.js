@@ -11,17 +11,24 @@ const ZOOM_STEP = 1.3;
 const PAN_STEP = 60;
 const OPENER = 20;
 const ARROWS = { ArrowRight: [1, 0], ArrowDown: [0, 1], ArrowLeft: [-1, 0], ArrowUp: [0, -1] };
-const KEYS = 'Arrow keys move between elements and Enter selects one. + and - zoom, 0 fits, Shift with an arrow key pans, and Escape leaves a sub-process.';
+const KEYS =
+  'Arrow keys move between elements and Enter selects one. + and - zoom, 0 fits, Shift with an arrow key pans, and Escape leaves a sub-process.';
 
 const nameOf = ({ name, id }) => name.replace(/\s+/g, ' ') || id;
 /** "Charge card, service task". */
-const described = (element) => `${nameOf(element)}, ${element.kind.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`)}`;
+const described = (element) =>
+  `${nameOf(element)}, ${element.kind.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`)}`;
 
 function extent(boxes) {
   if (boxes.length === 0) return { x: 0, y: 0, width: 1, height: 1 };
   const edge = (pick, of) => boxes.map(of).reduce((a, b) => pick(a, b));
   const [x, y] = [edge(Math.min, (box) => box.x), edge(Math.min, (box) => box.y)];
-  return { x, y, width: edge(Math.max, (box) => box.x + box.width) - x || 1, height: edge(Math.max, (box) => box.y + box.height) - y || 1 };
+  return {
+    x,
+    y,
+    width: edge(Math.max, (box) => box.x + box.width) - x || 1,
+    height: edge(Math.max, (box) => box.y + box.height) - y || 1,
+  };
 }
 
 /** The stacking order of shapes: pools, lanes, expanded sub-processes, other shapes, boundary events. */
@@ -31,29 +38,65 @@ function depth({ kind, holds }, shape) {
 
 /** The button at the corner of a collapsed sub-process that opens it. */
 function opener(element, shape) {
-  const bounds = { x: shape.x + shape.width - OPENER / 2, y: shape.y + shape.height - OPENER / 2, width: OPENER, height: OPENER };
-  const attributes = { class: 'opener', role: 'button', tabindex: -1, 'data-opens': element.id, transform: `translate(${bounds.x} ${bounds.y})` };
-  const group = svg('g', attributes, svg('title', {}, `Open ${nameOf(element)}`), svg('rect', { width: OPENER, height: OPENER, rx: 4 }), svg('path', { d: 'M6 6L14 14M14 7V14H7' }));
+  const bounds = {
+    x: shape.x + shape.width - OPENER / 2,
+    y: shape.y + shape.height - OPENER / 2,
+    width: OPENER,
+    height: OPENER,
+  };
+  const attributes = {
+    class: 'opener',
+    role: 'button',
+    tabindex: -1,
+    'data-opens': element.id,
+    transform: `translate(${bounds.x} ${bounds.y})`,
+  };
+  const group = svg(
+    'g',
+    attributes,
+    svg('title', {}, `Open ${nameOf(element)}`),
+    svg('rect', { width: OPENER, height: OPENER, rx: 4 }),
+    svg('path', { d: 'M6 6L14 14M14 7V14H7' }),
+  );
   return { group, bounds };
 }
 
 /** Renders one drawing. `stops` are the parts that the arrow keys visit, from left to right. */
 function picture({ shapes, edges }, { elements, drawings, own }) {
   const rank = (shape) => depth(elements.get(shape.id), shape);
-  const ordered = shapes.toSorted((a, b) => rank(a) - rank(b) || (rank(a) < 3 ? b.width * b.height - a.width * a.height : 0));
-  const drawn = ordered.map((shape) => ({ id: shape.id, bounds: shape, group: drawShape(elements.get(shape.id), shape, elements) }));
-  const flows = edges.map((edge) => (
-    { id: edge.id, bounds: extent(edge.points.map(([x, y]) => ({ x, y, width: 0, height: 0 }))), group: drawFlow(elements.get(edge.id), edge, elements) }));
+  const ordered = shapes.toSorted(
+    (a, b) => rank(a) - rank(b) || (rank(a) < 3 ? b.width * b.height - a.width * a.height : 0),
+  );
+  const drawn = ordered.map((shape) => ({
+    id: shape.id,
+    bounds: shape,
+    group: drawShape(elements.get(shape.id), shape, elements),
+  }));
+  const flows = edges.map((edge) => ({
+    id: edge.id,
+    bounds: extent(edge.points.map(([x, y]) => ({ x, y, width: 0, height: 0 }))),
+    group: drawFlow(elements.get(edge.id), edge, elements),
+  }));
   const labels = [...shapes, ...edges].map((part) => drawLabel(elements.get(part.id), part, elements)).filter(Boolean);
-  const openers = shapes.filter(({ id }) => drawings.some(({ of }) => of === id)).map((shape) => opener(elements.get(shape.id), shape));
+  const openers = shapes
+    .filter(({ id }) => drawings.some(({ of }) => of === id))
+    .map((shape) => opener(elements.get(shape.id), shape));
   const nodes = drawn.filter(({ id }) => own(id) && isFlowNode(elements.get(id)));
   for (const { id, group } of nodes) {
     group.prepend(svg('title'));
-    for (const [name, value] of [['role', 'button'], ['tabindex', -1], ['data-id', id]]) group.setAttribute(name, value);
+    for (const [name, value] of [
+      ['role', 'button'],
+      ['tabindex', -1],
+      ['data-id', id],
+    ])
+      group.setAttribute(name, value);
   }
   const all = [...drawn, ...flows, ...labels, ...openers];
   const stops = [...nodes, ...openers].sort((a, b) => a.bounds.x - b.bounds.x || a.bounds.y - b.bounds.y);
-  const obstacles = [...labels.map((one) => one.bounds), ...shapes.filter((shape) => rank(shape) >= 3 && isFlowNode(elements.get(shape.id)))];
+  const obstacles = [
+    ...labels.map((one) => one.bounds),
+    ...shapes.filter((shape) => rank(shape) >= 3 && isFlowNode(elements.get(shape.id))),
+  ];
   return { all, nodes, flows, stops, obstacles, reserved: openers.map((one) => one.bounds) };
 }
 
@@ -86,8 +129,15 @@ class Diagram {
       text(this.#percent, `${Math.round(scale * 100)}%`);
       this.#drawBadges();
     });
-    const tools = make('div', { class: 'tools' }, this.#trail, this.#percent,
-      button('−', 'Zoom out', () => this.#view.zoom(1 / ZOOM_STEP)), button('+', 'Zoom in', () => this.#view.zoom(ZOOM_STEP)), button('Fit', 'Fit the diagram', this.#view.fit));
+    const tools = make(
+      'div',
+      { class: 'tools' },
+      this.#trail,
+      this.#percent,
+      button('−', 'Zoom out', () => this.#view.zoom(1 / ZOOM_STEP)),
+      button('+', 'Zoom in', () => this.#view.zoom(ZOOM_STEP)),
+      button('Fit', 'Fit the diagram', this.#view.fit),
+    );
     // The elements are the tab stop, not their container.
     container.removeAttribute('tabindex');
     container.replaceChildren(tools, frame);
@@ -106,10 +156,19 @@ class Diagram {
     this.#parts.replaceChildren(...this.#picture.all.map((one) => one.group));
     this.#picture.stops[0]?.group.setAttribute('tabindex', 0);
     const { elements, drawings } = this.#model;
-    const path = drawings.filter((one) => one === drawings[0] || one === drawing || ancestors(elements, drawing.of).includes(one.of));
-    const title = (one) => nameOf(elements.get(one === drawings[0] ? ancestors(elements, drawing.of).at(-2) : one.of) ?? { name: 'Process' });
-    const crumbs = path.slice(0, -1).flatMap((one, index) => [button(title(one), null, () => this.#leaveTo(path[index + 1].of)), '›']);
-    this.#trail.replaceChildren(...(path.length > 1 ? [...crumbs, make('strong', { 'aria-current': 'location' }, title(drawing))] : []));
+    const path = drawings.filter(
+      (one) => one === drawings[0] || one === drawing || ancestors(elements, drawing.of).includes(one.of),
+    );
+    const title = (one) =>
+      nameOf(
+        elements.get(one === drawings[0] ? ancestors(elements, drawing.of).at(-2) : one.of) ?? { name: 'Process' },
+      );
+    const crumbs = path
+      .slice(0, -1)
+      .flatMap((one, index) => [button(title(one), null, () => this.#leaveTo(path[index + 1].of)), '›']);
+    this.#trail.replaceChildren(
+      ...(path.length > 1 ? [...crumbs, make('strong', { 'aria-current': 'location' }, title(drawing))] : []),
+    );
     this.#view.show(extent(this.#picture.all.map((one) => one.bounds)));
     this.#paint();
   }
@@ -145,7 +204,8 @@ class Diagram {
     const { stops } = this.#picture;
     const [right, down] = ARROWS[key] ?? [];
     if (key in ARROWS && shiftKey) this.#view.pan(-right * PAN_STEP, -down * PAN_STEP);
-    else if (key in ARROWS) this.#focus(stops.at((stops.findIndex(({ group }) => group === target) + right + down) % stops.length), true);
+    else if (key in ARROWS)
+      this.#focus(stops.at((stops.findIndex(({ group }) => group === target) + right + down) % stops.length), true);
     else if (key === 'Enter' || key === ' ') this.#activate(target);
     else if (key === '+' || key === '=') this.#view.zoom(ZOOM_STEP);
     else if (key === '-') this.#view.zoom(1 / ZOOM_STEP);
@@ -160,9 +220,13 @@ class Diagram {
     const own = this.#counts.get(id) ?? {};
     const { elements } = this.#model;
     if (!elements.get(id).holds || bounds.open) return own;
-    const inner = [...this.#counts.values()].filter((one) => one.incidents && ancestors(elements, one.elementId).includes(id));
+    const inner = [...this.#counts.values()].filter(
+      (one) => one.incidents && ancestors(elements, one.elementId).includes(id),
+    );
     // A cluster may already count an incident at the sub-processes around it.
-    const atLeaves = inner.filter((one) => !elements.get(one.elementId).holds).reduce((sum, one) => sum + one.incidents, 0);
+    const atLeaves = inner
+      .filter((one) => !elements.get(one.elementId).holds)
+      .reduce((sum, one) => sum + one.incidents, 0);
     return { ...own, incidents: Math.max(atLeaves, own.incidents ?? 0, ...inner.map((one) => one.incidents)) };
   }
 
@@ -170,7 +234,9 @@ class Diagram {
     for (const node of this.#picture.nodes) {
       const { id, group } = node;
       const counts = this.#countsOf(node);
-      const summary = STATES.filter(([state]) => counts[state]).map(([state]) => `${count(counts[state])} ${state === 'incidents' && counts[state] === 1 ? 'incident' : state}`);
+      const summary = STATES.filter(([state]) => counts[state]).map(
+        ([state]) => `${count(counts[state])} ${state === 'incidents' && counts[state] === 1 ? 'incident' : state}`,
+      );
       text(group.firstChild, [described(this.#model.elements.get(id)), ...summary].join(', '));
       for (const [state] of STATES) group.classList.toggle(state, Boolean(counts[state]));
       group.setAttribute('aria-pressed', id === this.#chosen);

@@ -29,7 +29,8 @@ export function field(label, attributes = {}) {
 }
 
 /** A field for the name of a message or signal. An expression must be replaced with its result. */
-export const nameField = (label, name) => field(label, { [name.startsWith('=') ? 'placeholder' : 'value']: name, required: true });
+export const nameField = (label, name) =>
+  field(label, { [name.startsWith('=') ? 'placeholder' : 'value']: name, required: true });
 
 /** A remark among the fields. */
 export const note = (sentence) => make('p', { class: 'muted' }, sentence);

@@ -17,6 +17,7 @@ export async function download({ documentId, storeId, contentHash }) {
   const url = new URL(`../v2/documents/${encodeURIComponent(documentId)}`, import.meta.url);
   for (const [name, value] of Object.entries({ storeId, contentHash })) if (value) url.searchParams.set(name, value);
   const response = await fetch(url, { headers: authHeaders() });
-  if (!response.ok) throw new Error((await response.json().catch(() => ({}))).detail ?? `HTTP status ${response.status}`);
+  if (!response.ok)
+    throw new Error((await response.json().catch(() => ({}))).detail ?? `HTTP status ${response.status}`);
   return new Blob([await response.arrayBuffer()], { type: 'application/octet-stream' });
 }

@@ -13,7 +13,8 @@ export function triggerName(model, event) {
 export const triggerText = (event) => part(event.xml, 'EventDefinition')?.textContent.trim() ?? '';
 
 /** The start events directly inside a process or sub-process. */
-export const startEvents = (model, scope) => [...model.elements.values()].filter((one) => one.kind === 'startEvent' && one.inside === scope);
+export const startEvents = (model, scope) =>
+  [...model.elements.values()].filter((one) => one.kind === 'startEvent' && one.inside === scope);
 
 /** The catch events that an active element instance listens to, apart from errors and escalations. */
 export function listenedTo(model, { elementId, type }) {
@@ -23,8 +24,15 @@ export function listenedTo(model, { elementId, type }) {
   const isBody = type === 'MULTI_INSTANCE_BODY';
   // The boundary events of a multi-instance activity belong to its body.
   const attached = isBody === Boolean(element.repeats) ? all.filter((one) => one.host === elementId) : [];
-  const handlers = isBody ? [] : all.filter((one) => one.ofEvent && one.inside === elementId).flatMap((one) => startEvents(model, one.id));
-  const following = element.kind === 'eventBasedGateway' ? all.filter((one) => one.from === elementId).map((flow) => model.elements.get(flow.to)) : [];
+  const handlers = isBody
+    ? []
+    : all.filter((one) => one.ofEvent && one.inside === elementId).flatMap((one) => startEvents(model, one.id));
+  const following =
+    element.kind === 'eventBasedGateway'
+      ? all.filter((one) => one.from === elementId).map((flow) => model.elements.get(flow.to))
+      : [];
   const own = element.kind === 'intermediateCatchEvent' ? [element] : [];
-  return [...own, ...following, ...attached, ...handlers].filter((one) => ['timer', 'signal', 'conditional'].includes(one?.event));
+  return [...own, ...following, ...attached, ...handlers].filter((one) =>
+    ['timer', 'signal', 'conditional'].includes(one?.event),
+  );
 }

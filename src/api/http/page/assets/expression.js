@@ -24,7 +24,8 @@ export function offerScopes(instance, { explains, element, reached }) {
   $('expression').hidden = all.length === 0;
   if ([...before.keys()].join() === [...scopes.keys()].join()) return;
   const chosen = select.value;
-  const label = (one) => (one === own ? 'the instance' : `${one.elementName || one.elementId}, ${when(one.startDate).text}`);
+  const label = (one) =>
+    one === own ? 'the instance' : `${one.elementName || one.elementId}, ${when(one.startDate).text}`;
   select.replaceChildren(...all.map((one) => make('option', { value: one.elementInstanceKey }, label(one))));
   if (scopes.has(chosen) && !element) select.value = chosen;
 }
@@ -51,7 +52,8 @@ $('expression-form').addEventListener('submit', async (event) => {
     const { result, warnings } = await send('POST', 'expression/evaluation', body);
     if (!scopes.has(scope.elementInstanceKey)) return;
     output.replaceChildren(
-      make('p', {}, 'Result: ', literal(JSON.stringify(result))), ...warnings.map((one) => make('p', { class: 'warn' }, one.message ?? one)),
+      make('p', {}, 'Result: ', literal(JSON.stringify(result))),
+      ...warnings.map((one) => make('p', { class: 'warn' }, one.message ?? one)),
       make('p', { class: 'muted' }, sentence),
     );
   } catch (error) {

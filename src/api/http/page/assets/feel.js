@@ -17,7 +17,8 @@ export const isExpression = (value) => typeof value === 'string' && value.starts
 
 /** Drops the results that depend on more than their variables. */
 export function clearResults() {
-  for (const key of results.keys()) if (/\b(now|today|uuid|random number|camunda\.vars)\b/.test(key)) results.delete(key);
+  for (const key of results.keys())
+    if (/\b(now|today|uuid|random number|camunda\.vars)\b/.test(key)) results.delete(key);
 }
 
 async function request(body) {

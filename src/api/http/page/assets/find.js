@@ -37,8 +37,12 @@ async function itemsOrNone(what, request, signal) {
 /** The view of whatever has this key; undefined if the text is no key of anything. */
 export async function viewOfKey(text, signal) {
   if (!isKey(text)) return undefined;
-  const found = await Promise.all(KEYED.map(async ([what, field, view]) => (
-    (await itemsOrNone(what, { filter: { [field]: text }, page: { limit: 1 } }, signal)).map(view)[0])));
+  const found = await Promise.all(
+    KEYED.map(
+      async ([what, field, view]) =>
+        (await itemsOrNone(what, { filter: { [field]: text }, page: { limit: 1 } }, signal)).map(view)[0],
+    ),
+  );
   return found.find(Boolean);
 }
 
@@ -46,7 +50,11 @@ export async function viewOfKey(text, signal) {
 export async function latestProcesses(signal) {
   const all = [];
   for (let after; all.length < PROCESSES_MAX;) {
-    const request = { filter: { isLatestVersion: true }, sort: [{ field: 'processDefinitionId' }], page: { limit: PAGE, after } };
+    const request = {
+      filter: { isLatestVersion: true },
+      sort: [{ field: 'processDefinitionId' }],
+      page: { limit: PAGE, after },
+    };
     const { items, page } = await search('process-definitions', request, signal);
     all.push(...items);
     if (items.length < PAGE) break;
@@ -58,16 +66,26 @@ export async function latestProcesses(signal) {
 /** The processes whose name or id contains a text, in any case. Searches compare exact case only. */
 export function named(processes, text) {
   const wanted = text.toLowerCase();
-  return processes.filter((one) => [one.name, one.processDefinitionId].some((name) => name?.toLowerCase().includes(wanted)));
+  return processes.filter((one) =>
+    [one.name, one.processDefinitionId].some((name) => name?.toLowerCase().includes(wanted)),
+  );
 }
 
 /** The business ids that equal a text in any case. In the pattern, each letter is a wildcard. */
 async function businessIds(text, signal) {
   const $like = text.replace(/[\\*?]/g, '\\$&').replace(/\p{L}/gu, '?');
   const spellings = { $in: [text, text.toLowerCase(), text.toUpperCase()] };
-  const found = await Promise.all([[spellings, MATCHES_MAX], [{ $like }, PAGE]].map(([businessId, limit]) => (
-    itemsOrNone('process-instances', { filter: { businessId }, page: { limit } }, signal))));
-  return [...new Set(found.flat().map((one) => one.businessId))].filter((id) => id?.toLowerCase() === text.toLowerCase());
+  const found = await Promise.all(
+    [
+      [spellings, MATCHES_MAX],
+      [{ $like }, PAGE],
+    ].map(([businessId, limit]) =>
+      itemsOrNone('process-instances', { filter: { businessId }, page: { limit } }, signal),
+    ),
+  );
+  return [...new Set(found.flat().map((one) => one.businessId))].filter(
+    (id) => id?.toLowerCase() === text.toLowerCase(),
+  );
 }
 
 /** The stored forms of a typed value: a string, and whatever it means as JSON. */
@@ -103,7 +121,8 @@ export function wireFind() {
     if (location.hash === before) dispatchEvent(new HashChangeEvent('hashchange'));
   });
   addEventListener('keydown', (event) => {
-    if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.closest('input, textarea, select, dialog')) return;
+    if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.closest('input, textarea, select, dialog'))
+      return;
     event.preventDefault();
     $('find').select();
     $('find').focus();

@@ -39,16 +39,28 @@ function datetime(part, change) {
     isEdited = true;
   });
   const problem = () => {
-    if (input.validity.badInput) return subtype === 'datetime' ? 'Date and time must both be entered.' : `The ${subtype} is incomplete.`;
+    if (input.validity.badInput)
+      return subtype === 'datetime' ? 'Date and time must both be entered.' : `The ${subtype} is incomplete.`;
     return isEdited && input.validity.rangeUnderflow && 'The date must not be in the past.';
   };
-  return { ...typed(input, change, (value) => timeFromInput(part, value), (value) => timeToInput(part, value)), problem };
+  return {
+    ...typed(
+      input,
+      change,
+      (value) => timeFromInput(part, value),
+      (value) => timeToInput(part, value),
+    ),
+    problem,
+  };
 }
 
 function checkbox(_, change) {
   const input = make('input', { type: 'checkbox' });
   input.addEventListener('change', () => change(input.checked));
-  return { element: input, update: (node) => Object.assign(input, { checked: node.value === true, disabled: node.isLocked }) };
+  return {
+    element: input,
+    update: (node) => Object.assign(input, { checked: node.value === true, disabled: node.isLocked }),
+  };
 }
 
 /** Calls `build` only if its argument differs from the previous one. */
@@ -69,7 +81,9 @@ const has = (values, value) => listOf(values).some((one) => same(one, value));
 function select(_, change, current) {
   const input = make('select');
   input.addEventListener('change', () => change(current().options[input.selectedIndex - 1]?.value ?? null));
-  const offer = whenChanged((options) => input.replaceChildren(new Option('–', ''), ...options.map(({ label }) => new Option(label))));
+  const offer = whenChanged((options) =>
+    input.replaceChildren(new Option('–', ''), ...options.map(({ label }) => new Option(label))),
+  );
   const update = ({ options, value, isLocked }) => {
     offer(options);
     input.selectedIndex = options.findIndex((option) => same(option.value, value)) + 1;
@@ -82,11 +96,17 @@ function select(_, change, current) {
 function choices(part, change, current) {
   const isRadio = part.type === 'radio';
   const element = make('div', { role: isRadio ? 'radiogroup' : 'group', class: 'choices' });
-  const offer = whenChanged((options) => element.replaceChildren(...options.map(({ label, value }) => {
-    const input = make('input', { type: isRadio ? 'radio' : 'checkbox', name: current().id });
-    input.addEventListener('change', () => change(isRadio ? value : [...without(current().value, value), ...(input.checked ? [value] : [])]));
-    return make('label', {}, input, label);
-  })));
+  const offer = whenChanged((options) =>
+    element.replaceChildren(
+      ...options.map(({ label, value }) => {
+        const input = make('input', { type: isRadio ? 'radio' : 'checkbox', name: current().id });
+        input.addEventListener('change', () =>
+          change(isRadio ? value : [...without(current().value, value), ...(input.checked ? [value] : [])]),
+        );
+        return make('label', {}, input, label);
+      }),
+    ),
+  );
   const update = ({ options, value, isLocked }) => {
     offer(options);
     element.querySelectorAll('input').forEach((input, index) => {
@@ -109,7 +129,10 @@ function taglist(_, change, current) {
     change([...listOf(current().value), option.value]);
   };
   // Choosing a suggestion adds it at once. Typed text may be the start of a longer label.
-  input.addEventListener('input', (event) => /^(insertText|delete)/.test(event.inputType ?? '') || add((label, entered) => label === entered));
+  input.addEventListener(
+    'input',
+    (event) => /^(insertText|delete)/.test(event.inputType ?? '') || add((label, entered) => label === entered),
+  );
   input.addEventListener('keydown', (event) => {
     if (event.key !== 'Enter') return;
     event.preventDefault();
@@ -118,25 +141,38 @@ function taglist(_, change, current) {
   });
   const show = whenChanged(({ options, value, isLocked }) => {
     suggestions.replaceChildren(...remaining().map(({ label }) => new Option(label)));
-    tags.replaceChildren(...listOf(value).map((one) => {
-      const label = options.find((option) => same(option.value, one))?.label ?? JSON.stringify(one);
-      const button = make('button', { type: 'button', 'aria-label': `Remove ${label}`, disabled: isLocked }, `${label} ×`);
-      button.addEventListener('click', () => {
-        input.focus();
-        change(without(current().value, one));
-      });
-      return button;
-    }));
+    tags.replaceChildren(
+      ...listOf(value).map((one) => {
+        const label = options.find((option) => same(option.value, one))?.label ?? JSON.stringify(one);
+        const button = make(
+          'button',
+          { type: 'button', 'aria-label': `Remove ${label}`, disabled: isLocked },
+          `${label} ×`,
+        );
+        button.addEventListener('click', () => {
+          input.focus();
+          change(without(current().value, one));
+        });
+        return button;
+      }),
+    );
     input.disabled = isLocked;
   });
-  return { element: make('div', { class: 'taglist' }, tags, input, suggestions), input, update: ({ options, value, isLocked }) => show({ options, value, isLocked }) };
+  return {
+    element: make('div', { class: 'taglist' }, tags, input, suggestions),
+    input,
+    update: ({ options, value, isLocked }) => show({ options, value, isLocked }),
+  };
 }
 
 /** Until the form is submitted, the value lists the names of the files, which `form.files` holds. */
 function filepicker(_, change, current, form) {
   const input = make('input', { type: 'file' });
   input.addEventListener('change', () => {
-    const chosen = [...input.files].map((file) => ({ pendingFile: form.files.push(file) - 1, metadata: { fileName: file.name, contentType: file.type, size: file.size } }));
+    const chosen = [...input.files].map((file) => ({
+      pendingFile: form.files.push(file) - 1,
+      metadata: { fileName: file.name, contentType: file.type, size: file.size },
+    }));
     change(chosen.length > 0 ? chosen : null);
   });
   const update = ({ value, accept, multiple, isLocked }) => {
@@ -147,11 +183,21 @@ function filepicker(_, change, current, form) {
   return { element: input, update };
 }
 
-const CONTROLS = new Map(Object.entries({
-  textfield: (part, change) => typed(make('input', { type: 'text', inputmode: INPUT_TYPES[part.validate?.validationType] }), change),
-  textarea: (_, change) => typed(make('textarea', { rows: 3 }), change),
-  number, datetime, checkbox, select, radio: choices, checklist: choices, taglist, filepicker,
-}));
+const CONTROLS = new Map(
+  Object.entries({
+    textfield: (part, change) =>
+      typed(make('input', { type: 'text', inputmode: INPUT_TYPES[part.validate?.validationType] }), change),
+    textarea: (_, change) => typed(make('textarea', { rows: 3 }), change),
+    number,
+    datetime,
+    checkbox,
+    select,
+    radio: choices,
+    checklist: choices,
+    taglist,
+    filepicker,
+  }),
+);
 
 export const hasControl = (part) => CONTROLS.has(part.type);
 
@@ -172,13 +218,20 @@ export function fieldView(first, form) {
   };
   const control = CONTROLS.get(part.type)(part, change, () => node, form);
   const input = control.input ?? control.element;
-  const label = make(input.matches('div') ? 'span' : 'label', { id: `${id}-label`, for: !input.matches('div') && id, class: 'name' });
+  const label = make(input.matches('div') ? 'span' : 'label', {
+    id: `${id}-label`,
+    for: !input.matches('div') && id,
+    class: 'name',
+  });
   const [prefix, suffix] = [make('span', { class: 'adorner' }), make('span', { class: 'adorner' })];
   const description = make('div', { id: `${id}-description`, class: 'muted' });
   const errors = make('ul', { id: `${id}-errors`, class: 'errors' });
   input.id = id;
   input.setAttribute('aria-describedby', `${description.id} ${errors.id}`);
-  const parts = part.type === 'checkbox' ? [make('div', {}, input, label)] : [label, make('div', { class: 'control' }, prefix, control.element, suffix)];
+  const parts =
+    part.type === 'checkbox'
+      ? [make('div', {}, input, label)]
+      : [label, make('div', { class: 'control' }, prefix, control.element, suffix)];
   const showErrors = whenChanged((messages) => {
     errors.replaceChildren(...messages.map((message) => make('li', { class: 'bad' }, message)));
     input.ariaInvalid = messages.length > 0;

@@ -2,7 +2,19 @@
 // nodes: one for each visible occurrence of a component, with all of its expressions evaluated.
 
 import { FeelUnavailable, evaluate, isExpression, test } from './feel.js';
-import { among, at, fixedOptions, hasOptions, initialValue, isField, isObject, put, remove, same, toOptions } from './form-values.js';
+import {
+  among,
+  at,
+  fixedOptions,
+  hasOptions,
+  initialValue,
+  isField,
+  isObject,
+  put,
+  remove,
+  same,
+  toOptions,
+} from './form-values.js';
 import { escapeHtml } from './markup.js';
 import { fill, isTemplate } from './template.js';
 
@@ -10,14 +22,29 @@ import { fill, isTemplate } from './template.js';
 const PASSES_MAX = 20;
 /** The most items that a list starts with if there is no variable for it. */
 const REPETITIONS_MAX = 100;
-const TEMPLATES = ['label', 'dateLabel', 'timeLabel', 'description', 'text', 'content', 'source', 'alt', 'url', 'accept', 'prefixAdorner', 'suffixAdorner'];
+const TEMPLATES = [
+  'label',
+  'dateLabel',
+  'timeLabel',
+  'description',
+  'text',
+  'content',
+  'source',
+  'alt',
+  'url',
+  'accept',
+  'prefixAdorner',
+  'suffixAdorner',
+];
 const LIMITS = ['min', 'max', 'minLength', 'maxLength'];
 
 const componentsOf = (part) => (Array.isArray(part.components) ? part.components.filter(isObject) : []);
 export const isList = (part) => part.type === 'dynamiclist' && part.isRepeating !== false;
 
 function pathOf(part, outer) {
-  const name = isField(part) ? part.key : ['group', 'dynamiclist'].includes(part.type) && (part.path || (isList(part) && part.id));
+  const name = isField(part)
+    ? part.key
+    : ['group', 'dynamiclist'].includes(part.type) && (part.path || (isList(part) && part.id));
   return name ? [...outer, ...String(name).split('.')] : outer;
 }
 
@@ -29,8 +56,14 @@ export function initialize(container, outer, data) {
     if (isField(part)) put(data, path, initialValue(part, value, data));
     else if (!isList(part)) initialize(part, path, data);
     else {
-      const items = Array.isArray(value) ? value : Array.from({ length: Math.min(part.defaultRepetitions ?? 1, REPETITIONS_MAX) });
-      put(data, path, items.map((item) => (isObject(item) ? item : {})));
+      const items = Array.isArray(value)
+        ? value
+        : Array.from({ length: Math.min(part.defaultRepetitions ?? 1, REPETITIONS_MAX) });
+      put(
+        data,
+        path,
+        items.map((item) => (isObject(item) ? item : {})),
+      );
       for (const index of items.keys()) initialize(part, [...path, index], data);
     }
   }
@@ -38,12 +71,24 @@ export function initialize(container, outer, data) {
 }
 
 /** What an expression sees. Variables take precedence over `this`, `parent` and `i`. */
-const contextOf = ({ variables, item, parent, i }) => ({ this: item, parent, i, ...variables, _this_: item, _parent_: parent, _i_: i });
+const contextOf = ({ variables, item, parent, i }) => ({
+  this: item,
+  parent,
+  i,
+  ...variables,
+  _this_: item,
+  _parent_: parent,
+  _i_: i,
+});
 
 const rootScope = (variables) => ({ variables, item: variables, parent: null, i: [] });
 
-const itemScope = (scope, item, index) => (
-  { variables: scope.variables, item, parent: contextOf({ ...scope, variables: scope.item }), i: [...scope.i, index + 1] });
+const itemScope = (scope, item, index) => ({
+  variables: scope.variables,
+  item,
+  parent: contextOf({ ...scope, variables: scope.item }),
+  i: [...scope.i, index + 1],
+});
 
 /** The evaluation of a component's properties in a scope. Invalid expressions are added to `problems`. */
 function evaluator(scope, problems) {
@@ -72,57 +117,81 @@ const isHidden = async (part, { holds }) => isExpression(part.conditional?.hide)
 /** The paths of the values of hidden components. */
 async function hiddenPaths(container, outer, scope, run, isInHidden = false) {
   const feel = evaluator(scope, run.problems);
-  const found = await Promise.all(componentsOf(container).map(async (part) => {
-    const path = pathOf(part, outer);
-    const hidden = isInHidden || await isHidden(part, feel);
-    if (isField(part) || (isList(part) && hidden)) return hidden ? [path] : [];
-    if (!isList(part)) return hiddenPaths(part, path, scope, run, hidden);
-    const items = at(run.data, path).map((item, index) => hiddenPaths(part, [...path, index], itemScope(scope, item, index), run));
-    return (await Promise.all(items)).flat();
-  }));
+  const found = await Promise.all(
+    componentsOf(container).map(async (part) => {
+      const path = pathOf(part, outer);
+      const hidden = isInHidden || (await isHidden(part, feel));
+      if (isField(part) || (isList(part) && hidden)) return hidden ? [path] : [];
+      if (!isList(part)) return hiddenPaths(part, path, scope, run, hidden);
+      const items = at(run.data, path).map((item, index) =>
+        hiddenPaths(part, [...path, index], itemScope(scope, item, index), run),
+      );
+      return (await Promise.all(items)).flat();
+    }),
+  );
   return found.flat();
 }
 
-const allOf = async (names, evaluated) => Object.fromEntries(await Promise.all(names.map(async (name) => [name, await evaluated(name)])));
+const allOf = async (names, evaluated) =>
+  Object.fromEntries(await Promise.all(names.map(async (name) => [name, await evaluated(name)])));
 
 /** Adds a field's value, rules and options to its node. A value that must change is added to `run.changes`. */
 async function resolveField(node, feel, run) {
   const { part, path } = node;
   node.value = at(run.data, path);
-  node.rules = { ...part.validate, ...await allOf(LIMITS, (name) => feel.value(part.validate?.[name])) };
+  node.rules = { ...part.validate, ...(await allOf(LIMITS, (name) => feel.value(part.validate?.[name]))) };
   let wanted = node.value;
   if (hasOptions(part)) {
     const isComputed = part.valuesExpression && !part.valuesKey && !part.values;
     node.options = isComputed ? toOptions(await feel.value(part.valuesExpression)) : fixedOptions(part, run.initial);
     if (!node.isLocked) wanted = among(node.options, part, node.value);
   }
-  if (part.type === 'expression' && (part.computeOn !== 'presubmit' || run.isSubmitting)) wanted = await feel.value(part.expression) ?? null;
+  if (part.type === 'expression' && (part.computeOn !== 'presubmit' || run.isSubmitting))
+    wanted = (await feel.value(part.expression)) ?? null;
   if (!same(wanted, node.value)) run.changes.push([path, wanted]);
 }
 
 /** Resolves the visible components of a container, or of one item of a list. */
 async function resolveChildren(outer, scope, run) {
   const feel = evaluator(scope, run.problems);
-  const nodes = await Promise.all(componentsOf(outer.part).map(async (part, position) => {
-    if (await isHidden(part, feel)) return null;
-    const properties = { ...part, ...part.appearance };
-    const [texts, values, isReadonly] = await Promise.all([
-      allOf(TEMPLATES, (name) => feel.text(properties[name], name === 'content' ? escapeHtml : undefined)),
-      allOf(['dataSource', 'columnsExpression', 'multiple'], (name) => feel.value(part[name])),
-      feel.holds(part.readonly),
-    ]);
-    const isLocked = Boolean(outer.isLocked || part.disabled || isReadonly);
-    const node = { ...texts, ...values, part, id: `${outer.id}-${position}`, path: pathOf(part, outer.path), indexes: outer.indexes, isLocked };
-    if (isField(part)) await resolveField(node, feel, run);
-    else if (!isList(part)) node.children = await resolveChildren(node, scope, run);
-    else {
-      node.children = await Promise.all(at(run.data, node.path).map(async (item, index) => {
-        const inner = { part, id: `${node.id}-${index}`, path: [...node.path, index], indexes: [...node.indexes, index], isLocked };
-        return { ...inner, children: await resolveChildren(inner, itemScope(scope, item, index), run) };
-      }));
-    }
-    return node;
-  }));
+  const nodes = await Promise.all(
+    componentsOf(outer.part).map(async (part, position) => {
+      if (await isHidden(part, feel)) return null;
+      const properties = { ...part, ...part.appearance };
+      const [texts, values, isReadonly] = await Promise.all([
+        allOf(TEMPLATES, (name) => feel.text(properties[name], name === 'content' ? escapeHtml : undefined)),
+        allOf(['dataSource', 'columnsExpression', 'multiple'], (name) => feel.value(part[name])),
+        feel.holds(part.readonly),
+      ]);
+      const isLocked = Boolean(outer.isLocked || part.disabled || isReadonly);
+      const node = {
+        ...texts,
+        ...values,
+        part,
+        id: `${outer.id}-${position}`,
+        path: pathOf(part, outer.path),
+        indexes: outer.indexes,
+        isLocked,
+      };
+      if (isField(part)) await resolveField(node, feel, run);
+      else if (!isList(part)) node.children = await resolveChildren(node, scope, run);
+      else {
+        node.children = await Promise.all(
+          at(run.data, node.path).map(async (item, index) => {
+            const inner = {
+              part,
+              id: `${node.id}-${index}`,
+              path: [...node.path, index],
+              indexes: [...node.indexes, index],
+              isLocked,
+            };
+            return { ...inner, children: await resolveChildren(inner, itemScope(scope, item, index), run) };
+          }),
+        );
+      }
+      return node;
+    }),
+  );
   return nodes.filter(Boolean);
 }
 

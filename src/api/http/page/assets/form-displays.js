@@ -12,15 +12,21 @@ const PREVIEWED = /^image\/(png|jpeg|gif|webp|avif|bmp)$/;
 /** A view whose content is rebuilt by `build` whenever one of these properties of its node changes. */
 const rebuilt = (names, build, kind) => () => {
   const element = make('div', { class: kind });
-  const show = whenChanged(async (properties) => element.replaceChildren(...await build(properties)));
-  return { element, update: (node) => show(Object.fromEntries(names.map((name) => [name, node[name] ?? node.part[name]]))) };
+  const show = whenChanged(async (properties) => element.replaceChildren(...(await build(properties))));
+  return {
+    element,
+    update: (node) => show(Object.fromEntries(names.map((name) => [name, node[name] ?? node.part[name]]))),
+  };
 };
 
 async function markdown({ text: source }) {
   try {
     return (await sanitize(await markdownToHtml(String(source ?? '')), false)).nodes;
   } catch (error) {
-    return [make('p', { class: 'pre' }, source), make('p', { class: 'muted' }, `This text could not be formatted: ${error.message}`)];
+    return [
+      make('p', { class: 'pre' }, source),
+      make('p', { class: 'muted' }, `This text could not be formatted: ${error.message}`),
+    ];
   }
 }
 
@@ -49,10 +55,13 @@ function documentItem(reference) {
   const { fileName, contentType } = reference.metadata;
   const button = make('button', { type: 'button' }, `Download ${fileName}`);
   const item = make('div', { class: 'document' }, button);
-  const use = (action) => download(reference).then((content) => {
-    const address = URL.createObjectURL(content);
-    return action(address).finally(() => URL.revokeObjectURL(address));
-  }).catch((error) => item.append(make('p', { class: 'bad' }, `${fileName} could not be loaded: ${error.message}`)));
+  const use = (action) =>
+    download(reference)
+      .then((content) => {
+        const address = URL.createObjectURL(content);
+        return action(address).finally(() => URL.revokeObjectURL(address));
+      })
+      .catch((error) => item.append(make('p', { class: 'bad' }, `${fileName} could not be loaded: ${error.message}`)));
   button.addEventListener('click', () => use(async (href) => make('a', { href, download: fileName }).click()));
   if (PREVIEWED.test(contentType)) use((src) => item.appendChild(make('img', { src, alt: fileName })).decode());
   return item;
@@ -90,33 +99,56 @@ function table({ label, columns: fixed, columnsExpression: computed, dataSource,
     });
     return made;
   };
-  const headers = columns.map((column) => make('th', { scope: 'col' }, button(column.label || column.key, () => {
-    direction = column === sorted ? { 1: -1, '-1': 0, 0: 1 }[direction] : 1;
-    [page, sorted] = [0, column];
-  })));
-  const turn = (word, step) => button(word, () => {
-    page = Math.min(Math.max(page + step, 0), pages - 1);
-  });
+  const headers = columns.map((column) =>
+    make(
+      'th',
+      { scope: 'col' },
+      button(column.label || column.key, () => {
+        direction = column === sorted ? { 1: -1, '-1': 0, 0: 1 }[direction] : 1;
+        [page, sorted] = [0, column];
+      }),
+    ),
+  );
+  const turn = (word, step) =>
+    button(word, () => {
+      page = Math.min(Math.max(page + step, 0), pages - 1);
+    });
   function show() {
     const ordered = direction ? items.toSorted((a, b) => direction * compare(a[sorted.key], b[sorted.key])) : items;
-    const cells = (item) => columns.map(({ key }, index) => make(index ? 'td' : 'th', { scope: !index && 'row' }, cellText(item[key])));
-    body.replaceChildren(...ordered.slice(page * size, (page + 1) * size).map((item) => make('tr', {}, ...cells(item))));
-    if (items.length === 0) body.append(make('tr', { class: 'empty' }, make('td', { colspan: columns.length }, 'Nothing to show.')));
+    const cells = (item) =>
+      columns.map(({ key }, index) => make(index ? 'td' : 'th', { scope: !index && 'row' }, cellText(item[key])));
+    body.replaceChildren(
+      ...ordered.slice(page * size, (page + 1) * size).map((item) => make('tr', {}, ...cells(item))),
+    );
+    if (items.length === 0)
+      body.append(make('tr', { class: 'empty' }, make('td', { colspan: columns.length }, 'Nothing to show.')));
     headers.forEach((header, index) => {
       header.ariaSort = columns[index] === sorted && direction ? (direction > 0 ? 'ascending' : 'descending') : null;
     });
     text(status, `Page ${page + 1} of ${pages}`);
   }
   show();
-  const whole = make('table', {}, make('caption', {}, firstLine(label) || 'Table'), make('thead', {}, make('tr', {}, ...headers)), body);
-  return [make('div', { class: 'scroll' }, whole), make('div', { class: 'bar pager', hidden: pages < 2 }, status, turn('Previous', -1), turn('Next', 1))];
+  const whole = make(
+    'table',
+    {},
+    make('caption', {}, firstLine(label) || 'Table'),
+    make('thead', {}, make('tr', {}, ...headers)),
+    body,
+  );
+  return [
+    make('div', { class: 'scroll' }, whole),
+    make('div', { class: 'bar pager', hidden: pages < 2 }, status, turn('Previous', -1), turn('Next', 1)),
+  ];
 }
 
 function formButton({ part }, form) {
   const isReset = part.action === 'reset';
   const button = make('button', { type: isReset ? 'button' : 'submit' });
   if (isReset) button.addEventListener('click', form.reset);
-  return { element: make('div', {}, button), update: (node) => text(button, firstLine(node.label) || (isReset ? 'Reset' : 'Submit')) };
+  return {
+    element: make('div', {}, button),
+    update: (node) => text(button, firstLine(node.label) || (isReset ? 'Reset' : 'Submit')),
+  };
 }
 
 function spacer({ height }) {
@@ -125,18 +157,22 @@ function spacer({ height }) {
   return [space];
 }
 
-const VIEWS = new Map(Object.entries({
-  text: rebuilt(['text'], markdown, 'prose'),
-  html: rebuilt(['content'], html, 'html'),
-  image: rebuilt(['source', 'alt'], ({ source, alt }) => [image(firstLine(source), firstLine(alt))]),
-  iframe: rebuilt(['label', 'url'], frame),
-  documentPreview: rebuilt(['label', 'dataSource', 'maxHeight'], documents),
-  table: rebuilt(['label', 'columns', 'columnsExpression', 'dataSource', 'rowCount'], table),
-  separator: rebuilt([], () => [make('hr')]),
-  spacer: rebuilt(['height'], spacer),
-  button: formButton,
-}));
+const VIEWS = new Map(
+  Object.entries({
+    text: rebuilt(['text'], markdown, 'prose'),
+    html: rebuilt(['content'], html, 'html'),
+    image: rebuilt(['source', 'alt'], ({ source, alt }) => [image(firstLine(source), firstLine(alt))]),
+    iframe: rebuilt(['label', 'url'], frame),
+    documentPreview: rebuilt(['label', 'dataSource', 'maxHeight'], documents),
+    table: rebuilt(['label', 'columns', 'columnsExpression', 'dataSource', 'rowCount'], table),
+    separator: rebuilt([], () => [make('hr')]),
+    spacer: rebuilt(['height'], spacer),
+    button: formButton,
+  }),
+);
 
-const unsupported = rebuilt(['type'], ({ type }) => [make('p', { class: 'warn' }, `A component of type “${type}” is unknown or has no key. It submits nothing.`)]);
+const unsupported = rebuilt(['type'], ({ type }) => [
+  make('p', { class: 'warn' }, `A component of type “${type}” is unknown or has no key. It submits nothing.`),
+]);
 
 export const displayView = (node, form) => (VIEWS.get(node.part.type) ?? unsupported)(node, form);

@@ -6,10 +6,15 @@ export const isObject = (value) => typeof value === 'object' && value !== null &
 export function same(a, b) {
   if (typeof a !== 'object' || typeof b !== 'object' || !a || !b) return a === b;
   const names = Object.keys(a);
-  return Array.isArray(a) === Array.isArray(b) && names.length === Object.keys(b).length && names.every((name) => same(a[name], b[name]));
+  return (
+    Array.isArray(a) === Array.isArray(b) &&
+    names.length === Object.keys(b).length &&
+    names.every((name) => same(a[name], b[name]))
+  );
 }
 
-const own = (value, name) => (typeof value === 'object' && value !== null && Object.hasOwn(value, name) ? value[name] : undefined);
+const own = (value, name) =>
+  typeof value === 'object' && value !== null && Object.hasOwn(value, name) ? value[name] : undefined;
 
 export const at = (data, path) => path.reduce(own, data);
 
@@ -20,7 +25,7 @@ export function put(data, [name, ...rest], value) {
     return;
   }
   const found = own(data, name);
-  const inner = typeof found === 'object' && found !== null ? found : (/^\d+$/.test(rest[0]) ? [] : {});
+  const inner = typeof found === 'object' && found !== null ? found : /^\d+$/.test(rest[0]) ? [] : {};
   data[name] = inner;
   put(inner, rest, value);
 }
@@ -39,7 +44,8 @@ const isPrimitive = (value) => ['number', 'string', 'boolean'].includes(typeof v
 export function toOptions(list) {
   return (Array.isArray(list) ? list : []).flatMap((one) => {
     const { label, value } = isObject(one) ? one : { value: one };
-    if (label && typeof label === 'string') return isPrimitive(value) || (isObject(value) && !same(value, {})) ? [{ label, value }] : [];
+    if (label && typeof label === 'string')
+      return isPrimitive(value) || (isObject(value) && !same(value, {})) ? [{ label, value }] : [];
     return isPrimitive(value) ? [{ label: String(value), value }] : [];
   });
 }
@@ -48,7 +54,8 @@ export const isMultiple = ({ type }) => type === 'checklist' || type === 'taglis
 export const hasOptions = (part) => isMultiple(part) || part.type === 'select' || part.type === 'radio';
 
 /** The options of a component that has no expression for them. */
-export const fixedOptions = (part, variables) => toOptions(part.valuesKey ? own(variables, part.valuesKey) : part.values);
+export const fixedOptions = (part, variables) =>
+  toOptions(part.valuesKey ? own(variables, part.valuesKey) : part.values);
 
 /** Drops whatever is not one of the options from a selection. */
 export function among(options, part, value) {
@@ -65,7 +72,8 @@ const today = () => localTime(new Date()).slice(0, 10);
 /** Converts a field's value to that of a date or time input, which is empty if the value is not of its subtype. */
 export function timeToInput({ subtype = 'date' }, value) {
   if (typeof value !== 'string') return '';
-  if (subtype === 'date') return /^\d{4}-\d\d-\d\d$/.test(value) && new Date(value).toJSON()?.startsWith(value) ? value : '';
+  if (subtype === 'date')
+    return /^\d{4}-\d\d-\d\d$/.test(value) && new Date(value).toJSON()?.startsWith(value) ? value : '';
   const text = subtype === 'time' ? `${today()}T${value}` : value;
   const moment = new Date(/^\d{4}-\d\d-\d\dT/.test(text) ? text : NaN);
   return Number.isNaN(moment.getTime()) ? '' : localTime(moment).slice(subtype === 'time' ? 11 : 0);
@@ -78,7 +86,9 @@ export function timeFromInput({ subtype = 'date', timeSerializingFormat: format 
   if (Number.isNaN(moment.getTime())) return null;
   if (format === 'utc_normalized') return `${moment.toISOString().slice(subtype === 'time' ? 11 : 0, 16)}Z`;
   const offset = -moment.getTimezoneOffset();
-  return format === 'utc_offset' ? `${text}${offset < 0 ? '-' : '+'}${two(Math.abs(offset) / 60)}:${two(Math.abs(offset) % 60)}` : text;
+  return format === 'utc_offset'
+    ? `${text}${offset < 0 ? '-' : '+'}${two(Math.abs(offset) / 60)}:${two(Math.abs(offset) % 60)}`
+    : text;
 }
 
 export function toNumber(part, value) {
@@ -87,7 +97,8 @@ export function toNumber(part, value) {
 }
 
 const toText = (value) => (typeof value === 'object' ? '' : String(value));
-const toChoice = (part, value, variables) => (part.valuesExpression ? value : among(fixedOptions(part, variables), part, value));
+const toChoice = (part, value, variables) =>
+  part.valuesExpression ? value : among(fixedOptions(part, variables), part, value);
 
 function toTime(part, value) {
   const text = timeToInput(part, value);
@@ -95,24 +106,26 @@ function toTime(part, value) {
 }
 
 /** The components that have a value: the value without a variable, and the conversion of a variable. */
-const FIELDS = new Map(Object.entries({
-  textfield: ['', (_, value) => toText(value).replace(/[\r\n\t]/g, ' ')],
-  textarea: ['', (_, value) => toText(value)],
-  number: [null, toNumber],
-  checkbox: [false, (_, value) => value === true],
-  datetime: [null, toTime],
-  select: [null, toChoice],
-  radio: [null, toChoice],
-  checklist: [[], toChoice],
-  taglist: [[], toChoice],
-  expression: [null, (_, value) => value],
-  filepicker: [null, (part, value) => (part.disabled || part.readonly === true ? value : null)],
-}));
+const FIELDS = new Map(
+  Object.entries({
+    textfield: ['', (_, value) => toText(value).replace(/[\r\n\t]/g, ' ')],
+    textarea: ['', (_, value) => toText(value)],
+    number: [null, toNumber],
+    checkbox: [false, (_, value) => value === true],
+    datetime: [null, toTime],
+    select: [null, toChoice],
+    radio: [null, toChoice],
+    checklist: [[], toChoice],
+    taglist: [[], toChoice],
+    expression: [null, (_, value) => value],
+    filepicker: [null, (part, value) => (part.disabled || part.readonly === true ? value : null)],
+  }),
+);
 
 export const isField = (part) => FIELDS.has(part.type) && typeof part.key === 'string' && part.key !== '';
 
 /** The value that a field starts with. `value` is that of its variable, if there is one. */
 export function initialValue(part, value, variables) {
   const [empty, convert] = FIELDS.get(part.type);
-  return structuredClone(value === undefined ? part.defaultValue ?? empty : convert(part, value, variables));
+  return structuredClone(value === undefined ? (part.defaultValue ?? empty) : convert(part, value, variables));
 }

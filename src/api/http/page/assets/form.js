@@ -38,9 +38,15 @@ function rowsView(_, form) {
     const byRow = Map.groupBy(shown, ({ part, id }) => part.layout?.row ?? id);
     for (const [name, children] of byRow) {
       if (!rows.has(name)) rows.set(name, make('div', { class: 'row' }));
-      arrange(rows.get(name), children.map((child) => form.show(child, componentView)));
+      arrange(
+        rows.get(name),
+        children.map((child) => form.show(child, componentView)),
+      );
     }
-    arrange(element, [...byRow.keys()].map((name) => rows.get(name)));
+    arrange(
+      element,
+      [...byRow.keys()].map((name) => rows.get(name)),
+    );
   };
   return { element, update };
 }
@@ -48,7 +54,12 @@ function rowsView(_, form) {
 function groupView(first, form) {
   const legend = make('legend');
   const content = (isList(first.part) ? listView : rowsView)(first, form);
-  const element = make('fieldset', { class: first.part.showOutline === false ? 'plain' : null }, legend, content.element);
+  const element = make(
+    'fieldset',
+    { class: first.part.showOutline === false ? 'plain' : null },
+    legend,
+    content.element,
+  );
   element.style.setProperty('--align', { center: 'center', end: 'end' }[first.part.verticalAlignment] ?? 'start');
   const update = (node) => {
     text(legend, firstLine(node.label));
@@ -89,7 +100,10 @@ function listView(first, form) {
     node = next;
     Object.assign(add, { hidden: !allowAddRemove, disabled: node.isLocked });
     toggle.hidden = node.children.length <= limit;
-    arrange(items, node.children.map((item) => form.show(item, itemView)));
+    arrange(
+      items,
+      node.children.map((item) => form.show(item, itemView)),
+    );
   };
   return { element: make('div', {}, items, make('div', { class: 'bar' }, add, toggle)), update };
 }
@@ -100,14 +114,15 @@ function componentView(node, form) {
   const view = (isGroup ? groupView : isField(part) && hasControl(part) ? fieldView : displayView)(node, form);
   view.element.classList.add('component');
   if (part.id) view.element.dataset.component = [part.id, ...node.indexes].join('_');
-  if (part.layout?.columns > 0) view.element.style.setProperty('--flex', `0 1 calc(${part.layout.columns / COLUMNS} * (100% + 1rem) - 1rem)`);
+  if (part.layout?.columns > 0)
+    view.element.style.setProperty('--flex', `0 1 calc(${part.layout.columns / COLUMNS} * (100% + 1rem) - 1rem)`);
   return view;
 }
 
 class Form {
   /** The files that the user chose. */
   files = [];
-  #id = `form${forms += 1}`;
+  #id = `form${(forms += 1)}`;
   #views = new Map();
   #previousViews;
   #loading = [];
@@ -170,50 +185,63 @@ class Form {
   #changed() {
     this.#version += 1;
     this.element.ariaBusy = true;
-    this.#updating ??= this.#update().catch((error) => this.#failed(error)).finally(() => {
-      this.#updating = null;
-      this.element.ariaBusy = false;
-    });
+    this.#updating ??= this.#update()
+      .catch((error) => this.#failed(error))
+      .finally(() => {
+        this.#updating = null;
+        this.element.ariaBusy = false;
+      });
   }
 
   /** Evaluates and renders until the result is that of the user's latest input. */
   async #update(isSubmitting = false) {
     for (let version = -1; version !== this.#version;) {
       version = this.#version;
-      const { root, data, problems } = await resolve(this.#schema, this.#id, { initial: this.#initial, data: this.#data, isSubmitting });
+      const { root, data, problems } = await resolve(this.#schema, this.#id, {
+        initial: this.#initial,
+        data: this.#data,
+        isSubmitting,
+      });
       if (version !== this.#version) continue;
       [this.#root, this.#data, this.#previousViews, this.#views] = [root, data, this.#views, new Map()];
       arrange(this.#content, [this.show(root, rowsView)]);
       this.#validate();
       const notes = [...problems].map(([source, error]) => `The expression “${source}” is invalid: ${error}`);
-      if (problems.unavailable) notes.push(`${NO_FEEL}, so its texts show them unevaluated. ${problems.unavailable.message}`);
+      if (problems.unavailable)
+        notes.push(`${NO_FEEL}, so its texts show them unevaluated. ${problems.unavailable.message}`);
       this.#note(notes);
       await Promise.all(this.#loading.splice(0));
     }
   }
 
   #note(messages) {
-    if (this.#notes.textContent !== messages.join('')) this.#notes.replaceChildren(...messages.map((message) => make('p', { class: 'warn' }, message)));
+    if (this.#notes.textContent !== messages.join(''))
+      this.#notes.replaceChildren(...messages.map((message) => make('p', { class: 'warn' }, message)));
   }
 
   #failed(error) {
     if (!(error instanceof FeelUnavailable)) return this.#note([`The form could not be evaluated: ${error.message}`]);
     const names = Object.keys(initialize(this.#schema, [], {}));
-    this.#fallback = jsonField('The values of the form, as JSON', JSON.stringify(Object.fromEntries(names.map((name) => [name, this.#data[name]])), null, 2));
+    this.#fallback = jsonField(
+      'The values of the form, as JSON',
+      JSON.stringify(Object.fromEntries(names.map((name) => [name, this.#data[name]])), null, 2),
+    );
     this.#content.replaceChildren(this.#fallback.element);
     return this.#note([`${NO_FEEL}, so its values are edited as JSON and not validated. ${error.message}`]);
   }
 
   /** Shows the errors of the fields, and returns the invalid ones. */
   #validate() {
-    return submitted(this.#root).map((node) => {
-      const view = this.#views.get(node.id);
-      const problem = view?.problem?.();
-      const errors = problem ? [problem] : validate(node.part, node.rules, node.value);
-      const hasValue = Boolean(node.value) && node.value.length !== 0;
-      view?.showErrors(this.#showsAllErrors || hasValue || this.#touched.has(node.id) ? errors : []);
-      return { node, view, errors };
-    }).filter(({ errors }) => errors.length > 0);
+    return submitted(this.#root)
+      .map((node) => {
+        const view = this.#views.get(node.id);
+        const problem = view?.problem?.();
+        const errors = problem ? [problem] : validate(node.part, node.rules, node.value);
+        const hasValue = Boolean(node.value) && node.value.length !== 0;
+        view?.showErrors(this.#showsAllErrors || hasValue || this.#touched.has(node.id) ? errors : []);
+        return { node, view, errors };
+      })
+      .filter(({ errors }) => errors.length > 0);
   }
 
   async #valueOf({ part, value }) {
@@ -240,7 +268,9 @@ class Form {
       view?.element.dispatchEvent(new Event('expand', { bubbles: true }));
       view?.focus();
       const others = invalid.length > 1 ? ` ${invalid.length} fields are invalid.` : '';
-      throw new Error(`${firstLine(node.dateLabel || node.timeLabel || node.label) || node.part.key}: ${errors[0]}${others}`);
+      throw new Error(
+        `${firstLine(node.dateLabel || node.timeLabel || node.label) || node.part.key}: ${errors[0]}${others}`,
+      );
     }
     const values = {};
     for (const node of submitted(this.#root)) put(values, node.path, await this.#valueOf(node));

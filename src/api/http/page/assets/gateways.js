@@ -14,39 +14,74 @@ const target = (flow) => flow.targetElementName || flow.targetElementId;
 
 function variable({ name, value, isTruncated, similarName }) {
   if (value !== null) return make('div', {}, literal(`${name} = ${value}${isTruncated ? '…' : ''}`));
-  return make('div', { class: 'warn' }, `There is no variable “${name}”.`, similarName ? ` Did you mean “${similarName}”?` : '');
+  return make(
+    'div',
+    { class: 'warn' },
+    `There is no variable “${name}”.`,
+    similarName ? ` Did you mean “${similarName}”?` : '',
+  );
 }
 
 function outcome({ isTaken, isDefault, result, failure }, isAnyTaken) {
   if (isTaken) return make('span', { class: 'good' }, isDefault ? 'taken, because no condition is true' : 'taken');
   if (failure) return make('span', { class: 'bad' }, failure);
-  if (result === 'true') return isAnyTaken ? 'not taken: an earlier condition is true' : 'not taken: another condition failed';
+  if (result === 'true')
+    return isAnyTaken ? 'not taken: an earlier condition is true' : 'not taken: another condition failed';
   return result === null || result === 'false' ? 'not taken' : 'not taken: the result is not a boolean';
 }
 
 function conditions({ flows }) {
   const isAnyTaken = flows.some((flow) => flow.isTaken);
-  return [table('Outgoing flows, in the order of evaluation', ['To', 'Condition', 'Values read', 'Result', 'Outcome'], flows.map((flow) => row(
-    flow.isTaken && 'matched', target(flow), flow.condition === null ? (flow.isDefault ? 'default flow' : 'none') : literal(flow.condition),
-    [...flow.variables.map(variable), ...flow.warnings.map((warning) => make('div', { class: 'muted' }, warning))],
-    flow.result === null ? '–' : literal(flow.result), outcome(flow, isAnyTaken),
-  )), 'stacks')];
+  return [
+    table(
+      'Outgoing flows, in the order of evaluation',
+      ['To', 'Condition', 'Values read', 'Result', 'Outcome'],
+      flows.map((flow) =>
+        row(
+          flow.isTaken && 'matched',
+          target(flow),
+          flow.condition === null ? (flow.isDefault ? 'default flow' : 'none') : literal(flow.condition),
+          [
+            ...flow.variables.map(variable),
+            ...flow.warnings.map((warning) => make('div', { class: 'muted' }, warning)),
+          ],
+          flow.result === null ? '–' : literal(flow.result),
+          outcome(flow, isAnyTaken),
+        ),
+      ),
+      'stacks',
+    ),
+  ];
 }
 
 function summary(gateway) {
   const taken = gateway.flows.filter((flow) => flow.isTaken).map((flow) => `“${target(flow)}”`);
   const hasWarnings = gateway.flows.some((flow) => flow.warnings.length > 0);
   return [
-    make('strong', {}, gateway.elementName || gateway.elementId), taken.length > 0 ? ` continued to ${taken.join(', ')} ` : ' took no flow ',
-    make('span', { class: 'muted' }, when(gateway.evaluationDate).text), ' ', hasWarnings ? make('span', { class: 'warn' }, 'with warnings') : '',
+    make('strong', {}, gateway.elementName || gateway.elementId),
+    taken.length > 0 ? ` continued to ${taken.join(', ')} ` : ' took no flow ',
+    make('span', { class: 'muted' }, when(gateway.evaluationDate).text),
+    ' ',
+    hasWarnings ? make('span', { class: 'warn' }, 'with warnings') : '',
   ];
 }
 
 /** Renders the gateways of an instance, or those of one element. Returns their number. */
 export async function drawGateways(processInstanceKey, element, signal) {
   const filter = { processInstanceKey, ...(element && { elementId: element }) };
-  const found = await search('gateway-evaluations', { filter, sort: [{ field: 'elementInstanceKey', order: 'DESC' }], page: pages.wanted() }, signal);
+  const found = await search(
+    'gateway-evaluations',
+    { filter, sort: [{ field: 'elementInstanceKey', order: 'DESC' }], page: pages.wanted() },
+    signal,
+  );
   pages.got(found);
-  blocks($('gateways'), found.items.map((one) => ({ key: `${one.elementInstanceKey} ${one.evaluationDate}`, summary: summary(one), fill: () => conditions(one) })));
+  blocks(
+    $('gateways'),
+    found.items.map((one) => ({
+      key: `${one.elementInstanceKey} ${one.evaluationDate}`,
+      summary: summary(one),
+      fill: () => conditions(one),
+    })),
+  );
   return found.items.length;
 }

@@ -16,12 +16,19 @@ export async function drawHistory(instance, element, signal) {
   const order = ['startDate', 'elementInstanceKey'].map((field) => ({ field, order: 'DESC' }));
   const found = await search('element-instances', { filter, sort: order, page: pages.wanted() }, signal);
   pages.got(found);
-  rows($('history-rows'), found.items.map((one) => ({
-    key: one.elementInstanceKey,
-    cells: [
-      one.elementName || one.elementId, one.type.toLowerCase().replaceAll('_', ' '), stateCell(one), when(one.startDate),
-      num(took(one)),
-    ],
-  })), element ? 'The instance has not reached this element.' : 'The instance has not reached any element.');
+  rows(
+    $('history-rows'),
+    found.items.map((one) => ({
+      key: one.elementInstanceKey,
+      cells: [
+        one.elementName || one.elementId,
+        one.type.toLowerCase().replaceAll('_', ' '),
+        stateCell(one),
+        when(one.startDate),
+        num(took(one)),
+      ],
+    })),
+    element ? 'The instance has not reached this element.' : 'The instance has not reached any element.',
+  );
   return found.items;
 }

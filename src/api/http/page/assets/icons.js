@@ -1,7 +1,8 @@
 // Icons of events, tasks and gateways: SVG paths centred on 0, 0 that extend about 9 to each side.
 
 const ring = (radius) => `M0 ${-radius}A${radius} ${radius} 0 1 0 0 ${radius}A${radius} ${radius} 0 1 0 0 ${-radius}Z`;
-const polar = (radius, degrees) => [Math.sin, Math.cos].map((side) => (radius * side((degrees * Math.PI) / 180)).toFixed(2)).join(' ');
+const polar = (radius, degrees) =>
+  [Math.sin, Math.cos].map((side) => (radius * side((degrees * Math.PI) / 180)).toFixed(2)).join(' ');
 const around = (count, part) => Array.from({ length: count }, (_, index) => part((index * 360) / count)).join('');
 
 const ENVELOPE = 'M-9-6H9V6H-9ZM-9-6L0 1L9-6';

@@ -49,15 +49,25 @@ export async function drawList(scope, whenNoneRuns, signal) {
   const found = scope ? await search('process-instances', request, signal) : NOTHING;
   pages.got(found);
   const firstCells = selectable(found.items);
-  rows($('instances-rows'), found.items.map((one, index) => ({
-    key: one.processInstanceKey,
-    cells: [
-      firstCells[index], stateCell(one),
-      link(`#processes/${one.processDefinitionKey}`, one.processDefinitionName || one.processDefinitionId), num(one.processDefinitionVersion),
-      when(one.startDate), num(took(one)), free(one.businessId),
-      one.parentProcessInstanceKey ? link(`#instances/${one.parentProcessInstanceKey}`, one.parentProcessInstanceKey, 'code') : '–',
-    ],
-  })), (state === 'running' && !startDate && whenNoneRuns) || 'No matching instances.');
+  rows(
+    $('instances-rows'),
+    found.items.map((one, index) => ({
+      key: one.processInstanceKey,
+      cells: [
+        firstCells[index],
+        stateCell(one),
+        link(`#processes/${one.processDefinitionKey}`, one.processDefinitionName || one.processDefinitionId),
+        num(one.processDefinitionVersion),
+        when(one.startDate),
+        num(took(one)),
+        free(one.businessId),
+        one.parentProcessInstanceKey
+          ? link(`#instances/${one.parentProcessInstanceKey}`, one.parentProcessInstanceKey, 'code')
+          : '–',
+      ],
+    })),
+    (state === 'running' && !startDate && whenNoneRuns) || 'No matching instances.',
+  );
 }
 
 wireFilter($('instances-form'), (name) => {

@@ -32,10 +32,19 @@ function narrow(element) {
 }
 
 function about(instance) {
-  const { processDefinitionKey, processDefinitionName, processDefinitionId, processDefinitionVersion: version, parentProcessInstanceKey: parent } = instance;
+  const {
+    processDefinitionKey,
+    processDefinitionName,
+    processDefinitionId,
+    processDefinitionVersion: version,
+    parentProcessInstanceKey: parent,
+  } = instance;
   const name = processDefinitionName || processDefinitionId;
   heading('instance-h', `${name} ${instance.processInstanceKey}`);
-  const parts = [make('a', { href: `#processes/${processDefinitionKey}` }, `${name}, version ${version}`), `, started ${when(instance.startDate).text}`];
+  const parts = [
+    make('a', { href: `#processes/${processDefinitionKey}` }, `${name}, version ${version}`),
+    `, started ${when(instance.startDate).text}`,
+  ];
   if (instance.businessId) parts.push(`, business id ${instance.businessId}`);
   if (instance.tags?.length) parts.push(`, tags ${instance.tags.join(', ')}`);
   if (parent) parts.push(', called by ', make('a', { href: `#instances/${parent}` }, parent));
@@ -45,17 +54,26 @@ function about(instance) {
 }
 
 async function drawCalled(key, signal) {
-  const request = { filter: { parentProcessInstanceKey: key }, sort: [{ field: 'startDate', order: 'DESC' }], page: called.wanted() };
+  const request = {
+    filter: { parentProcessInstanceKey: key },
+    sort: [{ field: 'startDate', order: 'DESC' }],
+    page: called.wanted(),
+  };
   const found = await search('process-instances', request, signal);
   called.got(found);
   $('called').hidden = found.page.totalItems === 0;
-  rows($('called-rows'), found.items.map((one) => ({
-    key: one.processInstanceKey,
-    cells: [
-      link(`#instances/${one.processInstanceKey}`, one.processInstanceKey, 'code'), one.processDefinitionName || one.processDefinitionId,
-      stateCell(one), when(one.startDate),
-    ],
-  })));
+  rows(
+    $('called-rows'),
+    found.items.map((one) => ({
+      key: one.processInstanceKey,
+      cells: [
+        link(`#instances/${one.processInstanceKey}`, one.processInstanceKey, 'code'),
+        one.processDefinitionName || one.processDefinitionId,
+        stateCell(one),
+        when(one.startDate),
+      ],
+    })),
+  );
 }
 
 async function refresh(key, signal) {
@@ -76,14 +94,21 @@ async function refresh(key, signal) {
   }
   current = instance;
   const [{ items: statistics }, flows, reached] = await Promise.all([
-    get(`process-instances/${key}/statistics/element-instances`, signal), get(`process-instances/${key}/sequence-flows`, signal),
-    drawHistory(key, element, signal), drawIncidents(key, model, signal), drawCalled(key, signal),
+    get(`process-instances/${key}/statistics/element-instances`, signal),
+    get(`process-instances/${key}/sequence-flows`, signal),
+    drawHistory(key, element, signal),
+    drawIncidents(key, model, signal),
+    drawCalled(key, signal),
   ]);
   const taken = flows.items.map((flow) => flow.elementId);
   diagram.mark(statistics, taken);
   const facts = { explains, element, reached, statistics, taken };
   offerScopes(instance, facts);
-  await Promise.all([drawWaits(instance, model, facts, signal), drawVariables(instance, model, facts, signal), drawWhy(key, facts, signal)]);
+  await Promise.all([
+    drawWaits(instance, model, facts, signal),
+    drawVariables(instance, model, facts, signal),
+    drawWhy(key, facts, signal),
+  ]);
   return isRunning;
 }
 

@@ -23,14 +23,23 @@ function offer(select, options) {
 }
 
 async function offerVersions(processDefinitionId, signal) {
-  const request = { filter: { processDefinitionId }, sort: [{ field: 'version', order: 'DESC' }], page: { limit: VERSIONS_MAX } };
+  const request = {
+    filter: { processDefinitionId },
+    sort: [{ field: 'version', order: 'DESC' }],
+    page: { limit: VERSIONS_MAX },
+  };
   const { items } = processDefinitionId ? await search('process-definitions', request, signal) : { items: [] };
-  offer($('instances-version'), [...new Set(items.map((one) => String(one.version)))].map((version) => [version, version]));
+  offer(
+    $('instances-version'),
+    [...new Set(items.map((one) => String(one.version)))].map((version) => [version, version]),
+  );
   $('instances-version').disabled = !processDefinitionId;
 }
 
 function linkProcesses(processes) {
-  const links = processes.slice(0, LINKS_MAX).map((one) => make('a', { href: `#processes/${one.processDefinitionKey}` }, one.name || one.processDefinitionId));
+  const links = processes
+    .slice(0, LINKS_MAX)
+    .map((one) => make('a', { href: `#processes/${one.processDefinitionKey}` }, one.name || one.processDefinitionId));
   const more = processes.length > LINKS_MAX ? `, and ${processes.length - LINKS_MAX} more` : '';
   $('found-processes').replaceChildren('Matching processes: ', ...links.flatMap((one) => [', ', one]).slice(1), more);
   $('found-processes').hidden = links.length === 0;
@@ -41,7 +50,7 @@ async function filterOf(wanted, processes, signal) {
   if (!wanted) return {};
   linkProcesses(named(processes, wanted));
   const $or = await alternatives(wanted, processes, signal);
-  return $or.length > 1 ? { $or } : $or[0] ?? null;
+  return $or.length > 1 ? { $or } : ($or[0] ?? null);
 }
 
 export function open() {
@@ -49,7 +58,10 @@ export function open() {
   heading('instances-h', wanted ? `Results for “${wanted}”` : 'Instances');
   $('find').value = wanted;
   $('found-processes').hidden = true;
-  text($('found-help'), wanted ? 'Searched keys, business ids, names and ids of processes, and variables given as name=value.' : '');
+  text(
+    $('found-help'),
+    wanted ? 'Searched keys, business ids, names and ids of processes, and variables given as name=value.' : '',
+  );
   placeList($('instances'), false);
   // A search text is resolved once, and again only while nothing matches it.
   let matching = null;
@@ -58,10 +70,16 @@ export function open() {
     if (view) return location.replace(view);
     const [id, version] = [filterValue('process'), Number(filterValue('version'))];
     const [processes] = await Promise.all([latestProcesses(signal), offerVersions(id, signal)]);
-    offer($('instances-process'), [...new Map(processes.map((one) => [one.processDefinitionId, one.name || one.processDefinitionId]))]);
+    offer($('instances-process'), [
+      ...new Map(processes.map((one) => [one.processDefinitionId, one.name || one.processDefinitionId])),
+    ]);
     matching ??= await filterOf(wanted, processes, signal);
-    const chosen = id && { processDefinitionId: id, processDefinitionVersion: Number.isInteger(version) && version > 0 ? version : undefined };
-    const scope = matching && (id && matching.processDefinitionId ? { ...chosen, $or: [matching] } : { ...matching, ...chosen });
+    const chosen = id && {
+      processDefinitionId: id,
+      processDefinitionVersion: Number.isInteger(version) && version > 0 ? version : undefined,
+    };
+    const scope =
+      matching && (id && matching.processDefinitionId ? { ...chosen, $or: [matching] } : { ...matching, ...chosen });
     return drawList(scope, !wanted && !id && 'No instances are running. Start one under Processes.', signal);
   };
 }

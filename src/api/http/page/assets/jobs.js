@@ -30,8 +30,12 @@ async function findTypes(signal) {
 }
 
 async function inspect(type, signal) {
-  const findFirst = (filter, field, order) => search('jobs', { filter: { type, ...filter }, sort: [{ field, order }], page: { limit: 1 } }, signal);
-  const [open, done] = await Promise.all([findFirst(waiting, 'jobKey', 'ASC'), findFirst({ state: 'COMPLETED' }, 'endTime', 'DESC')]);
+  const findFirst = (filter, field, order) =>
+    search('jobs', { filter: { type, ...filter }, sort: [{ field, order }], page: { limit: 1 } }, signal);
+  const [open, done] = await Promise.all([
+    findFirst(waiting, 'jobKey', 'ASC'),
+    findFirst({ state: 'COMPLETED' }, 'endTime', 'DESC'),
+  ]);
   return { type, total: open.page, oldest: open.items[0], last: done.items[0] };
 }
 
@@ -41,9 +45,14 @@ function why({ type, oldest, last }) {
   if (isActivated(oldest)) return ['good', 'A worker has activated the oldest job'];
   const age = (moment) => Date.now() - new Date(moment ?? 0);
   if (age(oldest.creationTime) < POLL_GRACE) return ['good', 'The jobs were just created'];
-  if (oldest.errorMessage && age(oldest.lastUpdateTime) < WORKER_TIMEOUT) return ['warn', `The oldest job failed and is waiting for a retry: ${oldest.errorMessage}`];
-  if (last?.worker && age(last.endTime) < WORKER_TIMEOUT) return ['warn', 'Workers are busy with other jobs of this type'];
-  return ['bad', `No worker is requesting these jobs. Start a worker for “${type}”, or complete a job manually from its instance`];
+  if (oldest.errorMessage && age(oldest.lastUpdateTime) < WORKER_TIMEOUT)
+    return ['warn', `The oldest job failed and is waiting for a retry: ${oldest.errorMessage}`];
+  if (last?.worker && age(last.endTime) < WORKER_TIMEOUT)
+    return ['warn', 'Workers are busy with other jobs of this type'];
+  return [
+    'bad',
+    `No worker is requesting these jobs. Start a worker for “${type}”, or complete a job manually from its instance`,
+  ];
 }
 
 async function refresh(signal) {
@@ -51,16 +60,24 @@ async function refresh(signal) {
   const found = await Promise.all([...types].map((type) => inspect(type, signal)));
   for (const { type, oldest } of found) if (!oldest) types.delete(type);
   const sorted = found.filter((one) => one.oldest).sort((a, b) => b.total.totalItems - a.total.totalItems);
-  rows($('jobs-rows'), sorted.map((one) => {
-    const [kind, message] = why(one);
-    return {
-      key: one.type,
-      cells: [
-        code(one.type), num(all(one.total)), num(since(one.oldest.creationTime)), free(one.oldest.worker || one.last?.worker || null),
-        { text: message, tone: kind, class: 'wrap' }, link(`#instances/${one.oldest.processInstanceKey}`, one.oldest.elementId),
-      ],
-    };
-  }), 'No jobs are waiting. Jobs come from the service tasks of running instances.');
+  rows(
+    $('jobs-rows'),
+    sorted.map((one) => {
+      const [kind, message] = why(one);
+      return {
+        key: one.type,
+        cells: [
+          code(one.type),
+          num(all(one.total)),
+          num(since(one.oldest.creationTime)),
+          free(one.oldest.worker || one.last?.worker || null),
+          { text: message, tone: kind, class: 'wrap' },
+          link(`#instances/${one.oldest.processInstanceKey}`, one.oldest.elementId),
+        ],
+      };
+    }),
+    'No jobs are waiting. Jobs come from the service tasks of running instances.',
+  );
 }
 
 export function open() {

@@ -8,7 +8,8 @@ const SMALL = 36;
 const LABEL_WIDTH = 90;
 
 const isRound = (kind) => kind.endsWith('Event');
-const isNode = (kind) => isRound(kind) || kind.endsWith('Gateway') || /(Task|^task|[sS]ubProcess|transaction|callActivity)$/.test(kind);
+const isNode = (kind) =>
+  isRound(kind) || kind.endsWith('Gateway') || /(Task|^task|[sS]ubProcess|transaction|callActivity)$/.test(kind);
 
 function size(element) {
   if (isRound(element.kind)) return { width: SMALL, height: SMALL };
@@ -86,7 +87,11 @@ function draw(elements, scope) {
     }
     const ends = [0];
     for (let at = 0; at < largest.length; at += 1) ends.push(ends[at] + (largest[at] ?? 0) + gap);
-    return { at: (index) => ends[Math.min(index, ends.length - 1)] + Math.max(0, index - ends.length + 1) * 80, largest, end: ends.at(-1) - gap };
+    return {
+      at: (index) => ends[Math.min(index, ends.length - 1)] + Math.max(0, index - ends.length + 1) * 80,
+      largest,
+      end: ends.at(-1) - gap,
+    };
   };
   const across = sums(column, 'width', GAP, LABEL_WIDTH);
   const down = sums(row, 'height', GAP, 0);
@@ -108,13 +113,19 @@ function draw(elements, scope) {
     const held = inner.get(node.id);
     if (!held) continue;
     for (const shape of held.shapes) shapes.push({ ...shape, x: shape.x + x + LANE, y: shape.y + y + LANE });
-    for (const edge of held.edges) edges.push({ ...edge, points: edge.points.map(([a, b]) => [a + x + LANE, b + y + LANE]) });
+    for (const edge of held.edges)
+      edges.push({ ...edge, points: edge.points.map(([a, b]) => [a + x + LANE, b + y + LANE]) });
   }
   boundaries.forEach((boundary) => {
     const host = positions.get(boundary.host);
     if (!host) return;
     const before = boundaries.filter((one) => one.host === boundary.host).indexOf(boundary);
-    add(boundary.id, host.x + host.width - SMALL * 1.25 * (before + 1), host.y + host.height - SMALL / 2, size(boundary));
+    add(
+      boundary.id,
+      host.x + host.width - SMALL * 1.25 * (before + 1),
+      host.y + host.height - SMALL / 2,
+      size(boundary),
+    );
   });
 
   let bottom = Math.max(0, ...shapes.map((shape) => shape.y + shape.height));
@@ -127,13 +138,23 @@ function draw(elements, scope) {
     const under = [from.x + from.width / 2, from.y + from.height];
     if (to.x < from.x + from.width) {
       bottom += 25;
-      edges.push({ id: flow.id, label: null, points: [under, [under[0], bottom], [to.x + to.width / 2, bottom], [to.x + to.width / 2, to.y + to.height]] });
+      edges.push({
+        id: flow.id,
+        label: null,
+        points: [under, [under[0], bottom], [to.x + to.width / 2, bottom], [to.x + to.width / 2, to.y + to.height]],
+      });
       continue;
     }
     const lane = lanes.has(flow.id) ? middle(lanes.get(flow.id)) : end;
     const turn = to.x - GAP / 2;
     const leave = from.x + from.width + GAP / 2;
-    const begin = boundary ? [under, [under[0], lane]] : [[from.x + from.width, y], [leave, y], [leave, lane]];
+    const begin = boundary
+      ? [under, [under[0], lane]]
+      : [
+          [from.x + from.width, y],
+          [leave, y],
+          [leave, lane],
+        ];
     edges.push({ id: flow.id, label: null, points: [...begin, [turn, lane], [turn, end], [to.x, end]] });
   }
   const width = Math.max(across.end, ...shapes.map((shape) => shape.x + shape.width));

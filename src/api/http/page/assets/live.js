@@ -58,7 +58,9 @@ function showItem(problem) {
 
 function describe({ status, message }) {
   if (!status) return `The gateway is not responding (${message}).`;
-  return status === 404 ? 'There is nothing with this key. It may have been deleted; on a cluster, recent changes can take a moment to appear.' : `The gateway returned an error: ${message}`;
+  return status === 404
+    ? 'There is nothing with this key. It may have been deleted; on a cluster, recent changes can take a moment to appear.'
+    : `The gateway returned an error: ${message}`;
 }
 
 function showStatus(problem) {

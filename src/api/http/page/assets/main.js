@@ -20,9 +20,18 @@ import { theme } from './theme.js';
 
 /** By the first segment of the fragment: the section and view for the list, and for one item. */
 const VIEWS = {
-  processes: [['processes', processes], ['process', process]],
-  instances: [['instances', instances], ['instance', instance]],
-  tasks: [['tasks', tasks], ['task', task]],
+  processes: [
+    ['processes', processes],
+    ['process', process],
+  ],
+  instances: [
+    ['instances', instances],
+    ['instance', instance],
+  ],
+  tasks: [
+    ['tasks', tasks],
+    ['task', task],
+  ],
   jobs: [['jobs', jobs]],
   messages: [['messages', messages]],
   decisions: [['decisions', decisions]],

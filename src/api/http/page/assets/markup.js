@@ -5,9 +5,11 @@ import { query } from './api.js';
 import { make } from './dom.js';
 
 const words = (list) => new Set(list.split(' '));
-const ELEMENTS = words('a abbr address article aside b bdi blockquote br caption center cite code col colgroup dd del details div dl dt em '
-  + 'figcaption figure footer h1 h2 h3 h4 h5 h6 header hr i ins kbd label li mark ol p pre q s samp section small span strong sub summary sup '
-  + 'table tbody td tfoot th thead time tr u ul var wbr');
+const ELEMENTS = words(
+  'a abbr address article aside b bdi blockquote br caption center cite code col colgroup dd del details div dl dt em ' +
+    'figcaption figure footer h1 h2 h3 h4 h5 h6 header hr i ins kbd label li mark ol p pre q s samp section small span strong sub summary sup ' +
+    'table tbody td tfoot th thead time tr u ul var wbr',
+);
 /** Elements whose content is not text for the reader. */
 const DROPPED = words('script style template noscript iframe object embed svg math title select textarea');
 const ATTRIBUTES = ['align', 'colspan', 'rowspan', 'dir', 'lang', 'open', 'start', 'title', 'width', 'height'];
@@ -21,7 +23,9 @@ export const markdownToHtml = async (markdown) => (await query('../page/markdown
 export function externalLink(address, ...content) {
   const url = URL.parse(address ?? '');
   const isSafe = ['http:', 'https:', 'mailto:', 'tel:'].includes(url?.protocol);
-  return isSafe ? make('a', { href: url.href, target: '_blank', rel: 'noopener noreferrer' }, ...content) : make('span', {}, ...content);
+  return isSafe
+    ? make('a', { href: url.href, target: '_blank', rel: 'noopener noreferrer' }, ...content)
+    : make('span', {}, ...content);
 }
 
 /** An image that is part of the form, or a link to one that is elsewhere. */
@@ -47,11 +51,16 @@ function parse(html) {
 /** Turns the web addresses in a text into links. */
 function withLinks(text) {
   const addresses = text.match(ADDRESS) ?? [];
-  return text.split(ADDRESS).flatMap((before, index) => (index < addresses.length ? [before, externalLink(addresses[index], addresses[index])] : [before]));
+  return text
+    .split(ADDRESS)
+    .flatMap((before, index) =>
+      index < addresses.length ? [before, externalLink(addresses[index], addresses[index])] : [before],
+    );
 }
 
 function copy(node, isStyled) {
-  if (node.nodeType === Node.TEXT_NODE) return isStyled || node.parentElement.closest('a, code') ? [node.data] : withLinks(node.data);
+  if (node.nodeType === Node.TEXT_NODE)
+    return isStyled || node.parentElement.closest('a, code') ? [node.data] : withLinks(node.data);
   const name = node.localName;
   if (node.nodeType !== Node.ELEMENT_NODE || DROPPED.has(name)) return [];
   const children = [...node.childNodes].flatMap((child) => copy(child, isStyled));
@@ -60,7 +69,8 @@ function copy(node, isStyled) {
   if (name === 'img') made = image(node.getAttribute('src'), node.getAttribute('alt'));
   else if (name === 'a') made = externalLink(node.getAttribute('href'), ...children);
   // The headings of a text rank below the view's own.
-  else if (!isStyled && /^h\d$/.test(name)) made = make(`h${Math.min(Number(name[1]) + 2, 6)}`, { class: `level-${name[1]}` }, ...children);
+  else if (!isStyled && /^h\d$/.test(name))
+    made = make(`h${Math.min(Number(name[1]) + 2, 6)}`, { class: `level-${name[1]}` }, ...children);
   else made = make(name, {}, ...children);
   for (const attribute of isStyled ? [...ATTRIBUTES, 'class', 'id'] : ATTRIBUTES) {
     if (node.hasAttribute(attribute)) made.setAttribute(attribute, node.getAttribute(attribute));
@@ -77,9 +87,14 @@ function copy(node, isStyled) {
  */
 export async function sanitize(html, isStyled) {
   // The page's policy reports inline styles and handlers even in an inert document, so they get other names.
-  const renamed = html.replace(/<(\/?)style\b/gi, '<$1noembed').replace(/<[a-z][^<>]*>/gi, (tag) => tag.replace(/\s(style|on\w+)(?=\s*=)/gi, ' data-$1'));
+  const renamed = html
+    .replace(/<(\/?)style\b/gi, '<$1noembed')
+    .replace(/<[a-z][^<>]*>/gi, (tag) => tag.replace(/\s(style|on\w+)(?=\s*=)/gi, ' data-$1'));
   const { body } = await parse(renamed);
   const sheets = [...body.querySelectorAll('noembed')];
   for (const sheet of sheets) sheet.remove();
-  return { nodes: [...body.childNodes].flatMap((node) => copy(node, isStyled)), css: sheets.map((sheet) => sheet.textContent).join('\n') };
+  return {
+    nodes: [...body.childNodes].flatMap((node) => copy(node, isStyled)),
+    css: sheets.map((sheet) => sheet.textContent).join('\n'),
+  };
 }

@@ -17,8 +17,13 @@ const pages = pager($('messages-pager'), 25);
 export const messageRow = (one) => ({
   key: one.messageKey,
   cells: [
-    one.messageName, code(one.correlationKey || null), when(one.publishDate), one.isBuffered ? when(one.expiryDate) : '–',
-    one.reason ? { text: one.explanation, tone: one.reason === 'BUFFERED' ? 'idle' : 'warn', class: 'wrap' } : link(`#instances/${one.reachedInstanceKey}`, `Reached instance ${one.reachedInstanceKey}`),
+    one.messageName,
+    code(one.correlationKey || null),
+    when(one.publishDate),
+    one.isBuffered ? when(one.expiryDate) : '–',
+    one.reason
+      ? { text: one.explanation, tone: one.reason === 'BUFFERED' ? 'idle' : 'warn', class: 'wrap' }
+      : link(`#instances/${one.reachedInstanceKey}`, `Reached instance ${one.reachedInstanceKey}`),
     free(one.variables),
   ],
 });

@@ -31,13 +31,15 @@ export function wireNotice() {
 /**
  * Wraps a click handler: disables the button while it runs, reports errors and reloads the view.
  */
-export const buttonAction = (action) => async ({ currentTarget: button }) => {
-  button.disabled = true;
-  try {
-    await action();
-  } catch (error) {
-    notice('bad', error.message);
-  }
-  button.disabled = false;
-  reload();
-};
+export const buttonAction =
+  (action) =>
+  async ({ currentTarget: button }) => {
+    button.disabled = true;
+    try {
+      await action();
+    } catch (error) {
+      notice('bad', error.message);
+    }
+    button.disabled = false;
+    reload();
+  };

@@ -22,11 +22,23 @@ function narrow(element) {
 
 async function versions(signal) {
   const { processDefinitionId, tenantId, processDefinitionKey: key } = definition;
-  const request = { filter: { processDefinitionId, tenantId }, sort: [{ field: 'version', order: 'DESC' }], page: { limit: VERSIONS } };
+  const request = {
+    filter: { processDefinitionId, tenantId },
+    sort: [{ field: 'version', order: 'DESC' }],
+    page: { limit: VERSIONS },
+  };
   const { items } = await search('process-definitions', request, signal);
   const select = $('process-version');
   if (select.options.length === items.length && select.value === key) return;
-  select.replaceChildren(...items.map((one) => make('option', { value: one.processDefinitionKey }, `${one.version}${one.versionTag ? ` (${one.versionTag})` : ''}`)));
+  select.replaceChildren(
+    ...items.map((one) =>
+      make(
+        'option',
+        { value: one.processDefinitionKey },
+        `${one.version}${one.versionTag ? ` (${one.versionTag})` : ''}`,
+      ),
+    ),
+  );
   select.value = key;
 }
 
@@ -34,7 +46,10 @@ function instances(model, signal) {
   const element = filterValue('element');
   $('instances-element').hidden = !element;
   text($('instances-element'), `Only at ${model.elements.get(element)?.name || element} ×`);
-  const scope = { processDefinitionKey: definition.processDefinitionKey, ...(element && { elementId: element, elementInstanceState: 'ACTIVE' }) };
+  const scope = {
+    processDefinitionKey: definition.processDefinitionKey,
+    ...(element && { elementId: element, elementInstanceState: 'ACTIVE' }),
+  };
   return drawList(scope, !element && 'No instances are running. Start one with the button above.', signal);
 }
 
@@ -48,11 +63,19 @@ async function refresh(key, signal) {
     if (model.elements.has(filterValue('element'))) diagram.select(filterValue('element'));
   }
   const [{ items }] = await Promise.all([
-    query(`process-definitions/${key}/statistics/element-instances`, {}, signal), versions(signal), instances(model, signal),
+    query(`process-definitions/${key}/statistics/element-instances`, {}, signal),
+    versions(signal),
+    instances(model, signal),
   ]);
   // Show completed counts only on end events. Elsewhere they would obscure current activity.
-  diagram.mark(items.map(({ elementId, active, incidents, completed }) => (
-    { elementId, active, incidents, completed: model.elements.get(elementId)?.kind === 'endEvent' ? completed : 0 })));
+  diagram.mark(
+    items.map(({ elementId, active, incidents, completed }) => ({
+      elementId,
+      active,
+      incidents,
+      completed: model.elements.get(elementId)?.kind === 'endEvent' ? completed : 0,
+    })),
+  );
 }
 
 $('instances-element').addEventListener('click', () => {
@@ -63,7 +86,10 @@ $('process-version').addEventListener('change', (event) => {
   const { filter } = address();
   location.hash = `#processes/${event.target.value}${filter.size > 0 ? '?' : ''}${filter}`;
 });
-$('process-start').addEventListener('click', startAction(() => definition));
+$('process-start').addEventListener(
+  'click',
+  startAction(() => definition),
+);
 
 export function open(key) {
   [definition, diagram] = [null, null];

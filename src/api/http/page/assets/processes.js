@@ -25,27 +25,44 @@ async function recount(definition, anyIncident, signal) {
 }
 
 function draw(items, empty) {
-  rows($('processes-rows'), items.map((one) => {
-    const { running, incidents } = counts.get(keyOf(one)) ?? { running: '…', incidents: '…' };
-    return {
-      key: one.processDefinitionKey,
-      cells: [
-        link(`#processes/${one.processDefinitionKey}`, one.name || one.processDefinitionId), code(one.processDefinitionId), num(one.version), num(running),
-        /^[0…]/.test(incidents) ? num(incidents) : { text: incidents, tone: 'bad', class: 'num' },
-        free(one.resourceName), buttons(['Start…', startAction(() => one)]),
-      ],
-    };
-  }), empty);
+  rows(
+    $('processes-rows'),
+    items.map((one) => {
+      const { running, incidents } = counts.get(keyOf(one)) ?? { running: '…', incidents: '…' };
+      return {
+        key: one.processDefinitionKey,
+        cells: [
+          link(`#processes/${one.processDefinitionKey}`, one.name || one.processDefinitionId),
+          code(one.processDefinitionId),
+          num(one.version),
+          num(running),
+          /^[0…]/.test(incidents) ? num(incidents) : { text: incidents, tone: 'bad', class: 'num' },
+          free(one.resourceName),
+          buttons(['Start…', startAction(() => one)]),
+        ],
+      };
+    }),
+    empty,
+  );
 }
 
 async function refresh(signal) {
   const wanted = filterValue('q').trim();
-  const ids = wanted && named(await latestProcesses(signal), wanted).map((one) => one.processDefinitionId).slice(0, MATCHES_MAX);
+  const ids =
+    wanted &&
+    named(await latestProcesses(signal), wanted)
+      .map((one) => one.processDefinitionId)
+      .slice(0, MATCHES_MAX);
   const filter = { isLatestVersion: true, ...(wanted && { processDefinitionId: { $in: [wanted, ...ids] } }) };
   const request = { filter, sort: [{ field: 'processDefinitionId' }], page: pages.wanted() };
-  const [found, incidents] = await Promise.all([search('process-definitions', request, signal), total('incidents', { state: 'ACTIVE' }, signal)]);
+  const [found, incidents] = await Promise.all([
+    search('process-definitions', request, signal),
+    total('incidents', { state: 'ACTIVE' }, signal),
+  ]);
   const items = found.items.filter((one) => one.state !== 'DELETED');
-  const empty = wanted ? 'No process has this name or id.' : 'Nothing is deployed yet. Drop a BPMN file on this page, or choose Deploy files.';
+  const empty = wanted
+    ? 'No process has this name or id.'
+    : 'Nothing is deployed yet. Drop a BPMN file on this page, or choose Deploy files.';
   pages.got(found);
   draw(items, empty);
   await Promise.all(items.map((one) => recount(one, incidents.totalItems > 0, signal)));

@@ -20,7 +20,8 @@ const instances = (count) => `${count} ${count === 1 ? 'instance' : 'instances'}
 
 function update() {
   const all = $('select-all');
-  for (const [key, { box, instance }] of listed) [box.checked, box.disabled] = [selected.has(key), Boolean(instance.endDate)];
+  for (const [key, { box, instance }] of listed)
+    [box.checked, box.disabled] = [selected.has(key), Boolean(instance.endDate)];
   const boxes = [...listed.values()].map(({ box }) => box).filter((box) => !box.disabled);
   const checked = boxes.filter((box) => box.checked).length;
   all.disabled = boxes.length === 0;
@@ -50,10 +51,12 @@ function entry(key) {
 /** Takes the instances of the current page, and returns the first cell of each. */
 export function selectable(items) {
   const before = listed;
-  listed = new Map(items.map((instance) => {
-    const key = instance.processInstanceKey;
-    return [key, { ...before.get(key) ?? entry(key), instance }];
-  }));
+  listed = new Map(
+    items.map((instance) => {
+      const key = instance.processInstanceKey;
+      return [key, { ...(before.get(key) ?? entry(key)), instance }];
+    }),
+  );
   for (const key of listed.keys()) choose(key, selected.has(key));
   update();
   return [...listed.values()].map(({ cell }) => cell);
@@ -82,14 +85,22 @@ async function apply(chosen, action, done) {
 }
 
 async function retry(key) {
-  const { items } = await search(`process-instances/${key}/incidents`, { filter: { state: 'ACTIVE' }, page: { limit: INCIDENTS_MAX } });
+  const { items } = await search(`process-instances/${key}/incidents`, {
+    filter: { state: 'ACTIVE' },
+    page: { limit: INCIDENTS_MAX },
+  });
   for (const incident of items) await resolveIncident(incident);
 }
 
 function cancel() {
   const chosen = [...selected.values()];
   // Only a root can be canceled, and that terminates the instances that it called.
-  const roots = chosen.filter((one) => ![one.parentProcessInstanceKey, one.rootProcessInstanceKey].some((key) => key !== one.processInstanceKey && selected.has(key)));
+  const roots = chosen.filter(
+    (one) =>
+      ![one.parentProcessInstanceKey, one.rootProcessInstanceKey].some(
+        (key) => key !== one.processInstanceKey && selected.has(key),
+      ),
+  );
   const note = make('p', {}, 'All their active elements are terminated. This cannot be undone.');
   openDialog(`Cancel ${instances(chosen.length)}?`, `Cancel ${instances(chosen.length)}`, [note], () => {
     for (const one of chosen) if (!roots.includes(one)) selected.delete(one.processInstanceKey);
@@ -101,5 +112,14 @@ $('select-all').addEventListener('change', ({ target }) => {
   for (const key of listed.keys()) choose(key, target.checked);
   update();
 });
-$('selection-retry').addEventListener('click', buttonAction(() => apply([...selected.values()].filter((one) => one.hasIncident), retry, 'Retried')));
+$('selection-retry').addEventListener(
+  'click',
+  buttonAction(() =>
+    apply(
+      [...selected.values()].filter((one) => one.hasIncident),
+      retry,
+      'Retried',
+    ),
+  ),
+);
 $('selection-cancel').addEventListener('click', cancel);

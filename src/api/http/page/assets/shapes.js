@@ -26,14 +26,30 @@ const isActivity = ({ kind, holds }) => holds || /(task|activity)$/i.test(kind);
 export const isFlowNode = (element) => isEvent(element) || isGateway(element) || isActivity(element);
 
 const path = (d, kind) => svg('path', { d, class: kind });
-const icon = (name, x, y, kind = '', scale = 1) => svg('path', { d: ICONS[name], class: `icon ${kind}`, 'data-icon': name, transform: `translate(${x} ${y}) scale(${scale})` });
-const box = ({ width, height }, radius, inset = 0, kind = 'shape') => svg('rect', {
-  x: inset, y: inset, width: Math.max(width - 2 * inset, 0), height: Math.max(height - 2 * inset, 0), rx: radius, class: kind,
-});
+const icon = (name, x, y, kind = '', scale = 1) =>
+  svg('path', {
+    d: ICONS[name],
+    class: `icon ${kind}`,
+    'data-icon': name,
+    transform: `translate(${x} ${y}) scale(${scale})`,
+  });
+const box = ({ width, height }, radius, inset = 0, kind = 'shape') =>
+  svg('rect', {
+    x: inset,
+    y: inset,
+    width: Math.max(width - 2 * inset, 0),
+    height: Math.max(height - 2 * inset, 0),
+    rx: radius,
+    class: kind,
+  });
 
 /** A label that wraps automatically. */
-const words = (value, { x = 0, y = 0, width, height }, kind = '', transform) => (
-  svg('foreignObject', { x, y, width, height, class: `words ${kind}`, transform }, make('div', {}, make('span', {}, value))));
+const words = (value, { x = 0, y = 0, width, height }, kind = '', transform) =>
+  svg(
+    'foreignObject',
+    { x, y, width, height, class: `words ${kind}`, transform },
+    make('div', {}, make('span', {}, value)),
+  );
 
 /** Applies the model's colours. The dark theme keeps their hue and inverts their lightness. */
 function paint(group, colours = {}) {
@@ -48,7 +64,12 @@ function paint(group, colours = {}) {
 function templateIcon({ xml }, x, y) {
   const href = attribute(xml, 'modelerTemplateIcon');
   if (!/^data:image\//i.test(href ?? '')) return null;
-  return svg('g', { transform: `translate(${x - 9} ${y - 9})` }, box({ width: 18, height: 18 }, 4, -1, 'backing'), svg('image', { href, width: 18, height: 18 }));
+  return svg(
+    'g',
+    { transform: `translate(${x - 9} ${y - 9})` },
+    box({ width: 18, height: 18 }, 4, -1, 'backing'),
+    svg('image', { href, width: 18, height: 18 }),
+  );
 }
 
 function eventIcon({ event, kind }, x, y, scale) {
@@ -60,7 +81,11 @@ function event(element, { width, height }) {
   const [cx, cy, r] = [width / 2, height / 2, Math.round((width + height) / 4)];
   const isDouble = element.kind !== 'startEvent' && element.kind !== 'endEvent';
   const inner = isDouble ? svg('circle', { cx, cy, r: Math.max(r - 3, 0), class: 'inner' }) : '';
-  return [svg('circle', { cx, cy, r, class: 'shape' }), inner, templateIcon(element, cx, cy) ?? eventIcon(element, cx, cy)];
+  return [
+    svg('circle', { cx, cy, r, class: 'shape' }),
+    inner,
+    templateIcon(element, cx, cy) ?? eventIcon(element, cx, cy),
+  ];
 }
 
 function gateway({ kind, xml }, { width, height, isPlain }) {
@@ -80,19 +105,34 @@ function activityIcon(element, isOpen, elements) {
     const ring = svg('circle', { cx: 15, cy: 15, r: 10, class: starts[0]?.interrupts ? 'ring' : 'ring broken' });
     return starts.length === 1 ? [ring, eventIcon(starts[0], 15, 15, 0.6)] : [];
   }
-  if (kind === 'receiveTask' && xml.getAttribute('instantiate') === 'true') return [svg('circle', { cx: 15, cy: 15, r: 10, class: 'ring' }), icon(kind, 15, 15, '', 0.6)];
-  return [templateIcon(element, 14, 14) ?? (Object.hasOwn(ICONS, kind) ? icon(kind, 16, 15, kind === 'sendTask' ? 'solid' : '') : '')];
+  if (kind === 'receiveTask' && xml.getAttribute('instantiate') === 'true')
+    return [svg('circle', { cx: 15, cy: 15, r: 10, class: 'ring' }), icon(kind, 15, 15, '', 0.6)];
+  return [
+    templateIcon(element, 14, 14) ??
+      (Object.hasOwn(ICONS, kind) ? icon(kind, 16, 15, kind === 'sendTask' ? 'solid' : '') : ''),
+  ];
 }
 
 function activity(element, shape, elements) {
   const { width, height } = shape;
   const isOpen = element.holds && shape.open;
   const isClosed = element.kind === 'callActivity' || (element.holds && !isOpen);
-  const signs = [element.compensates && 'compensate', element.repeats, isClosed && 'closed', element.kind === 'adHocSubProcess' && 'adHoc'].filter(Boolean);
+  const signs = [
+    element.compensates && 'compensate',
+    element.repeats,
+    isClosed && 'closed',
+    element.kind === 'adHocSubProcess' && 'adHoc',
+  ].filter(Boolean);
   return [
-    box(shape, 10), element.kind === 'transaction' ? box(shape, 7, 3, 'inner') : '', ...activityIcon(element, isOpen, elements),
+    box(shape, 10),
+    element.kind === 'transaction' ? box(shape, 7, 3, 'inner') : '',
+    ...activityIcon(element, isOpen, elements),
     ...signs.map((sign, index) => icon(sign, width / 2 + (index - (signs.length - 1) / 2) * 19, height - 12, 'sign')),
-    words(element.name, { x: 7, y: isOpen ? 7 : 0, width: Math.max(width - 14, 0), height: isOpen ? 20 : height }, isOpen ? 'top' : ''),
+    words(
+      element.name,
+      { x: 7, y: isOpen ? 7 : 0, width: Math.max(width - 14, 0), height: isOpen ? 20 : height },
+      isOpen ? 'top' : '',
+    ),
   ];
 }
 
@@ -100,21 +140,41 @@ function pool({ name, kind, isEmpty, xml }, shape) {
   const { width, height, flat } = shape;
   const thickness = isEmpty ? (flat ? height : width) : TITLE_BAR;
   const isTurned = flat !== isEmpty;
-  const title = words(name, { width: isTurned ? height : width, height: thickness }, '', isTurned ? `translate(0 ${height}) rotate(-90)` : undefined);
-  const bar = kind === 'participant' && !isEmpty ? path(flat ? `M${TITLE_BAR} 0V${height}` : `M0 ${TITLE_BAR}H${width}`, 'inner') : '';
-  return [box(shape, 0), bar, title, child(xml, 'participantMultiplicity') ? icon('parallel', width / 2, height - 10, 'sign') : ''];
+  const title = words(
+    name,
+    { width: isTurned ? height : width, height: thickness },
+    '',
+    isTurned ? `translate(0 ${height}) rotate(-90)` : undefined,
+  );
+  const bar =
+    kind === 'participant' && !isEmpty
+      ? path(flat ? `M${TITLE_BAR} 0V${height}` : `M0 ${TITLE_BAR}H${width}`, 'inner')
+      : '';
+  return [
+    box(shape, 0),
+    bar,
+    title,
+    child(xml, 'participantMultiplicity') ? icon('parallel', width / 2, height - 10, 'sign') : '',
+  ];
 }
 
 function data({ kind, xml }, { width, height }, elements) {
   if (kind.startsWith('dataStore')) {
     const rim = (y) => `M0 ${y}A${width / 2} 6 0 0 0 ${width} ${y}`;
-    return [path(`M0 6A${width / 2} 6 0 0 1 ${width} 6V${height - 6}A${width / 2} 6 0 0 1 0 ${height - 6}Z`, 'shape'), path([6, 12, 18].map(rim).join(''), 'inner')];
+    return [
+      path(`M0 6A${width / 2} 6 0 0 1 ${width} 6V${height - 6}A${width / 2} 6 0 0 1 0 ${height - 6}Z`, 'shape'),
+      path([6, 12, 18].map(rim).join(''), 'inner'),
+    ];
   }
-  const isCollection = [xml, elements.get(xml.getAttribute('dataObjectRef'))?.xml].some((one) => one?.getAttribute('isCollection') === 'true');
+  const isCollection = [xml, elements.get(xml.getAttribute('dataObjectRef'))?.xml].some(
+    (one) => one?.getAttribute('isCollection') === 'true',
+  );
   return [
     path(`M0 0H${width - 12}L${width} 12V${height}H0ZM${width - 12} 0V12H${width}`, 'shape'),
     isCollection ? icon('parallel', width / 2, height - 10, 'sign') : '',
-    kind === 'dataInput' || kind === 'dataOutput' ? icon('dataArrow', 10, 10, kind === 'dataOutput' ? 'solid' : '') : '',
+    kind === 'dataInput' || kind === 'dataOutput'
+      ? icon('dataArrow', 10, 10, kind === 'dataOutput' ? 'solid' : '')
+      : '',
   ];
 }
 
@@ -126,12 +186,17 @@ function content(element, shape, elements) {
   if (kind === 'participant' || kind === 'lane') return pool(element, shape);
   if (kind === 'group') return [box(shape, 10)];
   if (kind !== 'textAnnotation') return data(element, shape, elements);
-  return [path(`M10 0H0V${shape.height}H10`, 'shape'), words(name, { x: 7, y: 7, width: Math.max(shape.width - 14, 0), height: shape.height }, 'note')];
+  return [
+    path(`M10 0H0V${shape.height}H10`, 'shape'),
+    words(name, { x: 7, y: 7, width: Math.max(shape.width - 14, 0), height: shape.height }, 'note'),
+  ];
 }
 
 /** Draws a shape. A flow node also has a `halo`, which shows its state without changing its colours. */
 export function drawShape(element, shape, elements) {
-  const kinds = ['node', element.kind, !element.interrupts && 'dashed', element.ofEvent && 'dotted'].filter(Boolean).join(' ');
+  const kinds = ['node', element.kind, !element.interrupts && 'dashed', element.ofEvent && 'dotted']
+    .filter(Boolean)
+    .join(' ');
   const halo = isFlowNode(element) ? box(shape, isEvent(element) ? shape.width : 14, -5, 'halo') : '';
   const attributes = { transform: `translate(${shape.x} ${shape.y})`, class: kinds, 'data-element': shape.id };
   return paint(svg('g', attributes, halo, ...content(element, shape, elements)), shape.colours);
@@ -140,7 +205,8 @@ export function drawShape(element, shape, elements) {
 const distance = ([x, y], [toX, toY]) => Math.hypot(toX - x, toY - y);
 
 /** The point at a distance from `from`, in the direction of `to`. */
-const towards = (from, to, length) => from.map((value, side) => value + ((to[side] - value) * length) / (distance(from, to) || 1));
+const towards = (from, to, length) =>
+  from.map((value, side) => value + ((to[side] - value) * length) / (distance(from, to) || 1));
 
 function roundedLine(points) {
   const corners = points.slice(1, -1).map((point, index) => {
@@ -153,14 +219,21 @@ function roundedLine(points) {
 
 /** The marks at the ends of flows. Each has the end at 0, 0, and the flow along the positive x axis. */
 const ENDS = {
-  arrow: 'M1 0L11-5V5Z', openArrow: 'M11-5L1 0L11 5', hollowArrow: 'M1 0L12-5V5Z', circle: 'M-5 0A5 5 0 1 0 5 0A5 5 0 1 0-5 0Z',
-  default: 'M6-6L11 6', conditional: 'M1 0L9-4L17 0L9 4Z',
+  arrow: 'M1 0L11-5V5Z',
+  openArrow: 'M11-5L1 0L11 5',
+  hollowArrow: 'M1 0L12-5V5Z',
+  circle: 'M-5 0A5 5 0 1 0 5 0A5 5 0 1 0-5 0Z',
+  default: 'M6-6L11 6',
+  conditional: 'M1 0L9-4L17 0L9 4Z',
 };
 
 /** The names of the marks at a flow's start and end. */
 function endsOf({ id, kind, from, xml }, elements) {
   if (kind === 'messageFlow') return ['circle', 'hollowArrow'];
-  if (kind === 'association') return { One: [null, 'openArrow'], Both: ['openArrow', 'openArrow'] }[xml.getAttribute('associationDirection')] ?? [];
+  if (kind === 'association')
+    return (
+      { One: [null, 'openArrow'], Both: ['openArrow', 'openArrow'] }[xml.getAttribute('associationDirection')] ?? []
+    );
   if (kind !== 'sequenceFlow') return [null, 'openArrow'];
   const source = elements.get(from);
   if (source?.xml.getAttribute('default') === id) return ['default', 'arrow'];
@@ -170,23 +243,40 @@ function endsOf({ id, kind, from, xml }, elements) {
 function endMark(name, [end, ...others]) {
   const next = others.find((point) => distance(point, end) > 0) ?? end;
   const angle = (Math.atan2(next[1] - end[1], next[0] - end[0]) * 180) / Math.PI;
-  return name ? svg('path', { d: ENDS[name], class: `end ${name}`, 'data-icon': name, transform: `translate(${end}) rotate(${angle})` }) : '';
+  return name
+    ? svg('path', {
+        d: ENDS[name],
+        class: `end ${name}`,
+        'data-icon': name,
+        transform: `translate(${end}) rotate(${angle})`,
+      })
+    : '';
 }
 
 function middleOf(points) {
   let left = points.slice(1).reduce((sum, point, index) => sum + distance(points[index], point), 0) / 2;
   let index = 0;
-  for (; index < points.length - 2 && distance(points[index], points[index + 1]) < left; index += 1) left -= distance(points[index], points[index + 1]);
+  for (; index < points.length - 2 && distance(points[index], points[index + 1]) < left; index += 1)
+    left -= distance(points[index], points[index + 1]);
   return towards(points[index], points[index + 1], left);
 }
 
 export function drawFlow(element, { id, points, colours, isReply }, elements) {
   const [start, end] = endsOf(element, elements);
-  const group = svg('g', { class: `flow ${element.kind}`, 'data-element': id }, path(roundedLine(points), 'shape'), endMark(start, points), endMark(end, points.toReversed()));
+  const group = svg(
+    'g',
+    { class: `flow ${element.kind}`, 'data-element': id },
+    path(roundedLine(points), 'shape'),
+    endMark(start, points),
+    endMark(end, points.toReversed()),
+  );
   const message = elements.get(element.xml.getAttribute('messageRef'));
   if (message) {
     const [x, y] = middleOf(points);
-    group.append(icon('message', x, y, isReply ? 'solid' : ''), words(message.name, { x: x - 50, y: y + 17, width: 100, height: 20 }, 'top'));
+    group.append(
+      icon('message', x, y, isReply ? 'solid' : ''),
+      words(message.name, { x: x - 50, y: y + 17, width: 100, height: 20 }, 'top'),
+    );
   }
   return paint(group, colours);
 }
@@ -209,9 +299,20 @@ function labelBounds(element, { label, points, x, y, width, height }) {
 /** The external label of an event, gateway, data element, group or flow: `{ group, bounds }`, or null. */
 export function drawLabel(element, part, elements) {
   const { kind, xml } = element;
-  const name = kind === 'group' ? elements.get(xml.getAttribute('categoryValueRef'))?.xml.getAttribute('value') : element.name;
-  if (!name || isActivity(element) || ['participant', 'lane', 'textAnnotation'].includes(kind) || /association$/i.test(kind)) return null;
+  const name =
+    kind === 'group' ? elements.get(xml.getAttribute('categoryValueRef'))?.xml.getAttribute('value') : element.name;
+  if (
+    !name ||
+    isActivity(element) ||
+    ['participant', 'lane', 'textAnnotation'].includes(kind) ||
+    /association$/i.test(kind)
+  )
+    return null;
   const bounds = labelBounds(element, part);
-  const group = svg('g', { class: 'label', 'data-label': part.id }, words(name, { ...bounds, height: Math.max(bounds.height, 14) }, 'top beside'));
+  const group = svg(
+    'g',
+    { class: 'label', 'data-label': part.id },
+    words(name, { ...bounds, height: Math.max(bounds.height, 14) }, 'top beside'),
+  );
   return { group: paint(group, part.colours), bounds: bounds.inked ?? bounds };
 }

@@ -13,9 +13,15 @@ import { loadForm } from './user-tasks.js';
 async function startForm(definition) {
   const { processDefinitionKey: key, processDefinitionId: id } = definition;
   const model = await modelOf(definition);
-  const start = [...model.elements.values()].find((one) => one.kind === 'startEvent' && one.inside === id && !one.event);
+  const start = [...model.elements.values()].find(
+    (one) => one.kind === 'startEvent' && one.inside === id && !one.event,
+  );
   const form = start && extension(start.xml, 'formDefinition');
-  return loadForm({ model, reference: form?.getAttribute('formKey'), path: form?.hasAttribute('formId') && `process-definitions/${key}/form` });
+  return loadForm({
+    model,
+    reference: form?.getAttribute('formKey'),
+    path: form?.hasAttribute('formId') && `process-definitions/${key}/form`,
+  });
 }
 
 // Other dialogs rely on the browser's validation. The event may arrive after the dialog was reopened.
@@ -27,13 +33,21 @@ $('dialog').addEventListener('close', () => {
 export async function openStartDialog(definition) {
   const { processDefinitionKey: key, processDefinitionId: id, name } = definition;
   const storageKey = `beegate-variables ${id}`;
-  const { schema, note } = await startForm(definition).catch((error) => ({ note: `The form could not be loaded: ${error.message}` }));
-  const fields = schema ? formFields(schema, {}) : jsonField('Variables, as JSON', indented(sessionStorage.getItem(storageKey) ?? '{}'));
+  const { schema, note } = await startForm(definition).catch((error) => ({
+    note: `The form could not be loaded: ${error.message}`,
+  }));
+  const fields = schema
+    ? formFields(schema, {})
+    : jsonField('Variables, as JSON', indented(sessionStorage.getItem(storageKey) ?? '{}'));
   $('dialog-form').noValidate = true;
   let starting = null;
   const start = async () => {
     const variables = await fields.read();
-    const made = await send('POST', 'process-instances', withJson({ processDefinitionKey: key, ...tenantOf(definition) }, 'variables', variables));
+    const made = await send(
+      'POST',
+      'process-instances',
+      withJson({ processDefinitionKey: key, ...tenantOf(definition) }, 'variables', variables),
+    );
     sessionStorage.setItem(storageKey, variables);
     location.hash = `#instances/${made.processInstanceKey}`;
   };

@@ -17,14 +17,22 @@ let fields = null;
 async function form(signal) {
   const [{ schema, note }, variables] = await Promise.all([formOf(task, signal), variablesOf(task, signal)]);
   fields = schema ? formFields(schema, variables) : jsonField('Output variables, as JSON', '{}');
-  const seen = make('details', {}, make('summary', {}, 'Variables in scope'), make('pre', { class: 'code pre' }, JSON.stringify(variables, null, 2)));
+  const seen = make(
+    'details',
+    {},
+    make('summary', {}, 'Variables in scope'),
+    make('pre', { class: 'code pre' }, JSON.stringify(variables, null, 2)),
+  );
   $('task-fields').replaceChildren(make('p', { class: 'warn' }, note ?? ''), fields.element, seen);
   $('task-form').hidden = false;
 }
 
 function about() {
   heading('task-h', task.name);
-  const parts = ['In ', make('a', { href: `#instances/${task.processInstanceKey}` }, `${task.processName} ${task.processInstanceKey}`)];
+  const parts = [
+    'In ',
+    make('a', { href: `#instances/${task.processInstanceKey}` }, `${task.processName} ${task.processInstanceKey}`),
+  ];
   if (task.creationDate) parts.push(`, created ${when(task.creationDate).text}`);
   if (task.candidates.length > 0) parts.push(`, candidates ${task.candidates.join(', ')}`);
   if (task.dueDate) parts.push(`, due ${when(task.dueDate).text}`);
@@ -48,10 +56,17 @@ async function refresh(id, signal) {
   return isOpen || task.state === 'FAILED';
 }
 
-const assign = (assignee, allowOverride) => send('POST', `user-tasks/${task.userTaskKey}/assignment`, { assignee, allowOverride });
+const assign = (assignee, allowOverride) =>
+  send('POST', `user-tasks/${task.userTaskKey}/assignment`, { assignee, allowOverride });
 
-$('task-claim').addEventListener('click', buttonAction(() => assign(me(), false)));
-$('task-release').addEventListener('click', buttonAction(() => send('DELETE', `user-tasks/${task.userTaskKey}/assignee`)));
+$('task-claim').addEventListener(
+  'click',
+  buttonAction(() => assign(me(), false)),
+);
+$('task-release').addEventListener(
+  'click',
+  buttonAction(() => send('DELETE', `user-tasks/${task.userTaskKey}/assignee`)),
+);
 $('assign-form').addEventListener('submit', (event) => {
   event.preventDefault();
   buttonAction(async () => {
@@ -70,7 +85,12 @@ $('task-form').addEventListener('submit', async (event) => {
   $('task-do').disabled = true;
   try {
     await completeTask(completed, await fields.read());
-    notice('good', `“${completed.name}” is completed.`, `#instances/${completed.processInstanceKey}`, 'See its instance');
+    notice(
+      'good',
+      `“${completed.name}” is completed.`,
+      `#instances/${completed.processInstanceKey}`,
+      'See its instance',
+    );
     location.hash = '#tasks';
   } catch (error) {
     text($('task-wrong'), error.message);

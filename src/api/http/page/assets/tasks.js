@@ -18,22 +18,38 @@ $('tasks-pager').after(note);
 /** The user name entered on the page. */
 export const me = () => $('tasks-me').value.trim() || 'demo';
 
-const claim = (task) => buttonAction(() => send('POST', `user-tasks/${task.id}/assignment`, { assignee: me(), allowOverride: false }));
+const claim = (task) =>
+  buttonAction(() => send('POST', `user-tasks/${task.id}/assignment`, { assignee: me(), allowOverride: false }));
 
 async function refresh(signal) {
   const which = $('tasks-which').value;
-  const filter = { ended: { completed: 'COMPLETED', canceled: 'CANCELED' }[which], assignee: { mine: me(), free: null }[which], created: timeRange() };
+  const filter = {
+    ended: { completed: 'COMPLETED', canceled: 'CANCELED' }[which],
+    assignee: { mine: me(), free: null }[which],
+    created: timeRange(),
+  };
   const found = await findTasks(filter, pages.wanted(), signal);
   pages.got(found);
   text(note, found.note);
-  rows($('tasks-rows'), found.items.map((one) => ({
-    key: one.id,
-    cells: [
-      link(`#tasks/${one.id}`, one.name), link(`#instances/${one.processInstanceKey}`, one.processName),
-      free(one.assignee), free(one.candidates.join(', ') || null), when(one.dueDate), num(one.priority), when(one.creationDate),
-      one.assignee || one.jobKey || !one.isOpen ? '–' : buttons(['Claim', claim(one)]),
-    ],
-  })), which === 'open' && !filter.created ? 'No open tasks. Tasks come from the user tasks of running instances.' : 'No matching tasks.');
+  rows(
+    $('tasks-rows'),
+    found.items.map((one) => ({
+      key: one.id,
+      cells: [
+        link(`#tasks/${one.id}`, one.name),
+        link(`#instances/${one.processInstanceKey}`, one.processName),
+        free(one.assignee),
+        free(one.candidates.join(', ') || null),
+        when(one.dueDate),
+        num(one.priority),
+        when(one.creationDate),
+        one.assignee || one.jobKey || !one.isOpen ? '–' : buttons(['Claim', claim(one)]),
+      ],
+    })),
+    which === 'open' && !filter.created
+      ? 'No open tasks. Tasks come from the user tasks of running instances.'
+      : 'No matching tasks.',
+  );
 }
 
 $('tasks-me').value = localStorage.getItem(STORAGE_KEY) ?? 'demo';

@@ -36,22 +36,24 @@ function inLoop(item, parent) {
 }
 
 async function expand(parts, context, options) {
-  const texts = await Promise.all(parts.map(async (part) => {
-    if (typeof part === 'string') return part;
-    if (part.source.trim() === '') return '';
-    const { value, error } = await evaluate(part.block ? part.source : `string(${part.source}\n)`, context);
-    if (error) {
-      options.report(part.source, error);
-      return FAILED;
-    }
-    // Camunda Forms marks a missing value in HTML, but not in text.
-    if (!part.block && value === null) return options.escape ? FAILED : '';
-    if (!part.block) return (options.escape ?? String)(value);
-    if (part.block === 'if' && !value) return '';
-    const contexts = part.block === 'if' ? [context] : [value ?? []].flat().map((item) => inLoop(item, context));
-    const text = (await Promise.all(contexts.map((one) => expand(part.parts, one, options)))).join('');
-    return text.endsWith('\n') ? text : text + (part.lineBreak ?? '');
-  }));
+  const texts = await Promise.all(
+    parts.map(async (part) => {
+      if (typeof part === 'string') return part;
+      if (part.source.trim() === '') return '';
+      const { value, error } = await evaluate(part.block ? part.source : `string(${part.source}\n)`, context);
+      if (error) {
+        options.report(part.source, error);
+        return FAILED;
+      }
+      // Camunda Forms marks a missing value in HTML, but not in text.
+      if (!part.block && value === null) return options.escape ? FAILED : '';
+      if (!part.block) return (options.escape ?? String)(value);
+      if (part.block === 'if' && !value) return '';
+      const contexts = part.block === 'if' ? [context] : [value ?? []].flat().map((item) => inLoop(item, context));
+      const text = (await Promise.all(contexts.map((one) => expand(part.parts, one, options)))).join('');
+      return text.endsWith('\n') ? text : text + (part.lineBreak ?? '');
+    }),
+  );
   return texts.join('');
 }
 

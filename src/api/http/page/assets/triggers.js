@@ -14,8 +14,17 @@ import { openStartDialog } from './start.js';
 const variablesField = () => jsonField('Variables, as JSON', '{}');
 
 function byMessage(definition, name) {
-  const [message, key, variables] = [nameField('Message name', name), field('Correlation key, optional'), variablesField()];
-  const fields = [message, key, variables, note('The message starts the latest version, and also reaches anything else that waits for it.')];
+  const [message, key, variables] = [
+    nameField('Message name', name),
+    field('Correlation key, optional'),
+    variablesField(),
+  ];
+  const fields = [
+    message,
+    key,
+    variables,
+    note('The message starts the latest version, and also reaches anything else that waits for it.'),
+  ];
   openDialog(`Start with the message “${name}”`, 'Publish', fields, async () => {
     const request = { name: message.read(), correlationKey: key.read(), ...tenantOf(definition) };
     const reached = await send('POST', 'messages/correlation', withJson(request, 'variables', variables.read()));
@@ -25,12 +34,19 @@ function byMessage(definition, name) {
 
 function byCondition(definition, condition) {
   const variables = variablesField();
-  openDialog('Start by a condition', 'Evaluate', [note(`An instance starts if the variables satisfy ${condition}`), variables], async () => {
-    const request = { processDefinitionKey: definition.processDefinitionKey, ...tenantOf(definition) };
-    const { processInstances: [started] } = await send('POST', 'conditionals/evaluation', withJson(request, 'variables', variables.read()));
-    if (!started) throw new Error('These variables satisfy no condition.');
-    location.hash = `#instances/${started.processInstanceKey}`;
-  });
+  openDialog(
+    'Start by a condition',
+    'Evaluate',
+    [note(`An instance starts if the variables satisfy ${condition}`), variables],
+    async () => {
+      const request = { processDefinitionKey: definition.processDefinitionKey, ...tenantOf(definition) };
+      const {
+        processInstances: [started],
+      } = await send('POST', 'conditionals/evaluation', withJson(request, 'variables', variables.read()));
+      if (!started) throw new Error('These variables satisfy no condition.');
+      location.hash = `#instances/${started.processInstanceKey}`;
+    },
+  );
 }
 
 function showInstances({ processDefinitionKey }, sentence) {
@@ -39,14 +55,22 @@ function showInstances({ processDefinitionKey }, sentence) {
 }
 
 async function byTimer(definition, event) {
-  if (!await hasExplanations()) throw new Error('This process starts by a timer. Only the embedded broker can fire one early.');
+  if (!(await hasExplanations()))
+    throw new Error('This process starts by a timer. Only the embedded broker can fire one early.');
   const filter = { processDefinitionKey: definition.processDefinitionKey, elementId: event.id };
-  const { items: [timer] } = await search('timers', { filter, page: { limit: 1 } });
+  const {
+    items: [timer],
+  } = await search('timers', { filter, page: { limit: 1 } });
   if (!timer) throw new Error('The timer of this version is not pending: it has fired, or there is a newer version.');
-  openDialog('Fire the start timer?', 'Fire now', [note(`It is due at ${new Date(timer.dueDate).toLocaleString()}.`)], async () => {
-    await send('POST', `timers/${timer.timerKey}/trigger`);
-    showInstances(definition, 'The timer has fired.');
-  });
+  openDialog(
+    'Fire the start timer?',
+    'Fire now',
+    [note(`It is due at ${new Date(timer.dueDate).toLocaleString()}.`)],
+    async () => {
+      await send('POST', `timers/${timer.timerKey}/trigger`);
+      showInstances(definition, 'The timer has fired.');
+    },
+  );
 }
 
 /** A description of a start event, and the function that starts an instance by it. */
@@ -54,7 +78,10 @@ function starter(definition, model, event) {
   const name = triggerName(model, event);
   const all = {
     message: [`Message “${name}”`, () => byMessage(definition, name)],
-    signal: [`Signal “${name}”`, () => broadcast(definition, name, () => showInstances(definition, 'The signal was broadcast.'))],
+    signal: [
+      `Signal “${name}”`,
+      () => broadcast(definition, name, () => showInstances(definition, 'The signal was broadcast.')),
+    ],
     conditional: [`Condition ${triggerText(event)}`, () => byCondition(definition, triggerText(event))],
     timer: [`Timer ${triggerText(event)}`, () => byTimer(definition, event)],
   };
@@ -62,12 +89,19 @@ function starter(definition, model, event) {
 }
 
 /** The click handler that starts an instance. With several start events the user chooses one first. */
-export const startAction = (definitionOf) => buttonAction(async () => {
-  const definition = definitionOf();
-  const model = await modelOf(definition);
-  const starters = startEvents(model, definition.processDefinitionId).map((event) => starter(definition, model, event));
-  if (starters.length <= 1) return starters.length === 1 ? starters[0][1]() : openStartDialog(definition);
-  const select = make('select', {}, ...starters.map(([label]) => make('option', {}, label)));
-  return openDialog(`Start ${definition.name || definition.processDefinitionId}`, 'Continue', [make('label', { class: 'line' }, 'Start event', select)], () => (
-    starters[select.selectedIndex][1]()));
-});
+export const startAction = (definitionOf) =>
+  buttonAction(async () => {
+    const definition = definitionOf();
+    const model = await modelOf(definition);
+    const starters = startEvents(model, definition.processDefinitionId).map((event) =>
+      starter(definition, model, event),
+    );
+    if (starters.length <= 1) return starters.length === 1 ? starters[0][1]() : openStartDialog(definition);
+    const select = make('select', {}, ...starters.map(([label]) => make('option', {}, label)));
+    return openDialog(
+      `Start ${definition.name || definition.processDefinitionId}`,
+      'Continue',
+      [make('label', { class: 'line' }, 'Start event', select)],
+      () => starters[select.selectedIndex][1](),
+    );
+  });

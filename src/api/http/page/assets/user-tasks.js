@@ -24,17 +24,29 @@ function names(json) {
 }
 
 const fromEngine = (task) => ({
-  ...task, id: task.userTaskKey, name: task.name || task.elementId, processName: task.processName || task.processDefinitionId,
-  candidates: [...task.candidateGroups ?? [], ...task.candidateUsers ?? []], isOpen: !['COMPLETED', 'CANCELED', 'FAILED'].includes(task.state),
+  ...task,
+  id: task.userTaskKey,
+  name: task.name || task.elementId,
+  processName: task.processName || task.processDefinitionId,
+  candidates: [...(task.candidateGroups ?? []), ...(task.candidateUsers ?? [])],
+  isOpen: !['COMPLETED', 'CANCELED', 'FAILED'].includes(task.state),
 });
 
 async function fromJob(job, signal) {
   const model = await modelOf(job, signal);
   const nameOf = (id) => model.elements.get(id)?.name || id;
   return {
-    ...job, model, id: JOB + job.jobKey, name: nameOf(job.elementId), processName: nameOf(job.processDefinitionId),
-    assignee: header(job, 'assignee'), dueDate: header(job, 'dueDate'), creationDate: job.creationTime, priority: null,
-    candidates: [...names(header(job, 'candidateGroups')), ...names(header(job, 'candidateUsers'))], isOpen: !job.endTime && job.state !== 'ERROR_THROWN' && job.retries > 0,
+    ...job,
+    model,
+    id: JOB + job.jobKey,
+    name: nameOf(job.elementId),
+    processName: nameOf(job.processDefinitionId),
+    assignee: header(job, 'assignee'),
+    dueDate: header(job, 'dueDate'),
+    creationDate: job.creationTime,
+    priority: null,
+    candidates: [...names(header(job, 'candidateGroups')), ...names(header(job, 'candidateUsers'))],
+    isOpen: !job.endTime && job.state !== 'ERROR_THROWN' && job.retries > 0,
   };
 }
 
@@ -47,18 +59,29 @@ export async function getTask(id, signal) {
 
 /** A page of the jobs of user tasks. `note` says what is missing from it. */
 async function findJobs({ ended, assignee, created }, from, limit, signal) {
-  const filter = { type: USER_TASK_TYPE, creationTime: created, ...(ended ? { state: ended } : { ...OPEN, retries: { $gt: 0 } }) };
+  const filter = {
+    type: USER_TASK_TYPE,
+    creationTime: created,
+    ...(ended ? { state: ended } : { ...OPEN, retries: { $gt: 0 } }),
+  };
   const find = (page) => search('jobs', { filter, sort: [{ field: 'jobKey', order: 'DESC' }], page }, signal);
   try {
     if (assignee === undefined) return await find({ from, limit });
     // The assignee is a header, by which jobs cannot be searched.
     const { items, page } = await find({ limit: LIMIT });
     const matches = items.filter((job) => (header(job, 'assignee') ?? null) === assignee);
-    const note = page.totalItems > items.length ? `Of the tasks that run as jobs, only the newest ${LIMIT} were searched for their assignee.` : '';
+    const note =
+      page.totalItems > items.length
+        ? `Of the tasks that run as jobs, only the newest ${LIMIT} were searched for their assignee.`
+        : '';
     return { items: matches.slice(from, from + limit), page: { totalItems: matches.length }, note };
   } catch (error) {
     if (![400, 403, 404, 405].includes(error.status)) throw error;
-    return { items: [], page: { totalItems: 0 }, note: `Tasks that run as jobs are not listed, because jobs cannot be searched: ${error.message}` };
+    return {
+      items: [],
+      page: { totalItems: 0 },
+      note: `Tasks that run as jobs are not listed, because jobs cannot be searched: ${error.message}`,
+    };
   }
 }
 
@@ -69,9 +92,17 @@ async function findJobs({ ended, assignee, created }, from, limit, signal) {
  */
 export async function findTasks(wanted, { limit, after: [fromTask, fromJobs] = [0, 0] }, signal) {
   const { ended, assignee, created } = wanted;
-  const filter = { state: ended ?? 'CREATED', creationDate: created, assignee: assignee === null ? { $exists: false } : assignee };
+  const filter = {
+    state: ended ?? 'CREATED',
+    creationDate: created,
+    assignee: assignee === null ? { $exists: false } : assignee,
+  };
   const [tasks, jobs] = await Promise.all([
-    search('user-tasks', { filter, sort: [{ field: 'creationDate', order: 'DESC' }], page: { from: fromTask, limit } }, signal),
+    search(
+      'user-tasks',
+      { filter, sort: [{ field: 'creationDate', order: 'DESC' }], page: { from: fromTask, limit } },
+      signal,
+    ),
     findJobs(wanted, fromJobs, limit, signal),
   ]);
   const items = [];
@@ -87,7 +118,8 @@ export async function findTasks(wanted, { limit, after: [fromTask, fromJobs] = [
     } else break;
   }
   const page = {
-    totalItems: tasks.page.totalItems + jobs.page.totalItems, hasMoreTotalItems: tasks.page.hasMoreTotalItems || jobs.page.hasMoreTotalItems,
+    totalItems: tasks.page.totalItems + jobs.page.totalItems,
+    hasMoreTotalItems: tasks.page.hasMoreTotalItems || jobs.page.hasMoreTotalItems,
     endCursor: [fromTask + taskCount, fromJobs + jobCount],
   };
   return { items, page, note: jobs.note ?? '' };
@@ -106,7 +138,11 @@ async function searchAll(what, filter, signal) {
 async function scopeOf(key, candidates, signal) {
   for (let from = 0; from < candidates.length; from += BATCH) {
     const batch = candidates.slice(from, from + BATCH);
-    const found = await Promise.all(batch.map((scope) => search('element-instances', { filter: { elementInstanceKey: key, elementInstanceScopeKey: scope } }, signal)));
+    const found = await Promise.all(
+      batch.map((scope) =>
+        search('element-instances', { filter: { elementInstanceKey: key, elementInstanceScopeKey: scope } }, signal),
+      ),
+    );
     const scope = batch.find((_, index) => found[index].items.length > 0);
     if (scope) return scope;
   }
@@ -119,24 +155,44 @@ async function scopesOf({ model, elementId, elementInstanceKey, processInstanceK
   for (let at = model.elements.get(elementId); at && at.kind !== 'process'; at = model.elements.get(at.inside)) {
     const active = { processInstanceKey, state: 'ACTIVE', elementId: at.id };
     if (at.repeats) around.push({ ...active, type: 'MULTI_INSTANCE_BODY' });
-    if (at.kind === 'adHocSubProcess') around.push({ processInstanceKey, state: 'ACTIVE', type: 'AD_HOC_SUB_PROCESS_INNER_INSTANCE' });
+    if (at.kind === 'adHocSubProcess')
+      around.push({ processInstanceKey, state: 'ACTIVE', type: 'AD_HOC_SUB_PROCESS_INNER_INSTANCE' });
     if (at.holds) around.push(active);
   }
   const found = await Promise.all(around.map((filter) => searchAll('element-instances', filter, signal)));
-  const candidates = [...new Set(found.flat().map((one) => one.elementInstanceKey))].sort((a, b) => Number(BigInt(b) - BigInt(a)));
+  const candidates = [...new Set(found.flat().map((one) => one.elementInstanceKey))].sort((a, b) =>
+    Number(BigInt(b) - BigInt(a)),
+  );
   const scopes = [processInstanceKey];
   // A scope is older than its content, so it has a lower key.
-  for (let key = elementInstanceKey; key; key = await scopeOf(key, candidates.filter((one) => BigInt(one) < BigInt(key)), signal)) scopes.push(key);
+  for (
+    let key = elementInstanceKey;
+    key;
+    key = await scopeOf(
+      key,
+      candidates.filter((one) => BigInt(one) < BigInt(key)),
+      signal,
+    )
+  )
+    scopes.push(key);
   return scopes;
 }
 
 /** The variables that a task sees, by name. */
 export async function variablesOf(task, signal) {
   const found = task.jobKey
-    ? await searchAll('variables', { processInstanceKey: task.processInstanceKey, scopeKey: { $in: await scopesOf(task, signal) } }, signal)
+    ? await searchAll(
+        'variables',
+        { processInstanceKey: task.processInstanceKey, scopeKey: { $in: await scopesOf(task, signal) } },
+        signal,
+      )
     : await searchAll(`user-tasks/${task.id}/variables`, undefined, signal);
-  const nearest = new Map(found.sort((a, b) => Number(BigInt(a.scopeKey) - BigInt(b.scopeKey))).map((one) => [one.name, one]));
-  const complete = await Promise.all([...nearest.values()].map((one) => (one.isTruncated ? get(`variables/${one.variableKey}`, signal) : one)));
+  const nearest = new Map(
+    found.sort((a, b) => Number(BigInt(a.scopeKey) - BigInt(b.scopeKey))).map((one) => [one.name, one]),
+  );
+  const complete = await Promise.all(
+    [...nearest.values()].map((one) => (one.isTruncated ? get(`variables/${one.variableKey}`, signal) : one)),
+  );
   return Object.fromEntries(complete.map((one) => [one.name, JSON.parse(one.value)]));
 }
 
@@ -152,7 +208,8 @@ function schemaOf(source) {
  */
 export async function loadForm({ model, reference, path }, signal) {
   try {
-    if (reference?.startsWith(EMBEDDED)) return { schema: schemaOf(embeddedForm(model, reference.slice(EMBEDDED.length))) };
+    if (reference?.startsWith(EMBEDDED))
+      return { schema: schemaOf(embeddedForm(model, reference.slice(EMBEDDED.length))) };
     if (!path) return reference ? { note: `The form “${reference}” belongs to another application.` } : {};
     const form = await get(path, signal);
     return form ? { schema: schemaOf(form.schema) } : { note: 'The linked form is not deployed.' };
@@ -163,11 +220,19 @@ export async function loadForm({ model, reference, path }, signal) {
 }
 
 export function formOf(task, signal) {
-  if (!task.jobKey) return loadForm({ reference: task.externalFormReference, path: task.formKey && `user-tasks/${task.id}/form` }, signal);
+  if (!task.jobKey)
+    return loadForm(
+      { reference: task.externalFormReference, path: task.formKey && `user-tasks/${task.id}/form` },
+      signal,
+    );
   const reference = header(task, 'formKey');
   return loadForm({ model: task.model, reference, path: /^\d+$/.test(reference) && `forms/${reference}` }, signal);
 }
 
 export function completeTask(task, variables) {
-  return send('POST', task.jobKey ? `jobs/${task.jobKey}/completion` : `user-tasks/${task.id}/completion`, withJson({}, 'variables', variables));
+  return send(
+    'POST',
+    task.jobKey ? `jobs/${task.jobKey}/completion` : `user-tasks/${task.id}/completion`,
+    withJson({}, 'variables', variables),
+  );
 }

@@ -16,12 +16,14 @@ export function viewport(canvas, layer, onZoom) {
   let view = { x: 0, y: 0, scale: 1 };
   let isFitted = true;
   const size = () => canvas.getBoundingClientRect();
-  const fittingScale = () => clamp(Math.min((size().width - 2 * MARGIN) / bounds.width, (size().height - 2 * MARGIN) / bounds.height), 0.01, 1);
+  const fittingScale = () =>
+    clamp(Math.min((size().width - 2 * MARGIN) / bounds.width, (size().height - 2 * MARGIN) / bounds.height), 0.01, 1);
 
   /** Keeps the centre of the view within the diagram, so that it cannot get lost. */
   function set(x, y, scale, fitted = false) {
     const { width, height } = size();
-    const within = (offset, side, start, length) => clamp(offset, side / 2 - (start + length) * scale, side / 2 - start * scale);
+    const within = (offset, side, start, length) =>
+      clamp(offset, side / 2 - (start + length) * scale, side / 2 - start * scale);
     const isZoomed = scale !== view.scale;
     view = { x: within(x, width, bounds.x, bounds.width), y: within(y, height, bounds.y, bounds.height), scale };
     isFitted = fitted;
@@ -31,7 +33,12 @@ export function viewport(canvas, layer, onZoom) {
   }
 
   function centre(box, scale, fitted) {
-    set(size().width / 2 - (box.x + box.width / 2) * scale, size().height / 2 - (box.y + box.height / 2) * scale, scale, fitted);
+    set(
+      size().width / 2 - (box.x + box.width / 2) * scale,
+      size().height / 2 - (box.y + box.height / 2) * scale,
+      scale,
+      fitted,
+    );
   }
 
   const fit = () => centre(bounds, fittingScale(), true);
@@ -47,12 +54,19 @@ export function viewport(canvas, layer, onZoom) {
   new ResizeObserver(() => isFitted && fit()).observe(canvas);
 
   return {
-    fit, pan, zoom,
+    fit,
+    pan,
+    zoom,
     scale: () => view.scale,
     /** The diagram with its margin, in its own coordinates. */
     area() {
       const margin = MARGIN / view.scale;
-      return { x: bounds.x - margin, y: bounds.y - margin, width: bounds.width + 2 * margin, height: bounds.height + 2 * margin };
+      return {
+        x: bounds.x - margin,
+        y: bounds.y - margin,
+        width: bounds.width + 2 * margin,
+        height: bounds.height + 2 * margin,
+      };
     },
     /** Fits another diagram. The canvas takes its proportions, within the limits of its style. */
     show(next) {
@@ -66,7 +80,13 @@ export function viewport(canvas, layer, onZoom) {
     reveal(box, enlarges) {
       if (enlarges && view.scale < SCALE_READABLE) centre(box, 2 * SCALE_READABLE);
       const [left, top] = [view.x + box.x * view.scale, view.y + box.y * view.scale];
-      if (left < 0 || top < 0 || left + box.width * view.scale > size().width || top + box.height * view.scale > size().height) centre(box, view.scale);
+      if (
+        left < 0 ||
+        top < 0 ||
+        left + box.width * view.scale > size().width ||
+        top + box.height * view.scale > size().height
+      )
+        centre(box, view.scale);
     },
   };
 }
@@ -75,11 +95,15 @@ export function viewport(canvas, layer, onZoom) {
 function listen(canvas, pan, zoomAt) {
   const pointers = new Map();
   let moved = 0;
-  canvas.addEventListener('wheel', (event) => {
-    if (!event.ctrlKey && !event.metaKey) return;
-    event.preventDefault();
-    zoomAt(Math.exp(-clamp(event.deltaY, -25, 25) / 100), event.clientX, event.clientY);
-  }, { passive: false });
+  canvas.addEventListener(
+    'wheel',
+    (event) => {
+      if (!event.ctrlKey && !event.metaKey) return;
+      event.preventDefault();
+      zoomAt(Math.exp(-clamp(event.deltaY, -25, 25) / 100), event.clientX, event.clientY);
+    },
+    { passive: false },
+  );
   canvas.addEventListener('pointerdown', (event) => {
     if (event.button !== 0) return;
     if (event.isPrimary) pointers.clear();
@@ -99,7 +123,8 @@ function listen(canvas, pan, zoomAt) {
     if (other) zoomAt(apart(event) / apart(before), other.clientX, other.clientY);
     else pan(right, down);
   });
-  for (const name of ['pointerup', 'pointercancel']) canvas.addEventListener(name, (event) => pointers.delete(event.pointerId));
+  for (const name of ['pointerup', 'pointercancel'])
+    canvas.addEventListener(name, (event) => pointers.delete(event.pointerId));
   canvas.addEventListener('click', (event) => {
     if (moved > 0) event.stopImmediatePropagation();
     moved = 0;

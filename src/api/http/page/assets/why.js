@@ -17,15 +17,29 @@ export function resetWhy() {
 
 /** `scopes` are the element instances of the selected element, or null without a selection. */
 async function drawDecisions(processInstanceKey, scopes, signal) {
-  const filter = { processInstanceKey, ...(scopes && { elementInstanceKey: { $in: [processInstanceKey, ...scopes] } }) };
-  const found = await search('decision-instances', { filter, sort: [{ field: 'evaluationDate', order: 'DESC' }], page: decisions.wanted() }, signal);
+  const filter = {
+    processInstanceKey,
+    ...(scopes && { elementInstanceKey: { $in: [processInstanceKey, ...scopes] } }),
+  };
+  const found = await search(
+    'decision-instances',
+    { filter, sort: [{ field: 'evaluationDate', order: 'DESC' }], page: decisions.wanted() },
+    signal,
+  );
   decisions.got(found);
-  blocks($('decided'), found.items.map((one) => decisionBlock(one, false)));
+  blocks(
+    $('decided'),
+    found.items.map((one) => decisionBlock(one, false)),
+  );
   return found.items.length;
 }
 
 async function drawMissed(instance, signal) {
-  const found = await search(`process-instances/${instance}/missed-messages`, { sort: NEWEST_FIRST, page: missed.wanted() }, signal);
+  const found = await search(
+    `process-instances/${instance}/missed-messages`,
+    { sort: NEWEST_FIRST, page: missed.wanted() },
+    signal,
+  );
   missed.got(found);
   $('missed').hidden = found.items.length === 0;
   rows($('missed-rows'), found.items.map(messageRow));
@@ -38,7 +52,10 @@ export async function drawWhy(instance, { explains, element, reached }, signal) 
     drawDecisions(instance, element && reached.map((one) => one.elementInstanceKey), signal),
     explains && drawMissed(instance, signal),
   ]);
-  const none = element ? 'The selected element has evaluated no condition or decision.' : 'No gateway or decision has been evaluated.';
-  const unknown = 'A cluster records decisions, but not the conditions of gateways, the history of variables or messages that reached nobody. The embedded broker does.';
+  const none = element
+    ? 'The selected element has evaluated no condition or decision.'
+    : 'No gateway or decision has been evaluated.';
+  const unknown =
+    'A cluster records decisions, but not the conditions of gateways, the history of variables or messages that reached nobody. The embedded broker does.';
   text($('why-note'), explains ? (gateways + decided === 0 ? none : '') : unknown);
 }
