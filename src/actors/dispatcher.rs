@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use actix::{Actor, AsyncContext, Context, Handler, Supervised};
 use rand::Rng as _;
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use crate::leader::{self, Connector, LeaderHandle, Pool, Transmit};
 use crate::runtime::alarm::Alarm;
@@ -75,19 +75,33 @@ struct Gauges {
     retries: AtomicU64,
 }
 
+/// What a dispatcher publishes.
+#[derive(Debug, Serialize)]
+struct DispatcherStatus {
+    dispatched: u64,
+    retried_same_partition: u64,
+    moved_to_next_partition: u64,
+    refused: u64,
+    waiting_for_retry: u64,
+    round_robin_picks: u64,
+    creation_picks: u64,
+}
+
 impl Observe for Gauges {
-    fn observe(&self) -> Value {
+    type Status = DispatcherStatus;
+
+    fn observe(&self) -> DispatcherStatus {
         let read = |counter: &AtomicU64| counter.load(Relaxed);
         let (shared, creation) = self.router.picks();
-        json!({
-            "dispatched": read(&self.dispatched),
-            "retried_same_partition": read(&self.retried),
-            "moved_to_next_partition": read(&self.moved),
-            "refused": read(&self.refused),
-            "waiting_for_retry": read(&self.retries),
-            "round_robin_picks": shared,
-            "creation_picks": creation,
-        })
+        DispatcherStatus {
+            dispatched: read(&self.dispatched),
+            retried_same_partition: read(&self.retried),
+            moved_to_next_partition: read(&self.moved),
+            refused: read(&self.refused),
+            waiting_for_retry: read(&self.retries),
+            round_robin_picks: shared,
+            creation_picks: creation,
+        }
     }
 }
 

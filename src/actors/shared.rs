@@ -12,7 +12,7 @@ use crate::admission::permits::Admission;
 use crate::admission::queue_time::QueueRefusals;
 use crate::admission::quotas::Quotas;
 use crate::admission::usage::Usage;
-use crate::runtime::cell::{ActorCell, Observe, Registry};
+use crate::runtime::cell::{ActorCell, AnyObserve, Registry};
 use crate::runtime::spawner::Spawner;
 use crate::runtime::supervise::{Fatal, Policy, Supervision};
 use crate::workers::recorder::Recorder;
@@ -353,7 +353,7 @@ impl Shared {
         &self,
         kind: &'static str,
         labels: &[(&str, String)],
-        observed: Arc<dyn Observe>,
+        observed: Arc<dyn AnyObserve>,
     ) -> Arc<ActorCell> {
         let registry = self.registry();
         if self.is_default_group() {

@@ -33,8 +33,10 @@ pub struct RestartCounts {
 }
 
 /// The state of one actor at one moment. Reading it never waits for the actor.
+///
+/// `Status` is the struct that its kind publishes, or that struct as JSON in a list of all kinds.
 #[derive(Clone, Debug, Serialize)]
-pub struct ActorSnapshot {
+pub struct ActorSnapshot<Status = serde_json::Value> {
     /// Unique name: kind and labels, for example `leader-connection[partition=3]`.
     pub name: String,
     /// Kind, for example `leader-connection`.
@@ -61,10 +63,10 @@ pub struct ActorSnapshot {
     /// Time since it last ran, milliseconds.
     pub idle_ms: u64,
     /// The state that it last published.
-    pub observed: serde_json::Value,
+    pub observed: Status,
 }
 
-impl ActorSnapshot {
+impl<Status> ActorSnapshot<Status> {
     /// The physical tenant that it serves, unless that is the default one.
     #[must_use]
     pub fn physical_tenant(&self) -> Option<&str> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use arc_swap::ArcSwapOption;
-use serde_json::{Value, json};
+use serde::Serialize;
 use tokio::sync::watch;
 
 use crate::runtime::cell::Observe;
@@ -53,17 +53,31 @@ impl FleetState {
     }
 }
 
+/// What the fleet actor publishes.
+#[derive(Debug, Serialize)]
+pub(super) struct FleetStatus {
+    cluster_id: String,
+    version: u64,
+    shape: u64,
+    members: usize,
+    announced: u64,
+    refused: u64,
+    ignored: beegate_fleet::Ignored,
+}
+
 impl Observe for FleetState {
-    fn observe(&self) -> Value {
+    type Status = FleetStatus;
+
+    fn observe(&self) -> FleetStatus {
         let view = self.view();
-        json!({
-            "cluster_id": view.cluster_id,
-            "version": view.version,
-            "shape": view.shape,
-            "members": view.members.len(),
-            "announced": self.announced.load(Relaxed),
-            "refused": self.refused.load(Relaxed),
-            "ignored": view.ignored,
-        })
+        FleetStatus {
+            cluster_id: view.cluster_id.clone(),
+            version: view.version,
+            shape: view.shape,
+            members: view.members.len(),
+            announced: self.announced.load(Relaxed),
+            refused: self.refused.load(Relaxed),
+            ignored: view.ignored,
+        }
     }
 }

@@ -157,8 +157,8 @@ impl Gateway {
         self.common.sessions.send(id, Message::Terminate)
     }
 
-    /// Makes a session's actor panic, for tests with real connections. No port exposes this.
-    #[doc(hidden)]
+    /// Makes a session's actor panic, for tests with real connections.
+    #[cfg(any(test, feature = "test-hooks"))]
     #[must_use]
     pub fn inject_session_panic(&self, id: u64) -> bool {
         self.common.sessions.send(id, Message::Panic)
@@ -221,6 +221,13 @@ impl Gateway {
     #[must_use]
     pub fn actors_of(&self, wanted: impl Fn(&str) -> bool) -> Vec<ActorSnapshot> {
         self.path.shared.registry().snapshots_of(wanted)
+    }
+
+    /// A snapshot of the actors that publish a `Status`, such as `LeaderStatus`. Never waits for an
+    /// actor.
+    #[must_use]
+    pub fn statuses<Status: 'static>(&self) -> Vec<ActorSnapshot<Status>> {
+        self.path.shared.registry().statuses()
     }
 
     /// Request counts by partition and type.

@@ -14,14 +14,18 @@ pub use crate::jobs::delivery::{
     ActivatedJob, Delivered, JobDelivery, OnDelivered, OnTaken, OnUnconfirmed, Recall, Returned,
     Unconfirmed,
 };
+pub use crate::jobs::polling::PollStatus;
 pub use crate::jobs::queue::EndReason;
+pub use crate::jobs::streams::{ListedStream, StreamsStatus};
+pub use crate::leader::{Concurrency, LeaderStatus};
 pub use crate::runtime::spawner::{Executor, ServingThread};
 pub use crate::runtime::supervise::Fatal;
 pub use crate::session::activity::{ActiveCall, Activity};
 pub use crate::session::control::ConnectionControl;
 pub use crate::session::handle::{JobDeliveries, OpenCall, SessionHandle};
 pub use crate::session::lifetime::ConnectionLimits;
-pub use crate::topology::{MemberOptions, StartError};
+pub use crate::session::state::SessionStatus;
+pub use crate::topology::{GossipCounts, MemberOptions, StartError, TopologyStatus};
 pub use crate::workers::handle::{MemberOutcome, RuleRequest, Workers};
 pub use beegate_routing::job_rules::{Rule, RuleKind};
 pub use beegate_routing::management::{ManagementError, Refusal};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use crate::runtime::cell::Observe;
 use beegate_metrics::{Exposition, Kind, Source};
@@ -28,23 +28,39 @@ pub(super) struct Totals(pub Vec<Arc<Gauges>>);
 
 impl Totals {
     fn sum(&self, counter: fn(&Gauges) -> &AtomicU64) -> u64 {
-        self.0.iter().map(|one| counter(one).load(Relaxed)).sum()
+        self.0.iter().map(|gauges| counter(gauges).load(Relaxed)).sum()
     }
 }
 
+/// What the first idempotency actor publishes.
+#[derive(Debug, Serialize)]
+pub(super) struct IdempotencyStatus {
+    keys: u64,
+    answer_bytes: u64,
+    evicted: u64,
+    ran: u64,
+    waited: u64,
+    answered_again: u64,
+    refused: u64,
+    sent_to_their_keeper: u64,
+    known_elsewhere: u64,
+}
+
 impl Observe for Totals {
-    fn observe(&self) -> Value {
-        json!({
-            "keys": self.sum(|one| &one.keys),
-            "answer_bytes": self.sum(|one| &one.bytes),
-            "evicted": self.sum(|one| &one.evicted),
-            "ran": self.sum(|one| &one.ran),
-            "waited": self.sum(|one| &one.waited),
-            "answered_again": self.sum(|one| &one.repeated),
-            "refused": self.sum(|one| &one.refused),
-            "sent_to_their_keeper": self.sum(|one| &one.relayed),
-            "known_elsewhere": self.sum(|one| &one.recalled),
-        })
+    type Status = IdempotencyStatus;
+
+    fn observe(&self) -> IdempotencyStatus {
+        IdempotencyStatus {
+            keys: self.sum(|gauges| &gauges.keys),
+            answer_bytes: self.sum(|gauges| &gauges.bytes),
+            evicted: self.sum(|gauges| &gauges.evicted),
+            ran: self.sum(|gauges| &gauges.ran),
+            waited: self.sum(|gauges| &gauges.waited),
+            answered_again: self.sum(|gauges| &gauges.repeated),
+            refused: self.sum(|gauges| &gauges.refused),
+            sent_to_their_keeper: self.sum(|gauges| &gauges.relayed),
+            known_elsewhere: self.sum(|gauges| &gauges.recalled),
+        }
     }
 }
 
@@ -57,20 +73,20 @@ impl Source for Totals {
         let help = "Creations with an idempotency key, by outcome.";
         out.family(CREATIONS, Kind::Counter, help);
         for (outcome, count) in [
-            ("ran", self.sum(|one| &one.ran)),
-            ("waited", self.sum(|one| &one.waited)),
-            ("answered-again", self.sum(|one| &one.repeated)),
-            ("refused", self.sum(|one| &one.refused)),
-            ("relayed", self.sum(|one| &one.relayed)),
+            ("ran", self.sum(|gauges| &gauges.ran)),
+            ("waited", self.sum(|gauges| &gauges.waited)),
+            ("answered-again", self.sum(|gauges| &gauges.repeated)),
+            ("refused", self.sum(|gauges| &gauges.refused)),
+            ("relayed", self.sum(|gauges| &gauges.relayed)),
         ] {
             out.sample(CREATIONS, &[("outcome", outcome)], count);
         }
         out.family(KEYS, Kind::Gauge, "Cached idempotency keys.");
-        out.sample(KEYS, &[], self.sum(|one| &one.keys));
+        out.sample(KEYS, &[], self.sum(|gauges| &gauges.keys));
         out.family(BYTES, Kind::Gauge, "Bytes of responses cached for idempotency keys.");
-        out.sample(BYTES, &[], self.sum(|one| &one.bytes));
+        out.sample(BYTES, &[], self.sum(|gauges| &gauges.bytes));
         let help = "Idempotency keys evicted before their TTL because the cache was full.";
         out.family(EVICTED, Kind::Counter, help);
-        out.sample(EVICTED, &[], self.sum(|one| &one.evicted));
+        out.sample(EVICTED, &[], self.sum(|gauges| &gauges.evicted));
     }
 }

@@ -29,7 +29,7 @@ use tokio::sync::oneshot;
 use crate::admission::permits::Permits;
 use crate::fleet::FleetHandle;
 use crate::runtime::alarm::Alarm;
-use crate::runtime::cell::Observe;
+use crate::runtime::cell::AnyObserve;
 use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::runtime::policy::IDEMPOTENCY;
 use crate::runtime::spawner::of_thread;
@@ -84,7 +84,7 @@ pub fn start(
     let totals = Arc::new(Totals((0..count).map(|_| Arc::default()).collect()));
     shared.measure(totals.clone());
     let start = |(thread, gauges): (usize, Arc<Gauges>)| {
-        let observed_state: Arc<dyn Observe> =
+        let observed_state: Arc<dyn AnyObserve> =
             if thread == 0 { totals.clone() } else { Arc::new(()) };
         let cell = shared.register(KIND, &of_thread(thread), observed_state);
         let (executor, supervision) =

@@ -3,8 +3,7 @@
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use serde_json::{Value, json};
-
+use super::status::{Concurrency, ConnectionStatus, LeaderStatus};
 use crate::runtime::cell::Observe;
 use beegate_model::Millis;
 use beegate_routing::{CircuitBreaker, Throttle};
@@ -16,7 +15,7 @@ const HINT_INTERVAL: Millis = Millis(100);
 pub(super) struct Gauges {
     /// The connection state, published on every cluster change. Not an `ArcSwap`, because each of
     /// its stores visits all threads.
-    connection: Mutex<Value>,
+    connection: Mutex<Option<ConnectionStatus>>,
     /// Whether the leader responds.
     pub breaker: Arc<CircuitBreaker>,
     /// The leader's adaptive concurrency limit.
@@ -42,7 +41,7 @@ impl Gauges {
         Self { throttle: max.map_or_else(Arc::default, Throttle::new), ..Self::default() }
     }
 
-    pub fn connection(&self) -> MutexGuard<'_, Value> {
+    pub fn connection(&self) -> MutexGuard<'_, Option<ConnectionStatus>> {
         self.connection.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -65,36 +64,38 @@ impl Gauges {
 }
 
 impl Observe for Gauges {
-    fn observe(&self) -> Value {
+    type Status = LeaderStatus;
+
+    fn observe(&self) -> LeaderStatus {
         let read = |counter: &AtomicU64| counter.load(Relaxed);
         let connection = self.connection().clone();
         let ejected = self.breaker.ejected();
         let (ejections, probes) = self.breaker.counts();
         let (lowered, refused) = self.throttle.counts();
-        json!({
-            "concurrency": {
-                "limit": self.throttle.limit(),
-                "in_flight": self.throttle.in_flight(),
-                "lowered": lowered,
-                "refused": refused,
+        LeaderStatus {
+            concurrency: Concurrency {
+                limit: self.throttle.limit(),
+                in_flight: self.throttle.in_flight(),
+                lowered,
+                refused,
             },
-            "health": ejected.map_or("healthy", |(fault, _)| fault.name()),
-            "ejected_since": ejected.map(|(_, since)| since),
-            "ejections": ejections,
-            "probes": probes,
-            "connection": connection,
-            "in_flight": read(&self.in_flight),
-            "waiting_for_connection": read(&self.pending),
-            "given_up": read(&self.orphans),
-            "sent": read(&self.sent),
-            "bursts": read(&self.bursts),
-            "received": read(&self.received),
-            "timeouts": read(&self.timeouts),
-            "late_replies": read(&self.late),
-            "unknown_replies": read(&self.unknown),
-            "connects": read(&self.connects),
-            "losses": read(&self.losses),
-            "latency_ms": read(&self.latency_us) as f64 / 1000.0,
-        })
+            health: ejected.map_or("healthy", |(fault, _)| fault.name()),
+            ejected_since: ejected.map(|(_, since)| since),
+            ejections,
+            probes,
+            connection,
+            in_flight: read(&self.in_flight),
+            waiting_for_connection: read(&self.pending),
+            abandoned: read(&self.orphans),
+            sent: read(&self.sent),
+            bursts: read(&self.bursts),
+            received: read(&self.received),
+            timeouts: read(&self.timeouts),
+            late_replies: read(&self.late),
+            unknown_replies: read(&self.unknown),
+            connects: read(&self.connects),
+            losses: read(&self.losses),
+            latency_ms: read(&self.latency_us) as f64 / 1000.0,
+        }
     }
 }

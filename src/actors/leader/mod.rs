@@ -19,6 +19,7 @@ mod mux;
 mod partition;
 mod pool;
 mod reply;
+mod status;
 mod target;
 mod timers;
 
@@ -26,7 +27,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use actix::{Actor, Context, Handler, Supervised};
-use serde_json::json;
 
 use crate::admission::budget::Budget;
 use crate::runtime::alarm::Alarm;
@@ -46,6 +46,8 @@ pub use connector::{Connector, Evidence, LeaderHint};
 use gauges::Gauges;
 use partition::{Partition, Retry};
 pub(super) use pool::Pool;
+pub use status::{Concurrency, LeaderStatus};
+use status::{ConnectionState, ConnectionStatus};
 pub use target::Target;
 use target::is_suspected;
 
@@ -229,20 +231,20 @@ impl LeaderConnection {
     /// Publishes the state of the connection.
     fn publish(&self) {
         let (state, error) = match &self.state {
-            State::Idle => ("no_leader", None),
-            State::Dialing => ("connecting", None),
-            State::Up(_) => ("connected", None),
-            State::BackingOff(error) => ("backing_off", Some(error.to_string())),
+            State::Idle => (ConnectionState::NoLeader, None),
+            State::Dialing => (ConnectionState::Connecting, None),
+            State::Up(_) => (ConnectionState::Connected, None),
+            State::BackingOff(error) => (ConnectionState::BackingOff, Some(error.to_string())),
         };
-        *self.partition.gauges.connection() = json!({
-            "state": state,
-            "leader": self.target.as_ref().map(|target| target.broker),
-            "address": self.target.as_ref().map(|target| target.address.to_string()),
-            "term": self.target.as_ref().map(|target| target.term),
-            "failures_in_a_row": self.failures,
-            "error": error,
-            "retiring": self.retiring.len(),
-            "since": self.now(),
+        *self.partition.gauges.connection() = Some(ConnectionStatus {
+            state,
+            leader: self.target.as_ref().map(|target| target.broker),
+            address: self.target.as_ref().map(|target| target.address.to_string()),
+            term: self.target.as_ref().map(|target| target.term),
+            failures_in_a_row: self.failures,
+            error,
+            retiring: self.retiring.len(),
+            since: self.now(),
         });
     }
 }

@@ -21,7 +21,7 @@ use std::time::{Duration, Instant};
 use actix::{Actor, Context, Handler, Supervised};
 use arc_swap::ArcSwapOption;
 use futures::StreamExt;
-use serde_json::{Value, json};
+use serde::Serialize;
 use tokio::sync::oneshot;
 
 use crate::runtime::cell::Observe;
@@ -77,17 +77,38 @@ struct State {
     running: AtomicUsize,
     succeeded: AtomicU64,
     failed: AtomicU64,
-    last: ArcSwapOption<Value>,
+    last: ArcSwapOption<Ended>,
+}
+
+/// An operation that has ended.
+#[derive(Debug, Serialize)]
+struct Ended {
+    operation: &'static str,
+    asked_by: String,
+    error: Option<String>,
+    took_ms: u64,
+    ended_at_ms: beegate_model::Millis,
+}
+
+/// What the management actor publishes.
+#[derive(Debug, Serialize)]
+struct ManagementStatus {
+    running: usize,
+    succeeded: u64,
+    failed: u64,
+    last: Option<Arc<Ended>>,
 }
 
 impl Observe for State {
-    fn observe(&self) -> Value {
-        json!({
-            "running": self.running.load(Relaxed),
-            "succeeded": self.succeeded.load(Relaxed),
-            "failed": self.failed.load(Relaxed),
-            "last": self.last.load().as_deref(),
-        })
+    type Status = ManagementStatus;
+
+    fn observe(&self) -> ManagementStatus {
+        ManagementStatus {
+            running: self.running.load(Relaxed),
+            succeeded: self.succeeded.load(Relaxed),
+            failed: self.failed.load(Relaxed),
+            last: self.last.load_full(),
+        }
     }
 }
 
@@ -166,13 +187,13 @@ impl ManagementParts {
         log_end(operation, asked_by, &took_ms.to_string(), &result);
         let count = if result.is_ok() { &self.state.succeeded } else { &self.state.failed };
         count.fetch_add(1, Relaxed);
-        self.state.last.store(Some(Arc::new(json!({
-            "operation": operation.name(),
-            "asked_by": asked_by,
-            "error": result.as_ref().err().map(ToString::to_string),
-            "took_ms": u64::try_from(took_ms).unwrap_or(u64::MAX),
-            "ended_at_ms": self.shared.clock().now(),
-        }))));
+        self.state.last.store(Some(Arc::new(Ended {
+            operation: operation.name(),
+            asked_by: asked_by.to_owned(),
+            error: result.as_ref().err().map(ToString::to_string),
+            took_ms: u64::try_from(took_ms).unwrap_or(u64::MAX),
+            ended_at_ms: self.shared.clock().now(),
+        })));
         result
     }
 

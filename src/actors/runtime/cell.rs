@@ -2,14 +2,16 @@
 //!
 //! The supervisor and the mailbox write atomics in the actor's [`ActorCell`]; the admin port, the
 //! watchdog and the metrics read them, so even a stuck actor is visible. Actor-specific state comes
-//! from an [`Observe`] that reads shared counters or a published document.
+//! from an [`Observe`] that reads shared counters or a published struct.
 
+use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, PoisonError, RwLock, Weak};
 
-use arc_swap::{ArcSwap, ArcSwapOption};
+use arc_swap::ArcSwapOption;
+use serde::Serialize;
 use serde_json::Value;
 
 use beegate_model::{ActorSnapshot, ActorState, Millis, RestartCounts};
@@ -20,21 +22,36 @@ pub const STALL_TIME: Millis = Millis(5_000);
 
 /// Exposes an actor's specific state. Must not block.
 pub trait Observe: Send + Sync {
-    /// The current state.
-    fn observe(&self) -> Value;
-}
+    /// What it publishes. The serialized names are part of the admin API.
+    type Status: Serialize + 'static;
 
-/// For actors that publish a finished document on every change.
-impl Observe for ArcSwap<Value> {
-    fn observe(&self) -> Value {
-        Value::clone(&self.load())
-    }
+    /// The current state.
+    fn observe(&self) -> Self::Status;
 }
 
 /// For actors that publish nothing.
 impl Observe for () {
-    fn observe(&self) -> Value {
-        Value::Null
+    type Status = ();
+
+    fn observe(&self) {}
+}
+
+/// An [`Observe`] of any status type, as the registry stores it.
+pub trait AnyObserve: Send + Sync {
+    /// The current state as JSON.
+    fn to_json(&self) -> Value;
+
+    /// The current state, if it is of this type.
+    fn observe_as(&self, status: TypeId) -> Option<Box<dyn Any>>;
+}
+
+impl<T: Observe> AnyObserve for T {
+    fn to_json(&self) -> Value {
+        serde_json::to_value(self.observe()).expect("a status has only strings as keys")
+    }
+
+    fn observe_as(&self, status: TypeId) -> Option<Box<dyn Any>> {
+        (status == TypeId::of::<T::Status>()).then(|| Box::new(self.observe()) as Box<dyn Any>)
     }
 }
 
@@ -59,7 +76,7 @@ pub struct ActorCell {
     messages_in: AtomicU64,
     messages_out: AtomicU64,
     depth: AtomicU64,
-    observed: Arc<dyn Observe>,
+    observed: Arc<dyn AnyObserve>,
 }
 
 impl fmt::Debug for ActorCell {
@@ -73,7 +90,7 @@ impl ActorCell {
         clock: Clock,
         kind: &'static str,
         labels: BTreeMap<String, String>,
-        observed: Arc<dyn Observe>,
+        observed: Arc<dyn AnyObserve>,
     ) -> Self {
         let now = clock.now().0;
         Self {
@@ -164,6 +181,16 @@ impl ActorCell {
     /// A snapshot of the actor.
     #[must_use]
     pub fn snapshot(&self) -> ActorSnapshot {
+        self.snapshot_with(self.observed.to_json())
+    }
+
+    /// A snapshot of the actor, if it publishes a `Status`.
+    fn status<Status: 'static>(&self) -> Option<ActorSnapshot<Status>> {
+        let status = self.observed.observe_as(TypeId::of::<Status>())?.downcast().ok()?;
+        Some(self.snapshot_with(*status))
+    }
+
+    fn snapshot_with<Status>(&self, observed: Status) -> ActorSnapshot<Status> {
         ActorSnapshot {
             name: self.name.clone(),
             kind: self.kind,
@@ -180,7 +207,7 @@ impl ActorCell {
             depth: self.depth.load(Relaxed),
             age_ms: positive(self.clock.now() - Millis(self.started.load(Relaxed))),
             idle_ms: positive(self.idle()),
-            observed: self.observed.observe(),
+            observed,
         }
     }
 
@@ -287,7 +314,7 @@ impl Registry {
         &self,
         kind: &'static str,
         labels: &[(&str, String)],
-        observed: Arc<dyn Observe>,
+        observed: Arc<dyn AnyObserve>,
     ) -> Arc<ActorCell> {
         let labels = labels.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect();
         let cell = Arc::new(ActorCell::new(self.clock, kind, labels, observed));
@@ -319,6 +346,12 @@ impl Registry {
     #[must_use]
     pub fn snapshots_of(&self, wanted: impl Fn(&str) -> bool) -> Vec<ActorSnapshot> {
         self.cells().iter().filter(|cell| wanted(cell.kind())).map(|cell| cell.snapshot()).collect()
+    }
+
+    /// Snapshots of the actors that publish a `Status`, by name.
+    #[must_use]
+    pub fn statuses<Status: 'static>(&self) -> Vec<ActorSnapshot<Status>> {
+        self.cells().iter().filter_map(|cell| cell.status()).collect()
     }
 }
 

@@ -76,6 +76,7 @@ pub(crate) enum Message {
     /// An operator ends the session.
     Terminate,
     /// A test injects a failure.
+    #[cfg(any(test, feature = "test-hooks"))]
     Panic,
     /// The last handle was dropped.
     Stop,
@@ -276,6 +277,7 @@ impl Handler<Mail<Message>> for Session {
                 self.mailbox.cell().exit();
                 return context.stop();
             }
+            #[cfg(any(test, feature = "test-hooks"))]
             Message::Panic => panic!("injected failure"),
             Message::Connected(connection, limits) => {
                 // An operator may have been faster than the frontend.

@@ -18,4 +18,4 @@ mod job_call;
 pub(crate) mod lifetime;
 pub(crate) mod registry;
 pub(crate) mod shedding;
-mod state;
+pub(crate) mod state;

@@ -1,10 +1,11 @@
 //! The part of a session that is read without a message: its identity, the limits that commands are
 //! admitted against, and the figures for the admin port.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::activity::Activity;
 use crate::admission::budget::{Budget, Permit};
@@ -75,31 +76,63 @@ impl SessionState {
     }
 }
 
+/// What a session publishes.
+#[derive(Debug, Serialize)]
+pub struct SessionStatus {
+    frontend: &'static str,
+    peer: Option<String>,
+    forwarded_for: Option<IpAddr>,
+    principal: Option<PrincipalStatus>,
+    user_agent: Option<String>,
+    caller: Option<String>,
+    /// Commands that await a response.
+    pub in_flight: usize,
+    in_flight_limit: usize,
+    commands: u64,
+    refused: u64,
+    polls: u64,
+    streams: u64,
+    /// Polls that are open.
+    pub open_polls: u64,
+    /// Job streams that are open.
+    pub open_streams: u64,
+    closing: bool,
+}
+
+/// The identity that the connection itself proves.
+#[derive(Debug, Serialize)]
+struct PrincipalStatus {
+    name: Arc<str>,
+    source: &'static str,
+}
+
 impl Observe for SessionState {
-    fn observe(&self) -> Value {
+    type Status = SessionStatus;
+
+    fn observe(&self) -> SessionStatus {
         let Published { polls, streams, open_polls, open_streams, closing } = &self.published;
-        json!({
-            "frontend": match self.info.frontend {
+        SessionStatus {
+            frontend: match self.info.frontend {
                 Frontend::Grpc => "grpc",
                 Frontend::Rest => "rest",
             },
-            "peer": self.info.peer.map(|peer| peer.to_string()),
-            "forwarded_for": self.client.forwarded_for().map(|client| client.to_string()),
-            "principal": self.info.principal.as_ref().map(|principal| json!({
-                "name": &*principal.name,
-                "source": principal.source.as_str(),
-            })),
-            "user_agent": self.client.user_agent(),
-            "caller": self.client.principal(),
-            "in_flight": self.in_flight.used(),
-            "in_flight_limit": self.in_flight.limit(),
-            "commands": self.commands.load(Relaxed),
-            "refused": self.refused.load(Relaxed),
-            "polls": polls.load(Relaxed),
-            "streams": streams.load(Relaxed),
-            "open_polls": open_polls.load(Relaxed),
-            "open_streams": open_streams.load(Relaxed),
-            "closing": closing.load(Relaxed),
-        })
+            peer: self.info.peer.map(|peer| peer.to_string()),
+            forwarded_for: self.client.forwarded_for(),
+            principal: self.info.principal.as_ref().map(|principal| PrincipalStatus {
+                name: Arc::clone(&principal.name),
+                source: principal.source.as_str(),
+            }),
+            user_agent: self.client.user_agent().map(str::to_owned),
+            caller: self.client.principal().map(str::to_owned),
+            in_flight: self.in_flight.used(),
+            in_flight_limit: self.in_flight.limit(),
+            commands: self.commands.load(Relaxed),
+            refused: self.refused.load(Relaxed),
+            polls: polls.load(Relaxed),
+            streams: streams.load(Relaxed),
+            open_polls: open_polls.load(Relaxed),
+            open_streams: open_streams.load(Relaxed),
+            closing: closing.load(Relaxed),
+        }
     }
 }

@@ -19,3 +19,4 @@ pub use actor::Topology;
 pub(crate) use actor::start;
 pub(crate) use discovery::failures;
 pub use join::{Joined, MemberOptions, StartError, join, serve};
+pub use observe::{GossipCounts, TopologyStatus};

@@ -1,11 +1,12 @@
 //! Metrics that are computed from actor snapshots and the cluster view at scrape time.
 
-use std::collections::BTreeMap;
-
-use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::leaders;
-use beegate_actors::gateway::{FleetHandle, Gateway, LimitUsage};
+use beegate_actors::gateway::{
+    FleetHandle, Gateway, GossipCounts, LeaderStatus, LimitUsage, PollStatus, StreamsStatus,
+    TopologyStatus,
+};
 use beegate_fleet::FleetMember;
 use beegate_metrics::{Exposition, Kind};
 use beegate_model::{
@@ -61,30 +62,28 @@ pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {
     let actors = gateway.actors();
     actor_counts(&actors, out);
     restarts(&actors, out);
-    let mut tenants: BTreeMap<Option<String>, Vec<ActorSnapshot>> = BTreeMap::new();
-    for actor in actors {
-        tenants.entry(actor.physical_tenant().map(str::to_owned)).or_default().push(actor);
-    }
-    let limit = gateway.partition_limit();
-    for (tenant, actors) in &tenants {
+    let tenants: BTreeSet<_> = actors.iter().map(ActorSnapshot::physical_tenant).collect();
+    let connections = gateway.statuses::<LeaderStatus>();
+    for tenant in tenants {
         let write = |out: &mut Exposition| {
-            partitions(actors, limit, out);
-            polls(actors, out);
-            streams(actors, out);
+            let connections = leaders::by_partition(&connections, tenant);
+            partitions(&connections, gateway.partition_limit(), out);
+            polls(&status_of(gateway, tenant), out);
+            streams(&status_of(gateway, tenant), out);
         };
         match tenant {
             None => write(out),
             Some(name) => out.labelled(PHYSICAL_TENANT, name, write),
         }
     }
-    let actors = tenants.remove(&None).unwrap_or_default();
     limits(&gateway.limits(), out);
     const SLOW: &str = "beegate_slow_bodies_total";
     out.family(SLOW, Kind::Counter, "Requests whose body exceeded abuse.body_timeout.");
     out.sample(SLOW, &[], gateway.slow_bodies());
     cluster(&gateway.view(), out);
     configuration(&gateway.view(), out);
-    gossip(&actors, out);
+    let topology = gateway.statuses::<TopologyStatus>().pop();
+    gossip(topology.map(|actor| actor.observed.gossip).unwrap_or_default(), out);
     fleet(gateway.fleet(), out);
 }
 
@@ -168,113 +167,99 @@ fn restarts(actors: &[ActorSnapshot], out: &mut Exposition) {
     }
 }
 
-fn number(observed: &Value, name: &str) -> f64 {
-    observed.get(name).and_then(Value::as_f64).unwrap_or_default()
-}
-
 /// Metrics of each partition's leader connections.
-fn partitions(actors: &[ActorSnapshot], limit: usize, out: &mut Exposition) {
-    let connections = leaders::by_partition(actors.iter());
-    let mut family = |name, kind, help, value: &dyn Fn(&Value) -> f64| {
+fn partitions(connections: &BTreeMap<u16, LeaderStatus>, limit: usize, out: &mut Exposition) {
+    let mut family = |name, kind, help, value: &dyn Fn(&LeaderStatus) -> f64| {
         out.family(name, kind, help);
-        for (partition, observed) in &connections {
-            out.sample(name, &[("partition", &partition.to_string())], value(observed));
+        for (partition, status) in connections {
+            out.sample(name, &[("partition", &partition.to_string())], value(status));
         }
     };
     let gauge = Kind::Gauge;
     let help = "Commands sent to a partition's leader that await a response.";
-    family("beegate_partition_in_flight", gauge, help, &|o| number(o, "in_flight"));
+    family("beegate_partition_in_flight", gauge, help, &|leader| leader.in_flight as f64);
     let help = "Commands that wait for a connection to a partition's leader.";
-    family("beegate_partition_pending", gauge, help, &|o| number(o, "waiting_for_connection"));
+    let name = "beegate_partition_pending";
+    family(name, gauge, help, &|leader| leader.waiting_for_connection as f64);
     let help = "Limit on commands in flight to a partition, configured or adaptive.";
-    family("beegate_partition_limit", gauge, help, &|o| {
-        let learned = o["concurrency"]["limit"].as_f64();
-        learned.map_or(limit as f64, |learned| learned.min(limit as f64))
-    });
+    let name = "beegate_partition_limit";
+    family(name, gauge, help, &|leader| leader.concurrency.limit.min(limit) as f64);
     let help = "Whether there is a connection to a partition's leader.";
-    family("beegate_partition_connected", gauge, help, &|o| {
-        f64::from(u8::from(o["connection"]["state"] == "connected"))
-    });
+    family("beegate_partition_connected", gauge, help, &|leader| leader.is_connected().into());
     let help = "Moving average of a partition leader's response time.";
-    family("beegate_partition_latency_seconds", gauge, help, &|o| number(o, "latency_ms") / 1e3);
-    let counter = Kind::Counter;
+    family("beegate_partition_latency_seconds", gauge, help, &|leader| leader.latency_ms / 1e3);
+    let mut counter = |name, help, count: fn(&LeaderStatus) -> u64| {
+        family(name, Kind::Counter, help, &|leader| count(leader) as f64);
+    };
     let help = "Times that a partition's adaptive limit was lowered.";
-    let name = "beegate_partition_limit_lowered_total";
-    family(name, counter, help, &|o| number(&o["concurrency"], "lowered"));
+    counter("beegate_partition_limit_lowered_total", help, |leader| leader.concurrency.lowered);
     let help = "Commands refused by a partition's adaptive limit.";
-    let name = "beegate_partition_throttled_total";
-    family(name, counter, help, &|o| number(&o["concurrency"], "refused"));
-    for (name, help, field) in [
-        ("beegate_partition_timeouts_total", "Commands that timed out.", "timeouts"),
-        ("beegate_partition_late_replies_total", "Responses after a timeout.", "late_replies"),
-        (
-            "beegate_partition_connects_total",
-            "Connections made to a partition's leader.",
-            "connects",
-        ),
-        ("beegate_partition_losses_total", "Connections lost to a partition's leader.", "losses"),
-        ("beegate_partition_probes_total", "Probes of an ejected leader.", "probes"),
-    ] {
-        family(name, counter, help, &|o| number(o, field));
-    }
+    counter("beegate_partition_throttled_total", help, |leader| leader.concurrency.refused);
+    let help = "Commands that timed out.";
+    counter("beegate_partition_timeouts_total", help, |leader| leader.timeouts);
+    let help = "Responses after a timeout.";
+    counter("beegate_partition_late_replies_total", help, |leader| leader.late_replies);
+    let help = "Connections made to a partition's leader.";
+    counter("beegate_partition_connects_total", help, |leader| leader.connects);
+    let help = "Connections lost to a partition's leader.";
+    counter("beegate_partition_losses_total", help, |leader| leader.losses);
+    let help = "Probes of an ejected leader.";
+    counter("beegate_partition_probes_total", help, |leader| leader.probes);
 }
 
-/// The snapshot of the first actor of a kind.
-fn observed<'a>(actors: &'a [ActorSnapshot], kind: &str) -> &'a Value {
-    actors.iter().find(|actor| actor.kind == kind).map_or(&Value::Null, |actor| &actor.observed)
+/// The totals of a physical tenant. They are zero until its actors have started.
+fn status_of<Status: Default + 'static>(gateway: &Gateway, tenant: Option<&str>) -> Status {
+    let mut actors = gateway.statuses::<Status>().into_iter();
+    let actor = actors.find(|actor| actor.physical_tenant() == tenant);
+    actor.map(|actor| actor.observed).unwrap_or_default()
 }
 
-fn polls(actors: &[ActorSnapshot], out: &mut Exposition) {
-    let observed = observed(actors, "job-activation");
-    for (name, kind, help, field) in [
-        ("beegate_polls_open", Kind::Gauge, "Open ActivateJobs calls.", "open"),
-        ("beegate_polls_total", Kind::Counter, "ActivateJobs calls.", "polls"),
+fn polls(status: &PollStatus, out: &mut Exposition) {
+    for (name, kind, help, value) in [
+        ("beegate_polls_open", Kind::Gauge, "Open ActivateJobs calls.", status.open),
+        ("beegate_polls_total", Kind::Counter, "ActivateJobs calls.", status.polls),
         (
             "beegate_poll_questions_total",
             Kind::Counter,
             "Job activation requests sent to partitions.",
-            "questions",
+            status.activations,
         ),
         (
             "beegate_poll_notifications_total",
             Kind::Counter,
             "Notifications of available jobs from brokers.",
-            "notifications",
+            status.notifications,
         ),
         (
             "beegate_jobs_delivered_total",
             Kind::Counter,
             "Jobs delivered by ActivateJobs calls.",
-            "jobs_delivered",
+            status.jobs_delivered,
         ),
     ] {
         out.family(name, kind, help);
-        out.sample(name, &[], number(observed, field));
+        out.sample(name, &[], value);
     }
 }
 
-fn streams(actors: &[ActorSnapshot], out: &mut Exposition) {
-    let observed = observed(actors, "job-streams");
-    for (name, help, field) in [
-        ("zeebe_gateway_job_stream_servers", "Brokers that streams register with.", "brokers"),
-        ("zeebe_gateway_job_stream_clients", "Open job streams of clients.", "clients"),
-        ("zeebe_gateway_job_stream_streams", "Job streams registered at brokers.", "streams"),
+fn streams(status: &StreamsStatus, out: &mut Exposition) {
+    for (name, help, value) in [
+        ("zeebe_gateway_job_stream_servers", "Brokers that streams register with.", status.brokers),
+        ("zeebe_gateway_job_stream_clients", "Open job streams of clients.", status.clients),
+        ("zeebe_gateway_job_stream_streams", "Job streams registered at brokers.", status.streams),
     ] {
         out.family(name, Kind::Gauge, help);
-        out.sample(name, &[], number(observed, field));
+        out.sample(name, &[], value);
     }
     const PUSHES: &str = "zeebe_gateway_job_stream_push_total";
     out.family(PUSHES, Kind::Counter, "Jobs pushed by brokers, by result.");
-    for (status, field) in [("success", "accepted"), ("failure", "refused")] {
-        out.sample(PUSHES, &[("status", status)], number(observed, field));
-    }
+    out.sample(PUSHES, &[("status", "success")], status.accepted);
+    out.sample(PUSHES, &[("status", "failure")], status.refused);
     const REFUSED: &str = "zeebe_gateway_job_stream_push_fail_try_total";
     out.family(REFUSED, Kind::Counter, "Pushed jobs that were refused, by reason.");
-    let unknown = number(observed, "refused_unknown");
-    let blocked = (number(observed, "refused") - unknown).max(0.0);
-    for (code, count) in [("BLOCKED", blocked), ("NOT_FOUND", unknown)] {
-        out.sample(REFUSED, &[("code", code)], count);
-    }
+    let blocked = status.refused.saturating_sub(status.refused_unknown);
+    out.sample(REFUSED, &[("code", "BLOCKED")], blocked);
+    out.sample(REFUSED, &[("code", "NOT_FOUND")], status.refused_unknown);
 }
 
 /// Cluster size, members, and each broker's role in each partition (monitoring §4).
@@ -340,24 +325,31 @@ fn configuration(view: &ClusterView, out: &mut Exposition) {
 }
 
 /// Counters of the membership protocol.
-fn gossip(actors: &[ActorSnapshot], out: &mut Exposition) {
-    let counters = &observed(actors, "topology")["gossip"];
-    for (name, help, field) in [
-        ("beegate_gossip_probes_failed_total", "Probes of members that failed.", "probes_failed"),
-        ("beegate_gossip_suspicions_total", "Times that a member became suspect.", "suspicions"),
-        ("beegate_gossip_deaths_total", "Members that were declared dead.", "deaths"),
+fn gossip(counts: GossipCounts, out: &mut Exposition) {
+    for (name, help, count) in [
+        (
+            "beegate_gossip_probes_failed_total",
+            "Probes of members that failed.",
+            counts.probes_failed,
+        ),
+        (
+            "beegate_gossip_suspicions_total",
+            "Times that a member became suspect.",
+            counts.suspicions,
+        ),
+        ("beegate_gossip_deaths_total", "Members that were declared dead.", counts.deaths),
         (
             "beegate_gossip_refutations_total",
             "Times that this member refuted a suspicion.",
-            "own_refutations",
+            counts.own_refutations,
         ),
         (
             "beegate_gossip_refused_total",
             "Member updates refused because of a limit.",
-            "members_refused",
+            counts.members_refused,
         ),
     ] {
         out.family(name, Kind::Counter, help);
-        out.sample(name, &[], number(counters, field));
+        out.sample(name, &[], count);
     }
 }

@@ -7,13 +7,13 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
 use super::responses::path;
-use beegate_actors::gateway::Gateway;
+use beegate_actors::gateway::{Gateway, ListedStream, StreamsStatus};
 use beegate_runtime::clock::iso_duration;
 
 const PATH: &str = "/actuator/jobstreams";
 const JSON: &str = "application/json";
 /// Maximum number of clients listed per stream.
-const CLIENTS_MAX: u64 = 100;
+const CLIENTS_MAX: usize = 100;
 
 /// The response, or `None` for any other path.
 pub(super) fn respond(request: &HttpRequest, gateway: &Gateway) -> Option<HttpResponse> {
@@ -40,33 +40,28 @@ pub(super) fn respond(request: &HttpRequest, gateway: &Gateway) -> Option<HttpRe
 
 /// One entry per client, from the snapshots of the job stream actors.
 fn clients(gateway: &Gateway) -> Vec<Value> {
-    let actors = gateway.actors();
     // Each physical tenant has its own actors.
-    let streams = actors.iter().filter(|actor| actor.kind == "job-streams");
-    let registrations = streams.filter_map(|actor| actor.observed["shown"].as_array());
-    registrations.flatten().flat_map(entries).collect()
+    let actors = gateway.statuses::<StreamsStatus>();
+    actors.iter().flat_map(|actor| &actor.observed.listed).flat_map(entries).collect()
 }
 
-fn entries(stream: &Value) -> Vec<Value> {
-    let clients = stream["clients"].as_u64().unwrap_or_default().min(CLIENTS_MAX);
-    let timeout = stream["timeout_ms"].as_u64().map(Duration::from_millis).unwrap_or_default();
-    let brokers = stream["confirmed_by"].as_array().into_iter().flatten();
-    let brokers: Vec<i64> =
-        brokers.filter_map(|id| id.as_str().and_then(|id| id.parse().ok())).collect();
-    let entry = |client: u64| {
+fn entries(stream: &ListedStream) -> Vec<Value> {
+    let timeout = Duration::from_millis(stream.timeout_ms.max(0).unsigned_abs());
+    let brokers: Vec<i64> = stream.confirmed_by.iter().filter_map(|id| id.0.parse().ok()).collect();
+    let entry = |client: usize| {
         json!({
-            "jobType": stream["type"],
-            "id": { "serverStreamId": stream["id"], "localId": client },
+            "jobType": stream.job_type,
+            "id": { "serverStreamId": stream.id, "localId": client },
             "metadata": {
-                "worker": stream["worker"],
+                "worker": stream.worker,
                 "timeout": iso_duration(timeout),
-                "fetchVariables": stream["fetch_variables"],
-                "tenantIds": stream["tenants"],
+                "fetchVariables": stream.fetch_variables,
+                "tenantIds": stream.tenants,
             },
             "connectedTo": brokers,
         })
     };
-    (0..clients).map(entry).collect()
+    (0..stream.clients.min(CLIENTS_MAX)).map(entry).collect()
 }
 
 #[cfg(test)]
@@ -76,10 +71,18 @@ mod tests {
     /// The entry is the one of monitoring §5.6.
     #[test]
     fn entries_have_the_form_of_the_jvm_gateway() {
-        let stream = json!({
-            "id": "u", "type": "t", "worker": "w", "clients": 2, "brokers": 1, "timeout_ms": 60_000,
-            "fetch_variables": [], "tenants": ["<default>"], "confirmed_by": ["0"],
-        });
+        let stream = ListedStream {
+            id: "u".to_owned(),
+            job_type: "t".to_owned(),
+            worker: "w".to_owned(),
+            timeout_ms: 60_000,
+            fetch_variables: Vec::new(),
+            tenants: vec!["<default>".to_owned()],
+            clients: 2,
+            brokers: 1,
+            confirmed_by: vec![beegate_model::MemberId::new("0")],
+            polled: false,
+        };
         let entries = entries(&stream);
         assert_eq!(entries.len(), 2);
         let expected = json!({

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::process;
 use crate::call::topology::gateway_version;
-use beegate_actors::gateway::Gateway;
+use beegate_actors::gateway::{Gateway, TopologyStatus};
 use beegate_config::Config;
 
 /// The facts that do not change at runtime.
@@ -42,8 +42,8 @@ impl Overview {
 
     /// The response body.
     pub(super) fn snapshot(&self, gateway: &Gateway) -> Value {
-        let topology = gateway.actors_of(|kind| kind == "topology").pop();
-        let member = topology.map(|actor| actor.observed["own_id"].clone());
+        let topology = gateway.statuses::<TopologyStatus>().pop();
+        let member = topology.and_then(|actor| actor.observed.own_id);
         let view = gateway.view();
         let with_leader =
             view.partitions.iter().filter(|partition| partition.leader.is_some()).count();

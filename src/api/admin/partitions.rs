@@ -11,24 +11,10 @@ use beegate_metrics::histogram::Distribution;
 use beegate_metrics::requests::RequestCounts;
 use beegate_model::PartitionId;
 
-/// The fields copied from the leader connection's snapshot.
-const OBSERVED: [&str; 8] = [
-    "health",
-    "ejected_since",
-    "ejections",
-    "in_flight",
-    "waiting_for_connection",
-    "timeouts",
-    "latency_ms",
-    "connection",
-];
-
 /// All partitions of the default physical tenant, ordered by id.
 pub(super) fn all(gateway: &Gateway) -> Vec<Value> {
     let view = gateway.view();
-    let actors = gateway.actors_of(|kind| kind == "leader-connection");
-    let connections =
-        leaders::by_partition(actors.iter().filter(|actor| actor.physical_tenant().is_none()));
+    let connections = leaders::by_partition(&gateway.statuses(), None);
     let counts: BTreeMap<PartitionId, Vec<RequestCounts>> =
         gateway.request_counts().into_iter().collect();
     let partition = |partition: &beegate_model::PartitionView| {
@@ -36,9 +22,18 @@ pub(super) fn all(gateway: &Gateway) -> Vec<Value> {
         object.insert("id".to_owned(), json!(partition.id));
         object.insert("leader".to_owned(), json!(partition.leader));
         object.insert("term".to_owned(), json!(partition.term));
-        if let Some(observed) = connections.get(&partition.id.0) {
-            let copied = OBSERVED.into_iter().map(|name| (name.to_owned(), observed[name].clone()));
-            object.extend(copied);
+        if let Some(status) = connections.get(&partition.id.0) {
+            let fields = [
+                ("health", json!(status.health)),
+                ("ejected_since", json!(status.ejected_since)),
+                ("ejections", json!(status.ejections)),
+                ("in_flight", json!(status.in_flight)),
+                ("waiting_for_connection", json!(status.waiting_for_connection)),
+                ("timeouts", json!(status.timeouts)),
+                ("latency_ms", json!(status.latency_ms)),
+                ("connection", json!(status.connection)),
+            ];
+            object.extend(fields.map(|(name, value)| (name.to_owned(), value)));
         }
         object.extend(requests(counts.get(&partition.id).map_or(&[], Vec::as_slice)));
         Value::Object(object)

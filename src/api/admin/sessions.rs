@@ -4,10 +4,11 @@ use std::cmp::Reverse;
 
 use actix_web::http::{Method, StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::responses::problem;
-use beegate_actors::gateway::Gateway;
+use beegate_actors::gateway::{Gateway, SessionStatus};
 use beegate_model::{ActorSnapshot, Frontend};
 use beegate_request_log::{Client, Headers, Operation, Status};
 
@@ -19,31 +20,37 @@ const TERMINATE: Operation =
 
 /// The totals of all sessions, and the busiest sessions.
 pub(super) fn all(gateway: &Gateway) -> Value {
-    let mut sessions = gateway.actors_of(|kind| kind == "session");
+    let mut sessions = gateway.statuses::<SessionStatus>();
     let total = sessions.len();
-    let count = |session: &ActorSnapshot, name: &str| session.observed[name].as_u64().unwrap_or(0);
-    let sum = |name: &str| sessions.iter().map(|session| count(session, name)).sum::<u64>();
-    let (polls, streams) = (sum("open_polls"), sum("open_streams"));
+    let polls: u64 = sessions.iter().map(|session| session.observed.open_polls).sum();
+    let streams: u64 = sessions.iter().map(|session| session.observed.open_streams).sum();
     sessions.sort_by_cached_key(|session| {
-        let waiting = ["in_flight", "open_polls", "open_streams"].map(|name| count(session, name));
-        (Reverse(waiting.iter().sum::<u64>()), session.idle_ms, session.name.clone())
+        let status = &session.observed;
+        let waiting = status.in_flight as u64 + status.open_polls + status.open_streams;
+        (Reverse(waiting), session.idle_ms, session.name.clone())
     });
     sessions.truncate(LISTED_MAX);
-    let listed: Vec<Value> = sessions.into_iter().map(entry).collect();
+    let listed: Vec<Entry> = sessions.into_iter().map(Entry::from).collect();
     json!({ "total": total, "open_polls": polls, "open_streams": streams, "sessions": listed })
 }
 
-/// What the session publishes, plus its id, times and mailbox depth.
-fn entry(session: ActorSnapshot) -> Value {
-    let ActorSnapshot { mut observed, labels, age_ms, idle_ms, depth, .. } = session;
-    if let Value::Object(fields) = &mut observed {
-        let id = labels.get("id").and_then(|id| id.parse::<u64>().ok());
-        fields.insert("id".to_owned(), json!(id));
-        fields.insert("age_ms".to_owned(), json!(age_ms));
-        fields.insert("idle_ms".to_owned(), json!(idle_ms));
-        fields.insert("depth".to_owned(), json!(depth));
+/// What a session publishes, plus its id, times and mailbox depth.
+#[derive(Serialize)]
+struct Entry {
+    id: Option<u64>,
+    age_ms: u64,
+    idle_ms: u64,
+    depth: u64,
+    #[serde(flatten)]
+    status: SessionStatus,
+}
+
+impl From<ActorSnapshot<SessionStatus>> for Entry {
+    fn from(session: ActorSnapshot<SessionStatus>) -> Self {
+        let ActorSnapshot { observed, labels, age_ms, idle_ms, depth, .. } = session;
+        let id = labels.get("id").and_then(|id| id.parse().ok());
+        Self { id, age_ms, idle_ms, depth, status: observed }
     }
-    observed
 }
 
 /// Handles `/sessions/{id}`; `None` for any other path.

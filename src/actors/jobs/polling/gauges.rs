@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use crate::jobs::job_return::JobReturner;
 use crate::runtime::cell::Observe;
@@ -29,19 +29,43 @@ pub(super) struct Totals {
     pub returner: JobReturner,
 }
 
+/// What job activation publishes for one physical tenant.
+#[derive(Debug, Default, Serialize)]
+pub struct PollStatus {
+    /// Polls since the start.
+    pub polls: u64,
+    /// Polls that are open.
+    pub open: u64,
+    /// Activation requests that await a partition's response.
+    #[serde(rename = "questions_under_way")]
+    pub activations_in_flight: u64,
+    /// Activation requests sent to partitions.
+    #[serde(rename = "questions")]
+    pub activations: u64,
+    /// Jobs that clients received.
+    pub jobs_delivered: u64,
+    /// Jobs that were returned to the brokers.
+    #[serde(rename = "jobs_given_back")]
+    pub jobs_returned: u64,
+    /// The brokers' notifications of available jobs.
+    pub notifications: u64,
+}
+
 impl Observe for Totals {
-    fn observe(&self) -> Value {
+    type Status = PollStatus;
+
+    fn observe(&self) -> PollStatus {
         let sum = |counter: fn(&Gauges) -> &AtomicU64| {
-            self.gauges.iter().map(|one| counter(one).load(Relaxed)).sum::<u64>()
+            self.gauges.iter().map(|gauges| counter(gauges).load(Relaxed)).sum::<u64>()
         };
-        json!({
-            "polls": sum(|one| &one.polls),
-            "open": sum(|one| &one.waiting),
-            "questions_under_way": sum(|one| &one.in_flight),
-            "questions": sum(|one| &one.activations),
-            "jobs_delivered": sum(|one| &one.delivered_jobs),
-            "jobs_given_back": self.returner.count(),
-            "notifications": sum(|one| &one.notifications),
-        })
+        PollStatus {
+            polls: sum(|gauges| &gauges.polls),
+            open: sum(|gauges| &gauges.waiting),
+            activations_in_flight: sum(|gauges| &gauges.in_flight),
+            activations: sum(|gauges| &gauges.activations),
+            jobs_delivered: sum(|gauges| &gauges.delivered_jobs),
+            jobs_returned: self.returner.count(),
+            notifications: sum(|gauges| &gauges.notifications),
+        }
     }
 }

@@ -16,4 +16,5 @@ mod shards;
 mod wait;
 
 pub use actor::{Activate, JobActivation, JobsAvailable, KIND};
+pub use gauges::PollStatus;
 pub use shards::Shards;

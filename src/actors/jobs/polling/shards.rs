@@ -8,7 +8,7 @@ use super::actor::{Activate, ActivationParts, JobActivation, KIND, Reconfigured}
 use super::gauges::{Gauges, Totals};
 use crate::jobs::job_return::JobReturner;
 use crate::jobs::queue::{DeliveryQueue, JobCaller};
-use crate::runtime::cell::Observe;
+use crate::runtime::cell::AnyObserve;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::policy::JOB_ACTIVATION;
 use crate::runtime::spawner::{by_name, of_thread};
@@ -39,7 +39,7 @@ impl Shards {
         let gauges = (0..shared.spawner().data_threads()).map(|_| Arc::default()).collect();
         let totals = Arc::new(Totals { gauges, returner: returner.clone() });
         let start = |(thread, gauges): (usize, Arc<Gauges>)| {
-            let observed_state: Arc<dyn Observe> =
+            let observed_state: Arc<dyn AnyObserve> =
                 if thread == 0 { totals.clone() } else { Arc::new(()) };
             let cell = shared.register(KIND, &of_thread(thread), observed_state);
             let (executor, supervision) =

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 use actix::{Actor, Context, Handler, Supervised};
-use arc_swap::ArcSwap;
 use bytes::Bytes;
 use rand::RngExt as _;
 use uuid::Uuid;
@@ -13,6 +12,7 @@ use uuid::Uuid;
 use super::delivery::{Pushed, delivery};
 use super::feed::Feed;
 use super::messages::{REMOVE, REMOVE_ALL, blocked, encoded, failure, gone};
+use super::published::Published;
 use crate::jobs::delivery::ActivatedJob;
 use crate::jobs::job_return::{JobReturn, JobReturner, NOT_SENT, ReturnReason};
 use crate::jobs::polling;
@@ -98,9 +98,6 @@ pub(super) struct Client {
     pub(super) pushed: bool,
     pub(super) feed: Option<Feed>,
 }
-
-/// An actor's last published status.
-pub(super) type Published = Arc<ArcSwap<serde_json::Value>>;
 
 #[derive(Clone)]
 pub(super) struct JobStreamParts {

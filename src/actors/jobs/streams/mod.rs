@@ -14,9 +14,11 @@ mod delivery;
 mod feed;
 mod ids;
 mod messages;
+mod published;
 mod shards;
 mod status;
 
 pub use actor::{JobStreamActor, KIND, Open, PUSH, Recreate};
 pub use ids::is_of_group;
+pub use published::{ListedStream, StreamsStatus};
 pub use shards::Shards;

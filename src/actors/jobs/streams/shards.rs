@@ -8,14 +8,14 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use bytes::Bytes;
 
-use super::actor::{JobStreamActor, JobStreamParts, KIND, Published};
+use super::actor::{JobStreamActor, JobStreamParts, KIND};
 use super::delivery::Pushed;
 use super::ids::shard_of;
 use super::messages::failure;
-use super::status::Totals;
+use super::published::{Published, Totals};
 use crate::jobs::job_return::JobReturner;
 use crate::jobs::polling;
-use crate::runtime::cell::Observe;
+use crate::runtime::cell::AnyObserve;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::policy::JOB_ACTIVATION;
 use crate::runtime::spawner::{by_name, of_thread};
@@ -46,7 +46,7 @@ impl Shards {
         let executors = shared.spawner().cluster();
         let published: Vec<Published> = executors.iter().map(|_| Arc::default()).collect();
         let (open, waiting_bytes) = (Arc::default(), Arc::default());
-        let start = |shard: usize, followers, observed_state: Arc<dyn Observe>| {
+        let start = |shard: usize, followers, observed_state: Arc<dyn AnyObserve>| {
             let cell = shared.register(KIND, &of_thread(shard), observed_state);
             let supervision = shared.supervision(JOB_ACTIVATION);
             let (shared, messenger, returner) =

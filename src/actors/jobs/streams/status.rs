@@ -2,41 +2,18 @@
 
 use std::sync::Arc;
 
-use serde_json::{Value, json};
+use uuid::Uuid;
 
-use super::actor::{JobStreamActor, Published};
-use crate::runtime::cell::Observe;
-use beegate_model::{MemberId, Millis};
+use super::actor::JobStreamActor;
+use super::published::{LISTED_MAX, ListedStream, StreamsStatus};
+use beegate_model::Millis;
 
-/// How many streams the admin port lists.
-const LISTED_MAX: usize = 100;
 /// A stream that is registered at no broker for this long is logged, and again after each
 /// [`REMINDER`].
 const WARN_AFTER: Millis = Millis(10_000);
 const REMINDER: Millis = Millis(60_000);
 /// The minimum interval between two publications of the status.
 const PUBLISH_INTERVAL: Millis = Millis(100);
-
-/// The sums over all actors, published by the first.
-pub(super) struct Totals(pub Vec<Published>);
-
-impl Observe for Totals {
-    fn observe(&self) -> Value {
-        let all: Vec<_> = self.0.iter().map(|one| one.load_full()).collect();
-        let counts = |name| all.iter().filter_map(move |one| one[name].as_u64());
-        let streams = all.iter().filter_map(|one| one["shown"].as_array()).flatten();
-        let mut totals = json!({
-            "brokers": counts("brokers").max().unwrap_or(0),
-            "shown": streams.take(LISTED_MAX).collect::<Vec<_>>(),
-            // A released field. Every push passes through the actor.
-            "bypassed": 0,
-        });
-        for name in ["streams", "clients", "pushed", "accepted", "refused", "refused_unknown"] {
-            totals[name] = counts(name).sum::<u64>().into();
-        }
-        totals
-    }
-}
 
 impl JobStreamActor {
     /// Publishes the status if it has changed and the interval has passed.
@@ -47,36 +24,29 @@ impl JobStreamActor {
         }
         (self.published_at, self.stale) = (now, false);
         self.warn_about_unregistered(now);
-        let streams = self.streams.registrations().take(LISTED_MAX).map(|(id, shape, clients, brokers)| {
-            json!({
-                "id": id.to_string(), "type": shape.job_type, "worker": shape.worker,
-                "clients": clients, "brokers": brokers,
-                "timeout_ms": shape.timeout_ms, "fetch_variables": shape.fetch_variables,
-                "tenants": shape.tenant_ids,
-                "confirmed_by": self.streams.confirmed_by(id).map(MemberId::to_string).collect::<Vec<_>>(),
-            })
-        });
-        let polled =
-            self.clients.iter().filter(|(_, client)| !client.pushed).map(|(id, client)| {
-                let shape = &client.stream;
-                json!({
-                    "id": uuid::Uuid::from_u64_pair(self.parts.shard as u64, id.0).to_string(),
-                    "type": shape.job_type, "worker": shape.worker, "clients": 1, "brokers": 0,
-                    "timeout_ms": shape.timeout_ms, "fetch_variables": shape.fetch_variables,
-                    "tenants": shape.tenant_ids, "confirmed_by": [], "polled": true,
-                })
+        let registered =
+            self.streams.registrations().map(|(id, stream, clients, brokers)| ListedStream {
+                clients,
+                brokers,
+                confirmed_by: self.streams.confirmed_by(id).cloned().collect(),
+                ..ListedStream::new(id, stream)
             });
-        let streams = streams.chain(polled).take(LISTED_MAX);
-        self.parts.observed.store(Arc::new(json!({
-            "streams": self.streams.len(),
-            "clients": self.clients.len(),
-            "brokers": self.brokers.len(),
-            "pushed": self.pushed,
-            "accepted": self.accepted,
-            "refused": self.refused,
-            "refused_unknown": self.unknown,
-            "shown": streams.collect::<Vec<Value>>(),
-        })));
+        let polled = self.clients.iter().filter(|(_, client)| !client.pushed);
+        let polled = polled.map(|(id, client)| {
+            let id = Uuid::from_u64_pair(self.parts.shard as u64, id.0);
+            ListedStream { polled: true, ..ListedStream::new(id, &client.stream) }
+        });
+        self.parts.observed.store(Arc::new(StreamsStatus {
+            streams: self.streams.len(),
+            clients: self.clients.len(),
+            brokers: self.brokers.len(),
+            pushed: self.pushed,
+            accepted: self.accepted,
+            refused: self.refused,
+            refused_unknown: self.unknown,
+            bypassed: 0,
+            listed: registered.chain(polled).take(LISTED_MAX).collect(),
+        }));
     }
 
     /// When [`JobStreamActor::publish_status`] is next due.

@@ -1,0 +1,110 @@
+//! What the job stream actors publish for metrics and the admin port.
+
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use serde::Serialize;
+use uuid::Uuid;
+
+use crate::runtime::cell::Observe;
+use beegate_model::{MemberId, StreamJobs};
+
+/// How many streams the admin port lists.
+pub(super) const LISTED_MAX: usize = 100;
+
+/// An actor's last published status.
+pub(super) type Published = Arc<ArcSwap<StreamsStatus>>;
+
+/// The job streams of one actor, or of all actors of a physical tenant.
+#[derive(Debug, Default, Serialize)]
+pub struct StreamsStatus {
+    /// Streams that are registered at brokers. Equal streams of clients share one.
+    pub streams: usize,
+    /// Open streams of clients.
+    pub clients: usize,
+    /// Brokers that streams register with.
+    pub brokers: usize,
+    /// Jobs that brokers pushed.
+    pub pushed: u64,
+    /// Pushed jobs that were accepted.
+    pub accepted: u64,
+    /// Pushed jobs that were refused.
+    pub refused: u64,
+    /// The refused jobs whose stream was unknown.
+    pub refused_unknown: u64,
+    /// Always 0, because every push passes through the actor. The admin API has released it.
+    pub bypassed: u64,
+    /// The first streams.
+    #[serde(rename = "shown")]
+    pub listed: Vec<ListedStream>,
+}
+
+/// One job stream.
+#[derive(Clone, Debug, Serialize)]
+pub struct ListedStream {
+    /// Its id at the brokers.
+    pub id: String,
+    /// The job type.
+    #[serde(rename = "type")]
+    pub job_type: String,
+    /// The worker's name.
+    pub worker: String,
+    /// How long its jobs are locked.
+    pub timeout_ms: i64,
+    /// The variables that its jobs carry; empty for all.
+    pub fetch_variables: Vec<String>,
+    /// The tenants whose jobs it takes.
+    pub tenants: Vec<String>,
+    /// The clients that share it.
+    pub clients: usize,
+    /// The number of brokers that it is registered at.
+    pub brokers: usize,
+    /// The brokers that confirmed the registration.
+    pub confirmed_by: Vec<MemberId>,
+    /// Whether its jobs come from polls instead of pushes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub polled: bool,
+}
+
+impl ListedStream {
+    /// A stream with one client, which no broker knows.
+    #[must_use]
+    pub fn new(id: Uuid, stream: &StreamJobs) -> Self {
+        Self {
+            id: id.to_string(),
+            job_type: stream.job_type.clone(),
+            worker: stream.worker.clone(),
+            timeout_ms: stream.timeout_ms,
+            fetch_variables: stream.fetch_variables.clone(),
+            tenants: stream.tenant_ids.clone(),
+            clients: 1,
+            brokers: 0,
+            confirmed_by: Vec::new(),
+            polled: false,
+        }
+    }
+}
+
+/// The sums over all actors, published by the first.
+pub(super) struct Totals(pub Vec<Published>);
+
+impl Observe for Totals {
+    type Status = StreamsStatus;
+
+    fn observe(&self) -> StreamsStatus {
+        let mut totals = StreamsStatus::default();
+        for published in &self.0 {
+            let status = published.load();
+            totals.streams += status.streams;
+            totals.clients += status.clients;
+            totals.brokers = totals.brokers.max(status.brokers);
+            totals.pushed += status.pushed;
+            totals.accepted += status.accepted;
+            totals.refused += status.refused;
+            totals.refused_unknown += status.refused_unknown;
+            let room = LISTED_MAX - totals.listed.len();
+            totals.listed.extend(status.listed.iter().take(room).cloned());
+        }
+        totals
+    }
+}

@@ -1,0 +1,121 @@
+//! What a leader connection publishes for metrics and the admin port.
+
+use serde::Serialize;
+
+use beegate_model::{BrokerId, Millis};
+
+/// The status of one connection to a partition's leader, or the sum over all data threads.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct LeaderStatus {
+    /// The adaptive concurrency limit.
+    pub concurrency: Concurrency,
+    /// `healthy`, or the fault for which the leader is ejected.
+    pub health: &'static str,
+    /// When the leader was ejected; `None` while it is healthy.
+    pub ejected_since: Option<Millis>,
+    /// Times that the leader was ejected.
+    pub ejections: u64,
+    /// Probes of an ejected leader.
+    pub probes: u64,
+    /// The connection; `None` until the actor has run.
+    pub connection: Option<ConnectionStatus>,
+    /// Commands that await a response.
+    pub in_flight: u64,
+    /// Commands that wait for a connection.
+    pub waiting_for_connection: u64,
+    /// Commands that await a response although their caller has gone.
+    #[serde(rename = "given_up")]
+    pub abandoned: u64,
+    /// Requests written.
+    pub sent: u64,
+    /// Batches of requests written.
+    pub bursts: u64,
+    /// Responses read.
+    pub received: u64,
+    /// Commands that timed out.
+    pub timeouts: u64,
+    /// Responses after a timeout.
+    pub late_replies: u64,
+    /// Responses that belong to no request.
+    pub unknown_replies: u64,
+    /// Connections made.
+    pub connects: u64,
+    /// Connections lost.
+    pub losses: u64,
+    /// The moving average of the response time.
+    pub latency_ms: f64,
+}
+
+/// A leader's adaptive concurrency limit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Concurrency {
+    /// The current limit.
+    pub limit: usize,
+    /// Commands that count against it.
+    pub in_flight: usize,
+    /// Times that it was lowered.
+    pub lowered: u64,
+    /// Commands that it refused.
+    pub refused: u64,
+}
+
+/// The state of the socket, and where it leads.
+#[derive(Clone, Debug, Serialize)]
+pub struct ConnectionStatus {
+    pub(super) state: ConnectionState,
+    pub(super) leader: Option<BrokerId>,
+    pub(super) address: Option<String>,
+    pub(super) term: Option<i64>,
+    pub(super) failures_in_a_row: u32,
+    pub(super) error: Option<String>,
+    /// Earlier connections that still await responses.
+    pub(super) retiring: usize,
+    pub(super) since: Millis,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum ConnectionState {
+    NoLeader,
+    Connecting,
+    Connected,
+    BackingOff,
+}
+
+impl LeaderStatus {
+    /// Whether there is a connection to the leader.
+    #[must_use]
+    pub fn is_connected(&self) -> bool {
+        self.connection
+            .as_ref()
+            .is_some_and(|connection| connection.state == ConnectionState::Connected)
+    }
+
+    /// Adds the status of another thread's connection to the same leader. `connection` stays.
+    pub fn add(&mut self, other: &Self) {
+        // Each connection learns its own share of the leader's capacity.
+        self.concurrency.limit = self.concurrency.limit.saturating_add(other.concurrency.limit);
+        self.concurrency.in_flight += other.concurrency.in_flight;
+        self.concurrency.lowered += other.concurrency.lowered;
+        self.concurrency.refused += other.concurrency.refused;
+        if self.ejected_since.is_none() {
+            self.health = other.health;
+            self.ejected_since = other.ejected_since;
+        }
+        self.ejections += other.ejections;
+        self.probes += other.probes;
+        self.in_flight += other.in_flight;
+        self.waiting_for_connection += other.waiting_for_connection;
+        self.abandoned += other.abandoned;
+        self.sent += other.sent;
+        self.bursts += other.bursts;
+        self.received += other.received;
+        self.timeouts += other.timeouts;
+        self.late_replies += other.late_replies;
+        self.unknown_replies += other.unknown_replies;
+        self.connects += other.connects;
+        self.losses += other.losses;
+        // An unused connection reports 0.
+        self.latency_ms = self.latency_ms.max(other.latency_ms);
+    }
+}
