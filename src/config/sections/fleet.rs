@@ -22,6 +22,7 @@ const RULES_MAX: usize = 1024;
 pub struct Fleet {
     pub cluster_id: String,
     pub secret: String,
+    pub previous_secret: String,
     #[serde(rename = "admit_unproven")]
     pub admit_unauthenticated: bool,
     pub member_id: String,
@@ -136,11 +137,18 @@ impl Fleet {
                 errors.push(format!("`fleet.{key}` must have at most {max} bytes and no spaces"));
             }
         }
-        let length = self.secret.chars().count();
-        if (1..SECRET_MIN).contains(&length) {
-            errors.push(format!(
-                "`fleet.secret` has {length} characters; it needs at least {SECRET_MIN}"
-            ));
+        for (key, secret) in [("secret", &self.secret), ("previous_secret", &self.previous_secret)]
+        {
+            let length = secret.chars().count();
+            if (1..SECRET_MIN).contains(&length) {
+                errors.push(format!(
+                    "`fleet.{key}` has {length} characters; it needs at least {SECRET_MIN}"
+                ));
+            }
+        }
+        if self.secret.is_empty() && !self.previous_secret.is_empty() {
+            errors
+                .push("`fleet.previous_secret` needs a `fleet.secret` that replaces it".to_owned());
         }
         for (key, text) in [
             ("advertised_listener", &self.advertised_listener),

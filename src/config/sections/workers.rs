@@ -1,4 +1,4 @@
-//! `[workers]`: the list of workers, and rules that pause or throttle job types.
+//! `[workers]`: the list of workers, rules that pause or limit job types, and their backlog.
 
 use std::time::Duration;
 
@@ -15,6 +15,43 @@ pub struct Workers {
     pub retention: Duration,
     pub paused: Vec<String>,
     pub limits: Vec<String>,
+    pub backlog: Backlog,
+}
+
+/// `[workers.backlog]`.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+#[allow(missing_docs, reason = "defaults.toml documents every key")]
+pub struct Backlog {
+    #[serde(with = "value::duration")]
+    pub interval: Duration,
+    pub anonymous: bool,
+    pub user: String,
+    pub password: String,
+    pub client_id: String,
+    pub client_secret: String,
+    pub token_url: String,
+    pub audience: String,
+    pub scope: String,
+}
+
+impl Backlog {
+    pub(crate) fn check(&self) -> Result<(), String> {
+        let basic = [&self.user, &self.password].map(|value| !value.is_empty());
+        let oauth =
+            [&self.client_id, &self.client_secret, &self.token_url].map(|value| !value.is_empty());
+        let is_url = ["http://", "https://"].iter().any(|start| self.token_url.starts_with(start));
+        let problem = match (self.anonymous, basic, oauth) {
+            (_, [false, false], [false, false, false])
+            | (false, [true, true], [false, false, false]) => return Ok(()),
+            (false, [false, false], [true, true, true]) if is_url => return Ok(()),
+            (false, [false, false], [true, true, true]) => "a `token_url` with http:// or https://",
+            (false, _, [false, false, false]) => "both `user` and `password`",
+            (false, [false, false], _) => "all of `client_id`, `client_secret` and `token_url`",
+            _ => "only one of `anonymous`, `user` and `client_id`",
+        };
+        Err(format!("`workers.backlog` needs {problem}"))
+    }
 }
 
 /// An entry of `workers.paused` or `workers.limits`.
@@ -26,8 +63,10 @@ pub struct JobRule {
     pub tenant: Option<String>,
     /// The physical tenant; `None` for the default one.
     pub physical_tenant: Option<String>,
-    /// Jobs per second; `None` for a pause.
+    /// The limit on jobs per second. An entry without either limit is a pause.
     pub rate: Option<f64>,
+    /// The limit on jobs in progress.
+    pub concurrent: Option<u32>,
     /// When it ends, in milliseconds since the epoch.
     pub until: Option<i64>,
 }
@@ -36,7 +75,7 @@ impl JobRule {
     /// Maximum length of a name, in bytes.
     const NAME_MAX: usize = 256;
 
-    /// Checks the names and the rate.
+    /// Checks the names and the limits.
     ///
     /// # Errors
     /// A message about the first invalid value.
@@ -62,6 +101,11 @@ impl JobRule {
                         to stop all jobs, pause the job type"
                 .to_owned());
         }
+        if self.concurrent.is_some_and(|jobs| !(1..=1_000_000).contains(&jobs)) {
+            return Err("the limit must be between 1 and 1000000 jobs in progress; \
+                        to stop all jobs, pause the job type"
+                .to_owned());
+        }
         Ok(())
     }
 
@@ -77,22 +121,28 @@ impl JobRule {
                     let rate = value.parse().map_err(|_| format!("`{value}` is not a number"))?;
                     rule.rate = Some(rate);
                 }
+                "concurrent" if is_limit => {
+                    let invalid = |_| format!("`{value}` is not a number of jobs");
+                    rule.concurrent = Some(value.parse().map_err(invalid)?);
+                }
                 "until" => {
                     let invalid = |_| format!("`{value}` is not a time like 2030-01-31T06:00:00Z");
                     rule.until =
                         Some(value.parse::<jiff::Timestamp>().map_err(invalid)?.as_millisecond());
                 }
                 _ => {
-                    let rate = if is_limit { "rate, " } else { "" };
+                    let limits = if is_limit { "rate, concurrent, " } else { "" };
                     return Err(format!(
-                        "`{option}` is not one of the options {rate}tenant, physical_tenant, until"
+                        "`{option}` is not one of the options {limits}tenant, physical_tenant, until"
                     ));
                 }
             }
             name = rest.trim_end();
         }
-        if is_limit && rule.rate.is_none() {
-            return Err("it needs a job type followed by rate=, in jobs per second".to_owned());
+        if is_limit && rule.rate.is_none() && rule.concurrent.is_none() {
+            return Err("it needs a job type followed by rate=, in jobs per second, or by \
+                        concurrent=, in jobs in progress"
+                .to_owned());
         }
         name.clone_into(&mut rule.job_type);
         rule.check().map(|()| rule)
@@ -120,13 +170,37 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_backlog_has_one_complete_kind_of_credentials() {
+        let problem = |keys: &[&str]| {
+            let value = |key| if keys.contains(&key) { "https://x" } else { "" }.to_owned();
+            let backlog = Backlog {
+                anonymous: keys.contains(&"anonymous"),
+                user: value("user"),
+                password: value("password"),
+                client_id: value("client_id"),
+                client_secret: value("client_secret"),
+                token_url: value("token_url"),
+                ..crate::Config::defaults().workers.backlog
+            };
+            backlog.check().err().unwrap_or_default()
+        };
+        assert_eq!(problem(&["anonymous"]), "");
+        assert_eq!(problem(&["user", "password"]), "");
+        assert_eq!(problem(&["client_id", "client_secret", "token_url"]), "");
+        assert!(problem(&["user"]).contains("both `user` and `password`"));
+        assert!(problem(&["client_id", "token_url"]).contains("all of `client_id`"));
+        assert!(problem(&["user", "password", "anonymous"]).contains("only one of"));
+    }
+
+    #[test]
     fn an_entry_is_a_job_type_followed_by_options() {
-        let entry = "send mail tenant=a rate=0.5 until=1970-01-01T01:00:01+01:00";
+        let entry = "send mail tenant=a rate=0.5 concurrent=3 until=1970-01-01T01:00:01+01:00";
         let expected = JobRule {
             job_type: "send mail".to_owned(),
             tenant: Some("a".to_owned()),
             physical_tenant: None,
             rate: Some(0.5),
+            concurrent: Some(3),
             until: Some(1_000),
         };
         assert_eq!(JobRule::parse(entry, true), Ok(expected));
@@ -134,6 +208,9 @@ mod tests {
             ("mail", true, "needs a job type followed by rate="),
             ("mail rate=0", true, "pause the job type"),
             ("mail rate=NaN", true, "between 0.001 and"),
+            ("mail concurrent=0", true, "between 1 and 1000000 jobs in progress"),
+            ("mail concurrent=1.5", true, "`1.5` is not a number of jobs"),
+            ("mail concurrent=5", false, "`concurrent` is not one of the options"),
             ("mail rate=5", false, "`rate` is not one of the options"),
             ("mail tennant=a", false, "`tennant` is not one of the options"),
             ("mail until=soon", false, "`soon` is not a time"),

@@ -25,6 +25,7 @@ impl Config {
         errors.extend(self.quotas.client_overrides().err());
         errors.extend(self.quotas.tenant_overrides().err());
         errors.extend(self.workers.rules().err());
+        errors.extend(self.workers.backlog.check().err());
         self.validate_documents(&mut errors);
         self.validate_logs(&mut errors);
         self.validate_tls(&mut errors);
