@@ -3,6 +3,9 @@
 //! A seal is appended to the message: the time in milliseconds since the epoch (8 bytes,
 //! little-endian) and the MAC (32 bytes) over a context, the message and the time. A gateway
 //! without a secret ignores the trailing bytes, so a fleet can adopt a secret in a rolling restart.
+//!
+//! While the secret is being changed, a message has two seals. The outer one is made with the
+//! previous secret, because older releases check only the last seal.
 
 use std::fmt;
 
@@ -18,7 +21,8 @@ const MAC: usize = 32;
 /// The fleet's shared secret, if it has one.
 #[derive(Clone)]
 pub struct Secret {
-    key: Option<hmac::Key>,
+    /// The current key, then the previous one.
+    keys: Vec<hmac::Key>,
     admit_unauthenticated: bool,
 }
 
@@ -35,7 +39,7 @@ pub enum SealError {
 
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Secret").field("is_set", &self.key.is_some()).finish_non_exhaustive()
+        f.debug_struct("Secret").field("is_set", &!self.keys.is_empty()).finish_non_exhaustive()
     }
 }
 
@@ -47,9 +51,14 @@ impl Secret {
     /// while the secret is being rolled out.
     #[must_use]
     pub fn new(secret: &str, admit_unauthenticated: bool) -> Self {
-        let key =
-            (!secret.is_empty()).then(|| hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()));
-        Self { key, admit_unauthenticated }
+        Self { keys: key(secret).into_iter().collect(), admit_unauthenticated }
+    }
+
+    /// Also authenticates to and accepts gateways that have only `previous`, unless that is empty.
+    #[must_use]
+    pub fn replacing(mut self, previous: &str) -> Self {
+        self.keys.extend(key(previous));
+        self
     }
 
     /// No secret: every peer is admitted and none is authenticated.
@@ -60,16 +69,17 @@ impl Secret {
 
     /// Appends the seal. `context` is covered by the MAC but not sent; the receiver must know it.
     pub fn seal(&self, context: &[u8], bytes: &mut Vec<u8>, now: Millis) {
-        let Some(key) = &self.key else { return };
-        bytes.extend(now.0.to_le_bytes());
-        let mac = mac(key, context, bytes);
-        bytes.extend(mac.as_ref());
+        for key in &self.keys {
+            bytes.extend(now.0.to_le_bytes());
+            let mac = hmac::sign(key, &message(context, bytes));
+            bytes.extend(mac.as_ref());
+        }
     }
 
     /// Whether peers without a valid MAC may be members.
     #[must_use]
     pub fn admits_unauthenticated(&self) -> bool {
-        self.key.is_none() || self.admit_unauthenticated
+        self.keys.is_empty() || self.admit_unauthenticated
     }
 
     /// Checks that the bytes were recently sealed with this secret and context.
@@ -77,21 +87,27 @@ impl Secret {
     /// # Errors
     /// [`SealError`]; always when there is no secret.
     pub fn verify(&self, context: &[u8], bytes: &[u8], now: Millis) -> Result<(), SealError> {
-        let key = self.key.as_ref().ok_or(SealError::Mac)?;
-        let (sealed, mac) = bytes.split_last_chunk::<MAC>().ok_or(SealError::Mac)?;
-        let (_, time) = sealed.split_last_chunk::<TIME>().ok_or(SealError::Mac)?;
-        // The comparison runs in constant time.
-        hmac::verify(key, &message(context, sealed), mac).map_err(|_| SealError::Mac)?;
-        let age = now - Millis(i64::from_le_bytes(*time));
-        match age.0.unsigned_abs() > Self::AGE_MAX.0.unsigned_abs() {
-            true => Err(SealError::Time(age.0)),
-            false => Ok(()),
+        let inner = bytes.get(..bytes.len().saturating_sub(SEAL)).unwrap_or_default();
+        let check = |sealed| self.keys.iter().find_map(|key| signed_at(key, context, sealed));
+        let age = now - check(bytes).or_else(|| check(inner)).ok_or(SealError::Mac)?;
+        if age.0.unsigned_abs() > Self::AGE_MAX.0.unsigned_abs() {
+            return Err(SealError::Time(age.0));
         }
+        Ok(())
     }
 }
 
-fn mac(key: &hmac::Key, context: &[u8], sealed: &[u8]) -> hmac::Tag {
-    hmac::sign(key, &message(context, sealed))
+fn key(secret: &str) -> Option<hmac::Key> {
+    (!secret.is_empty()).then(|| hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()))
+}
+
+/// The time of the seal that `bytes` end with, if `key` made it.
+fn signed_at(key: &hmac::Key, context: &[u8], bytes: &[u8]) -> Option<Millis> {
+    let (sealed, mac) = bytes.split_last_chunk::<MAC>()?;
+    let (_, time) = sealed.split_last_chunk::<TIME>()?;
+    // The comparison runs in constant time.
+    hmac::verify(key, &message(context, sealed), mac).ok()?;
+    Some(Millis(i64::from_le_bytes(*time)))
 }
 
 /// The MAC's input. The length prefix keeps the boundary between context and message unambiguous.
@@ -132,6 +148,24 @@ mod tests {
         assert_eq!(ours.verify(b"a", &bytes, late), Err(SealError::Time(120_001)));
         let early = NOW - Secret::AGE_MAX - Millis(1);
         assert!(ours.verify(b"a", &bytes, early).is_err());
+    }
+
+    #[test]
+    fn gateways_authenticate_each_other_in_both_rounds_of_a_change() {
+        let (old, new) = ("the previous secret", "the current secret");
+        let rounds = [
+            Secret::new(old, false),
+            Secret::new(new, false).replacing(old),
+            Secret::new(new, false),
+        ];
+        for (from, sender) in rounds.iter().enumerate() {
+            for (to, receiver) in rounds.iter().enumerate() {
+                let verified = receiver.verify(b"a", &sealed(sender, b"a"), NOW);
+                assert_eq!(verified.is_ok(), from.abs_diff(to) < 2, "from {from} to {to}");
+            }
+        }
+        let both = sealed(&rounds[1], b"a");
+        assert_eq!(signed_at(&rounds[0].keys[0], b"a", &both), Some(NOW), "the last seal");
     }
 
     #[test]

@@ -178,6 +178,8 @@ enum Excluded {
 pub struct Fleet {
     cluster_id: String,
     secret: Secret,
+    /// How far the wall clock, by which seals are checked, is ahead of the time of updates.
+    pub wall_offset: Millis,
     known: BTreeMap<MemberId, Known>,
     refused: u64,
     view: Arc<FleetView>,
@@ -195,7 +197,14 @@ impl Fleet {
     pub fn with_secret(cluster_id: &str, secret: Secret) -> Self {
         let view = FleetView { cluster_id: cluster_id.to_owned(), ..FleetView::default() };
         let (known, view) = (BTreeMap::new(), Arc::new(view));
-        Self { cluster_id: cluster_id.to_owned(), secret, known, refused: 0, view }
+        Self {
+            cluster_id: cluster_id.to_owned(),
+            secret,
+            wall_offset: Millis(0),
+            known,
+            refused: 0,
+            view,
+        }
     }
 
     /// The view as of the last update.
@@ -266,7 +275,7 @@ impl Fleet {
         if envelope.cluster_id != self.cluster_id {
             return Err(Excluded::Foreign);
         }
-        match envelope.decode(&self.secret, &peer.context, now) {
+        match envelope.decode(&self.secret, &peer.context, now + self.wall_offset) {
             Ok((announcement, authenticated)) => Ok(FleetMember {
                 announcement,
                 gossip_id: peer.id.clone(),

@@ -64,7 +64,7 @@ impl FleetHandle {
         self.shared.usage().staying()
     }
 
-    /// The wall clock that the view's timestamps use.
+    /// The clock that the view's timestamps use.
     #[must_use]
     pub fn now(&self) -> Millis {
         self.shared.clock().now()

@@ -28,7 +28,7 @@ use crate::shared::Shared;
 use beegate_fleet::{Announcement, Fleet, Load, PROPERTY, Pace, Peer, Secret, seal_context};
 use beegate_model::{MemberId, Millis};
 use beegate_net::membership::Membership;
-use beegate_runtime::clock::whole_millis;
+use beegate_runtime::clock::{wall, whole_millis};
 use board::FleetState;
 
 /// The kind of this actor.
@@ -37,6 +37,8 @@ pub const KIND: &str = "fleet";
 const INTERVAL: Millis = Millis(1_000);
 /// The interval without a fleet and without clients.
 const IDLE_INTERVAL: Millis = Millis(30_000);
+/// A step of the wall clock by this much is announced at once. Seals tolerate smaller ones.
+const STEP_MIN: Millis = Millis(5_000);
 
 /// Makes the actor refresh its view.
 #[derive(Clone, Copy, Debug)]
@@ -79,10 +81,7 @@ pub fn start(
     let started = shared.clock().now();
     let (actor_board, actor_shared) = (Arc::clone(&board), shared.clone());
     let mailbox = supervise::start(shared.spawner().control(), cell, supervision, move |mailbox| {
-        let secret = {
-            let config = actor_shared.config();
-            Secret::new(&config.fleet.secret, config.fleet.admit_unauthenticated)
-        };
+        let secret = secret(&actor_shared.config().fleet);
         let parts = FleetParts {
             mailbox,
             shared: actor_shared,
@@ -96,6 +95,11 @@ pub fn start(
     let follower = mailbox.clone();
     shared.on_view(move |_| follower.send(Refresh));
     FleetHandle::new(shared.clone(), board, move || mailbox.send(Refresh), advertised_host)
+}
+
+/// The secret of a configuration.
+pub(crate) fn secret(config: &beegate_config::Fleet) -> Secret {
+    Secret::new(&config.secret, config.admit_unauthenticated).replacing(&config.previous_secret)
 }
 
 impl FleetActor {
@@ -112,6 +116,10 @@ impl FleetActor {
     fn refresh(&mut self, context: &mut Context<Self>) {
         let FleetParts { shared, membership, board, .. } = &self.parts;
         let now = shared.clock().now();
+        let wall_offset = wall() - now;
+        if (wall_offset - self.fleet.wall_offset).0.abs() >= STEP_MIN.0 {
+            self.fleet.wall_offset = wall_offset;
+        }
         let members = membership.as_ref().map(Membership::members).unwrap_or_default();
         self.pace.members = members.others.len();
         let own_id = match membership {
@@ -119,11 +127,11 @@ impl FleetActor {
             None => Some(MemberId::new("gateway")),
         };
         if let Some(id) = &own_id
-            && let Some(current) = self.parts.announcement(id)
+            && let Some(current) = self.parts.announcement(id, self.fleet.wall_offset)
             && let Some(announced) = self.pace.announce(now, &current)
         {
             let address = members.own.as_ref().map(|own| seal_context(&own.id, &own.address));
-            self.parts.announce(&announced, &address.unwrap_or_default(), now);
+            self.parts.announce(&announced, &address.unwrap_or_default());
             self.announced = Some(announced);
         }
         let peers = members.others.iter().map(|known| &known.member);
@@ -161,8 +169,9 @@ impl FleetActor {
 }
 
 impl FleetParts {
-    /// Our current announcement, once clients can connect.
-    fn announcement(&self, id: &MemberId) -> Option<Announcement> {
+    /// Our current announcement, once clients can connect. A step of the wall clock changes its start
+    /// time, so that it is announced again with a new seal.
+    fn announcement(&self, id: &MemberId, wall_offset: Millis) -> Option<Announcement> {
         let listeners = self.board.listeners.load_full()?;
         let config = self.shared.config();
         let fleet = &config.fleet;
@@ -176,7 +185,7 @@ impl FleetParts {
             grpc: listeners.grpc.clone(),
             rest: listeners.rest.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            started: self.started.0,
+            started: (self.started + wall_offset).0,
             sequence: 0,
             draining: self.board.leaving.load(Relaxed),
             load: Load {
@@ -188,13 +197,13 @@ impl FleetParts {
         })
     }
 
-    fn announce(&self, announced: &Announcement, context: &str, now: Millis) {
+    fn announce(&self, announced: &Announcement, context: &str) {
         let Some(membership) =
             self.membership.as_ref().filter(|_| !announced.cluster_id.is_empty())
         else {
             return;
         };
-        match announced.to_sealed_property(&self.secret, context, now) {
+        match announced.to_sealed_property(&self.secret, context, wall()) {
             Ok(text) => {
                 membership.set_property(PROPERTY, Some(text));
                 self.board.announced.fetch_add(1, Relaxed);

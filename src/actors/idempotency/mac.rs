@@ -6,13 +6,13 @@ use bytes::Bytes;
 use crate::shared::Shared;
 use beegate_fleet::{SEAL, SealError, Secret};
 use beegate_net::Message;
+use beegate_runtime::clock::wall;
 use beegate_wire::Address;
 
 /// Signs and verifies messages. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct MessageAuth {
     secret: Secret,
-    shared: Shared,
     own: Address,
 }
 
@@ -36,17 +36,13 @@ fn about(subject: &str, to: &Address) -> Vec<u8> {
 impl MessageAuth {
     /// `own` is the address at which other gateways reach this one.
     #[must_use]
-    pub fn new(shared: Shared, own: Address) -> Self {
-        let secret = {
-            let config = shared.config();
-            Secret::new(&config.fleet.secret, config.fleet.admit_unauthenticated)
-        };
-        Self { secret, shared, own }
+    pub fn new(shared: &Shared, own: Address) -> Self {
+        Self { secret: crate::fleet::secret(&shared.config().fleet), own }
     }
 
     fn sealed(&self, about: &[u8], bytes: Bytes) -> Bytes {
         let mut bytes = Vec::from(bytes);
-        self.secret.seal(about, &mut bytes, self.shared.clock().now());
+        self.secret.seal(about, &mut bytes, wall());
         bytes.into()
     }
 
@@ -61,8 +57,7 @@ impl MessageAuth {
     /// # Errors
     /// [`SealError`].
     pub fn check(&self, message: &Message) -> Result<(), SealError> {
-        let (about, now) = (about(message.subject.as_str(), &self.own), self.shared.clock().now());
-        self.secret.verify(&about, &message.payload, now)
+        self.secret.verify(&about(message.subject.as_str(), &self.own), &message.payload, wall())
     }
 
     /// Signs the response to a request.
@@ -76,6 +71,6 @@ impl MessageAuth {
     /// # Errors
     /// [`SealError`].
     pub fn check_response(&self, tag: &RequestTag, bytes: &[u8]) -> Result<(), SealError> {
-        self.secret.verify(&tag.0, bytes, self.shared.clock().now())
+        self.secret.verify(&tag.0, bytes, wall())
     }
 }

@@ -46,7 +46,7 @@ impl Peers {
     /// Sends through `messenger` to the members of `fleet`.
     #[must_use]
     pub fn new(shared: Shared, messenger: Messenger, fleet: FleetHandle) -> Self {
-        let auth = MessageAuth::new(shared.clone(), messenger.endpoint().advertised().clone());
+        let auth = MessageAuth::new(&shared, messenger.endpoint().advertised().clone());
         Self { shared, messenger, fleet, auth }
     }
 

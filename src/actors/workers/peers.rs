@@ -58,7 +58,7 @@ struct MemberReport {
 pub(super) struct Peers {
     shared: Shared,
     messenger: Messenger,
-    fleet: FleetHandle,
+    pub(super) fleet: FleetHandle,
     auth: MessageAuth,
     pub(super) admin: Arc<OnceLock<AdminPort>>,
 }
@@ -74,7 +74,7 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
 
 impl Peers {
     pub(super) fn new(shared: Shared, messenger: Messenger, fleet: FleetHandle) -> Self {
-        let auth = MessageAuth::new(shared.clone(), messenger.endpoint().advertised().clone());
+        let auth = MessageAuth::new(&shared, messenger.endpoint().advertised().clone());
         Self { shared, messenger, fleet, auth, admin: Arc::default() }
     }
 
