@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use http::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
@@ -37,19 +37,31 @@ enum Action {
     },
     /// Ends a pause.
     Resume(Target),
-    /// Limits the jobs per second of a type, over all workers.
-    #[command(visible_alias = "throttle")]
+    /// Limits the jobs per second of a type, its jobs in progress, or both, over all workers.
+    #[command(visible_alias = "throttle", group = ArgGroup::new("limits").required(true).multiple(true))]
     Limit {
         #[command(flatten)]
         target: Target,
-        /// The limit, such as 20 or 0.5.
-        #[arg(value_parser = rate)]
-        jobs_per_second: f64,
+        /// The rate, such as 20 or 0.5.
+        #[arg(value_parser = rate, group = "limits")]
+        jobs_per_second: Option<f64>,
+        /// The number of jobs that workers may have at once.
+        #[arg(long, value_name = "N", group = "limits")]
+        concurrent: Option<u32>,
         #[command(flatten)]
         terms: Terms,
     },
-    /// Removes a limit.
-    Unlimit(Target),
+    /// Removes the limits of a type.
+    Unlimit {
+        #[command(flatten)]
+        target: Target,
+        /// Only the limit on jobs per second.
+        #[arg(long, conflicts_with = "concurrent")]
+        rate: bool,
+        /// Only the limit on jobs in progress.
+        #[arg(long)]
+        concurrent: bool,
+    },
 }
 
 #[derive(Args, Debug)]
@@ -94,7 +106,7 @@ impl JobTypesArguments {
                 Action::Pause { target, .. }
                 | Action::Limit { target, .. }
                 | Action::Resume(target)
-                | Action::Unlimit(target),
+                | Action::Unlimit { target, .. },
             ) => &target.admin,
         }
     }
@@ -106,26 +118,32 @@ pub(super) async fn run(
     client: &AdminClient,
 ) -> Result<ExitCode, CallError> {
     let none = Terms::default();
-    let (method, action, target, terms, rate) = match &arguments.action {
+    let (method, action, target, terms, mut options) = match &arguments.action {
         None | Some(Action::List(_)) => {
             let body = client.request(Method::GET, "/job-types", None).await?;
             print_rules(&body, client, "No job type is paused or limited.");
             return Ok(ExitCode::SUCCESS);
         }
-        Some(Action::Pause { target, terms }) => (Method::POST, "pause", target, terms, None),
-        Some(Action::Resume(target)) => (Method::POST, "resume", target, &none, None),
-        Some(Action::Limit { target, jobs_per_second, terms }) => {
-            (Method::PUT, "limit", target, terms, Some(jobs_per_second))
+        Some(Action::Pause { target, terms }) => (Method::POST, "pause", target, terms, json!({})),
+        Some(Action::Resume(target)) => (Method::POST, "resume", target, &none, json!({})),
+        Some(Action::Limit { target, jobs_per_second, concurrent, terms }) => {
+            let mut limits = json!({ "jobs_per_second": jobs_per_second });
+            // Older gateways reject an option that they do not know, even if it is null.
+            if let Some(jobs) = concurrent {
+                limits["concurrent"] = json!(jobs);
+            }
+            (Method::PUT, "limit", target, terms, limits)
         }
-        Some(Action::Unlimit(target)) => (Method::DELETE, "limit", target, &none, None),
+        Some(Action::Unlimit { target, rate, concurrent }) => {
+            let only = rate.then_some("jobs_per_second").or(concurrent.then_some("concurrent"));
+            let options = only.map_or_else(|| json!({}), |limit| json!({ "only": limit }));
+            (Method::DELETE, "limit", target, &none, options)
+        }
     };
-    let options = json!({
-        "tenant": target.tenant,
-        "physical_tenant": target.physical_tenant,
-        "jobs_per_second": rate,
-        "duration": terms.duration,
-        "reason": terms.reason,
-    });
+    options["tenant"] = json!(target.tenant);
+    options["physical_tenant"] = json!(target.physical_tenant);
+    options["duration"] = json!(terms.duration);
+    options["reason"] = json!(terms.reason);
     let job_type = utf8_percent_encode(&target.job_type, NON_ALPHANUMERIC);
     let body =
         client.request(method, &format!("/job-types/{job_type}/{action}"), Some(&options)).await?;
@@ -180,7 +198,8 @@ pub(super) fn type_name(object: &Value) -> String {
 
 pub(super) fn rule_effect(rule: &Value) -> String {
     let limit = rule["jobs_per_second"].as_f64().map(|rate| format!("limited to {rate}/s"));
-    let effect = limit.unwrap_or_else(|| "paused".to_owned());
+    let concurrent = rule["concurrent"].as_u64().map(|jobs| format!("limited to {jobs} at once"));
+    let effect = limit.or(concurrent).unwrap_or_else(|| "paused".to_owned());
     match rule["tenant"].is_null() {
         true => effect,
         false => format!("{effect} for tenant {}", field(rule, "tenant")),

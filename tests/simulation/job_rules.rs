@@ -76,6 +76,7 @@ fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
     Rule {
         scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
         jobs_per_second,
+        concurrent: None,
         expires_at: None,
         source: Source::Admin,
         gateway: None,

@@ -40,5 +40,13 @@ async fn commands_list_workers_as_plain_text_and_change_rules() {
     assert!(code != 0 && errors.contains("still paused for all tenants"), "{errors}");
     printed("job-types resume a/b");
     printed("job-types unlimit a/b --tenant acme");
+    let both = printed("job-types limit a/b 2 --concurrent 4");
+    assert!(both.contains("limited to 2/s") && both.contains("limited to 4 at once"), "{both}");
+    let rest = printed("job-types unlimit a/b --rate");
+    assert!(!rest.contains("2/s") && rest.contains("limited to 4 at once"), "{rest}");
+    printed("job-types limit a/b 3");
+    assert!(printed("job-types limit a/b --concurrent 5").contains("limited to 3/s"));
+    assert_eq!(command("job-types limit a/b").0, 2);
+    printed("job-types unlimit a/b");
     assert_eq!(printed("job-types"), "No job type is paused or limited.\n");
 }

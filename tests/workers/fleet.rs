@@ -8,14 +8,16 @@ use harness::process::{Broker, Process, complete};
 use serde_json::{Value, json};
 
 use crate::support::{
-    DEPLOYED, QUIET, Worker, change, connected, create, get, poll, stream, until,
+    DEPLOYED, QUIET, Worker, change, connected, create, get, poll, send, stream, until,
 };
 
 const SECRET: &str = "the secret of this fleet";
 
 async fn member(broker: &Arc<Broker>, name: &str, secret: &str) -> Process {
+    let (secret, previous) = secret.split_once(" replaces ").unwrap_or((secret, ""));
+    let previous = format!("fleet.previous_secret={previous}");
     let (name, sealed) = (format!("fleet.member_id={name}"), format!("fleet.secret={secret}"));
-    let mut settings = vec!["fleet.cluster_id=workers", "drain.delay=0s", &name];
+    let mut settings = vec!["fleet.cluster_id=workers", "drain.delay=0s", &name, &previous];
     settings.extend((!secret.is_empty()).then_some(sealed.as_str()));
     Process::with_broker(Arc::clone(broker), &settings).await
 }
@@ -75,7 +77,8 @@ async fn a_pause_survives_a_rolling_restart_and_does_not_reach_or_come_from_outs
     let outsider = member(&broker, "outsider", "another secret, as long").await;
     until(&gateways[0], "/fleet", |it| it["ignored"]["unproven"] == 1).await;
     change(&outsider, "POST", "foreign/pause", json!({})).await;
-    change(&gateways[0], "POST", "mail/pause", json!({})).await;
+    let body = change(&gateways[0], "POST", "mail/pause", json!({})).await;
+    assert_eq!(states(&body, "applied"), [true, true, true, false], "{body}");
     gateways[0].deploy("mail").await;
     let mut workers = Vec::new();
     for (number, gateway) in gateways.iter_mut().enumerate() {
@@ -130,4 +133,38 @@ async fn without_a_secret_the_list_covers_the_fleet_and_rules_stay_local() {
     let body = get(&gateways[0], "/workers").await;
     assert_eq!(states(&body, "responded"), [true, false, true], "{body}");
     assert_eq!(body["gateways"][1]["member_id"], "g1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rules_survive_a_change_of_the_secret() {
+    let broker = Broker::start();
+    let mut gateways = fleet(&broker, 2, SECRET).await;
+    let body = change(&gateways[0], "PUT", "mail/limit", json!({ "concurrent": 3 })).await;
+    assert_eq!(states(&body, "applied"), [true; 2]);
+    let both = format!("another secret, as long replaces {SECRET}");
+    for (round, secret) in [&both, "another secret, as long"].into_iter().enumerate() {
+        for (number, gateway) in gateways.iter_mut().enumerate() {
+            gateway.signal("TERM");
+            gateway.ended().await;
+            *gateway = member(&broker, &format!("round-{round}-{number}"), secret).await;
+            until(gateway, "/job-types", |body| body["rules"][0]["concurrent"] == 3).await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_that_another_one_undoes_names_it() {
+    let gateways = fleet(&Broker::start(), 3, SECRET).await;
+    change(&gateways[0], "POST", "mail/pause", json!({})).await;
+    // The resumption waits for this gateway.
+    gateways[2].signal("STOP");
+    let resume = send("POST", format!("{}/job-types/mail/resume", gateways[0].admin), json!({}));
+    let pause = async {
+        until(&gateways[1], "/job-types", |body| body["rules"] == json!([])).await;
+        change(&gateways[1], "POST", "mail/pause", json!({ "reason": "still down" })).await;
+    };
+    let ((status, body), ()) = tokio::join!(resume, pause);
+    let other = "'mail' was paused by another command meanwhile (gateway g1, from 127.0.0.1, reason: still down)";
+    // On a slow machine, the resumption may return before the pause begins.
+    assert!((status == 409 && body["detail"] == other) || body["rules"] == json!([]), "{body}");
 }

@@ -8,14 +8,15 @@ use futures::future::join_all;
 use super::actor::{self, Changed, WorkersActor};
 use super::metrics::Metrics;
 use super::peers::{AdminPort, PeerError, Peers};
-use super::rules::rule;
+use super::rules::rules_of;
 use crate::fleet::FleetHandle;
 use crate::runtime::mailbox::Mailbox;
 use crate::shared::Shared;
 use beegate_config::JobRule;
-use beegate_fleet::FleetMember;
+use beegate_fleet::{FleetMember, UnauthenticatedPeer};
+use beegate_model::Millis;
 use beegate_net::{Handlers, Messenger};
-use beegate_routing::job_rules::{Rule, Source, TooManyRules};
+use beegate_routing::job_rules::{Conflict, Rule, Source};
 use beegate_routing::workers::Report;
 
 /// Reads workers and changes rules. Cheap to clone; never waits for an actor.
@@ -42,8 +43,10 @@ pub struct MemberOutcome {
 /// An operator's change to a rule.
 #[derive(Clone, Debug)]
 pub struct RuleRequest {
-    /// The rule. For a removal, only its names and whether it has a rate matter.
+    /// The rule. For a removal, only its names and which limits it has matter.
     pub rule: JobRule,
+    /// How long the rule lasts.
+    pub duration: Option<Millis>,
     /// Whether to remove the rule instead of setting it.
     pub remove: bool,
     /// The operator's address.
@@ -110,13 +113,16 @@ impl Workers {
         (Report::merge(reports), outcomes)
     }
 
-    /// The rules in effect.
+    /// The rules in effect, with their ends on the wall clock.
     #[must_use]
     pub fn rules(&self) -> Vec<Rule> {
         let own = self.peers.own_name();
         let named =
             |rule: &Rule| Rule { gateway: rule.gateway.clone().or(own.clone()), ..rule.clone() };
-        self.shared.job_rules().read(|rules| rules.active().map(named).collect())
+        // Unlike reading, an update notices a step of the wall clock.
+        self.shared.job_rules().update(|rules, _| {
+            rules.active().map(|rule| named(rule).shifted(rules.wall_offset())).collect()
+        })
     }
 
     /// Whether the fleet's rules are known. Until then, no job is activated.
@@ -129,23 +135,59 @@ impl Workers {
     /// with a later exchange.
     ///
     /// # Errors
-    /// [`TooManyRules`].
-    pub async fn change(&self, request: RuleRequest) -> Result<Vec<MemberOutcome>, TooManyRules> {
-        let RuleRequest { rule: stated, remove, by: set_by, reason } = request;
-        let gateway = self.peers.own_name();
-        let rule = Rule { gateway, set_by, reason, ..rule(stated, Source::Admin) };
-        let rules = self.shared.job_rules();
-        match remove {
-            true => rules.update(|rules, now| rules.remove(rule, now)),
-            false => rules.update(|rules, now| rules.set(rule, now))?,
-        }
-        self.actor.send(Changed::Rules);
-        let send = async |member: FleetMember| {
-            let update = rules.read(|rules| rules.update_for(&member.announcement.member_id));
-            let response = self.peers.exchange(&member, update).await;
-            MemberOutcome::of(member, response.as_ref().err())
+    /// [`Conflict`].
+    pub async fn change(&self, request: RuleRequest) -> Result<Vec<MemberOutcome>, Conflict> {
+        let RuleRequest { rule: stated, duration, remove, by, reason } = request;
+        let expires_at = duration.map(|duration| self.shared.clock().now() + duration);
+        let signed = |rule| Rule {
+            expires_at,
+            gateway: self.peers.own_name(),
+            set_by: by.clone(),
+            reason: reason.clone(),
+            ..rule
         };
-        let others = join_all(self.peers.others().into_iter().map(send)).await;
-        Ok(std::iter::once(self.own_outcome()).chain(others).collect())
+        let changed: Vec<_> = rules_of(stated, Source::Admin).into_iter().map(signed).collect();
+        let written = self.shared.job_rules().update(|rules, now| {
+            if remove {
+                changed.iter().for_each(|rule| rules.remove(rule.clone(), now));
+                return Ok(());
+            }
+            changed.iter().try_for_each(|rule| rules.set(rule.clone(), now))
+        });
+        self.actor.send(Changed::Rules);
+        written?;
+        // A gateway that does not know a kind of rule has none to remove.
+        let required = if remove { &[][..] } else { &changed };
+        let others = self.peers.others().into_iter().map(|member| self.update(member, required));
+        let others = join_all(others).await;
+        let conflict = (self.shared.job_rules())
+            .read(|rules| changed.iter().find_map(|rule| rules.conflict(rule, remove)));
+        if let Some(conflict) = conflict {
+            return Err(conflict);
+        }
+        Ok([self.own_outcome()].into_iter().chain(others).chain(self.strangers()).collect())
+    }
+
+    /// Sends the rules to a gateway, which has to support the `required` ones.
+    async fn update(&self, member: FleetMember, required: &[Rule]) -> MemberOutcome {
+        let (rules, name) = (self.shared.job_rules(), &member.announcement.member_id);
+        let update = rules.read(|rules| rules.update_for(name, self.shared.clock().now()));
+        let response = self.peers.exchange(&member, update).await;
+        let applies =
+            rules.read(|rules| required.iter().all(|rule| rules.applies(name, rule.kind())));
+        let error = response.err().or((!applies).then_some(PeerError::Unsupported));
+        MemberOutcome::of(member, error.as_ref())
+    }
+
+    /// The gateways that claim to be in the fleet but fail authentication, as with a wrong clock.
+    /// They may serve workers, and get no rules.
+    fn strangers(&self) -> Vec<MemberOutcome> {
+        let outcome = |peer: &UnauthenticatedPeer| MemberOutcome {
+            member_id: peer.member_id.clone(),
+            own: false,
+            error: Some(format!("it is not authenticated ({})", peer.reason)),
+            admin_url: None,
+        };
+        self.peers.fleet.view().unauthenticated.iter().map(outcome).collect()
     }
 }

@@ -6,6 +6,7 @@ use super::recorder::Recorder;
 use super::rules::Rules;
 use beegate_metrics::{Exposition, Kind, Source};
 use beegate_model::{DEFAULT_GROUP, Millis, PHYSICAL_TENANT};
+use beegate_routing::job_rules::RuleKind;
 use beegate_routing::workers::{Ledger, Series};
 
 const CALLS: &str = "beegate_worker_open_calls";
@@ -15,6 +16,7 @@ const LAST_SEEN: &str = "beegate_worker_last_seen_timestamp_seconds";
 const WITHOUT_WORKER: &str = "beegate_job_type_without_worker";
 const PAUSED: &str = "beegate_job_type_paused";
 const LIMIT: &str = "beegate_job_type_limit_jobs_per_second";
+const CONCURRENT: &str = "beegate_job_type_limit_concurrent_jobs";
 
 type Labels<'a> = Vec<(&'a str, &'a str)>;
 
@@ -81,13 +83,15 @@ impl Source for Metrics {
         self.workers.collect(|ledger, now| expose_workers(ledger, now, out));
         let rules: Vec<_> = self.rules.read(|rules| rules.active().cloned().collect());
         let families = [
-            (PAUSED, "1 for each paused job type.", false),
-            (LIMIT, "The fleet-wide limit of a job type.", true),
+            (PAUSED, "1 for each paused job type.", RuleKind::Pause),
+            (LIMIT, "The fleet-wide limit of a job type.", RuleKind::Limit),
+            (CONCURRENT, "The fleet-wide limit on jobs in progress.", RuleKind::Concurrency),
         ];
-        for (family, help, is_limit) in families {
+        for (family, help, kind) in families {
             out.family(family, Kind::Gauge, help);
-            for rule in rules.iter().filter(|rule| rule.jobs_per_second.is_some() == is_limit) {
-                let (scope, value) = (&rule.scope, rule.jobs_per_second.unwrap_or(1.0));
+            for rule in rules.iter().filter(|rule| rule.kind() == kind) {
+                let scope = &rule.scope;
+                let value = rule.jobs_per_second.or(rule.concurrent.map(f64::from)).unwrap_or(1.0);
                 let tenant = scope.tenant.as_deref().map(|tenant| ("tenant", tenant));
                 out.sample(family, &labels(&scope.job_type, &scope.physical_tenant, tenant), value);
             }

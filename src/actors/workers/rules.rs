@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use beegate_config::{Config, JobRule};
 use beegate_model::{DEFAULT_GROUP, Millis};
 use beegate_request_log::{RequestLog, iso_time, plain_text};
-use beegate_routing::job_rules::{Gate, JobRules, Rule, RuleChange, Scope, Source};
-use beegate_runtime::clock::Clock;
+use beegate_routing::job_rules::{Gate, JobRules, Rule, RuleChange, RuleKind, Scope, Source};
+use beegate_runtime::clock::{self, Clock};
 
 /// The rules have changed for a job actor's physical tenant.
 #[derive(Clone, Debug)]
@@ -34,19 +34,27 @@ impl fmt::Debug for Rules {
     }
 }
 
-/// Converts a rule as the configuration and the admin port state it.
-pub(super) fn rule(stated: JobRule, source: Source) -> Rule {
-    let JobRule { job_type, tenant, physical_tenant, rate, until } = stated;
+/// Converts an entry as the configuration and the admin port state it: a pause, or up to two limits.
+pub(super) fn rules_of(stated: JobRule, source: Source) -> Vec<Rule> {
+    let JobRule { job_type, tenant, physical_tenant, rate, concurrent, until } = stated;
     let physical_tenant = physical_tenant.unwrap_or_else(|| DEFAULT_GROUP.to_owned());
-    Rule {
+    let rule = Rule {
         scope: Scope { physical_tenant, job_type, tenant },
         jobs_per_second: rate,
+        concurrent,
         expires_at: until.map(Millis),
         source,
         gateway: None,
         set_by: None,
         reason: None,
+    };
+    if rate.is_some() && concurrent.is_some() {
+        return vec![
+            Rule { concurrent: None, ..rule.clone() },
+            Rule { jobs_per_second: None, ..rule },
+        ];
     }
+    vec![rule]
 }
 
 impl Rules {
@@ -61,7 +69,8 @@ impl Rules {
     pub(crate) fn reconfigure(&self, config: &Config) {
         match config.workers.rules() {
             Ok(stated) => self.update(|rules, _| {
-                let configured = stated.into_iter().map(|one| rule(one, Source::Configuration));
+                let configured =
+                    stated.into_iter().flat_map(|entry| rules_of(entry, Source::Configuration));
                 rules.configure(configured.collect());
             }),
             Err(error) => log::error!("event=job_rules_not_configured cause={error:?}"),
@@ -78,13 +87,16 @@ impl Rules {
 
     /// Changes the rules. When this returns, the new gates are in the job actors' mailboxes.
     pub(super) fn update<T>(&self, change: impl FnOnce(&mut JobRules, Millis) -> T) -> T {
-        let (mut state, now) = (self.lock(), self.clock.now());
+        let mut state = self.lock();
+        let wall = clock::wall();
+        let now = self.clock.now();
+        state.rules.set_wall_clock(wall, now);
         let result = change(&mut state.rules, now);
         if let Some(changes) = state.rules.refresh(now) {
             for (group, listener) in &state.listeners {
                 listener(GateChanged(Arc::new(state.rules.gate(group, now))));
             }
-            changes.iter().for_each(|change| self.log(change));
+            changes.iter().for_each(|change| self.log(change, state.rules.wall_offset()));
         }
         result
     }
@@ -106,13 +118,17 @@ impl Rules {
         state.listeners.push((Arc::clone(group), Box::new(listener)));
     }
 
-    fn log(&self, change: &RuleChange) {
+    fn log(&self, change: &RuleChange, wall_offset: Millis) {
         let (event, rule) = match change {
             RuleChange::Started(rule) => ("job_rule_started", rule),
             RuleChange::Removed(rule) => ("job_rule_removed", rule),
             RuleChange::Expired(rule) => ("job_rule_expired", rule),
         };
-        let kind = if rule.jobs_per_second.is_some() { "limit" } else { "pause" };
+        let kind = match rule.kind() {
+            RuleKind::Pause => "pause",
+            RuleKind::Limit => "limit",
+            RuleKind::Concurrency => "concurrency",
+        };
         let source = if rule.source == Source::Admin { "admin" } else { "configuration" };
         let group = Some(&rule.scope.physical_tenant).filter(|group| *group != DEFAULT_GROUP);
         let fields = [
@@ -121,7 +137,8 @@ impl Rules {
             ("physical_tenant", group.cloned()),
             ("tenant", rule.scope.tenant.clone()),
             ("jobs_per_second", rule.jobs_per_second.map(|rate| rate.to_string())),
-            ("expires_at", rule.expires_at.map(iso_time)),
+            ("concurrent", rule.concurrent.map(|jobs| jobs.to_string())),
+            ("expires_at", rule.expires_at.map(|at| iso_time(at + wall_offset))),
             ("source", Some(source.to_owned())),
             ("gateway", rule.gateway.clone()),
             ("set_by", rule.set_by.clone()),

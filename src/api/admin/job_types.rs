@@ -14,6 +14,7 @@ use beegate_actors::gateway::{Gateway, MemberOutcome, Rule, RuleKind, RuleReques
 use beegate_config::{JobRule, parse_duration};
 use beegate_model::{DEFAULT_GROUP, Frontend, Millis};
 use beegate_request_log::{About, Client, Headers, Operation, Short, Status, iso_time};
+use beegate_runtime::clock::wall;
 
 pub(super) const PREFIX: &str = "/job-types/";
 const REASON_MAX: usize = 256;
@@ -54,8 +55,18 @@ struct Options {
     tenant: Option<String>,
     physical_tenant: Option<String>,
     jobs_per_second: Option<f64>,
+    concurrent: Option<u32>,
+    only: Option<Limit>,
     duration: Option<String>,
     reason: Option<String>,
+}
+
+/// One of the two limits, by the name of its option.
+#[derive(Clone, Copy, PartialEq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Limit {
+    JobsPerSecond,
+    Concurrent,
 }
 
 impl Options {
@@ -69,16 +80,28 @@ impl Options {
         }
     }
 
-    fn request(self, job_type: String, action: Action, now: Millis) -> Result<RuleRequest, String> {
-        let Self { tenant, physical_tenant, jobs_per_second, duration, reason } = self;
-        let rate = match (action.kind, action.remove, jobs_per_second) {
-            (RuleKind::Limit, false, None) => return Err("jobs_per_second is missing".to_owned()),
-            (RuleKind::Limit, false, rate) => rate,
-            (_, _, Some(_)) => return Err("jobs_per_second is only for setting a limit".to_owned()),
-            // A removal names the kind of rule by having a rate.
-            (RuleKind::Limit, true, None) => Some(1.0),
-            (RuleKind::Pause, _, None) => None,
-        };
+    /// The rate and the number of jobs in progress. A removal names its limits by having a value.
+    fn limits(&self, action: Action) -> Result<(Option<f64>, Option<u32>), &'static str> {
+        let has_limit = self.jobs_per_second.is_some() || self.concurrent.is_some();
+        match (action.kind, action.remove) {
+            (RuleKind::Limit, true) if !has_limit => Ok((
+                (self.only != Some(Limit::Concurrent)).then_some(1.0),
+                (self.only != Some(Limit::JobsPerSecond)).then_some(1),
+            )),
+            (RuleKind::Pause, _) | (_, false) if self.only.is_some() => {
+                Err("only is for removing a limit")
+            }
+            (RuleKind::Limit, false) if has_limit => Ok((self.jobs_per_second, self.concurrent)),
+            (RuleKind::Limit, false) => Err("jobs_per_second is missing, and so is concurrent"),
+            _ if self.concurrent.is_some() => Err("concurrent is only for setting a limit"),
+            _ if has_limit => Err("jobs_per_second is only for setting a limit"),
+            _ => Ok((None, None)),
+        }
+    }
+
+    fn request(self, job_type: String, action: Action) -> Result<RuleRequest, String> {
+        let (rate, concurrent) = self.limits(action)?;
+        let Self { tenant, physical_tenant, duration, reason, .. } = self;
         let duration = duration.as_deref().map(parse_duration).transpose()?.map(Millis::from);
         if duration.is_some() && action.remove {
             return Err("duration is only for setting a pause or a limit".to_owned());
@@ -89,25 +112,24 @@ impl Options {
         if reason.as_ref().is_some_and(|reason| reason.len() > REASON_MAX) {
             return Err(format!("reason must not be longer than {REASON_MAX} bytes"));
         }
-        let until = duration.map(|time| (now + time).0);
-        let rule = JobRule { job_type, tenant, physical_tenant, rate, until };
+        let rule = JobRule { job_type, tenant, physical_tenant, rate, concurrent, until: None };
         rule.check()?;
-        Ok(RuleRequest { rule, remove: action.remove, by: None, reason })
+        Ok(RuleRequest { rule, duration, remove: action.remove, by: None, reason })
     }
 }
 
-pub(super) fn rule_json(rule: &Rule, now: Millis) -> Value {
+pub(super) fn rule_json(rule: &Rule) -> Value {
     let mut value = json!(rule);
     value["kind"] = json!(rule.kind());
     value["expires_at"] = json!(rule.expires_at.map(iso_time));
-    value["expires_in_ms"] = json!(rule.expires_at.map(|at| (at - now).0.max(0)));
+    value["expires_in_ms"] = json!(rule.expires_at.map(|at| (at - wall()).0.max(0)));
     value
 }
 
 fn rules(gateway: &Gateway, job_type: Option<&str>) -> Vec<Value> {
     let mut rules = gateway.workers().rules();
     rules.retain(|rule| job_type.is_none_or(|job_type| job_type == rule.scope.job_type));
-    rules.iter().map(|rule| rule_json(rule, gateway.now())).collect()
+    rules.iter().map(rule_json).collect()
 }
 
 /// `/job-types`: the rules in effect.
@@ -144,12 +166,12 @@ pub(super) async fn handle(
             return response;
         }
     };
-    let change = options.and_then(|it| it.request(job_type, action, gateway.now()));
+    let change = options.and_then(|it| it.request(job_type, action));
     let response = match change.and_then(|it| check_physical_tenant(it, gateway)) {
         Ok(change) => {
             entry.note().tenant = change.rule.tenant.as_deref().map(Short::new);
             let by = request.peer_addr().map(|peer| peer.ip().to_canonical().to_string());
-            apply(RuleRequest { by, ..change }, action, gateway).await.unwrap_or_else(|detail| {
+            apply(RuleRequest { by, ..change }, gateway).await.unwrap_or_else(|detail| {
                 problem(request.path(), StatusCode::CONFLICT, "Conflict", detail)
             })
         }
@@ -171,47 +193,11 @@ fn check_physical_tenant(change: RuleRequest, gateway: &Gateway) -> Result<RuleR
     }
 }
 
-async fn apply(
-    change: RuleRequest,
-    action: Action,
-    gateway: &Gateway,
-) -> Result<HttpResponse, String> {
-    let stated = change.rule.clone();
+async fn apply(change: RuleRequest, gateway: &Gateway) -> Result<HttpResponse, String> {
+    let job_type = change.rule.job_type.clone();
     let outcomes = gateway.workers().change(change).await.map_err(|error| error.to_string())?;
-    if action.remove {
-        check_removed(&stated, action.kind, gateway)?;
-    }
-    let rules = rules(gateway, Some(&stated.job_type));
+    let rules = rules(gateway, Some(&job_type));
     let entry = |MemberOutcome { member_id, own, error, .. }| json!({ "member_id": member_id, "own": own, "applied": error.is_none(), "error": error });
     let gateways: Vec<_> = outcomes.into_iter().map(entry).collect();
-    Ok(json_response(&json!({ "job_type": stated.job_type, "rules": rules, "gateways": gateways })))
-}
-
-/// Fails if another rule has the effect that the operator wanted to end.
-fn check_removed(stated: &JobRule, kind: RuleKind, gateway: &Gateway) -> Result<(), String> {
-    let group = stated.physical_tenant.as_deref().unwrap_or(DEFAULT_GROUP);
-    let remains = |rule: &Rule| {
-        let covers = rule.scope.tenant == stated.tenant
-            || (kind == RuleKind::Pause && rule.scope.tenant.is_none());
-        let is_same_type =
-            rule.scope.job_type == stated.job_type && rule.scope.physical_tenant == group;
-        is_same_type && rule.kind() == kind && covers
-    };
-    let Some(rule) = gateway.workers().rules().into_iter().find(remains) else { return Ok(()) };
-    let (job_type, member) = (&stated.job_type, rule.gateway.unwrap_or_default());
-    Err(match kind {
-        _ if rule.scope.tenant != stated.tenant => {
-            format!("'{job_type}' is still paused for all tenants; resume it without a tenant")
-        }
-        RuleKind::Pause => {
-            format!(
-                "'{job_type}' is still paused by workers.paused in the configuration of {member}"
-            )
-        }
-        RuleKind::Limit => {
-            format!(
-                "'{job_type}' is still limited by workers.limits in the configuration of {member}"
-            )
-        }
-    })
+    Ok(json_response(&json!({ "job_type": job_type, "rules": rules, "gateways": gateways })))
 }

@@ -73,7 +73,7 @@ pub(super) async fn all(request: &HttpRequest, gateway: &Gateway) -> HttpRespons
         let own = rules.iter().filter(|Rule { scope, .. }| {
             scope.job_type == *job_type && scope.physical_tenant == *physical_tenant
         });
-        JobType { rules: own.map(|rule| rule_json(rule, gateway.now())).collect(), report }
+        JobType { rules: own.map(rule_json).collect(), report }
     };
     let wanted = |one: &JobTypeReport| job_type.as_ref().is_none_or(|it| *it == one.name.job_type);
     let job_types: Vec<_> = report.job_types.into_iter().filter(wanted).map(with_rules).collect();

@@ -13,6 +13,8 @@ use beegate_model::Millis;
 /// Maximum number of rules set on the admin port, and of ended ones that are retained.
 pub const RULES_MAX: usize = 1_000;
 const RETAIN_ENDED: Millis = Millis(24 * 3_600_000);
+/// Copies of a write whose ends differ by more than this were not just delayed by the network.
+const TRANSIT_MAX: Millis = Millis(1_000);
 
 /// There are [`RULES_MAX`] rules already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -23,15 +25,32 @@ pub struct TooManyRules;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Write {
     pub(super) rule: Rule,
-    /// Later than every write to this rule that its gateway had seen, whatever the clocks say.
+    /// The wall-clock time, but later than every write to this rule that its gateway had seen. It
+    /// orders writes, so it is the same on every gateway.
     at: Millis,
-    removed: bool,
+    pub(super) removed: bool,
 }
 
 impl Write {
     /// When the rule ended, if it has.
     pub(super) fn ended(&self, now: Millis) -> Option<Millis> {
-        if self.removed { Some(self.at) } else { self.rule.expires_at.filter(|at| *at <= now) }
+        if self.removed {
+            // Older releases do not send the end of a removed rule.
+            return Some(self.rule.expires_at.unwrap_or(self.at));
+        }
+        self.rule.expires_at.filter(|at| *at <= now)
+    }
+
+    pub(super) fn shifted(self, ahead: Millis) -> Self {
+        Self { rule: self.rule.shifted(ahead), ..self }
+    }
+
+    /// Whether `self` replaces `old`. A copy that was held up on its way, as at a frozen gateway,
+    /// ends too late, so a more recent copy corrects it.
+    fn replaces(&self, old: &Self) -> bool {
+        let ends = self.rule.expires_at.zip(old.rule.expires_at);
+        let corrects = ends.is_some_and(|(new, old)| new + TRANSIT_MAX < old);
+        old.version() < self.version() || (old.version() == self.version() && corrects)
     }
 
     fn version(&self) -> (Millis, &Option<String>, bool) {
@@ -51,32 +70,44 @@ impl Book {
         self.writes().filter(move |write| write.ended(now).is_none()).map(|write| &write.rule)
     }
 
-    pub(super) fn set(&mut self, rule: Rule, now: Millis) -> Result<(), TooManyRules> {
+    pub(super) fn set(
+        &mut self,
+        rule: Rule,
+        now: Millis,
+        wall: Millis,
+    ) -> Result<(), TooManyRules> {
         let replaces = self.0.get(&rule.key()).is_some_and(|old| old.ended(now).is_none());
         if !replaces && self.active(now).count() >= RULES_MAX {
             return Err(TooManyRules);
         }
-        self.write(rule, false, now);
+        self.write(rule, false, wall);
         Ok(())
     }
 
     /// Records the removal even if the rule is unknown here, because it may be on its way.
-    pub(super) fn remove(&mut self, rule: Rule, now: Millis) {
-        self.write(rule, true, now);
+    pub(super) fn remove(&mut self, rule: Rule, now: Millis, wall: Millis) {
+        self.write(Rule { expires_at: Some(now), ..rule }, true, wall);
     }
 
-    fn write(&mut self, rule: Rule, removed: bool, now: Millis) {
+    /// The last write to `rule`, unless that has the effect of setting or removing it.
+    pub(super) fn contradiction(&self, rule: &Rule, removed: bool) -> Option<&Write> {
+        self.0.get(&rule.key()).filter(|last| {
+            last.removed != removed || (!removed && last.rule.limits() != rule.limits())
+        })
+    }
+
+    fn write(&mut self, rule: Rule, removed: bool, wall: Millis) {
         let key = rule.key();
-        let at = self.0.get(&key).map_or(now, |old| now.max(old.at + Millis(1)));
+        let at = self.0.get(&key).map_or(wall, |old| wall.max(old.at + Millis(1)));
         self.0.insert(key, Write { rule, at, removed });
     }
 
     /// Adopts the writes that are newer than ours. Returns whether there was one.
-    pub(super) fn merge(&mut self, writes: Vec<Write>) -> bool {
+    pub(super) fn merge(&mut self, writes: impl Iterator<Item = Write>) -> bool {
         let mut changed = false;
         for write in writes {
             let key = write.rule.key();
-            if self.0.get(&key).is_none_or(|old| old.version() < write.version()) {
+            if self.0.get(&key).is_none_or(|old| write.replaces(old)) {
                 self.0.insert(key, write);
                 changed = true;
             }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::book::{Book, RULES_MAX, TooManyRules, Write};
 use super::bucket::Bucket;
+use super::conflict::Conflict;
 use super::gate::{Gate, Restriction};
 use super::rule::{Rule, RuleKind, Scope};
 use beegate_model::Millis;
@@ -22,6 +23,13 @@ const DISCOVERY: Millis = Millis(1_000);
 const LOAD_TIMEOUT: Millis = Millis(5_000);
 /// How long after a rule has ended streams of its job type still poll for the backlog.
 const BACKLOG: Millis = Millis(3_600_000);
+/// A smaller change of the wall clock is not a step, but the delay between reading two clocks.
+const STEP_MIN: Millis = Millis(500);
+/// How often the wall clock is checked for a step while a configured rule has an end.
+const STEP_INTERVAL: Millis = Millis(5_000);
+
+/// The writes of the admin ports, and the rules of one gateway's configuration.
+type RuleSet = (Vec<Write>, Vec<Rule>);
 
 /// A request or response between two gateways.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -33,7 +41,12 @@ pub struct Exchange {
     /// Whether the sender has the fleet's rules.
     loaded: bool,
     /// The sender's rules, unless the receiver has this revision.
-    rules: Option<(Vec<Write>, Vec<Rule>)>,
+    rules: Option<RuleSet>,
+    /// Its limits on jobs in progress. Among `rules`, older releases would take them for pauses.
+    #[serde(default)]
+    concurrency: RuleSet,
+    /// The sender's wall clock, to which the ends of the writes refer. Older releases omit it.
+    sent_at: Option<Millis>,
     /// The tokens that a request asks for, or that a response gives.
     tokens: Vec<(Scope, f64)>,
 }
@@ -47,6 +60,8 @@ struct Peer {
     configured: Vec<Rule>,
     /// Whether it is a release without rules.
     unsupported: bool,
+    /// Whether its release knows limits on jobs in progress.
+    knows_concurrency: bool,
     suspect: bool,
 }
 
@@ -66,6 +81,8 @@ pub enum RuleChange {
 pub struct JobRules {
     book: Book,
     configured: Vec<Rule>,
+    /// How far the wall clock is ahead of the monotonic one.
+    wall_offset: Millis,
     revision: i64,
     peers: BTreeMap<String, Peer>,
     loaded: bool,
@@ -106,13 +123,43 @@ impl JobRules {
     /// [`TooManyRules`].
     pub fn set(&mut self, rule: Rule, now: Millis) -> Result<(), TooManyRules> {
         self.revision += 1;
-        self.book.set(rule, now)
+        self.book.set(rule, now, now + self.wall_offset)
     }
 
     /// Removes the admin port's rule that has the scope and kind of `rule`.
     pub fn remove(&mut self, rule: Rule, now: Millis) {
         self.revision += 1;
-        self.book.remove(rule, now);
+        self.book.remove(rule, now, now + self.wall_offset);
+    }
+
+    /// What keeps the setting or removal of `rule` from having its effect, if anything.
+    #[must_use]
+    pub fn conflict(&self, rule: &Rule, removed: bool) -> Option<Conflict> {
+        if let Some(last) = self.book.contradiction(rule, removed) {
+            let conflict = if last.removed { Conflict::Removed } else { Conflict::Set };
+            return Some(conflict(Box::new(last.rule.clone())));
+        }
+        self.active().filter(|_| removed).find_map(|active| Conflict::remaining(rule, active))
+    }
+
+    /// Records what the wall clock shows at `now`.
+    pub fn set_wall_clock(&mut self, wall: Millis, now: Millis) {
+        if (wall - now - self.wall_offset).0.abs() >= STEP_MIN.0 {
+            self.wall_offset = wall - now;
+        }
+    }
+
+    /// How far the wall clock is ahead of the clock that the rules in effect refer to.
+    #[must_use]
+    pub fn wall_offset(&self) -> Millis {
+        self.wall_offset
+    }
+
+    /// Whether a peer that has responded applies rules of this kind.
+    #[must_use]
+    pub fn applies(&self, peer: &str, kind: RuleKind) -> bool {
+        kind != RuleKind::Concurrency
+            || self.peers.get(peer).is_some_and(|peer| peer.knows_concurrency)
     }
 
     /// Replaces the rules from this gateway's configuration.
@@ -155,14 +202,14 @@ impl JobRules {
         let deficits = self.buckets.iter().map(|(scope, one)| (scope.clone(), one.deficit(now)));
         let tokens: Vec<_> = deficits.filter(|(_, tokens)| *tokens > 0.0).collect();
         let due = sync || !self.loaded || !tokens.is_empty();
-        let request = |name: &String| (name.clone(), self.exchange(name, tokens.clone()));
+        let request = |name: &String| (name.clone(), self.exchange(name, tokens.clone(), now));
         self.peers.keys().filter(|_| due).map(request).collect()
     }
 
     /// A request that brings a peer up to date.
     #[must_use]
-    pub fn update_for(&self, peer: &str) -> Exchange {
-        self.exchange(peer, Vec::new())
+    pub fn update_for(&self, peer: &str, now: Millis) -> Exchange {
+        self.exchange(peer, Vec::new(), now)
     }
 
     /// Handles a peer's request, and returns the response.
@@ -172,8 +219,8 @@ impl JobRules {
             (given > 0.0).then_some((scope, given))
         };
         let tokens = request.tokens.drain(..).filter_map(give).collect();
-        self.merge(peer, request);
-        self.exchange(peer, tokens)
+        self.merge(peer, request, now);
+        self.exchange(peer, tokens, now)
     }
 
     /// Handles a peer's response.
@@ -183,31 +230,46 @@ impl JobRules {
                 bucket.receive(*tokens, now);
             }
         }
-        self.merge(peer, response);
+        self.merge(peer, response, now);
     }
 
-    fn exchange(&self, peer: &str, tokens: Vec<(Scope, f64)>) -> Exchange {
+    fn exchange(&self, peer: &str, tokens: Vec<(Scope, f64)>, now: Millis) -> Exchange {
         let peer = self.peers.get(peer);
         let is_current = peer.is_some_and(|peer| peer.known == Some(self.revision));
-        let rules = || (self.book.writes().cloned().collect(), self.configured.clone());
+        let rules = |concurrency: bool| -> RuleSet {
+            let is_wanted = |rule: &Rule| (rule.kind() == RuleKind::Concurrency) == concurrency;
+            let writes = self.book.writes().filter(|write| is_wanted(&write.rule));
+            let writes = writes.map(|write| write.clone().shifted(self.wall_offset));
+            let configured = self.configured.iter().filter(|rule| is_wanted(rule));
+            (writes.collect(), configured.cloned().collect())
+        };
         Exchange {
             revision: self.revision,
             known: peer.and_then(|peer| peer.revision),
             loaded: self.loaded,
-            rules: (!is_current).then(rules),
+            rules: (!is_current).then(|| rules(false)),
+            concurrency: if is_current { RuleSet::default() } else { rules(true) },
+            sent_at: Some(now + self.wall_offset),
             tokens,
         }
     }
 
-    fn merge(&mut self, name: &str, message: Exchange) {
+    fn merge(&mut self, name: &str, message: Exchange, now: Millis) {
         let peer = self.peers.entry(name.to_owned()).or_default();
         (peer.known, peer.unsupported) = (message.known, false);
-        if let Some((writes, mut configured)) = message.rules {
+        peer.knows_concurrency = message.sent_at.is_some();
+        if let Some((mut writes, mut configured)) = message.rules {
+            writes.extend(message.concurrency.0);
+            configured.extend(message.concurrency.1);
             configured.iter_mut().for_each(|rule| rule.gateway = Some(name.to_owned()));
             (peer.revision, peer.configured) = (Some(message.revision), configured);
+            let ahead = now - message.sent_at.unwrap_or(now + self.wall_offset);
+            let writes = writes.into_iter().map(|write| write.shifted(ahead));
             self.revision += i64::from(self.book.merge(writes));
         }
-        self.loaded |= message.loaded && peer.revision == Some(message.revision);
+        // An older release does not have all of the fleet's rules.
+        let is_complete = message.loaded && peer.knows_concurrency;
+        self.loaded |= is_complete && peer.revision == Some(message.revision);
     }
 
     /// When [`JobRules::refresh`] and [`JobRules::requests`] are due next.
@@ -218,7 +280,9 @@ impl JobRules {
         let sync = has_peers.then_some(self.next_sync);
         let tokens = (has_peers && !self.buckets.is_empty()).then_some(self.next_tokens);
         let loading = (!self.loaded).then_some(now + TOKEN_INTERVAL);
-        expiries.chain(sync).chain(tokens).chain(loading).min()
+        let has_end = self.configured.iter().any(|rule| rule.expires_at.is_some());
+        let step = has_end.then_some(now + STEP_INTERVAL);
+        expiries.chain(sync).chain(tokens).chain(loading).chain(step).min()
     }
 
     /// Derives the rules in effect. Returns their changes, or `None` if the gates stay the same.
@@ -253,10 +317,12 @@ impl JobRules {
     fn effective(&self, now: Millis) -> BTreeMap<(Scope, RuleKind), Rule> {
         let mut active = BTreeMap::<_, Rule>::new();
         let of_peers = self.peers.values().flat_map(|peer| &peer.configured);
-        for rule in self.configured.iter().chain(of_peers).filter(|rule| !rule.is_expired(now)) {
+        let to_monotonic = |rule: &Rule| rule.clone().shifted(Millis(0) - self.wall_offset);
+        let configured = self.configured.iter().chain(of_peers).map(to_monotonic);
+        for rule in configured.filter(|rule| !rule.is_expired(now)) {
             let known = active.entry(rule.key()).or_insert_with(|| rule.clone());
-            if rule.jobs_per_second < known.jobs_per_second {
-                known.clone_from(rule);
+            if rule.limits() < known.limits() {
+                *known = rule;
             }
         }
         active.extend(self.book.active(now).map(|rule| (rule.key(), rule.clone())));
@@ -280,7 +346,7 @@ impl JobRules {
     #[must_use]
     pub fn gate(&self, physical_tenant: &str, now: Millis) -> Gate {
         let mut gate = Gate { closed: !self.loaded, ..Gate::default() };
-        for (scope, kind) in self.active.keys() {
+        for (scope, kind) in self.active.keys().filter(|(_, kind)| *kind != RuleKind::Concurrency) {
             let is_paused = self.active.contains_key(&(scope.clone(), RuleKind::Pause));
             let is_shadowed = *kind == RuleKind::Limit && is_paused;
             if scope.physical_tenant == physical_tenant && !is_shadowed {

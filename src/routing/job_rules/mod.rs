@@ -8,12 +8,16 @@
 //! which the scheduler consults before each activation request. Job streams that a rule covers are
 //! served by polling, so there is no other enforcement point.
 //!
+//! Times are on the gateway's monotonic clock, so a rule lasts as long as it was set for, whatever
+//! the wall clocks do. Only the end of a configured rule is a wall-clock time.
+//!
 //! A limit is a token bucket on each gateway that fills with an equal share of the rate. A gateway
 //! that needs more takes the spare tokens of the others. Tokens are only ever moved, so a lost
 //! message or a failed gateway lowers the fleet's rate and cannot raise it.
 
 mod book;
 mod bucket;
+mod conflict;
 mod fleet;
 mod gate;
 mod rule;
@@ -21,6 +25,7 @@ mod rule;
 mod tests;
 
 pub use book::{RULES_MAX, TooManyRules};
+pub use conflict::Conflict;
 pub use fleet::{Exchange, JobRules, RuleChange};
 pub use gate::{Admission, Gate, Permit, UNKNOWN_TENANTS};
 pub use rule::{Rule, RuleKind, Scope, Source};

@@ -23,6 +23,8 @@ pub enum RuleKind {
     Pause,
     /// Jobs are activated at a limited rate.
     Limit,
+    /// A limited number of jobs is in progress at once.
+    Concurrency,
 }
 
 /// Where a rule was set.
@@ -41,9 +43,11 @@ pub struct Rule {
     /// The jobs that it covers.
     #[serde(flatten)]
     pub scope: Scope,
-    /// The limit for the whole fleet; `None` for a pause.
+    /// The rate for the whole fleet, if it is a [`RuleKind::Limit`].
     pub jobs_per_second: Option<f64>,
-    /// When it ends, in wall-clock time.
+    /// The jobs in progress in the whole fleet, if it is a [`RuleKind::Concurrency`].
+    pub concurrent: Option<u32>,
+    /// When it ends.
     pub expires_at: Option<Millis>,
     /// Where it was set.
     pub source: Source,
@@ -59,7 +63,22 @@ impl Rule {
     /// What it does.
     #[must_use]
     pub fn kind(&self) -> RuleKind {
-        if self.jobs_per_second.is_some() { RuleKind::Limit } else { RuleKind::Pause }
+        match self.limits() {
+            (Some(_), _) => RuleKind::Limit,
+            (None, Some(_)) => RuleKind::Concurrency,
+            (None, None) => RuleKind::Pause,
+        }
+    }
+
+    /// Orders rules of one kind, the strictest first.
+    pub(super) fn limits(&self) -> (Option<f64>, Option<u32>) {
+        (self.jobs_per_second, self.concurrent)
+    }
+
+    /// The same rule for a clock that is `ahead` of the one that its end refers to.
+    #[must_use]
+    pub fn shifted(self, ahead: Millis) -> Self {
+        Self { expires_at: self.expires_at.map(|at| at + ahead), ..self }
     }
 
     pub(super) fn key(&self) -> (Scope, RuleKind) {

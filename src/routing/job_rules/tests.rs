@@ -9,6 +9,7 @@ fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
     Rule {
         scope: Scope { physical_tenant, job_type, tenant: tenant.map(str::to_owned) },
         jobs_per_second,
+        concurrent: None,
         expires_at: None,
         source: Source::Admin,
         gateway: None,
@@ -38,7 +39,7 @@ fn permit(admission: Admission) -> Box<Permit> {
 
 fn exchange(from: (&str, &mut JobRules), to: (&str, &mut JobRules), now: i64) {
     let wire = |it: Exchange| serde_json::from_value(serde_json::json!(it)).unwrap();
-    let response = to.1.respond(from.0, wire(from.1.update_for(to.0)), Millis(now));
+    let response = to.1.respond(from.0, wire(from.1.update_for(to.0, Millis(now))), Millis(now));
     from.1.responded(to.0, wire(response), Millis(now));
     from.1.refresh(Millis(now));
     to.1.refresh(Millis(now));
@@ -157,6 +158,103 @@ fn the_number_of_rules_is_bounded() {
     assert_eq!(rules.set(numbered(0), Millis(0)), Ok(()));
     (0..3 * RULES_MAX).for_each(|number| rules.remove(numbered(number), Millis(number as i64)));
     rules.refresh(Millis(5_000));
-    let sent = serde_json::json!(rules.update_for("peer"));
+    let sent = serde_json::json!(rules.update_for("peer", Millis(5_000)));
     assert_eq!(sent["rules"][0].as_array().map(Vec::len), Some(RULES_MAX));
+}
+
+fn concurrency(jobs: u32) -> Rule {
+    Rule { concurrent: Some(jobs), ..rule(None, None) }
+}
+
+fn kinds(rules: &mut JobRules, now: i64) -> Vec<RuleKind> {
+    rules.refresh(Millis(now));
+    rules.active().map(Rule::kind).collect()
+}
+
+#[test]
+fn a_limit_on_jobs_in_progress_spreads_beside_a_rate_and_the_lowest_configured_one_wins() {
+    let (mut a, mut b) = (alone(&[rule(None, Some(5.0)), concurrency(7)]), alone(&[]));
+    let configured = |jobs| Rule { source: Source::Configuration, ..concurrency(jobs) };
+    let limit = |rules: &JobRules| rules.active().find_map(|rule| rule.concurrent);
+    a.configure(vec![configured(2)]);
+    b.configure(vec![configured(3)]);
+    exchange(("a", &mut a), ("b", &mut b), 0);
+    assert_eq!(kinds(&mut b, 0), [RuleKind::Limit, RuleKind::Concurrency]);
+    assert_eq!(limit(&b), Some(7));
+    assert!(a.applies("b", RuleKind::Concurrency));
+    b.remove(concurrency(1), Millis(1));
+    exchange(("b", &mut b), ("a", &mut a), 1);
+    assert_eq!((limit(&a), limit(&b)), (Some(2), Some(2)));
+}
+
+#[test]
+fn an_older_release_gets_no_rule_that_it_would_take_for_a_pause() {
+    let mut rules = alone(&[concurrency(7)]);
+    rules.configure(vec![concurrency(2)]);
+    let sent = serde_json::json!(rules.update_for("old", Millis(0)));
+    assert_eq!(sent["rules"], serde_json::json!([[], []]));
+    let pause = serde_json::json!({
+        "physical_tenant": "default", "job_type": "t", "tenant": null, "jobs_per_second": null,
+        "expires_at": 9_000, "source": "admin", "gateway": "old", "set_by": null, "reason": null,
+    });
+    let response = serde_json::json!({
+        "revision": 1, "known": null, "loaded": true, "tokens": [],
+        "rules": [[{ "rule": pause, "at": 0, "removed": false }], []],
+    });
+    rules.responded("old", serde_json::from_value(response).unwrap(), Millis(0));
+    assert_eq!(kinds(&mut rules, 8_999), [RuleKind::Pause, RuleKind::Concurrency]);
+    assert_eq!(kinds(&mut rules, 9_000), [RuleKind::Concurrency]);
+    assert!(rules.applies("old", RuleKind::Pause) && !rules.applies("old", RuleKind::Concurrency));
+}
+
+#[test]
+fn a_rule_lasts_for_its_duration_whatever_the_clocks_show() {
+    let pause = Rule { expires_at: Some(Millis(60_000)), ..rule(None, None) };
+    for (ahead, step) in [(90_000, 0), (-90_000, 0), (0, 300_000), (90_000, -300_000)] {
+        let (mut a, mut b) = (alone(std::slice::from_ref(&pause)), alone(&[]));
+        a.set_wall_clock(Millis(step), Millis(0));
+        b.respond("a", a.update_for("b", Millis(10_000)), Millis(ahead + 10_000));
+        b.set_wall_clock(Millis(ahead - step), Millis(ahead));
+        for (rules, start) in [(&mut a, 0), (&mut b, ahead)] {
+            assert_eq!(kinds(rules, start + 59_999), [RuleKind::Pause], "{ahead} {step}");
+            assert_eq!(kinds(rules, start + 60_000), [], "{ahead} {step}");
+        }
+    }
+}
+
+#[test]
+fn a_copy_that_waited_at_a_frozen_gateway_is_corrected_by_the_next() {
+    let pause = Rule { expires_at: Some(Millis(60_000)), ..rule(None, None) };
+    let (mut a, mut frozen) = (alone(&[pause]), alone(&[]));
+    for sent in [0, 30_000] {
+        frozen.respond("a", a.update_for("frozen", Millis(sent)), Millis(30_000));
+    }
+    exchange(("frozen", &mut frozen), ("a", &mut a), 30_000);
+    assert_eq!((kinds(&mut a, 60_000), kinds(&mut frozen, 60_000)), (vec![], vec![]));
+}
+
+#[test]
+fn a_configured_end_follows_the_wall_clock() {
+    let mut rules = alone(&[]);
+    rules.configure(vec![Rule { expires_at: Some(Millis(300_000)), ..rule(None, None) }]);
+    assert_eq!(kinds(&mut rules, 0), [RuleKind::Pause]);
+    assert_eq!(rules.next_deadline(Millis(0)), Some(Millis(5_000)));
+    rules.set_wall_clock(Millis(300_000), Millis(5_000));
+    assert_eq!(kinds(&mut rules, 5_000), []);
+    rules.set_wall_clock(Millis(0), Millis(10_000));
+    assert_eq!(kinds(&mut rules, 309_999), [RuleKind::Pause]);
+}
+
+#[test]
+fn a_command_knows_the_one_that_undid_it() {
+    let limit = |rate| rule(None, Some(rate));
+    let mut rules = alone(&[limit(1.0)]);
+    let other = Some(Conflict::Set(Box::new(limit(1.0))));
+    assert_eq!(rules.conflict(&limit(1.0), false), None);
+    assert_eq!(rules.conflict(&limit(2.0), false), other);
+    assert_eq!(rules.conflict(&limit(1.0), true), other);
+    rules.remove(limit(1.0), Millis(1));
+    rules.refresh(Millis(1));
+    assert_eq!(rules.conflict(&limit(1.0), true), None);
+    assert!(matches!(rules.conflict(&limit(1.0), false), Some(Conflict::Removed(_))));
 }
