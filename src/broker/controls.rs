@@ -5,13 +5,13 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::runtime::Handle;
-use tokio::sync::{Barrier, Mutex};
+use tokio::sync::Mutex;
 
 use super::cluster::configuration;
 use super::commands::Context;
 use super::data::DataDirectory;
-use super::partition::Partition;
 use super::partition::entry::{CLOCK, Entry};
+use super::partition::{Partition, PurgeBarrier};
 use super::time::ClockChange;
 use beegate_model::Millis;
 use beegate_wire::configuration::{GOSSIP_SUBJECT, encode};
@@ -122,27 +122,26 @@ impl Controls {
     }
 
     async fn delete_all(&self) -> Result<(), String> {
-        let Context { node, originals, search, .. } = &*self.context;
+        let Context { node, metadata, search, .. } = &*self.context;
         if self.data.is_some() {
             node.partitions.iter().try_for_each(Partition::check_writable)?;
         }
-        let transaction = originals.begin().await?;
+        let transaction = metadata.begin().await?;
         if let Err(reason) = self.set_purging(true).await {
             self.end_purging().await;
             return Err(reason);
         }
-        // All partitions pause first, so that none receives a message from before the purge.
-        let barrier = Arc::new(Barrier::new(node.partitions.iter().len() + 1));
+        let barrier = Arc::new(PurgeBarrier::new(node.partitions.iter().len()));
         node.partitions.iter().for_each(|partition| partition.purge(Arc::clone(&barrier)));
-        barrier.wait().await;
-        barrier.wait().await;
+        barrier.all_paused().await;
+        barrier.all_purged().await;
         // Before they resume, or the next start would purge what they acknowledge from now on.
         self.end_purging().await;
         if let Some(search) = search {
             search.clear();
         }
         transaction.clear();
-        barrier.wait().await;
+        barrier.resume().await;
         Ok(())
     }
 

@@ -31,7 +31,7 @@ mod export;
 mod handle;
 mod jobs;
 mod limits;
-mod originals;
+mod metadata;
 mod outputs;
 mod partition;
 mod recovery;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use crate::data::DataDirectory;
 use crate::export::Exporters;
 use crate::limits::Limits;
-use crate::originals::Originals;
+use crate::metadata::Metadata;
 use crate::partition::entry::{CLOCK, Entry, Fields};
 use crate::partition::store::{StoreError, WAY_OUT};
 use crate::partition::{
@@ -28,8 +28,8 @@ const SEARCH: &str = "search.db";
 pub struct Recovery<P> {
     /// The partitions that this broker leads.
     pub leaders: BTreeMap<PartitionId, LeaderState<P>>,
-    /// The originals.
-    pub originals: Arc<Originals>,
+    /// The metadata.
+    pub metadata: Arc<Metadata>,
     /// The search database, if this broker has one.
     pub search: Option<Arc<Search>>,
     /// The stored setting of the clock, if it was ever changed.
@@ -78,19 +78,19 @@ pub fn recover<P: Processor>(
     let clock = entries.iter().position(|entry| entry.table == CLOCK);
     let clock = clock.and_then(|index| entries.swap_remove(index).fields);
     let log = partitions.get(PartitionId(1)).filter(|_| data.is_some() && config.cluster_size == 1);
-    let originals = Originals::new(log.cloned(), &entries);
+    let metadata = Metadata::new(log.cloned(), &entries);
     let replays: Vec<_> = logs.iter_mut().map(|log| log.take_replay(engines, now)).collect();
     replays.iter().for_each(|replay| exporters.replay(replay));
     // The size limit applies to the temporary database only.
     let bytes = if data.is_some() { usize::MAX } else { config.finished_size };
     let retention = Retention { finished: config.finished_instances as usize, bytes };
     let search = database.map(|database| {
-        Search::start(database, retention, Arc::clone(&originals), (replays, entries)).map(Arc::new)
+        Search::start(database, retention, Arc::clone(&metadata), (replays, entries)).map(Arc::new)
     });
     let search = search.transpose()?;
     let start = |log: Recovered<P>| Ok((log.partition(), log.start(now, limits.log_bytes)?));
     let leaders = logs.into_iter().map(start).collect::<Result<_, LeadError>>()?;
-    Ok(Recovery { leaders, originals, search, clock })
+    Ok(Recovery { leaders, metadata, search, clock })
 }
 
 /// Reads the logs of the partitions that this broker leads, each on a thread of its own.
@@ -111,11 +111,11 @@ fn read_logs<P: Processor>(
     })
 }
 
-/// The originals of a directory whose logs have format 1, and so kept them in the search database.
+/// The metadata of a directory whose logs have format 1, and so kept them in the search database.
 fn import(file: &Path, is_expected: bool) -> Result<Vec<Entry>, StoreError> {
     const CONTENT: &str = "users, roles, authorizations, cluster variables and batch operations";
     if file.metadata().is_ok_and(|file| file.len() > 0) {
-        return search::import_originals(file).map_err(|error| StoreError::Foreign {
+        return search::import_metadata(file).map_err(|error| StoreError::Foreign {
             path: file.to_owned(),
             problem: format!(
                 "cannot be read ({error}), and an earlier release kept the only copy of {CONTENT} \

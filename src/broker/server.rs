@@ -122,9 +122,9 @@ impl Components {
         let exporting = Arc::new(ExportingMode::default());
         let path = data.as_deref().map(DataDirectory::path);
         let exporters = Exporters::start(&config.export_to, path, &exporting)?;
-        let Recovery { leaders, originals, search, clock } =
+        let Recovery { leaders, metadata, search, clock } =
             recover((config, limits), data.as_deref(), (&node.partitions, engines), &exporters)?;
-        let authority = Arc::new(Authority::new(config, Arc::clone(&originals))?);
+        let authority = Arc::new(Authority::new(config, Arc::clone(&metadata))?);
         let jobs = Jobs::new(
             node.partitions.clone(),
             node.membership.clone(),
@@ -136,7 +136,7 @@ impl Components {
         let sinks = Arc::new(Sinks { exporters, subscribers, search: search.clone(), limits });
         let context = Arc::new(Context {
             node: Arc::new(node),
-            originals,
+            metadata,
             authority,
             search,
             time: Time::system(),
@@ -271,7 +271,7 @@ impl<P: Processor> Server<P> {
     pub async fn run(self, stop: CancellationToken) {
         let Components { context, jobs, .. } = self.components;
         let (events, reactions) = mpsc::channel::<Event>(EVENTS_MAX);
-        task::spawn(Arc::clone(&jobs).follow(context.originals.subscribe()));
+        task::spawn(Arc::clone(&jobs).follow(context.metadata.subscribe()));
         task::spawn(member::follow(Arc::clone(&context.node), jobs, reactions));
         let batches = batches::run(Arc::clone(&context));
         task::spawn(stop.clone().run_until_cancelled_owned(batches));

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 
 use super::policy::Policy;
 use super::{defaults, validation};
-use crate::originals::{Directory, DirectoryError, Originals};
+use crate::metadata::{Directory, DirectoryError, Metadata};
 use beegate_auth::{Passwords, Refusal, StartError};
 use beegate_config as config;
 use beegate_engine::{Access, CommandInput, Permission, Response};
@@ -19,7 +19,7 @@ use beegate_wire::record::AuthInfo;
 #[derive(Debug)]
 pub struct Authority {
     config: config::Broker,
-    originals: Arc<Originals>,
+    metadata: Arc<Metadata>,
     /// The index of the directory as it was last used.
     policy: Mutex<(Arc<Directory>, Arc<Policy>)>,
     /// Set if callers log in as stored users.
@@ -31,8 +31,8 @@ impl Authority {
     ///
     /// # Errors
     /// The threads that check passwords cannot be started.
-    pub fn new(config: &config::Broker, originals: Arc<Originals>) -> Result<Self, StartError> {
-        let directory = originals.current();
+    pub fn new(config: &config::Broker, metadata: Arc<Metadata>) -> Result<Self, StartError> {
+        let directory = metadata.current();
         let policy = Arc::new(Policy::of(&directory));
         let start = || {
             // The gateway decides how long a login may take, and hangs up then.
@@ -44,7 +44,7 @@ impl Authority {
         };
         let passwords = config.callers.stored_users.then(start).transpose()?;
         let policy = Mutex::new((directory, policy));
-        Ok(Self { config: config.clone(), originals, policy, passwords })
+        Ok(Self { config: config.clone(), metadata, policy, passwords })
     }
 
     /// Whether permissions and tenant memberships are enforced.
@@ -61,7 +61,7 @@ impl Authority {
 
     fn policy(&self) -> Arc<Policy> {
         let mut cached = self.policy.lock().unwrap_or_else(PoisonError::into_inner);
-        let directory = self.originals.current();
+        let directory = self.metadata.current();
         if !Arc::ptr_eq(&cached.0, &directory) {
             let policy = Arc::new(Policy::of(&directory));
             if let Some(passwords) = &self.passwords
@@ -119,7 +119,7 @@ impl Authority {
             command.access.tenants = Tenants::All;
         }
         beegate_engine::authorize(kind, command).or_else(|| {
-            let directory = self.enforces().then(|| self.originals.current())?;
+            let directory = self.enforces().then(|| self.metadata.current())?;
             validation::refusal(&directory, self.callers().stored_users, kind, command)
         })
     }
@@ -139,7 +139,7 @@ impl Authority {
     #[must_use]
     pub fn describe(&self, subject: &Subject, access: &Access) -> Json {
         let (directory, memberships) =
-            (self.originals.current(), self.policy().memberships(subject));
+            (self.metadata.current(), self.policy().memberships(subject));
         let field = |kind, id: &str, name| directory.get(kind, id)?.get(name).cloned();
         let own = |name| field("USER", subject.username.as_deref()?, name);
         let tenant = |id: String| {
@@ -167,7 +167,7 @@ impl Authority {
     /// They cannot be stored.
     pub async fn initialize(&self) -> Result<(), DirectoryError> {
         match self.enforces() {
-            true => defaults::create(&self.originals, &self.config).await,
+            true => defaults::create(&self.metadata, &self.config).await,
             false => Ok(()),
         }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 
 use super::policy::text;
-use crate::originals::{DirectoryError, Operation, Originals};
+use crate::metadata::{DirectoryError, Metadata, Operation};
 use beegate_config::Broker;
 use beegate_model::DEFAULT_TENANT;
 
@@ -128,13 +128,13 @@ fn authorizations() -> Vec<Json> {
 
 /// Applies a change, unless the entry or the membership exists.
 async fn ensure(
-    originals: &Arc<Originals>,
+    metadata: &Arc<Metadata>,
     kind: &'static str,
     operation: Operation,
     mut fields: Json,
 ) -> Result<(), DirectoryError> {
     let fields = fields.as_object_mut().map(std::mem::take).unwrap_or_default();
-    match originals.change(kind, operation, fields).await {
+    match metadata.change(kind, operation, fields).await {
         Ok(_) | Err(DirectoryError::AlreadyExists) => Ok(()),
         Err(error) => Err(error),
     }
@@ -144,11 +144,11 @@ async fn ensure(
 ///
 /// # Errors
 /// A change cannot be stored.
-pub async fn create(originals: &Arc<Originals>, config: &Broker) -> Result<(), DirectoryError> {
-    let create = |kind, fields| ensure(originals, kind, Operation::Create, fields);
+pub async fn create(metadata: &Arc<Metadata>, config: &Broker) -> Result<(), DirectoryError> {
+    let create = |kind, fields| ensure(metadata, kind, Operation::Create, fields);
     let join_tenant = |tenant: &str, kind: &str, id: &str| {
         let fields = json!({"tenantId": tenant, "entityType": kind, "entityId": id});
-        ensure(originals, "TENANT", Operation::AddMember, fields)
+        ensure(metadata, "TENANT", Operation::AddMember, fields)
     };
     for (id, name) in ROLES {
         create("ROLE", json!({"roleId": id, "name": name})).await?;
@@ -159,7 +159,7 @@ pub async fn create(originals: &Arc<Originals>, config: &Broker) -> Result<(), D
     for authorization in authorizations() {
         create("AUTHORIZATION", authorization).await?;
     }
-    let directory = originals.current();
+    let directory = metadata.current();
     for user in &config.callers.initial_users {
         let (name, hash) = (&user.name, user.password_hash.to_string());
         let fields = json!({"username": name, "passwordHash": hash});
@@ -167,7 +167,7 @@ pub async fn create(originals: &Arc<Originals>, config: &Broker) -> Result<(), D
             None => create("USER", fields).await?,
             // Releases that checked no passwords stored none.
             Some(stored) if text(stored, "passwordHash").is_empty() => {
-                ensure(originals, "USER", Operation::Update, fields).await?;
+                ensure(metadata, "USER", Operation::Update, fields).await?;
             }
             Some(_) => {}
         }
@@ -179,7 +179,7 @@ pub async fn create(originals: &Arc<Originals>, config: &Broker) -> Result<(), D
     for (kind, ids) in [("USER", &config.admin_users), ("CLIENT", &config.admin_clients)] {
         for id in ids {
             let fields = json!({"roleId": ADMIN, "entityType": kind, "entityId": id});
-            ensure(originals, "ROLE", Operation::AddMember, fields).await?;
+            ensure(metadata, "ROLE", Operation::AddMember, fields).await?;
         }
     }
     Ok(())

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde_json::Value as Json;
 
-use crate::originals::{Directory, Fields};
+use crate::metadata::{Directory, Fields};
 use beegate_config::{ClaimPath, User};
 use beegate_engine::{Grant, GrantScope, Grants};
 use beegate_model::Subject;

@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 
 use super::defaults::{RESOURCES, ROLES};
 use super::policy::text;
-use crate::originals::{Directory, Fields};
+use crate::metadata::{Directory, Fields};
 use beegate_engine::{CommandInput, Response};
 use beegate_model::{CommandKind as Kind, Key, RejectionType};
 use beegate_wire::msgpack::json::msgpack_to_json;

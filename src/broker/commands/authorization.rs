@@ -41,12 +41,12 @@ mod tests {
     use beegate_model::{Release, Subject, Tenants};
 
     use super::*;
-    use crate::originals::Originals;
+    use crate::metadata::Metadata;
 
     fn authority(multi_tenancy: bool, authorizations: bool) -> Authority {
         let mut config = beegate_config::Config::defaults().broker;
         (config.callers.multi_tenancy, config.authorizations) = (multi_tenancy, authorizations);
-        Authority::new(&config, Originals::new(None, &[])).unwrap()
+        Authority::new(&config, Metadata::new(None, &[])).unwrap()
     }
 
     fn jwt(claims: &str) -> Bytes {

@@ -1,6 +1,6 @@
 //! Execution of batch operations: one command per item, sent to its partition as a gateway would.
 //!
-//! Items and their outcomes are stored with the originals, so a batch operation continues after
+//! Items and their outcomes are stored with the metadata, so a batch operation continues after
 //! a restart. An item that was changed just before the restart is then skipped.
 
 use std::sync::Arc;

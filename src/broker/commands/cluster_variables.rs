@@ -1,11 +1,11 @@
-//! Commands on cluster variables, which are stored with the originals and sent to the engines.
+//! Commands on cluster variables, which are stored with the metadata and sent to the engines.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::context::Context;
-use crate::originals::{ClusterVariable, DirectoryError, Operation};
+use crate::metadata::{ClusterVariable, DirectoryError, Operation};
 use crate::reply;
 use beegate_engine::Response;
 use beegate_model::intent::cluster_variable as intents;
@@ -58,7 +58,7 @@ pub async fn change(
         return responder.reply(reply::response(partition, rejection));
     }
     let fields = variable.into_fields();
-    let response = match context.originals.change("CLUSTER_VARIABLE", operation, fields).await {
+    let response = match context.metadata.change("CLUSTER_VARIABLE", operation, fields).await {
         Ok(_) => {
             context.publish_cluster_wide();
             // An event's intent is its command's intent plus one.

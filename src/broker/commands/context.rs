@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::access::Authority;
 use crate::cluster::Node;
-use crate::originals::Originals;
+use crate::metadata::Metadata;
 use crate::reply;
 use crate::search::Search;
 use crate::time::Time;
@@ -23,7 +23,7 @@ pub struct Context {
     /// This broker.
     pub node: Arc<Node>,
     /// Identities, cluster variables and batch operations.
-    pub originals: Arc<Originals>,
+    pub metadata: Arc<Metadata>,
     /// The rights of callers.
     pub authority: Arc<Authority>,
     /// The search database.
@@ -35,7 +35,7 @@ pub struct Context {
 impl Context {
     /// Sends the current cluster variables and global task listeners to all engines.
     pub fn publish_cluster_wide(&self) {
-        let all = Arc::new(self.originals.cluster_wide());
+        let all = Arc::new(self.metadata.cluster_wide());
         for partition in self.node.partitions.iter() {
             partition.cluster_wide_changed(Arc::clone(&all));
         }

@@ -1,12 +1,12 @@
 //! Commands on users, groups, roles, tenants, mapping rules, authorizations and global task
-//! listeners. All are stored with the originals; only the listeners also reach the engines.
+//! listeners. All are stored with the metadata; only the listeners also reach the engines.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::context::Context;
-use crate::originals::{DirectoryError, Fields, Operation, complete_task_listener};
+use crate::metadata::{DirectoryError, Fields, Operation, complete_task_listener};
 use crate::reply;
 use beegate_engine::Response;
 use beegate_model::{CommandKind, ErrorCode, Key, PartitionId, RejectionType, ValueType};
@@ -105,7 +105,7 @@ pub async fn change(
         let refusal = rejected(RejectionType::InvalidArgument, &problem);
         return responder.reply(reply::response(partition, refusal));
     }
-    let done = context.originals.change(value_type.name(), operation, fields).await;
+    let done = context.metadata.change(value_type.name(), operation, fields).await;
     if is_listener {
         context.publish_cluster_wide();
     }

@@ -12,7 +12,7 @@ use tokio::sync::{Semaphore, watch};
 use super::streams::{Change, Consumer, Streams};
 use crate::access::Authority;
 use crate::limits::Limits;
-use crate::originals::Directory;
+use crate::metadata::Directory;
 use crate::partition::Partitions;
 use crate::reply::{self, unknown_sender};
 use beegate_engine::{JobStream, StreamId};

@@ -3,9 +3,10 @@
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use tokio::sync::{Barrier, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 
 use super::entry::Entry;
+use super::purge::PurgeBarrier;
 use crate::limits::Limits;
 use crate::reply;
 use beegate_engine::{ClusterWide, CommandInput, EngineStats, JobStream, PartitionMessage};
@@ -32,7 +33,7 @@ pub(super) enum Request {
     Lead(Vec<JobStream>),
     HandOver(BrokerId),
     Wake,
-    Purge(Arc<Barrier>),
+    Purge(Arc<PurgeBarrier>),
     Store(Arc<[Entry]>, oneshot::Sender<Result<(), String>>),
 }
 
@@ -230,9 +231,8 @@ impl Partition {
         stored.await.unwrap_or_else(|_| Err(format!("partition {} has stopped", self.id)))
     }
 
-    /// Deletes the partition's state. It waits at the barrier three times: when it has paused, when
-    /// its log is purged, and before it resumes.
-    pub fn purge(&self, barrier: Arc<Barrier>) {
+    /// Deletes the partition's state, in step with the other partitions.
+    pub fn purge(&self, barrier: Arc<PurgeBarrier>) {
         self.send(Request::Purge(barrier));
     }
 

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tokio::sync::{Barrier, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
 use super::entry::Entry;
@@ -18,6 +18,7 @@ use super::leadership::Leadership;
 use super::log::{Batch, LogWriter};
 use super::output::{PartitionOutput, RecordSink};
 use super::processor::{Engines, Processor};
+use super::purge::PurgeBarrier;
 use super::store::{Snapshot, Write};
 use beegate_engine::{Input, JobStream, Output, Record, RequestId, Response};
 
@@ -69,7 +70,7 @@ pub struct PartitionTask<P> {
     writes: mpsc::UnboundedReceiver<()>,
     /// The pending output of each batch that is being written, oldest first.
     unwritten: VecDeque<PendingOutput>,
-    purge: Option<Arc<Barrier>>,
+    purge: Option<Arc<PurgeBarrier>>,
     compaction: Compaction,
     /// Why all commands are refused at the moment.
     refusal: Option<String>,
@@ -319,10 +320,10 @@ impl<P: Processor> PartitionTask<P> {
         self.env.output.handed_over(self.id, to);
     }
 
-    async fn purge_state(&mut self, barrier: &Barrier) {
+    async fn purge_state(&mut self, barrier: &PurgeBarrier) {
         self.written().await;
         self.compaction = Compaction::default();
-        barrier.wait().await;
+        barrier.all_paused().await;
         let mut later = Vec::new();
         while let Ok(work) = self.queue.try_recv() {
             match work {
@@ -345,8 +346,8 @@ impl<P: Processor> PartitionTask<P> {
             self.written().await;
         }
         self.publish_stats();
-        barrier.wait().await;
-        barrier.wait().await;
+        barrier.all_purged().await;
+        barrier.resume().await;
         if let Some(leader) = &self.leader {
             // Nothing waits for this: a search database that misses the purge is rebuilt.
             drop(self.env.sink.checkpoint(self.id, leader.processor.position()));

@@ -12,7 +12,7 @@ use super::paging::{self, Rows};
 use super::plan::Plan;
 use super::query::{Condition, Failure, QueryResult};
 use super::tables::{GROUPS, MAPPING_RULES, ROLES, TENANTS, USERS};
-use crate::originals::{Fields, Operation};
+use crate::metadata::{Fields, Operation};
 
 /// The iterations of a password's hash. They are few, because test suites create many users.
 const ROUNDS: NonZeroU32 = NonZeroU32::new(10_000).expect("more than 0");

@@ -1,6 +1,6 @@
 //! Execution of requests and of the steps of batch operations.
 //!
-//! The search database is only read here. Changes go to the originals, which it mirrors.
+//! The search database is only read here. Changes go to the metadata, which it mirrors.
 
 use rusqlite::Connection;
 use serde_json::{Value as Json, json};
@@ -12,7 +12,7 @@ use super::progress::{self, ActionError, BatchAction, Item, Outcome};
 use super::request::{ApiRequest, ApiResponse};
 use super::writer::describe;
 use super::{routes, visibility};
-use crate::originals::{DirectoryError, Fields, Operation};
+use crate::metadata::{DirectoryError, Fields, Operation};
 use crate::partition::entry::Entry;
 use beegate_engine::Access;
 use beegate_model::{Key, Millis};
@@ -52,7 +52,7 @@ impl Search {
             Plan::User(operation, name, fields) => self.change_user(operation, &name, fields).await,
             Plan::Batch(batch) => Ok(ApiResponse::Json(self.start_batch(batch).await?.to_json())),
             Plan::Delete(marker) => {
-                self.originals().begin().await?.commit(vec![marker]).await?;
+                self.metadata().begin().await?.commit(vec![marker]).await?;
                 Ok(ApiResponse::Nothing)
             }
         }
@@ -65,7 +65,7 @@ impl Search {
         mut fields: Fields,
     ) -> Result<ApiResponse, String> {
         fields.retain(|name, _| USER_FIELDS.contains(&name.as_str()) || name == "passwordHash");
-        match self.originals().change("USER", operation, fields).await {
+        match self.metadata().change("USER", operation, fields).await {
             Ok(_) => {}
             Err(DirectoryError::Unavailable(reason)) => return Err(reason),
             Err(DirectoryError::AlreadyExists) => {
@@ -77,7 +77,7 @@ impl Search {
                 return Ok(ApiResponse::Problem(404, "NOT_FOUND", detail));
             }
         }
-        let directory = self.originals().current();
+        let directory = self.metadata().current();
         let user = directory.get("USER", name);
         let shown = USER_FIELDS.map(|field| (field, json!(user.and_then(|user| user.get(field)))));
         Ok(match operation {
@@ -87,7 +87,7 @@ impl Search {
     }
 
     async fn start_batch(&self, batch: NewBatch) -> Result<StartedBatch, String> {
-        let mut transaction = self.originals().begin().await?;
+        let mut transaction = self.metadata().begin().await?;
         let started = StartedBatch { key: transaction.next_key(), kind: batch.kind };
         // Before the commit, which completes even if the caller goes away. The executor then waits
         // for this transaction.
@@ -106,7 +106,7 @@ impl Search {
     /// # Errors
     /// The log cannot be written.
     pub async fn delete_obsolete(&self) -> Result<(), String> {
-        self.originals().begin().await?.commit(self.obsolete.clone()).await
+        self.metadata().begin().await?.commit(self.obsolete.clone()).await
     }
 
     /// The next items of batch operations, at most `limit`. If there are none, it prunes the old
@@ -182,7 +182,7 @@ impl Search {
         &self,
         decide: impl FnOnce(&Connection) -> rusqlite::Result<(T, Vec<Entry>)> + Send + 'static,
     ) -> Result<T, String> {
-        let transaction = self.originals().begin().await?;
+        let transaction = self.metadata().begin().await?;
         let (result, entries) = self.read(&self.lookups, decide).await?.map_err(unreadable)?;
         transaction.commit(entries).await?;
         Ok(result)

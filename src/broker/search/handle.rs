@@ -11,7 +11,7 @@ use super::readers::{FOR_LOOKUPS, Readers};
 use super::writer::{ENOUGH, Retention, Shared, Task, Write, Writer};
 use super::{mirror, schema};
 use crate::backlog::Backlog;
-use crate::originals::{Directory, Originals};
+use crate::metadata::{Directory, Metadata};
 use crate::partition::Replay;
 use crate::partition::entry::Entry;
 use crate::partition::store::StoreError;
@@ -27,7 +27,7 @@ pub struct Search {
     shared: Arc<Shared>,
     pub(super) lookups: Readers,
     pub(super) searches: Readers,
-    originals: Arc<Originals>,
+    metadata: Arc<Metadata>,
     pub(super) retention: Retention,
     /// Signals that batch operations may have work.
     pub(super) batches: Notify,
@@ -44,7 +44,7 @@ impl Search {
     pub fn start(
         database: Database,
         retention: Retention,
-        originals: Arc<Originals>,
+        metadata: Arc<Metadata>,
         (replays, mut entries): (Vec<Replay>, Vec<Entry>),
     ) -> Result<Self, StoreError> {
         let obsolete = mirror::obsolete(&entries, replays.iter().flat_map(|it| &it.records));
@@ -62,17 +62,17 @@ impl Search {
             .map_err(|source| StoreError::Io { path: path.unwrap_or_default(), source })?;
         let mirrored = queue.clone();
         // An error means that the writer has stopped. The next start mirrors everything again.
-        originals.mirror_to(Box::new(move |entries| {
+        metadata.mirror_to(Box::new(move |entries| {
             mirrored.send(Task::Write(Write::Entries(entries))).unwrap_or_default();
         }));
         entries.retain(|entry| !Directory::holds(entry));
-        entries.extend(originals.current().to_entries());
+        entries.extend(metadata.current().to_entries());
         let search = Self {
             queue,
             shared,
             searches,
             lookups,
-            originals,
+            metadata,
             retention,
             batches: Notify::new(),
             obsolete,
@@ -87,13 +87,13 @@ impl Search {
     pub fn open(path: Option<&std::path::Path>, retention: Retention) -> Result<Self, StoreError> {
         let temporary = || Database::temporary(&std::env::temp_dir());
         let database = path.map_or_else(temporary, Database::open)?;
-        Self::start(database, retention, Originals::new(None, &[]), Default::default())
+        Self::start(database, retention, Metadata::new(None, &[]), Default::default())
     }
 
-    /// The originals that it mirrors.
+    /// The metadata that it mirrors.
     #[must_use]
-    pub const fn originals(&self) -> &Arc<Originals> {
-        &self.originals
+    pub const fn metadata(&self) -> &Arc<Metadata> {
+        &self.metadata
     }
 
     /// The records that are not committed yet.

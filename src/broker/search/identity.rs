@@ -10,7 +10,7 @@ use super::handle::Search;
 use super::request::{ApiRequest, ApiResponse};
 use super::visibility::denied;
 use crate::access::{ADMIN, Authority};
-use crate::originals::Operation;
+use crate::metadata::Operation;
 use crate::partition::entry::fields;
 use beegate_auth::caller_header;
 use beegate_engine::{Access, Permission};
@@ -132,7 +132,7 @@ async fn first_administrator(
         ));
     }
     let _alone = ONE_AT_A_TIME.lock().await;
-    if search.originals().current().members().any(|it| it[..3] == ["ROLE", ADMIN, "USER"]) {
+    if search.metadata().current().members().any(|it| it[..3] == ["ROLE", ADMIN, "USER"]) {
         return Some(forbidden(
             "Expected to create an initial admin user, but found existing admin users. Please ask \
              your admin to create a new user with the 'admin' role.",
@@ -143,7 +143,7 @@ async fn first_administrator(
     if let ApiResponse::Created(user) = &response {
         let (role, kind, id) = (json!(ADMIN), json!("USER"), user["username"].clone());
         let member = fields([("roleId", role), ("entityType", kind), ("entityId", id)]);
-        if let Err(error) = search.originals().change("ROLE", Operation::AddMember, member).await {
+        if let Err(error) = search.metadata().change("ROLE", Operation::AddMember, member).await {
             let detail = format!("The user was created, but did not get the role: {error:?}");
             return Some(ApiResponse::Problem(503, "UNAVAILABLE", detail));
         }

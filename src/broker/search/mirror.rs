@@ -1,4 +1,4 @@
-//! The tables that mirror the originals, and the markers of deleted history.
+//! The tables that mirror the metadata, and the markers of deleted history.
 //!
 //! A marker keeps a rebuild from bringing back what a user deleted. It is needed as long as a log
 //! has the events of what it marks.
@@ -13,7 +13,7 @@ use serde_json::Value as Json;
 use super::columns::{Kind, Table};
 use super::retention;
 use super::tables::{ALL, BATCH_OPERATION_ITEMS, BATCH_OPERATIONS};
-use crate::originals::Directory;
+use crate::metadata::Directory;
 use crate::partition::entry::{Entry, Fields};
 use beegate_engine::{Change, Record};
 
@@ -149,7 +149,7 @@ pub fn entry(table: &Table, row: Fields) -> Entry {
     Entry::put(table.name, id, row)
 }
 
-/// The originals in a `search.db` from when logs had format 1, and that file was their only place.
+/// The metadata in a `search.db` from when logs had format 1, and that file was their only place.
 ///
 /// # Errors
 /// The file cannot be read.

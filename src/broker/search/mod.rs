@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! partitions ─ records ─┬─▶ writer ─▶ tables (SQLite) ◀─ readers ◀─ routes ◀─ http ◀─ gateway
-//! originals ── entries ─┘                                             │
+//! metadata ─── entries ─┘                                             │
 //!     ▲────────────────────────── execution ◀──────── plan ───────────┘
 //! ```
 //!
@@ -57,7 +57,7 @@ pub use change::{Change, JobChanges};
 pub use database::Database;
 pub use handle::Search;
 pub use http::serve;
-pub use mirror::import as import_originals;
+pub use mirror::import as import_metadata;
 pub use progress::{ActionError, BatchAction, Item, Outcome};
 #[cfg(test)]
 pub use request::{ApiRequest, ApiResponse};

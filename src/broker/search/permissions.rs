@@ -8,12 +8,12 @@ pub struct Rule {
     /// The caller needs one of these on all resources, or gets 403. Empty if it needs none.
     pub needs: &'static [Permission],
     /// The rows that the route can read or change.
-    pub shows: Shows,
+    pub shows: RowFilter,
 }
 
 /// How permissions restrict rows. Tenants restrict them in addition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shows {
+pub enum RowFilter {
     /// Not at all.
     Everything,
     /// To the data of the processes on which the caller has this permission. Messages and
@@ -27,16 +27,16 @@ pub enum Shows {
     OwnAuthorizations,
 }
 
-const fn shows(shows: Shows) -> Rule {
+const fn shows(shows: RowFilter) -> Rule {
     Rule { needs: &[], shows }
 }
 
 const fn processes(action: &'static str) -> Rule {
-    shows(Shows::Processes(Permission::process(action)))
+    shows(RowFilter::Processes(Permission::process(action)))
 }
 
 const fn rows(permission: Permission, table: &'static str, column: &'static str) -> Rule {
-    shows(Shows::Rows(permission, table, column))
+    shows(RowFilter::Rows(permission, table, column))
 }
 
 const fn read(resource: &'static str) -> Permission {
@@ -60,7 +60,7 @@ macro_rules! batch {
     };
 }
 
-const OPEN: Rule = shows(Shows::Everything);
+const OPEN: Rule = shows(RowFilter::Everything);
 const INSTANCES: Rule = processes("READ_PROCESS_INSTANCE");
 const ENDED_INSTANCES: Rule = processes("DELETE_PROCESS_INSTANCE");
 const EVALUATIONS: Rule = decisions("DELETE_DECISION_INSTANCE", "decision-instances");
@@ -104,7 +104,7 @@ static ROUTES: &[(&str, Rule)] = &[
     ("variable-changes", INSTANCES),
     // The messages need `READ` on their name. Their reasons describe instances.
     ("published-messages", INSTANCES),
-    ("user-tasks", shows(Shows::UserTasks)),
+    ("user-tasks", shows(RowFilter::UserTasks)),
     ("decision-definitions", decisions("READ_DECISION_DEFINITION", "decision-definitions")),
     ("decision-instances/deletion", batch!("DELETE_DECISION_INSTANCE", EVALUATIONS)),
     ("decision-instances/*/deletion", EVALUATIONS),
@@ -130,7 +130,7 @@ static ROUTES: &[(&str, Rule)] = &[
     ("tenants", rows(read("TENANT"), "tenants", "tenantId")),
     ("mapping-rules", MAPPING_RULES),
     ("authorizations", rows(read("AUTHORIZATION"), "authorizations", "authorizationKey")),
-    ("authentication/me/authorizations", shows(Shows::OwnAuthorizations)),
+    ("authentication/me/authorizations", shows(RowFilter::OwnAuthorizations)),
     ("system/usage-metrics", USAGE),
     ("system/configuration", OPEN),
     // The embedded broker has none of these.

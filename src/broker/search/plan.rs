@@ -1,11 +1,11 @@
 //! Plans: the changes that requests to the search API ask for, validated but not yet made.
 
 use super::tables::{BATCH_OPERATION_ITEMS, BATCH_OPERATIONS};
-use crate::originals::Operation;
+use crate::metadata::Operation;
 use crate::partition::entry::{Entry, Fields};
 use beegate_model::Key;
 
-/// A change to the originals.
+/// A change to the metadata.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Plan {
     /// Creates or updates the user with this name. The fields are those of the request, and the

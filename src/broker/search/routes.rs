@@ -14,7 +14,7 @@ use super::request::{ApiRequest, ApiResponse};
 use super::tables::{ALL, CLUSTER_VARIABLES, FORMS, INCIDENTS, SEQUENCE_FLOWS, VARIABLES};
 use super::writer::describe;
 use super::{batches, directory, incidents, statistics, visibility, waits};
-use crate::originals::ClusterVariable;
+use crate::metadata::ClusterVariable;
 
 /// Collections that the embedded broker does not have. Searches on them are empty.
 const EMPTY: [&str; 2] = ["agent-instances", "audit-logs"];

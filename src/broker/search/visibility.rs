@@ -8,7 +8,7 @@ use rusqlite::{Connection, OptionalExtension as _};
 use serde_json::json;
 
 use super::columns::Table;
-use super::permissions::{self, Rule, Shows};
+use super::permissions::{self, RowFilter, Rule};
 use super::query::QueryResult;
 use super::request::{ApiRequest, ApiResponse};
 use super::tables::{ALL, AUXILIARY, BATCH_OPERATIONS};
@@ -36,7 +36,7 @@ pub fn within(
     let segments: Vec<_> = request.path.split('/').map(decode).collect();
     let path: Vec<&str> = segments.iter().map(AsRef::as_ref).collect();
     let forbidden = |detail| Ok(Some(ApiResponse::Problem(403, "FORBIDDEN", detail)));
-    let mut shows = Shows::Everything;
+    let mut shows = RowFilter::Everything;
     if access.grants.is_some() {
         let Some(rule) = permissions::rule(&path, request.is_write) else {
             return forbidden(format!("No authorization rule allows /v2/{}", request.path));
@@ -73,9 +73,9 @@ fn refusal(
         return Ok(Some(if last.resource == "BATCH" { last.missing("") } else { denied(*last) }));
     }
     let permission = match rule.shows {
-        Shows::Processes(permission) | Shows::Rows(permission, ..) => permission,
-        Shows::UserTasks => READ_TASKS,
-        Shows::Everything | Shows::OwnAuthorizations => return Ok(None),
+        RowFilter::Processes(permission) | RowFilter::Rows(permission, ..) => permission,
+        RowFilter::UserTasks => READ_TASKS,
+        RowFilter::Everything | RowFilter::OwnAuthorizations => return Ok(None),
     };
     let Some((table, column, id)) = addressed(path) else { return Ok(None) };
     let visible = Visible { access, shows: rule.shows, actor: request.caller.as_deref() };
@@ -98,7 +98,7 @@ fn refusal(
 /// # Errors
 /// A database error.
 pub fn shows_batch(database: &Connection, access: &Access, key: Key) -> rusqlite::Result<bool> {
-    let visible = Visible { access, shows: Shows::Everything, actor: access.name.as_deref() };
+    let visible = Visible { access, shows: RowFilter::Everything, actor: access.name.as_deref() };
     let Some(condition) = visible.by_tenant(&BATCH_OPERATIONS) else { return Ok(true) };
     let sql =
         format!("SELECT 1 FROM \"batch-operations\" WHERE batchOperationKey = ? AND {condition}");
@@ -147,7 +147,7 @@ fn of_instances(condition: &str) -> String {
 /// The rows that a caller sees on one route. Each condition is `None` if it sees all.
 struct Visible<'a> {
     access: &'a Access,
-    shows: Shows,
+    shows: RowFilter,
     /// The name under which the caller's batch operations are listed.
     actor: Option<&'a str>,
 }
@@ -174,7 +174,7 @@ impl Visible<'_> {
     }
 
     fn process_condition(&self) -> Option<String> {
-        let Shows::Processes(permission) = self.shows else { return None };
+        let RowFilter::Processes(permission) = self.shows else { return None };
         Some(format!("processDefinitionId IN {}", one_of(self.access.ids(permission)?)))
     }
 
@@ -205,24 +205,26 @@ impl Visible<'_> {
     fn by_permission(&self, table: &Table) -> Option<String> {
         match self.shows {
             // The explanation of an instance includes its decisions, which have their own permission.
-            Shows::Processes(_) if table.name == "decision-instances" => Some(format!(
+            RowFilter::Processes(_) if table.name == "decision-instances" => Some(format!(
                 "decisionDefinitionId IN {}",
                 one_of(self.access.ids(READ_DECISIONS)?)
             )),
-            Shows::Processes(_) if has(table, "processDefinitionId") => self.process_condition(),
-            Shows::Processes(_) if has(table, "processInstanceKey") => {
+            RowFilter::Processes(_) if has(table, "processDefinitionId") => {
+                self.process_condition()
+            }
+            RowFilter::Processes(_) if has(table, "processInstanceKey") => {
                 Some(of_instances(&self.process_condition()?))
             }
-            Shows::Processes(_) if table.name == "published-messages" => {
+            RowFilter::Processes(_) if table.name == "published-messages" => {
                 let names = self.access.ids(Permission::new("MESSAGE", "READ"))?;
                 Some(format!("messageName IN {}", one_of(names)))
             }
-            Shows::UserTasks if table.name == "user-tasks" => self.user_tasks(),
-            Shows::Rows(permission, name, column) if table.name == name => {
+            RowFilter::UserTasks if table.name == "user-tasks" => self.user_tasks(),
+            RowFilter::Rows(permission, name, column) if table.name == name => {
                 let ids = one_of(self.access.ids(permission)?);
                 Some(format!("CAST(\"{column}\" AS TEXT) IN {ids}"))
             }
-            Shows::OwnAuthorizations if table.name == "authorizations" => {
+            RowFilter::OwnAuthorizations if table.name == "authorizations" => {
                 let entries = &self.access.grants.as_ref()?.entries;
                 let keys: Vec<_> = entries.iter().map(|grant| &grant.key).collect();
                 Some(format!("CAST(authorizationKey AS TEXT) IN {}", one_of(keys)))
@@ -262,7 +264,7 @@ mod tests {
     #[test]
     fn every_table_is_restricted_or_shared_by_all_tenants() {
         let access = Access::of(Tenants::Default);
-        let visible = Visible { access: &access, shows: Shows::Everything, actor: None };
+        let visible = Visible { access: &access, shows: RowFilter::Everything, actor: None };
         let shared = ALL.into_iter().filter(|table| visible.by_tenant(table).is_none());
         assert_eq!(
             shared.map(|table| table.name).collect::<Vec<_>>(),

@@ -46,9 +46,9 @@ pub enum Write {
     Records(PartitionId, Vec<Record>),
     /// Notes that all records of a partition up to this position are indexed.
     Position(PartitionId, u64),
-    /// Mirrors changes to the originals.
+    /// Mirrors changes to the metadata.
     Entries(Arc<[Entry]>),
-    /// Replaces the mirror of the originals.
+    /// Replaces the mirror of the metadata.
     AllEntries(Vec<Entry>),
     /// Deletes everything.
     Clear,

@@ -44,7 +44,7 @@ pub fn compacted(dir: &Path, partition: u16) -> i64 {
     log.query_row("SELECT compacted FROM about", [], |row| row.get(0)).unwrap()
 }
 
-/// Leaves one instance running, one canceled and one deleted, and stores originals of each kind.
+/// Leaves one instance running, one canceled and one deleted, and stores metadata of each kind.
 async fn populate(broker: &BrokerHandle) {
     deploy(broker).await;
     let ann = json!({"username": "ann", "name": "Ann", "password": "a-sample"});
@@ -78,7 +78,7 @@ fn lock(dir: &Path) -> Connection {
 }
 
 #[tokio::test]
-async fn a_missing_or_damaged_search_database_is_rebuilt_with_the_originals() {
+async fn a_missing_or_damaged_search_database_is_rebuilt_with_the_metadata() {
     let dir = tempfile::tempdir().unwrap();
     let broker = broker_in(dir.path()).unwrap();
     populate(&broker).await;

@@ -83,10 +83,10 @@ async fn without_a_temporary_directory_the_database_is_in_memory() {
     let dir = tempfile::tempdir().unwrap();
     let mut fixture = Fixture::new(10);
     for parent in [dir.path().to_owned(), dir.path().join("missing")] {
-        let (database, originals) =
-            (Database::temporary(&parent), crate::originals::Originals::new(None, &[]));
+        let (database, metadata) =
+            (Database::temporary(&parent), crate::metadata::Metadata::new(None, &[]));
         fixture.search =
-            Search::start(database.unwrap(), keep(10), originals, Default::default()).unwrap();
+            Search::start(database.unwrap(), keep(10), metadata, Default::default()).unwrap();
         fixture.create("o-1");
         assert_eq!(fixture.items("process-instances/search", json!({})).await.len(), 1);
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0, "a kill would leave files");
@@ -101,8 +101,8 @@ async fn in_memory_a_query_waits_for_the_writer_and_never_finds_the_database_loc
     for reader in &database.readers {
         reader.busy_timeout(std::time::Duration::ZERO).unwrap();
     }
-    let originals = crate::originals::Originals::new(None, &[]);
-    fixture.search = Search::start(database, keep(10), originals, Default::default()).unwrap();
+    let metadata = crate::metadata::Metadata::new(None, &[]);
+    fixture.search = Search::start(database, keep(10), metadata, Default::default()).unwrap();
     let count = |database: &Connection| {
         database.query_row("SELECT count(*) FROM jobs", [], |row| row.get::<_, i64>(0))
     };

@@ -192,8 +192,8 @@ async fn partitions_pause_long_before_the_backlog_is_full() {
     let dir = tempfile::tempdir().unwrap();
     let database = Database::temporary(&dir.path().join("missing")).unwrap();
     let turns = database.turns.clone().unwrap();
-    let originals = crate::originals::Originals::new(None, &[]);
-    let search = Search::start(database, keep(10), originals, Default::default()).unwrap();
+    let metadata = crate::metadata::Metadata::new(None, &[]);
+    let search = Search::start(database, keep(10), metadata, Default::default()).unwrap();
     let sinks = Sinks {
         exporters: Default::default(),
         subscribers: Default::default(),

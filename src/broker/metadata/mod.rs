@@ -17,7 +17,7 @@ mod task_listeners;
 
 pub use cluster_variables::ClusterVariable;
 pub use directory::Directory;
-pub use handle::Originals;
+pub use handle::Metadata;
 pub use rules::{DirectoryError, Operation};
 pub use task_listeners::complete as complete_task_listener;
 

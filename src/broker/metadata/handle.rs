@@ -1,4 +1,4 @@
-//! The handle of the originals, which makes changes one at a time and durably.
+//! The handle of the metadata, which makes changes one at a time and durably.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -18,8 +18,8 @@ use beegate_runtime::{clock, task};
 /// Receives each change once it is in the log.
 type Mirror = Box<dyn Fn(Arc<[Entry]>) + Send + Sync>;
 
-/// The originals of a broker.
-pub struct Originals {
+/// The metadata of a broker.
+pub struct Metadata {
     /// The partition whose log holds them; `None` without a data directory.
     log: Option<Partition>,
     directory: watch::Sender<Arc<Directory>>,
@@ -28,19 +28,19 @@ pub struct Originals {
     last_key: Arc<Mutex<Key>>,
 }
 
-/// The exclusive right to change the originals.
+/// The exclusive right to change the metadata.
 pub struct Transaction {
-    originals: Arc<Originals>,
+    metadata: Arc<Metadata>,
     last_key: OwnedMutexGuard<Key>,
 }
 
-impl fmt::Debug for Originals {
+impl fmt::Debug for Metadata {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Originals").finish_non_exhaustive()
+        f.debug_struct("Metadata").finish_non_exhaustive()
     }
 }
 
-impl Originals {
+impl Metadata {
     /// Starts with the entries of a log.
     #[must_use]
     pub fn new(log: Option<Partition>, entries: &[Entry]) -> Arc<Self> {
@@ -89,7 +89,7 @@ impl Originals {
     pub async fn begin(self: &Arc<Self>) -> Result<Transaction, String> {
         self.log.as_ref().map_or(Ok(()), Partition::check_writable)?;
         let last_key = Arc::clone(&self.last_key).lock_owned().await;
-        Ok(Transaction { originals: Arc::clone(self), last_key })
+        Ok(Transaction { metadata: Arc::clone(self), last_key })
     }
 
     /// Applies an operation to an entry of the directory and returns its key. Only new
@@ -143,10 +143,10 @@ impl Transaction {
         // In a task, because what the log has must be published even if the caller goes away.
         let commit = task::spawn(async move {
             let (transaction, entries) = (self, Arc::from(entries));
-            if let Some(log) = &transaction.originals.log {
+            if let Some(log) = &transaction.metadata.log {
                 log.store(Arc::clone(&entries)).await?;
             }
-            transaction.originals.publish(entries);
+            transaction.metadata.publish(entries);
             Ok(())
         });
         commit.await.map_err(|_| "the broker is shutting down".to_owned())?
@@ -155,9 +155,9 @@ impl Transaction {
     /// Empties the directory, after a purge has deleted its entries from the log.
     pub fn clear(self) {
         let empty = Directory::default();
-        if let Some(mirror) = self.originals.mirror.get() {
+        if let Some(mirror) = self.metadata.mirror.get() {
             mirror(empty.to_entries().into());
         }
-        self.originals.directory.send_replace(Arc::new(empty));
+        self.metadata.directory.send_replace(Arc::new(empty));
     }
 }

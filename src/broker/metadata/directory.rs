@@ -1,4 +1,4 @@
-//! The directory: all originals but batch operations, in memory.
+//! The directory: all metadata but batch operations, in memory.
 
 use std::collections::BTreeMap;
 
