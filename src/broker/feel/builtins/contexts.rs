@@ -5,14 +5,21 @@ use crate::eval::evaluator::Evaluator;
 use crate::model::value::{Context, Value};
 
 pub(super) const TABLE: &[Builtin] = &[
-    builtin("get value", &[&["context", "key"], &["m", "key"], &["context", "keys"]], |_, args| {
-        let [Value::Context(entries), key] = args else { return Ok(None) };
-        Ok(match key {
-            Value::String(key) => Some(Value::from(entries.get(&**key).cloned())),
-            Value::List(path) => Some(walk(entries, path).unwrap_or(Value::Null)),
-            _ => None,
-        })
-    }),
+    builtin(
+        "get value",
+        &[&["context", "key"], &["m", "key"], &["context", "keys"]],
+        |this, args| {
+            let [Value::Context(entries), key] = args else { return Ok(None) };
+            Ok(match key {
+                Value::String(key) => Some(Value::from(entries.get(&**key).cloned())),
+                Value::List(path) => {
+                    this.budget.hold(key)?;
+                    Some(walk(entries, path).unwrap_or(Value::Null))
+                }
+                _ => None,
+            })
+        },
+    ),
     builtin("get entries", &[&["context"], &["m"]], |_, args| {
         let [Value::Context(entries)] = args else { return Ok(None) };
         let entry = |(key, value): (&String, &Value)| {
@@ -26,7 +33,7 @@ pub(super) const TABLE: &[Builtin] = &[
     builtin("put", &[&["context", "key", "value"]], put),
     variadic("context merge", &[&["contexts"]], merge),
     variadic("put all", &[&["contexts"]], merge),
-    builtin("context", &[&["entries"]], |_, args| {
+    builtin("context", &[&["entries"]], |this, args| {
         let [Value::List(items)] = args else { return Ok(Some(Value::Null)) };
         let mut out = Context::new();
         for item in items.iter() {
@@ -35,6 +42,8 @@ pub(super) const TABLE: &[Builtin] = &[
             else {
                 return Ok(Some(Value::Null));
             };
+            this.step()?;
+            this.budget.read(key.len())?;
             out.insert(key.to_string(), value.clone());
         }
         Ok(Some(Value::context(out)))
@@ -51,11 +60,16 @@ fn walk(entries: &Context, path: &[Value]) -> Option<Value> {
     }
 }
 
-fn put(_: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
+fn put(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let [Value::Context(entries), key, value] = args else { return Ok(None) };
     Ok(match key {
         Value::String(key) => put_at(entries, &[Value::String(key.clone())], value),
-        Value::List(path) => Some(put_at(entries, path, value).unwrap_or(Value::Null)),
+        Value::List(path) => {
+            // Each key is a level of the result, and of the recursion that builds it.
+            this.budget.allow_depth(path.len())?;
+            this.budget.hold(key)?;
+            Some(put_at(entries, path, value).unwrap_or(Value::Null))
+        }
         _ => None,
     })
 }
@@ -77,7 +91,7 @@ fn merge(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let mut out = Context::new();
     for item in spread(args) {
         let Value::Context(entries) = item else { return Ok(Some(Value::Null)) };
-        this.spend(entries.len())?;
+        this.spend(1 + entries.keys().map(|key| 1 + key.len()).sum::<usize>())?;
         out.extend(entries.iter().map(|(key, value)| (key.clone(), value.clone())));
     }
     Ok(Some(Value::context(out)))

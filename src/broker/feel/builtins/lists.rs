@@ -8,20 +8,24 @@ use crate::eval::evaluator::Evaluator;
 use crate::model::number::Number;
 use crate::model::value::Value;
 
+/// The cost of arithmetic on an item, in comparisons.
+const ADDITION: usize = 2;
+const MULTIPLICATION: usize = 4;
+
 pub(super) const TABLE: &[Builtin] = &[
     builtin("list contains", &[&["list", "element"]], |this, args| {
         let [Value::List(items), element] = args else { return Ok(None) };
         Ok(Some(Value::Bool(position(this, items, element)?.is_some())))
     }),
     variadic("sum", &[&["list"]], |this, args| {
-        Ok(match numbers(this, args)? {
+        Ok(match numbers(this, args, ADDITION)? {
             Some(numbers) if numbers.is_empty() => Some(Value::Null),
             Some(numbers) => sum(&numbers).map(Value::from),
             None => None,
         })
     }),
     variadic("product", &[&["list"]], |this, args| {
-        Ok(match numbers(this, args)? {
+        Ok(match numbers(this, args, MULTIPLICATION)? {
             Some(numbers) if numbers.is_empty() => Some(Value::Null),
             Some(numbers) => numbers
                 .iter()
@@ -31,7 +35,7 @@ pub(super) const TABLE: &[Builtin] = &[
         })
     }),
     variadic("mean", &[&["list"]], |this, args| {
-        Ok(match numbers(this, args)? {
+        Ok(match numbers(this, args, ADDITION)? {
             Some(numbers) if numbers.is_empty() => Some(Value::Null),
             Some(numbers) => mean(&numbers).map(Value::from),
             None => None,
@@ -44,7 +48,8 @@ pub(super) const TABLE: &[Builtin] = &[
         })
     }),
     variadic("median", &[&["list"]], |this, args| {
-        let Some(mut numbers) = numbers(this, args)? else { return Ok(None) };
+        let Some(mut numbers) = numbers(this, args, 0)? else { return Ok(None) };
+        this.budget.sort(spread(args))?;
         numbers.sort();
         let middle = numbers.len() / 2;
         if numbers.len() % 2 == 1 {
@@ -54,14 +59,15 @@ pub(super) const TABLE: &[Builtin] = &[
         Ok(if pair.is_empty() { Some(Value::Null) } else { mean(pair).map(Value::from) })
     }),
     variadic("stddev", &[&["list"]], |this, args| {
-        Ok(match numbers(this, args)? {
+        Ok(match numbers(this, args, 3 * ADDITION + MULTIPLICATION)? {
             Some(numbers) if numbers.is_empty() => Some(Value::Null),
             Some(numbers) => Some(Value::from(deviation(&numbers))),
             None => None,
         })
     }),
     variadic("mode", &[&["list"]], |this, args| {
-        let Some(mut numbers) = numbers(this, args)? else { return Ok(None) };
+        let Some(mut numbers) = numbers(this, args, 0)? else { return Ok(None) };
+        this.budget.sort(spread(args))?;
         numbers.sort();
         let groups: Vec<&[Number]> = numbers.chunk_by(|a, b| a == b).collect();
         let max_count = groups.iter().map(|group| group.len()).max().unwrap_or(0);
@@ -70,10 +76,10 @@ pub(super) const TABLE: &[Builtin] = &[
             frequent.filter_map(|group| group.first()).copied().map(Value::from).collect(),
         )))
     }),
-    variadic("all", &[&["list"]], |_, args| Ok(logic(args, false))),
-    variadic("and", &[&["list"]], |_, args| Ok(logic(args, false))),
-    variadic("any", &[&["list"]], |_, args| Ok(logic(args, true))),
-    variadic("or", &[&["list"]], |_, args| Ok(logic(args, true))),
+    variadic("all", &[&["list"]], |this, args| logic(this, args, false)),
+    variadic("and", &[&["list"]], |this, args| logic(this, args, false)),
+    variadic("any", &[&["list"]], |this, args| logic(this, args, true)),
+    variadic("or", &[&["list"]], |this, args| logic(this, args, true)),
     builtin("is empty", &[&["list"]], |_, args| {
         Ok(match args {
             [Value::List(items)] => Some(Value::Bool(items.is_empty())),
@@ -156,10 +162,7 @@ pub(super) fn equal(
     wanted: &Value,
 ) -> Result<bool, FeelError> {
     this.step()?;
-    if wanted.is_container() {
-        this.budget.weigh(wanted)?;
-    }
-    Ok(item.same(wanted))
+    this.same(wanted, item)
 }
 
 fn position(
@@ -175,8 +178,14 @@ fn position(
     Ok(None)
 }
 
-fn numbers(this: &mut Evaluator<'_>, args: &[Value]) -> Result<Option<Vec<Number>>, FeelError> {
+/// Returns the arguments if all are numbers, and charges `cost` comparisons for each.
+fn numbers(
+    this: &mut Evaluator<'_>,
+    args: &[Value],
+    cost: usize,
+) -> Result<Option<Vec<Number>>, FeelError> {
     let items = spread(args);
+    this.budget.visit(items.len() * cost)?;
     this.spend(items.len())?;
     if let Some(other) = items.iter().find(|item| item.as_number().is_none()) {
         this.reason = Some(format!("expected number but found '{}'", other.quoted()));
@@ -203,16 +212,17 @@ fn deviation(numbers: &[Number]) -> Option<Number> {
 }
 
 /// Three-valued `and` or `or` over a list. One `deciding` item determines the result.
-fn logic(args: &[Value], deciding: bool) -> Option<Value> {
+fn logic(this: &mut Evaluator<'_>, args: &[Value], deciding: bool) -> Outcome {
     let mut unknown = false;
     for item in spread(args) {
+        this.spend(1)?;
         match item {
-            Value::Bool(value) if *value == deciding => return Some(Value::Bool(deciding)),
+            Value::Bool(value) if *value == deciding => return Ok(Some(Value::Bool(deciding))),
             Value::Bool(_) => {}
             _ => unknown = true,
         }
     }
-    Some(if unknown { Value::Null } else { Value::Bool(!deciding) })
+    Ok(Some(if unknown { Value::Null } else { Value::Bool(!deciding) }))
 }
 
 const NO_POSITION: &str = "position must be a non-zero number";
@@ -281,6 +291,7 @@ fn sublist(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
 pub(super) fn concatenate(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let mut out = Vec::new();
     for arg in spread(args) {
+        this.spend(1)?;
         match arg {
             Value::List(items) => {
                 this.spend(items.len())?;

@@ -91,6 +91,12 @@ const TABLES: [&[Builtin]; 7] = [
     ranges::TABLE,
 ];
 
+/// All functions.
+#[cfg(test)]
+pub(crate) fn all() -> impl Iterator<Item = &'static Builtin> {
+    TABLES.into_iter().flatten()
+}
+
 /// Returns the function that the parser resolved a call to.
 pub(crate) fn get(id: BuiltinId) -> &'static Builtin {
     &TABLES[id.table][id.row]

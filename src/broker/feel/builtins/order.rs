@@ -9,6 +9,7 @@ use super::{Builtin, Outcome, builtin, spread, variadic};
 use crate::error::FeelError;
 use crate::eval::evaluator::Evaluator;
 use crate::model::ast::{Access, BinaryOp, Expr, Lambda};
+use crate::model::environment::Local;
 use crate::model::function::{Function, Kind};
 use crate::model::value::Value;
 
@@ -43,6 +44,7 @@ fn extreme(this: &mut Evaluator<'_>, args: &[Value], wanted: Ordering) -> Outcom
     this.spend(items.len())?;
     let Some(mut best) = items.first() else { return Ok(Some(Value::Null)) };
     for item in items {
+        this.budget.read(item.as_str().map_or(0, str::len))?;
         match item.order(best) {
             Some(order) if order == wanted => best = item,
             Some(_) => {}
@@ -65,6 +67,7 @@ fn distinct(
     // Indices into `counted`, by hash. Values with the same hash are compared.
     let mut by_hash: HashMap<u64, Vec<usize>> = HashMap::new();
     for item in items {
+        this.step()?;
         this.budget.weigh(item)?;
         let mut hasher = DefaultHasher::new();
         item.digest(&mut hasher);
@@ -98,27 +101,28 @@ fn key_of(lambda: &Lambda) -> Option<(&Expr, BinaryOp)> {
         return None;
     };
     let [(op @ (BinaryOp::Less | BinaryOp::Greater), right)] = rest.as_slice() else { return None };
-    let path = |expr: &Expr, parameter: &String| match expr {
-        Expr::Name(name) => (name == parameter).then(Vec::new),
-        Expr::Postfix(base, steps) if **base == Expr::Name(parameter.clone()) => {
-            let plain = steps.iter().all(|step| matches!(step, Access::Property(_)));
-            plain.then(|| steps.clone())
-        }
-        _ => None,
+    (path(left, first)? == path(right, second)?).then_some((left, *op))
+}
+
+/// The properties that an expression reads from `parameter`, if it does nothing else.
+fn path<'a>(expr: &'a Expr, parameter: &str) -> Option<&'a [Access]> {
+    let (base, steps) = match expr {
+        Expr::Postfix(base, steps) => (&**base, steps.as_slice()),
+        expr => (expr, &[][..]),
     };
-    let (left_path, other) = (path(left, first)?, path(right, second)?);
-    (left_path == other).then_some((left, *op))
+    let is_plain = matches!(base, Expr::Name(name) if name == parameter)
+        && steps.iter().all(|step| matches!(step, Access::Property(_)));
+    is_plain.then_some(steps)
 }
 
 fn sort(this: &mut Evaluator<'_>, items: &[Value], precedes: &Function) -> Outcome {
-    if let Kind::Closure { lambda, .. } = &*precedes.0
+    if items.len() > 1
+        && let Kind::Closure { lambda, .. } = &*precedes.0
         && let Some((key, op)) = key_of(lambda)
-        && let Some(parameter) = lambda.parameters.first()
     {
         let mut keys = Vec::with_capacity(items.len());
         for item in items {
-            let local =
-                crate::model::environment::Local::Bound(parameter.as_str().into(), item.clone());
+            let local = Local::Arguments(lambda.clone(), vec![item.clone(); 2]);
             keys.push(this.with(local, |this| this.eval(key))?);
         }
         return sort_by_keys(this, items, &keys, op);
@@ -145,6 +149,7 @@ fn sort_by_keys(
     op: BinaryOp,
 ) -> Outcome {
     this.spend(items.len() * 2)?;
+    this.budget.sort(keys)?;
     let mut pairs: Vec<(&Value, &Value)> = keys.iter().zip(items).collect();
     let comparable = keys.windows(2).all(|pair| match pair {
         [a, b] => a.order(b).is_some(),

@@ -39,7 +39,7 @@ pub(super) const TABLE: &[Builtin] = &[
     }),
     builtin("range", &[&["from"]], |this, args| {
         let Some(text) = text(args) else { return Ok(None) };
-        this.spend(text.len())?;
+        this.budget.steps(text.len())?;
         match parse_range(this, text)? {
             Some(range) => Ok(Some(Value::Range(range.into()))),
             None => this.reject(format!("Failed to parse a range from '{text}'")),

@@ -1,6 +1,8 @@
 //! String functions.
 
+use std::iter::Peekable;
 use std::rc::Rc;
+use std::str::Chars;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{PAD, STANDARD};
@@ -13,6 +15,7 @@ use beegate_model::Release;
 use super::{Builtin, Outcome, builtin, text};
 use crate::error::FeelError;
 use crate::eval::evaluator::Evaluator;
+use crate::model::budget::Budget;
 use crate::model::number::Number;
 use crate::model::value::Value;
 use crate::regex::{Captures, Pattern};
@@ -34,13 +37,13 @@ pub(super) const TABLE: &[Builtin] = &[
     builtin("ends with", &[&["string", "match"]], |_, args| {
         Ok(pair(args).map(|(text, part)| Value::Bool(text.ends_with(part))))
     }),
-    builtin("upper case", &[&["string"]], |_, args| {
-        Ok(text(args).map(|text| text.to_uppercase().into()))
+    builtin("upper case", &[&["string"]], |this, args| {
+        string(this, text(args).map(str::to_uppercase).as_deref())
     }),
-    builtin("lower case", &[&["string"]], |_, args| {
-        Ok(text(args).map(|text| text.to_lowercase().into()))
+    builtin("lower case", &[&["string"]], |this, args| {
+        string(this, text(args).map(str::to_lowercase).as_deref())
     }),
-    builtin("trim", &[&["string"]], |_, args| Ok(text(args).map(|text| text.trim().into()))),
+    builtin("trim", &[&["string"]], |this, args| string(this, text(args).map(str::trim))),
     builtin("string length", &[&["string"]], |_, args| {
         Ok(text(args).map(|text| text.chars().count().into()))
     }),
@@ -49,11 +52,11 @@ pub(super) const TABLE: &[Builtin] = &[
         &[&["string", "start position"], &["string", "start position", "length"]],
         substring,
     ),
-    builtin("substring before", &[&["string", "match"]], |_, args| {
-        Ok(pair(args).map(|(text, part)| text.split_once(part).map_or("", |(head, _)| head).into()))
+    builtin("substring before", &[&["string", "match"]], |this, args| {
+        string(this, pair(args).map(|(text, part)| text.split_once(part).unwrap_or_default().0))
     }),
-    builtin("substring after", &[&["string", "match"]], |_, args| {
-        Ok(pair(args).map(|(text, part)| text.split_once(part).map_or("", |(_, tail)| tail).into()))
+    builtin("substring after", &[&["string", "match"]], |this, args| {
+        string(this, pair(args).map(|(text, part)| text.split_once(part).unwrap_or_default().1))
     }),
     builtin("is blank", &[&["string"]], |_, args| {
         Ok(text(args).map(|text| Value::Bool(text.trim().is_empty())))
@@ -95,13 +98,19 @@ pub(super) const TABLE: &[Builtin] = &[
     builtin("from json", &[&["json"]], from_json).since(Release::V8_9),
     builtin("to json", &[&["value"]], |this, args| {
         let [value] = args else { return Ok(None) };
+        this.budget.hold(value)?;
         let mut writer = Writer::default();
         value.write(&mut writer, |value| value.iso_text().or_else(|| value.variable_text()));
-        this.spend(writer.len())?;
-        Ok(msgpack_to_json(&writer.finish()).ok().map(Value::from))
+        string(this, msgpack_to_json(&writer.finish()).ok().as_deref())
     })
     .since(Release::V8_9),
 ];
+
+/// Returns a new string, and charges for its bytes.
+fn string(this: &mut Evaluator<'_>, text: Option<&str>) -> Outcome {
+    this.spend(text.map_or(0, str::len))?;
+    Ok(text.map(Value::string))
+}
 
 fn from_json(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let text = match args {
@@ -151,7 +160,7 @@ fn substring(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
 }
 
 /// Maximum number of compiled patterns cached during an evaluation.
-const MAX_PATTERNS: usize = 8;
+const MAX_PATTERNS: usize = 32;
 
 impl Evaluator<'_> {
     /// Compiles a pattern or takes it from the cache. If it is invalid, records the reason and
@@ -165,21 +174,22 @@ impl Evaluator<'_> {
         let key = (pattern, flags, groups);
         let cached =
             self.patterns.iter().find(|(cached, _)| (&*cached.0, &*cached.1, cached.2) == key);
-        if let Some((_, cached)) = cached {
-            return Ok(Some(cached.clone()));
-        }
-        let Some(compiled) = Pattern::new(pattern, flags, groups) else {
-            self.reason = Some(format!("Invalid pattern '{pattern}'"));
-            return Ok(None);
+        let compiled = match cached {
+            Some((_, compiled)) => compiled.clone(),
+            None => {
+                let compiled = Pattern::new(pattern, flags, groups, self.budget)?.map(Rc::new);
+                if self.patterns.len() == MAX_PATTERNS {
+                    self.patterns.remove(0);
+                }
+                let key = (pattern.to_owned(), flags.to_owned(), groups);
+                self.patterns.push((key, compiled.clone()));
+                compiled
+            }
         };
-        self.budget.steps(compiled.size())?;
-        let compiled = Rc::new(compiled);
-        if self.patterns.len() == MAX_PATTERNS {
-            self.patterns.remove(0);
+        if compiled.is_none() {
+            self.reason = Some(format!("Invalid pattern '{pattern}'"));
         }
-        let key = (pattern.to_owned(), flags.to_owned(), groups);
-        self.patterns.push((key, compiled.clone()));
-        Ok(Some(compiled))
+        Ok(compiled)
     }
 }
 
@@ -221,9 +231,7 @@ fn replace(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     compiled.each(input, this.budget, |budget, found| {
         let (start, next) = found.span();
         out.push_str(input.get(end..start).unwrap_or(""));
-        let before = out.len();
-        valid = expand(replacement, input, found, &mut out).is_some();
-        budget.spend(out.len() - before)?;
+        valid = expand(replacement, input, found, &mut out, budget)?;
         end = next;
         Ok(valid)
     })?;
@@ -234,35 +242,56 @@ fn replace(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     Ok(Some(out.into()))
 }
 
-/// Appends a replacement, expanding `$1` and backslash escapes. Returns `None` if it refers to a
-/// group that does not exist.
-fn expand(replacement: &str, input: &str, found: &Captures, out: &mut String) -> Option<()> {
+/// A part of a replacement.
+enum Part {
+    Char(char),
+    Group(usize),
+}
+
+/// Appends a replacement for a match. Returns `false` if it is invalid.
+fn expand(
+    replacement: &str,
+    input: &str,
+    found: &Captures,
+    out: &mut String,
+    budget: &mut Budget,
+) -> Result<bool, FeelError> {
+    budget.spend(replacement.len())?;
     let mut chars = replacement.chars().peekable();
-    while let Some(c) = chars.next() {
-        match c {
-            '\\' => out.push(chars.next()?),
-            '$' => {
-                let mut number = chars.next()?.to_digit(10)? as usize;
-                if number > found.groups() {
-                    return None;
-                }
-                // Further digits belong to the group number as long as such a group exists.
-                while let Some(digit) = chars.peek().and_then(|c| c.to_digit(10)) {
-                    let longer = number * 10 + digit as usize;
-                    if longer > found.groups() {
-                        break;
-                    }
-                    number = longer;
-                    chars.next();
-                }
-                if let Some((start, end)) = found.group(number) {
-                    out.push_str(input.get(start..end).unwrap_or(""));
-                }
+    while chars.peek().is_some() {
+        match next_part(&mut chars, found.groups()) {
+            Some(Part::Char(c)) => out.push(c),
+            Some(Part::Group(number)) => {
+                let (start, end) = found.group(number).unwrap_or_default();
+                budget.spend(end.saturating_sub(start))?;
+                out.push_str(input.get(start..end).unwrap_or(""));
             }
-            c => out.push(c),
+            None => return Ok(false),
         }
     }
-    Some(())
+    Ok(true)
+}
+
+/// Reads a character, a backslash escape or `$1`. Returns `None` if it is incomplete, or refers to
+/// a group that does not exist.
+fn next_part(chars: &mut Peekable<Chars<'_>>, groups: usize) -> Option<Part> {
+    match chars.next()? {
+        '\\' => chars.next().map(Part::Char),
+        '$' => {
+            let mut number = chars.next()?.to_digit(10)? as usize;
+            // Further digits belong to the group number as long as such a group exists.
+            while let Some(digit) = chars.peek().and_then(|c| c.to_digit(10)) {
+                let longer = number * 10 + digit as usize;
+                if longer > groups {
+                    break;
+                }
+                number = longer;
+                chars.next();
+            }
+            (number <= groups).then_some(Part::Group(number))
+        }
+        c => Some(Part::Char(c)),
+    }
 }
 
 fn split(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
@@ -310,6 +339,7 @@ fn join(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     let (Some(delimiter), Some(prefix), Some(suffix)) = (around(1), around(2), around(3)) else {
         return Ok(None);
     };
+    this.spend(prefix.len() + suffix.len())?;
     let mut out = String::from(prefix);
     let mut first = true;
     for item in items.iter() {
@@ -350,6 +380,7 @@ pub(super) fn number_from(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
     if !grouping.is_empty() && grouping == decimal {
         return this.reject("illegal arguments for grouping or decimal separator");
     }
+    this.spend(from.len())?;
     let mut plain = from.to_owned();
     if !grouping.is_empty() {
         plain = plain.replace(grouping, "");

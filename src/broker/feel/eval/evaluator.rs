@@ -20,6 +20,9 @@ use crate::regex::Pattern;
 
 pub(crate) type Result<T> = std::result::Result<T, FeelError>;
 
+/// The source of a pattern, its flags, and whether groups are captured.
+type PatternKey = (String, String, bool);
+
 const NO_INPUT: &str =
     "No input value available. '?' can only be used inside an unary-test expression.";
 
@@ -36,8 +39,8 @@ pub(crate) struct Evaluator<'a> {
     pub warnings: Vec<Warning>,
     /// The specific reason why a built-in function rejected its arguments, if it gave one.
     pub reason: Option<String>,
-    /// Cache of compiled patterns, by source, flags and whether groups are captured.
-    pub patterns: Vec<((String, String, bool), Rc<Pattern>)>,
+    /// Cache of compiled patterns, including invalid ones.
+    pub patterns: Vec<(PatternKey, Option<Rc<Pattern>>)>,
     /// Cache of variables, so that a loop decodes each only once.
     variables: BTreeMap<String, Option<Value>>,
     /// Whether the current test has read `?`.
@@ -62,7 +65,9 @@ impl<'a> Evaluator<'a> {
     /// Records why a value is null, and returns null.
     pub fn warn(&mut self, kind: WarningKind, message: impl FnOnce() -> String) -> Value {
         if self.warnings.len() < MAX_WARNINGS {
-            self.warnings.push(Warning { kind, message: message() });
+            let message = message();
+            self.budget.formatted(&message);
+            self.warnings.push(Warning { kind, message });
         }
         Value::Null
     }
@@ -143,7 +148,15 @@ impl<'a> Evaluator<'a> {
         }
     }
 
+    /// Charges for searching the bindings for a variable or a function.
+    pub fn charge_lookup(&mut self, name: &str) -> Result<()> {
+        let probes = 1 + self.environment.probes();
+        self.budget.visit(probes)?;
+        self.budget.read(probes * name.len())
+    }
+
     fn lookup(&mut self, name: &str) -> Result<Option<Value>> {
+        self.charge_lookup(name)?;
         if name == "?" {
             self.input_read = true;
         }
@@ -204,6 +217,7 @@ impl<'a> Evaluator<'a> {
     }
 
     fn property(&mut self, value: &Value, name: &str) -> Result<Value> {
+        self.budget.read(name.len())?;
         match value {
             Value::Context(entries) => Ok(entries.get(name).cloned().unwrap_or_else(|| {
                 self.warn(WarningKind::NoContextEntryFound, || no_entry(entries, name))
@@ -286,6 +300,7 @@ impl<'a> Evaluator<'a> {
     fn range_or_test(&mut self, range: &Range) -> Result<Value> {
         match self.range(range)? {
             Value::Range(range) if !self.is_extended() => {
+                self.charge_lookup("?")?;
                 let input = self.environment.get("?").cloned().unwrap_or_default();
                 let holds = range.contains(&input);
                 Ok(holds.map_or_else(|| self.not_in_range(&input, &range), Value::Bool))
@@ -324,8 +339,11 @@ impl<'a> Evaluator<'a> {
         if let (BinaryOp::Add, Value::String(a), Value::String(b)) = (op, left, right) {
             self.spend(a.len() + b.len())?;
         }
-        if op.compares() && left.is_container() {
-            self.budget.weigh(left)?;
+        if let (BinaryOp::Power, Value::Number(exponent)) = (op, right) {
+            self.budget.steps(exponent.steps_as_exponent())?;
+        }
+        if op.compares() {
+            self.charge_comparison(left, right)?;
         }
         if let Some(value) = operators::apply(op, left, right) {
             return Ok(value);
@@ -345,15 +363,52 @@ impl<'a> Evaluator<'a> {
         }))
     }
 
+    /// Charges for `left.equals(right)` or `left.order(right)`.
+    pub fn charge_comparison(&mut self, left: &Value, right: &Value) -> Result<()> {
+        match (left, right) {
+            (Value::String(a), Value::String(b)) => self.budget.read(a.len().min(b.len())),
+            (left, right) if left.is_container() && right.is_container() => self.budget.hold(left),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether two values are equal.
+    pub fn same(&mut self, left: &Value, right: &Value) -> Result<bool> {
+        self.charge_comparison(left, right)?;
+        Ok(left.same(right))
+    }
+
+    fn in_range(&mut self, value: &Value, range: &RangeValue) -> Result<Option<bool>> {
+        self.budget.read(value.as_str().map_or(0, str::len))?;
+        Ok(range.contains(value))
+    }
+
+    /// Whether a list has the value, or a range that contains it.
+    fn in_list(&mut self, value: &Value, items: &[Value]) -> Result<bool> {
+        self.spend(items.len())?;
+        for item in items {
+            let is_match = match item {
+                Value::Range(range) => self.in_range(value, range)? == Some(true),
+                item => self.same(item, value)?,
+            };
+            if is_match {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Three-valued `and` or `or`: a `deciding` term determines the result, and a non-boolean term
     /// makes it unknown.
     fn junction(&mut self, terms: &[Expr], deciding: bool) -> Result<Value> {
         let mut unknown = false;
         for term in terms {
             let mut value = self.eval(term)?;
-            if let (Value::Range(range), Some(input)) = (&value, self.environment.get("?")) {
+            if let Value::Range(range) = &value
+                && let Some(input) = self.environment.get("?").cloned()
+            {
                 // `[1..5] or [7..9]` in a test.
-                value = Value::from(range.contains(input));
+                value = Value::from(self.in_range(&input, range)?);
             }
             match value {
                 Value::Bool(value) if value == deciding => return Ok(Value::Bool(deciding)),
@@ -430,15 +485,11 @@ impl<'a> Evaluator<'a> {
             Value::Bool(holds) if input_read || holds => Value::Bool(holds),
             _ if input_read => Value::Null,
             Value::Range(range) if !matches!(value, Value::Range(_)) => {
-                range.contains(value).map_or_else(|| self.not_in_range(value, &range), Value::Bool)
+                let holds = self.in_range(value, &range)?;
+                holds.map_or_else(|| self.not_in_range(value, &range), Value::Bool)
             }
             Value::List(items) => {
-                self.spend(items.len())?;
-                let within = |item: &Value| match item {
-                    Value::Range(range) => range.contains(value) == Some(true),
-                    item => item.same(value),
-                };
-                Value::Bool(items.iter().any(within) || Value::List(items.clone()).same(value))
+                Value::Bool(self.in_list(value, &items)? || self.same(value, &Value::List(items))?)
             }
             Value::Bool(false) => Value::Bool(value.same(&Value::Bool(false))),
             expected => self.binary(BinaryOp::Equal, value, &expected)?,
@@ -454,8 +505,7 @@ impl<'a> Evaluator<'a> {
 
     fn instance_of(&mut self, value: &Expr, kind: &Type) -> Result<Value> {
         let value = self.eval(value)?;
-        self.spend(1)?;
-        Ok(Value::Bool(kind.fits(&value)))
+        Ok(Value::Bool(kind.fits(&value, self.budget)?))
     }
 
     fn conditional(&mut self, condition: &Expr, then: &Expr, otherwise: &Expr) -> Result<Value> {

@@ -8,24 +8,22 @@ use super::evaluator::{Evaluator, Result};
 use crate::builtins;
 use crate::error::FeelError;
 use crate::model::ast::{Call, Expr, Lambda};
-use crate::model::budget::{Budget, MAX_VALUE_DEPTH};
+use crate::model::budget::Budget;
 use crate::model::environment::{Local, is_function};
 use crate::model::function::{Function, Kind};
 use crate::model::outcome::WarningKind;
 use crate::model::scope::Scope;
-use crate::model::types::Type;
 use crate::model::value::Value;
 
 impl Evaluator<'_> {
     /// Creates a closure. The captured bindings are charged to the budget.
     pub fn define(&mut self, lambda: &Arc<Lambda>) -> Result<Value> {
+        self.budget.visit(self.environment.probes())?;
         let mut depth = 0;
         for value in self.environment.values() {
             depth = depth.max(self.budget.weigh(&value)?);
         }
-        if depth >= MAX_VALUE_DEPTH {
-            return Err(FeelError::Exhausted { limit: MAX_VALUE_DEPTH, unit: "levels of nesting" });
-        }
+        self.budget.allow_depth(depth + 1)?;
         let environment = self.environment.clone();
         let kind = Kind::Closure { lambda: lambda.clone(), environment, depth: depth + 1 };
         Ok(Value::Function(Function(Arc::new(kind))))
@@ -33,6 +31,7 @@ impl Evaluator<'_> {
 
     /// `f(a)`. A user-defined function takes precedence over a built-in one.
     pub fn call(&mut self, call: &Call) -> Result<Value> {
+        self.charge_lookup(&call.name)?;
         let local = self.environment.function(&call.name, call.arguments.len()).cloned();
         if let Some(Value::Function(function)) = local {
             return self.call_defined(&function, call);
@@ -48,8 +47,9 @@ impl Evaluator<'_> {
         };
         let arguments = self.arguments(&call.arguments)?;
         for argument in &arguments {
-            if let Value::String(text) = argument {
-                self.budget.read(text.len())?;
+            // Functions charge for lists and contexts themselves, because some read only a part.
+            if matches!(argument, Value::String(_) | Value::Range(_)) {
+                self.budget.compare(argument)?;
             }
         }
         self.reason = None;
@@ -57,6 +57,7 @@ impl Evaluator<'_> {
             return self.admit(value);
         }
         let reason = self.reason.take();
+        self.budget.formatted(reason.as_deref().unwrap_or_default());
         Ok(self.warn(WarningKind::FunctionInvocationFailure, || {
             let reason = reason.unwrap_or_else(|| {
                 let arguments: Vec<String> =
@@ -79,6 +80,7 @@ impl Evaluator<'_> {
             let message = format!("Expected context but found '{}'", context.quoted());
             return Err(FeelError::Failed(message));
         };
+        self.budget.read(call.name.len())?;
         let function = entries.get(&call.name);
         match function.filter(|value| is_function(value, call.arguments.len())) {
             Some(Value::Function(function)) => self.call_defined(function, call),
@@ -107,6 +109,9 @@ impl Evaluator<'_> {
     fn call_defined(&mut self, function: &Function, call: &Call) -> Result<Value> {
         let mut arguments = self.arguments(&call.arguments)?;
         if !call.names.is_empty() {
+            let bytes: usize = call.names.iter().map(String::len).sum();
+            self.budget.visit(call.names.len() * call.names.len())?;
+            self.budget.read(call.names.len() * bytes)?;
             let position = |name: &String| call.names.iter().position(|given| given == name);
             let positions: Option<Vec<usize>> =
                 function.parameters().iter().map(position).collect();
@@ -114,10 +119,13 @@ impl Evaluator<'_> {
             arguments = positions.iter().filter_map(|at| arguments.get(*at).cloned()).collect();
         }
         match self.invoke(function, arguments) {
-            Err(FeelError::Failed(reason)) if matches!(&*function.0, Kind::Native(_)) => Ok(self
-                .warn(WarningKind::FunctionInvocationFailure, || {
+            Err(FeelError::Failed(reason)) if matches!(&*function.0, Kind::Native(_)) => {
+                self.budget.check()?;
+                self.budget.formatted(&reason);
+                Ok(self.warn(WarningKind::FunctionInvocationFailure, || {
                     format!("Failed to invoke function '{}': {reason}", call.name)
-                })),
+                }))
+            }
             result => result,
         }
     }
@@ -134,19 +142,16 @@ impl Evaluator<'_> {
     fn run(&mut self, function: &Function, arguments: Vec<Value>) -> Result<Value> {
         match &*function.0 {
             Kind::Closure { lambda, environment, .. } => {
-                let mut declared = lambda.types.iter().zip(&arguments);
-                let wrong = |(kind, value): &(&Option<Type>, &Value)| {
-                    kind.as_ref().is_some_and(|kind| !value.is_null() && !kind.fits(value))
-                };
-                if let Some((_, value)) = declared.find(wrong) {
-                    return Ok(self.warn(WarningKind::InvalidType, || {
-                        format!("'{}' does not have the type of the parameter", value.quoted())
-                    }));
+                for (kind, value) in lambda.types.iter().zip(&arguments) {
+                    if let Some(kind) = kind
+                        && !kind.allows(value, self.budget)?
+                    {
+                        return Ok(self.warn(WarningKind::InvalidType, || {
+                            format!("'{}' does not have the type of the parameter", value.quoted())
+                        }));
+                    }
                 }
-                let mut inner = environment.clone();
-                for (name, value) in lambda.parameters.iter().zip(arguments) {
-                    inner = inner.with(Local::Bound(name.as_str().into(), value));
-                }
+                let inner = environment.with(Local::Arguments(lambda.clone(), arguments));
                 self.within(inner, |this| this.eval(&lambda.body))
             }
             Kind::Native(callable) => callable.call(arguments, self.scope, self.now, self.budget),

@@ -148,7 +148,10 @@ impl Evaluator<'_> {
         for item in items {
             self.step()?;
             let local = Local::Bound(binding.name.clone(), item);
-            if !self.with(local, |this| this.each_from(inner, domains, visit, stop))? {
+            self.budget.enter()?;
+            let is_complete = self.with(local, |this| this.each_from(inner, domains, visit, stop));
+            self.budget.leave();
+            if !is_complete? {
                 return Ok(false);
             }
             if *stop {

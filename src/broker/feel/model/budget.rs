@@ -16,10 +16,15 @@ const UNITS: &str = "items and bytes";
 const UNITS_PER_STEP: usize = 4;
 /// String bytes that a function reads in the time of one step.
 const BYTES_READ_PER_STEP: usize = 256;
+/// List items that a function compares or adds in the time of one step.
+const ITEMS_PER_STEP: usize = 8;
+/// Bytes of a message that are formatted in the time of one step.
+const BYTES_FORMATTED_PER_STEP: usize = 32;
 /// Maximum nesting of a constructed value.
-pub(crate) const MAX_VALUE_DEPTH: usize = 200;
+const MAX_VALUE_DEPTH: usize = 200;
 /// Maximum evaluation depth, including function calls.
 const MAX_DEPTH: usize = 400;
+const LEVELS: &str = "levels of nesting";
 
 /// Depth charged for a function call.
 const LEVELS_PER_CALL: usize = 5;
@@ -30,15 +35,27 @@ pub struct Budget {
     steps: usize,
     units: usize,
     depth: usize,
+    /// The limit that was exceeded, and its unit.
+    exceeded: Option<(usize, &'static str)>,
 }
 
 impl Default for Budget {
     fn default() -> Budget {
-        Budget { steps: MAX_STEPS, units: MAX_UNITS, depth: 0 }
+        Budget { steps: MAX_STEPS, units: MAX_UNITS, depth: 0, exceeded: None }
     }
 }
 
 impl Budget {
+    fn exceed<T>(&mut self, limit: usize, unit: &'static str) -> Result<T, FeelError> {
+        self.exceeded = Some((limit, unit));
+        Err(FeelError::Exhausted { limit, unit })
+    }
+
+    /// Fails if a limit was exceeded earlier, even if a caller turned that error into null.
+    pub(crate) fn check(&self) -> Result<(), FeelError> {
+        self.exceeded.map_or(Ok(()), |(limit, unit)| Err(FeelError::Exhausted { limit, unit }))
+    }
+
     /// Charges one step.
     ///
     /// # Errors
@@ -51,14 +68,47 @@ impl Budget {
     pub(crate) fn steps(&mut self, count: usize) -> Result<(), FeelError> {
         match self.steps.checked_sub(count) {
             Some(left) => self.steps = left,
-            None => return Err(FeelError::Exhausted { limit: MAX_STEPS, unit: "steps" }),
+            None => return self.exceed(MAX_STEPS, "steps"),
         }
         Ok(())
     }
 
     /// Charges for reading `bytes` of a string.
-    pub(crate) fn read(&mut self, bytes: usize) -> Result<(), FeelError> {
+    ///
+    /// # Errors
+    /// If too few steps remain.
+    pub fn read(&mut self, bytes: usize) -> Result<(), FeelError> {
         self.steps(bytes / BYTES_READ_PER_STEP)
+    }
+
+    /// Charges for a cheap operation on each of `items`, such as a comparison of numbers.
+    ///
+    /// # Errors
+    /// If too few steps remain.
+    pub fn visit(&mut self, items: usize) -> Result<(), FeelError> {
+        self.steps(items / ITEMS_PER_STEP)
+    }
+
+    /// Charges for comparing `value` with any other value.
+    pub(crate) fn compare(&mut self, value: &Value) -> Result<(), FeelError> {
+        match value {
+            Value::String(text) => self.read(text.len()),
+            value if value.is_container() => self.hold(value),
+            _ => Ok(()),
+        }
+    }
+
+    /// Charges for sorting `keys`, which are not containers.
+    pub(crate) fn sort(&mut self, keys: &[Value]) -> Result<(), FeelError> {
+        let rounds = keys.len().checked_ilog2().unwrap_or(0) as usize + 1;
+        self.visit(keys.len() * rounds)?;
+        self.read(keys.iter().filter_map(Value::as_str).map(str::len).sum::<usize>() * rounds)
+    }
+
+    /// Charges for a message that is already formatted. If it took the last steps, the next one
+    /// fails.
+    pub(crate) fn formatted(&mut self, message: &str) {
+        self.steps = self.steps.saturating_sub(message.len() / BYTES_FORMATTED_PER_STEP);
     }
 
     /// The budget used so far, in steps.
@@ -68,10 +118,13 @@ impl Budget {
     }
 
     /// Charges for `units` list items or string bytes.
-    pub(crate) fn spend(&mut self, units: usize) -> Result<(), FeelError> {
+    ///
+    /// # Errors
+    /// If too few remain.
+    pub fn spend(&mut self, units: usize) -> Result<(), FeelError> {
         match self.units.checked_sub(units) {
             Some(left) => self.units = left,
-            None => return Err(FeelError::Exhausted { limit: MAX_UNITS, unit: UNITS }),
+            None => return self.exceed(MAX_UNITS, UNITS),
         }
         Ok(())
     }
@@ -80,12 +133,14 @@ impl Budget {
     /// share parts to build a value that exhausts memory when serialized.
     pub(crate) fn weigh(&mut self, value: &Value) -> Result<usize, FeelError> {
         match value.measure(&mut self.units) {
-            None => Err(FeelError::Exhausted { limit: MAX_UNITS, unit: UNITS }),
-            Some(depth) if depth > MAX_VALUE_DEPTH => {
-                Err(FeelError::Exhausted { limit: MAX_VALUE_DEPTH, unit: "levels of nesting" })
-            }
-            Some(depth) => Ok(depth),
+            Some(depth) => self.allow_depth(depth).map(|()| depth),
+            None => self.exceed(MAX_UNITS, UNITS),
         }
+    }
+
+    /// Fails if no value may have `depth` levels.
+    pub(crate) fn allow_depth(&mut self, depth: usize) -> Result<(), FeelError> {
+        if depth > MAX_VALUE_DEPTH { self.exceed(MAX_VALUE_DEPTH, LEVELS) } else { Ok(()) }
     }
 
     /// Charges for a value that the caller retains.
@@ -105,10 +160,10 @@ impl Budget {
     }
 
     fn descend(&mut self, levels: usize) -> Result<(), FeelError> {
-        self.depth += levels;
-        if self.depth > MAX_DEPTH {
-            return Err(FeelError::Exhausted { limit: MAX_DEPTH, unit: "levels of nesting" });
+        if self.depth + levels > MAX_DEPTH {
+            return self.exceed(MAX_DEPTH, LEVELS);
         }
+        self.depth += levels;
         Ok(())
     }
 

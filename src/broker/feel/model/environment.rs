@@ -2,13 +2,16 @@
 
 use std::sync::Arc;
 
+use super::ast::Lambda;
 use super::value::{Context, Value};
 
 /// One level of bindings.
 #[derive(Clone)]
 pub(crate) enum Local {
-    /// A name bound by `for`, `some`, `every` or a function's parameter.
+    /// A name bound by `for`, `some` or `every`.
     Bound(Arc<str>, Value),
+    /// The arguments of a call, one for each parameter of the function.
+    Arguments(Arc<Lambda>, Vec<Value>),
     /// The current item of a filter: `item`, and the item's entries if it is a context.
     Item(Value),
     /// The value under test: `?`.
@@ -24,6 +27,9 @@ impl Local {
     fn get(&self, name: &str) -> Option<&Value> {
         match self {
             Local::Bound(bound, value) => (&**bound == name).then_some(value),
+            Local::Arguments(lambda, values) => {
+                values.get(lambda.parameters.iter().rposition(|parameter| parameter == name)?)
+            }
             Local::Input(value) => (name == "?" || name == INPUT).then_some(value),
             Local::Entries(entries) => entries.get(name),
             Local::Item(value) => {
@@ -44,12 +50,30 @@ pub(crate) struct Environment(Option<Arc<Level>>);
 struct Level {
     local: Local,
     outer: Environment,
+    /// See [`Environment::probes`].
+    probes: usize,
+}
+
+impl Drop for Level {
+    /// Closures can chain more levels than the stack has room for frames.
+    fn drop(&mut self) {
+        while let Some(mut outer) = self.outer.0.take().and_then(Arc::into_inner) {
+            self.outer = std::mem::take(&mut outer.outer);
+        }
+    }
 }
 
 impl Environment {
     /// Returns this environment with one more level.
     pub fn with(&self, local: Local) -> Environment {
-        Environment(Some(Arc::new(Level { local, outer: self.clone() })))
+        let own = if let Local::Arguments(_, values) = &local { values.len().max(1) } else { 1 };
+        let level = Level { local, outer: self.clone(), probes: self.probes() + own };
+        Environment(Some(Arc::new(level)))
+    }
+
+    /// How often a lookup compares or hashes a name, at most.
+    pub fn probes(&self) -> usize {
+        self.0.as_ref().map_or(0, |level| level.probes)
     }
 
     /// The values of all levels.
@@ -57,10 +81,13 @@ impl Environment {
         let mut values = Vec::new();
         let mut next = self.0.as_deref();
         while let Some(level) = next {
-            values.push(match &level.local {
-                Local::Bound(_, value) | Local::Item(value) | Local::Input(value) => value.clone(),
-                Local::Entries(entries) => Value::Context(entries.clone()),
-            });
+            match &level.local {
+                Local::Bound(_, value) | Local::Item(value) | Local::Input(value) => {
+                    values.push(value.clone());
+                }
+                Local::Arguments(_, arguments) => values.extend_from_slice(arguments),
+                Local::Entries(entries) => values.push(Value::Context(entries.clone())),
+            }
             next = level.outer.0.as_deref();
         }
         values

@@ -11,8 +11,25 @@ use super::zone::Zone;
 
 const SECONDS_PER_DAY: u64 = 86_400;
 
-/// Formats a value for a message, with strings in quotes.
+/// Maximum length of a value in a message, in bytes.
+const MAX_QUOTED: usize = 4_096;
+
+/// Formats a value for a message, with strings in quotes. A long value is cut off with `…`.
 pub struct Quoted<'a>(&'a Value);
+
+/// Formats a whole value, with strings in quotes.
+struct Literal<'a>(&'a Value);
+
+/// A text that refuses to grow beyond [`MAX_QUOTED`].
+struct Excerpt(String);
+
+impl fmt::Write for Excerpt {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        let end = text.floor_char_boundary(MAX_QUOTED - self.0.len());
+        self.0.push_str(&text[..end]);
+        if end == text.len() { Ok(()) } else { Err(fmt::Error) }
+    }
+}
 
 impl Value {
     /// Formats the value for a message, with strings in quotes.
@@ -190,12 +207,20 @@ impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Value::String(text) => f.write_str(text),
-            other => other.quoted().fmt(f),
+            other => Literal(other).fmt(f),
         }
     }
 }
 
 impl fmt::Display for Quoted<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut excerpt = Excerpt(String::new());
+        let is_cut = fmt::write(&mut excerpt, format_args!("{}", Literal(self.0))).is_err();
+        write!(f, "{}{}", excerpt.0, if is_cut { "…" } else { "" })
+    }
+}
+
+impl fmt::Display for Literal<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Value::Null => f.write_str("null"),
@@ -206,7 +231,7 @@ impl fmt::Display for Quoted<'_> {
                 f.write_str("[")?;
                 for (at, item) in items.iter().enumerate() {
                     f.write_str(if at == 0 { "" } else { ", " })?;
-                    item.quoted().fmt(f)?;
+                    Literal(item).fmt(f)?;
                 }
                 f.write_str("]")
             }
@@ -214,13 +239,13 @@ impl fmt::Display for Quoted<'_> {
                 f.write_str("{")?;
                 for (at, (key, value)) in entries.iter().enumerate() {
                     f.write_str(if at == 0 { "" } else { ", " })?;
-                    write!(f, "{key}:{}", value.quoted())?;
+                    write!(f, "{key}:{}", Literal(value))?;
                 }
                 f.write_str("}")
             }
             Value::Range(range) => {
                 f.write_str(if range.low_closed { "[" } else { "(" })?;
-                write!(f, "{}..{}", range.low.quoted(), range.high.quoted())?;
+                write!(f, "{}..{}", Literal(&range.low), Literal(&range.high))?;
                 f.write_str(if range.high_closed { "]" } else { ")" })
             }
             Value::Date(date) => write_date(f, *date),

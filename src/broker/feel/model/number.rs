@@ -76,6 +76,11 @@ impl Number {
         self.unscaled().unsigned_abs().checked_ilog10().map_or(1, |log| i64::from(log) + 1)
     }
 
+    /// Whether it is serialized as an integer without any conversion.
+    pub(crate) fn is_small_integer(self) -> bool {
+        self.scale == 0 && i64::try_from(self.unscaled()).is_ok()
+    }
+
     /// Number of digits before the decimal point; negative for leading zeros after it.
     fn magnitude(self) -> i64 {
         self.digit_count() - i64::from(self.scale)
@@ -171,7 +176,20 @@ impl Number {
 
     /// The remainder of a truncating division. It has the sign of the dividend.
     pub(crate) fn remainder(self, other: Number) -> Option<Number> {
-        (!other.is_zero()).then(|| Number::rounded(self.big() % other.big()))?
+        if other.is_zero() {
+            return None;
+        }
+        // Aligning scales that are far apart would build thousands of digits.
+        match u32::try_from(other.scale - self.scale) {
+            Ok(shift @ 1..) => {
+                let divisor = BigInt::from(other.unscaled().abs());
+                let factor = BigInt::from(10).modpow(&shift.into(), &divisor);
+                let rest = factor * self.unscaled() % divisor;
+                Some(Number::new(rest.to_i128()?, other.scale))
+            }
+            _ if self.abs() < other.abs() => Some(self),
+            _ => Number::rounded(self.big() % other.big()),
+        }
     }
 
     pub(crate) fn negate(self) -> Number {
@@ -219,6 +237,13 @@ impl Number {
         }
         let power = Number::rounded(power)?;
         if exponent < 0 { Number::from(1_i64).divide(power) } else { Some(power) }
+    }
+
+    /// The steps that raising a number to this power takes.
+    pub(crate) fn steps_as_exponent(self) -> usize {
+        const STEPS_PER_BIT: usize = 4;
+        let bits = self.as_i64().and_then(|exponent| exponent.unsigned_abs().checked_ilog2());
+        bits.unwrap_or(0) as usize * STEPS_PER_BIT
     }
 
     /// Applies a function on doubles.
@@ -270,7 +295,12 @@ impl Eq for Number {}
 impl Hash for Number {
     /// Equal numbers hash alike, whatever their scale.
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.big().normalized().into_bigint_and_scale().hash(state);
+        let (mut unscaled, mut scale) = (self.unscaled(), self.scale);
+        while unscaled != 0 && unscaled % 10 == 0 {
+            unscaled /= 10;
+            scale -= 1;
+        }
+        (unscaled, if unscaled == 0 { 0 } else { scale }).hash(state);
     }
 }
 
@@ -285,13 +315,21 @@ impl Ord for Number {
         if self.scale == other.scale {
             return self.unscaled().cmp(&other.unscaled());
         }
-        self.big().cmp(&other.big())
+        // A number that overflows when it is aligned is further from zero than any other.
+        let aligned = |number: &Number| {
+            let shift = self.scale.max(other.scale).abs_diff(number.scale);
+            number.unscaled().saturating_mul(10_i128.saturating_pow(shift.min(39)))
+        };
+        aligned(self).cmp(&aligned(other))
     }
 }
 
 impl fmt::Display for Number {
     /// Formats like Java's `BigDecimal.toString`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.scale == 0 {
+            return write!(f, "{}", self.unscaled());
+        }
         let exponent = self.magnitude() - 1;
         if self.scale >= 0 && exponent >= -6 {
             return self.big().write_plain_string(f);

@@ -12,6 +12,9 @@ use super::function::Function;
 use super::number::Number;
 use super::zone::Zone;
 
+/// The size charged for a decimal or a temporal value, which is serialized by formatting it.
+const FORMATTED_SIZE: usize = 8;
+
 /// The entries of a context, in insertion order.
 pub type Context = IndexMap<String, Value>;
 
@@ -184,7 +187,16 @@ impl Value {
     /// Subtracts the value's serialized size from `left`, counting shared parts each time, and
     /// returns its depth. Returns `None` as soon as `left` is exhausted.
     pub(crate) fn measure(&self, left: &mut usize) -> Option<usize> {
-        let size = if let Value::String(text) = self { 1 + text.len() } else { 1 };
+        let size = match self {
+            Value::String(text) => 1 + text.len(),
+            Value::Number(number) if !number.is_small_integer() => FORMATTED_SIZE,
+            Value::Date(_) | Value::Time(..) | Value::DateTime(..) => FORMATTED_SIZE,
+            Value::Duration(_) | Value::Months(_) => FORMATTED_SIZE,
+            Value::Function(function) => {
+                1 + function.parameters().iter().map(|name| 1 + name.len()).sum::<usize>()
+            }
+            _ => 1,
+        };
         *left = left.checked_sub(size)?;
         let mut inner = 0;
         match self {

@@ -32,7 +32,7 @@ impl Parser<'_> {
                 false => parser.name("the name of a type")?,
             };
             while parser.take_sign(".") {
-                name = format!("{name}.{}", parser.name("the name of a type")?);
+                name.extend([".", &parser.name("the name of a type")?]);
             }
             if !parser.take_sign("<") {
                 return Ok(Type::Named(name));

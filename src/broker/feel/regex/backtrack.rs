@@ -9,15 +9,15 @@ use std::cell::OnceCell;
 use fancy_regex::{Regex, RegexBuilder};
 
 use super::captures::Captures;
-use super::syntax::{MAX_COMPILED, translate};
+use super::syntax::{MAX_COMPILED, compile_steps, may_ignore_case};
 use crate::error::FeelError;
 use crate::model::budget::Budget;
 
 /// The library does not report how much a search backtracked. So a search is tried with each of
 /// these limits in turn, and every attempt is charged its full limit. The last exceeds any budget.
 const LIMITS: [usize; 10] = [8, 32, 128, 512, 2_048, 8_192, 32_768, 131_072, 524_288, usize::MAX];
-/// Steps charged for compiling one byte of a pattern.
-const STEPS_PER_BYTE: usize = 4;
+/// Steps charged for one byte of a pattern, whose parts the library compiles one by one.
+const STEPS_PER_BYTE: usize = 16;
 /// A case-insensitive back-reference can compare much of the input after every backtrack, so each
 /// backtrack then costs another step per this many bytes of input.
 const FOLDED_BYTES_PER_STEP: usize = 2_048;
@@ -35,23 +35,25 @@ pub(super) struct Backtracker {
 }
 
 impl Backtracker {
-    /// Returns `None` if the pattern is invalid.
-    pub fn new(pattern: &str, flags: &str) -> Option<Backtracker> {
-        let pattern = metered(&translate(pattern)?, flags.contains('x'))?;
+    /// Compiles a translated pattern. Returns `None` if it is invalid.
+    pub fn new(
+        pattern: &str,
+        flags: &str,
+        budget: &mut Budget,
+    ) -> Result<Option<Backtracker>, FeelError> {
+        let Some(pattern) = metered(pattern, flags.contains('x')) else { return Ok(None) };
         let has_reference = |rest: &str| rest.starts_with(|c| matches!(c, '1'..='9' | 'k'));
-        let ignores_case =
-            |rest: &str| rest.chars().take_while(char::is_ascii_lowercase).any(|c| c == 'i');
-        let folds_references = pattern.split('\\').skip(1).any(has_reference)
-            && (flags.contains('i') || pattern.split("(?").skip(1).any(ignores_case));
+        let folds_references =
+            pattern.split('\\').skip(1).any(has_reference) && may_ignore_case(&pattern, flags);
         let (flags, compiled) = (flags.to_owned(), Default::default());
         let this = Backtracker { pattern, flags, folds_references, compiled };
-        this.regex(0)?;
-        Some(this)
+        budget.steps(this.size())?;
+        Ok(this.regex(0).is_some().then_some(this))
     }
 
     /// The cost of compiling the pattern, in steps.
-    pub fn size(&self) -> usize {
-        self.pattern.len() * STEPS_PER_BYTE
+    fn size(&self) -> usize {
+        self.pattern.len() * STEPS_PER_BYTE + compile_steps(&self.pattern, &self.flags)
     }
 
     fn regex(&self, attempt: usize) -> Option<&Regex> {

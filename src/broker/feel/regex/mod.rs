@@ -16,14 +16,15 @@ pub(super) use captures::Captures;
 /// Bytes searched for a literal per step of the budget.
 const BYTES_PER_STEP: usize = 64;
 
+/// Steps charged for a pattern that the first engine rejects, possibly at its size limit.
+const REJECTION_STEPS: usize = 2_000;
+
 /// A compiled pattern.
-pub(super) struct Pattern {
-    /// The string to search for, if the pattern is a literal.
-    literal: Option<String>,
-    compiled: Compiled,
-}
+pub(super) struct Pattern(Compiled);
 
 enum Compiled {
+    /// The string to search for, if the pattern has no operators.
+    Literal(String),
     Automaton(search::Automaton),
     Backtracker(Box<backtrack::Backtracker>),
 }
@@ -31,23 +32,29 @@ enum Compiled {
 impl Pattern {
     /// Compiles a pattern with the flags `i`, `s`, `m` and `x`. With `groups`, matches include the
     /// positions of their groups. Returns `None` if the pattern is invalid.
-    pub fn new(pattern: &str, flags: &str, groups: bool) -> Option<Pattern> {
-        // `regex-automata` would parse `a*+` as a repetition of a repetition.
-        let possessive = ["*+", "++", "?+", "}+"].iter().any(|sign| pattern.contains(sign));
-        let compiled = match search::Automaton::new(pattern, flags, groups) {
-            Some(automaton) if !possessive => Compiled::Automaton(automaton),
-            _ => Compiled::Backtracker(Box::new(backtrack::Backtracker::new(pattern, flags)?)),
-        };
-        let literal = as_literal(pattern).filter(|_| flags.is_empty());
-        Some(Pattern { literal, compiled })
-    }
-
-    /// The cost of compiling the pattern, in steps.
-    pub fn size(&self) -> usize {
-        match &self.compiled {
-            Compiled::Automaton(automaton) => automaton.size(),
-            Compiled::Backtracker(backtracker) => backtracker.size(),
+    pub fn new(
+        pattern: &str,
+        flags: &str,
+        groups: bool,
+        budget: &mut Budget,
+    ) -> Result<Option<Pattern>, FeelError> {
+        budget.spend(pattern.len())?;
+        let Some(translated) = syntax::translate(pattern) else { return Ok(None) };
+        if let Some(literal) = as_literal(pattern).filter(|_| flags.is_empty()) {
+            return Ok(Some(Pattern(Compiled::Literal(literal))));
         }
+        // `regex-automata` would parse `a*+` as a repetition of a repetition.
+        let is_possessive = ["*+", "++", "?+", "}+"].iter().any(|sign| pattern.contains(sign));
+        if !is_possessive {
+            budget.steps(syntax::compile_steps(&translated, flags))?;
+            if let Some(automaton) = search::Automaton::new(&translated, flags, groups) {
+                budget.steps(automaton.size())?;
+                return Ok(Some(Pattern(Compiled::Automaton(automaton))));
+            }
+            budget.steps(REJECTION_STEPS)?;
+        }
+        let backtracker = backtrack::Backtracker::new(&translated, flags, budget)?;
+        Ok(backtracker.map(|backtracker| Pattern(Compiled::Backtracker(Box::new(backtracker)))))
     }
 
     /// Visits all non-overlapping matches, until `visit` returns `false`.
@@ -57,13 +64,13 @@ impl Pattern {
         budget: &mut Budget,
         mut visit: impl FnMut(&mut Budget, &Captures) -> Result<bool, FeelError>,
     ) -> Result<(), FeelError> {
-        match (&self.literal, &self.compiled) {
-            (Some(literal), _) => each_literal(literal, text, budget, visit),
-            (None, Compiled::Automaton(automaton)) => {
-                let mut search = automaton.search(text);
+        match &self.0 {
+            Compiled::Literal(literal) => each_literal(literal, text, budget, visit),
+            Compiled::Automaton(automaton) => {
+                let mut search = automaton.search(text, budget)?;
                 each(text, budget, |from, budget| search.find(from, budget), &mut visit)
             }
-            (None, Compiled::Backtracker(backtracker)) => {
+            Compiled::Backtracker(backtracker) => {
                 each(text, budget, |from, budget| backtracker.find(text, from, budget), &mut visit)
             }
         }

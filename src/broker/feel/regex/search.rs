@@ -7,7 +7,7 @@ use regex_automata::util::primitives::StateID;
 use regex_automata::util::syntax;
 
 use super::captures::Captures;
-use super::syntax::{MAX_COMPILED, translate};
+use super::syntax::MAX_COMPILED;
 use crate::error::FeelError;
 use crate::model::budget::Budget;
 
@@ -15,6 +15,8 @@ use crate::model::budget::Budget;
 const MAX_POSITIONS: usize = 1 << 18;
 /// States visited per step of the budget. A visit takes a few nanoseconds.
 const VISITS_PER_STEP: usize = 4;
+/// Positions that are copied or cleared in the time of a visit.
+const POSITIONS_PER_VISIT: usize = 32;
 
 /// A pattern compiled to an NFA.
 pub(super) struct Automaton {
@@ -54,10 +56,9 @@ enum Follow {
 }
 
 impl Automaton {
-    /// Compiles a pattern. Returns `None` if it is invalid, too
-    /// large or needs backtracking.
+    /// Compiles a translated pattern. Returns `None` if it is invalid, too large or needs
+    /// backtracking.
     pub fn new(pattern: &str, flags: &str, groups: bool) -> Option<Automaton> {
-        let text = translate(pattern)?;
         let syntax = syntax::Config::new()
             .case_insensitive(flags.contains('i'))
             .dot_matches_new_line(flags.contains('s'))
@@ -65,7 +66,7 @@ impl Automaton {
             .ignore_whitespace(flags.contains('x'));
         let captures = if groups { WhichCaptures::All } else { WhichCaptures::Implicit };
         let config = Config::new().nfa_size_limit(Some(MAX_COMPILED)).which_captures(captures);
-        let compiled = NFA::compiler().configure(config).syntax(syntax).build(&text);
+        let compiled = NFA::compiler().configure(config).syntax(syntax).build(pattern);
         let nfa = compiled.ok()?;
         let slots = nfa.group_info().slot_len().max(2);
         if nfa.states().len().saturating_mul(slots) > MAX_POSITIONS {
@@ -80,8 +81,13 @@ impl Automaton {
     }
 
     /// Starts a search of `text`.
-    pub fn search<'a>(&'a self, text: &'a str) -> Search<'a> {
-        Search {
+    pub fn search<'a>(
+        &'a self,
+        text: &'a str,
+        budget: &mut Budget,
+    ) -> Result<Search<'a>, FeelError> {
+        budget.steps(self.size() * self.slots / POSITIONS_PER_VISIT)?;
+        Ok(Search {
             pattern: self,
             text,
             visits: 0,
@@ -89,7 +95,7 @@ impl Automaton {
             next: Threads::new(self.nfa.states().len(), self.slots),
             todo: Vec::new(),
             path: Vec::new(),
-        }
+        })
     }
 }
 
@@ -171,7 +177,7 @@ impl Search<'_> {
                 Follow::State(state) => state,
             };
             loop {
-                *visits += 1;
+                *visits += 1 + pattern.slots / POSITIONS_PER_VISIT;
                 if std::mem::replace(&mut threads.present[state.as_usize()], true) {
                     break;
                 }

@@ -1,4 +1,5 @@
-//! Translation of Java's regular expression syntax to that of the Rust libraries.
+//! Translation of Java's regular expression syntax to that of the Rust libraries, and the cost of
+//! compiling the result.
 
 /// Maximum length of a pattern, in bytes. Compiling costs far more than the length suggests.
 const MAX_PATTERN: usize = 1_000;
@@ -85,4 +86,62 @@ fn translate_escape<'a>(escape: &'a str, out: &mut String) -> Option<&'a str> {
     };
     out.push_str(class);
     Some(rest)
+}
+
+/// Whether the flags or any group of the pattern may turn on case-insensitive matching.
+pub(super) fn may_ignore_case(pattern: &str, flags: &str) -> bool {
+    let has_flag =
+        |rest: &str| rest.chars().take_while(char::is_ascii_alphabetic).any(|c| c == 'i');
+    flags.contains('i') || pattern.split("(?").skip(1).any(has_flag)
+}
+
+/// An upper estimate of the steps that parsing a translated pattern takes. The libraries cannot be
+/// interrupted, so it is charged beforehand.
+pub(super) fn compile_steps(pattern: &str, flags: &str) -> usize {
+    const SETUP_STEPS: usize = 50;
+    const STEPS_PER_BYTE: usize = 2;
+    /// A class such as `\p{L}` has hundreds of ranges.
+    const UNICODE_CLASS_STEPS: usize = 500;
+    /// Ignoring case looks up every character of a class, and there are over a million.
+    const FOLDING_STEPS: usize = 20_000;
+
+    let unicode_classes = pattern.matches("\\p").count() + pattern.matches("\\P").count();
+    let mut steps =
+        SETUP_STEPS + pattern.len() * STEPS_PER_BYTE + unicode_classes * UNICODE_CLASS_STEPS;
+    if may_ignore_case(pattern, flags) && (unicode_classes > 0 || has_wide_class(pattern)) {
+        steps += (unicode_classes + pattern.matches('[').count()) * FOLDING_STEPS;
+    }
+    steps
+}
+
+/// Whether a class may list much of Unicode: with a negated class inside it, or a long range.
+fn has_wide_class(pattern: &str) -> bool {
+    let mut depth = 0_usize;
+    let mut chars = pattern.chars().filter(|c| !c.is_ascii_whitespace()).peekable();
+    while let Some(c) = chars.next() {
+        match c {
+            '\\' => {
+                let is_code_point = match chars.next() {
+                    Some('x') => chars.peek() == Some(&'{'),
+                    letter => matches!(letter, Some('u' | 'U')),
+                };
+                if is_code_point && depth > 0 {
+                    return true;
+                }
+            }
+            '[' => {
+                chars.next_if_eq(&':');
+                if chars.next_if_eq(&'^').is_some() && depth > 0 {
+                    return true;
+                }
+                // A leading `]` is a literal.
+                chars.next_if_eq(&']');
+                depth += 1;
+            }
+            ']' => depth = depth.saturating_sub(1),
+            '\u{800}'.. if depth > 0 => return true,
+            _ => {}
+        }
+    }
+    false
 }

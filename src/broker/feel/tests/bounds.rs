@@ -130,6 +130,11 @@ fn work_without_backtracking_is_charged_too() {
 fn huge_exponents_are_not_expanded() {
     for (text, expected) in [
         ("string(7e6000 + 3e-6000)", "\"7E+6000\""),
+        ("modulo(1e6000, 7)", "1"),
+        ("modulo(-1, 0.3)", "0.2"),
+        ("odd(1e-6000)", "false"),
+        ("-1e6000 < -1e-6000 and 0e6000 < 1e-6000 and 1e6000 > 9", "true"),
+        ("count(distinct values([0, 0.00, 100, 1e2, 100.0]))", "2"),
         ("10 ** 4000000000", "null"),
         ("0.1 ** 4000000000", "null"),
         ("1 ** 4000000000", "1"),
@@ -178,6 +183,79 @@ fn recursion_and_closure_capture_are_bounded() {
         let result = run(&(entries + "}"), &Context::new());
         assert!(matches!(result, Err(FeelError::Exhausted { .. })));
     });
+}
+
+#[test]
+fn long_paths_bindings_and_parameter_lists_do_not_overflow_the_stack() {
+    on_small_stack(|| {
+        let path = |keys: usize| format!("context put({{}}, for i in 1..{keys} return \"a\", 1)");
+        assert!(run(&path(200), &Context::new()).is_ok());
+        let bindings = |count: usize| vec!["a in x"; count].join(",");
+        for text in [
+            path(201),
+            path(40_000),
+            format!("{{x: [1], r: for {} return 1}}", bindings(9_000)),
+            format!("{{x: [1], r: some {} satisfies true}}", bindings(9_000)),
+            "for i in 1..300 return [partial[-1]]".to_owned(),
+            "for i in 1..300 return [partial[-1]..1]".to_owned(),
+            "for i in 1..300 return context put({}, \"a\", partial[-1])".to_owned(),
+        ] {
+            let error = run(&text, &Context::new()).expect_err("too deep").to_string();
+            assert!(error.ends_with("levels of nesting"), "{error}");
+        }
+        let (parameters, arguments) = (["a"; 15_000].join(","), ["1"; 15_000].join(","));
+        let text = format!("{{f: function({parameters}) a, r: f({arguments})}}.r");
+        assert_eq!(run(&text, &Context::new()), Ok(Value::from(1_i64)));
+
+        // Each function is defined within the bindings of the previous one.
+        let level = format!("(for {} return function() ", bindings(380).replace('x', "[1]"));
+        let calls: String = (0..18).map(|at| format!(", f{}: f{at}()", at + 1)).collect();
+        let text = format!("{{f0: {}1{}{calls}}}.f18", level.repeat(18), ")[1]".repeat(18));
+        assert_eq!(run(&text, &Context::new()), Ok(Value::from(1_i64)));
+    });
+}
+
+#[test]
+fn the_deepest_value_is_compared_and_formatted_in_the_deepest_call() {
+    on_small_stack(|| {
+        let text = "{v: context put({}, for i in 1..190 return \"a\", 1),
+            f: function(g, n) if n > 0 then g(g, n - 1) else
+                v = from json(to json(v)) and count(distinct values([v, v])) = 1
+                and string(v) != \"\",
+            r: f(f, 54)}.r";
+        assert_eq!(run(text, &Context::new()), Ok(Value::Bool(true)));
+    });
+}
+
+#[test]
+fn a_replacement_is_charged_before_it_is_built() {
+    let mut variables = Context::new();
+    variables.insert("s".to_owned(), "a".repeat(100_000).into());
+    variables.insert("many".to_owned(), "$0".repeat(100_000).into());
+    let allocated = allocation_counter::measure(|| {
+        let result = run("replace(s, \".+\", many)", &variables);
+        assert!(matches!(result, Err(FeelError::Exhausted { .. })));
+    });
+    assert!(allocated.bytes_max < 64 << 20, "{allocated:?}");
+}
+
+#[test]
+fn patterns_that_are_slow_to_compile_are_charged_first() {
+    for class in [r"[\\Sa]", r"\\p{Any}", r"[a-\\x{10ffff}]"] {
+        let text = format!("matches(\"a\", \"{}\", \"i\")", class.repeat(55));
+        assert!(matches!(run(&text, &Context::new()), Err(FeelError::Exhausted { .. })), "{class}");
+    }
+    let invalid = r#"for i in 1..10000 return matches("a", "(" + string(i))"#;
+    assert!(matches!(run(invalid, &Context::new()), Err(FeelError::Exhausted { .. })));
+    let usual = r#"every i in 1..5000 satisfies matches("A@b", "^[^@\\s]+@[a-z]+$", "i")"#;
+    assert_eq!(run(usual, &Context::new()), Ok(Value::Bool(true)));
+}
+
+#[test]
+fn a_message_quotes_the_start_of_a_long_value() {
+    let value = Value::from("é".repeat(3_000));
+    assert_eq!(value.quoted().to_string(), format!("\"{}…", "é".repeat(2_047)));
+    assert_eq!(Value::list(vec![value]).to_string().len(), 6_004);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Conformance tests and tests of the public API.
 
 mod bounds;
+mod costs;
 mod releases;
 
 use super::{Budget, Context, Expression, FeelError, UnaryTests, Value};
