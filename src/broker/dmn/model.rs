@@ -2,6 +2,7 @@
 //!
 //! The parser guarantees that requirements have no cycles and that every expression is valid.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use beegate_feel::{Expression, UnaryTests};
@@ -17,6 +18,8 @@ pub struct DecisionRequirements {
     pub namespace: String,
     /// Its decisions, in document order.
     pub decisions: Vec<Arc<Decision>>,
+    /// Must be the last field.
+    pub(super) _elements: DropOrder,
 }
 
 /// A decision.
@@ -92,7 +95,7 @@ pub(super) enum Logic {
     /// A call of the function that an expression yields.
     Call { function: Expression, bindings: Vec<(String, Expression)> },
     /// A function, for other entries of a context to call.
-    Function { parameters: Vec<Parameter>, body: Box<Logic> },
+    Function(Arc<Definition>),
     /// A conditional.
     If { condition: Box<Logic>, then: Box<Logic>, otherwise: Box<Logic> },
     /// The items of a list that match a condition, which refers to each as `item`.
@@ -177,3 +180,22 @@ impl Logic {
         }
     }
 }
+
+/// A boxed function definition.
+#[derive(Debug)]
+pub(super) struct Definition {
+    pub parameters: Vec<Parameter>,
+    pub parameter_names: Vec<String>,
+    pub body: Logic,
+}
+
+/// A parsed element.
+#[derive(Clone, Debug)]
+pub(super) enum Parsed {
+    Decision(Arc<Decision>),
+    Knowledge(Arc<Knowledge>),
+}
+
+/// All elements of a graph, each before those that it requires. They are freed in this order, one
+/// by one, because freeing a long chain of requirements recursively would overflow the stack.
+pub(super) type DropOrder = VecDeque<Parsed>;

@@ -48,6 +48,9 @@ pub fn load(xml: &[u8]) -> Result<Vec<Process>, BpmnError> {
 
 fn read(xml: &[u8], is_new: bool, release: Option<Release>) -> Result<Vec<Process>, BpmnError> {
     let text = beegate_xml::decode(xml)?;
+    if is_new {
+        beegate_xml::check_limits(&text)?;
+    }
     let document = beegate_xml::parse(&text)?;
     if is_new {
         validate::document(&document)?;

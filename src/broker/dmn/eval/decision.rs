@@ -2,47 +2,18 @@
 
 use std::sync::Arc;
 
-use beegate_feel::{Budget, Context, Expression, FeelError, Function, Scope, Value};
-use beegate_model::{Millis, Release};
+use beegate_feel::{Budget, Context, Expression, FeelError, Scope, Value};
+use beegate_model::Millis;
 
 use super::knowledge;
+use super::scopes::{CachedScope, LocalScope, bind};
 use super::types;
-use crate::model::{Body, Decision, DecisionRequirements, Knowledge, Logic};
+use crate::model::{Body, Decision, DecisionRequirements, Knowledge, Logic, Required};
 use crate::outcome::{Evaluated, Failure, Outcome};
 
 /// Maximum number of decisions per evaluation. A decision is evaluated once for each decision that
 /// requires it, so the count can double with every level of a graph.
 const MAX_EVALUATED: usize = 1_000;
-
-/// Local variables on top of an outer scope.
-pub(super) struct LocalScope<'a> {
-    pub locals: &'a Context,
-    pub outer: &'a dyn Scope,
-}
-
-impl Scope for LocalScope<'_> {
-    fn variable(&self, name: &str) -> Result<Option<Value>, FeelError> {
-        match self.locals.get(name) {
-            Some(value) => Ok(Some(value.clone())),
-            None => self.outer.variable(name),
-        }
-    }
-
-    fn function(&self, name: &str) -> Option<Function> {
-        match self.locals.get(name) {
-            Some(Value::Function(function)) => Some(function.clone()),
-            _ => self.outer.function(name),
-        }
-    }
-
-    fn random(&self) -> u64 {
-        self.outer.random()
-    }
-
-    fn release(&self) -> Option<Release> {
-        self.outer.release()
-    }
-}
 
 /// An evaluation in progress.
 pub(super) struct Run<'a> {
@@ -53,18 +24,9 @@ pub(super) struct Run<'a> {
     pub given: &'a [Arc<Decision>],
 }
 
-/// Adds a local variable. An imported value goes into a context named after its import.
-pub(super) fn add(locals: &mut Context, import: Option<&String>, name: &str, value: Value) {
-    let Some(import) = import else {
-        locals.insert(name.to_owned(), value);
-        return;
-    };
-    let mut entries = match locals.get(import) {
-        Some(Value::Context(entries)) => entries.as_ref().clone(),
-        _ => Context::new(),
-    };
-    entries.insert(name.to_owned(), value);
-    locals.insert(import.clone(), Value::context(entries));
+/// Converts an exceeded limit to the message of a failed decision.
+pub(super) fn charged<T>(result: Result<T, FeelError>) -> Result<T, String> {
+    result.map_err(|error| error.to_string())
 }
 
 impl DecisionRequirements {
@@ -79,7 +41,7 @@ impl DecisionRequirements {
     pub fn evaluate(&self, decision: &Decision, scope: &dyn Scope, now: Millis) -> Outcome {
         let mut budget = Budget::default();
         let mut run = Run { now, budget: &mut budget, evaluated: Vec::new(), given: &[] };
-        let result = run.decision(decision, scope);
+        let result = run.decision(decision, &CachedScope::new(scope));
         let evaluated = run.evaluated;
         Outcome { result, evaluated, steps: budget.used() }
     }
@@ -88,22 +50,36 @@ impl DecisionRequirements {
 impl Run<'_> {
     /// Evaluates a decision and the decisions that it requires.
     pub fn decision(&mut self, decision: &Decision, scope: &dyn Scope) -> Result<Value, Failure> {
-        let failed = |message: String| Failure { decision_id: decision.id.clone(), message };
-        self.budget.enter().map_err(|error| failed(error.to_string()))?;
-        let mut locals = Context::new();
-        for required in &decision.required {
-            if !self.given.iter().any(|given| Arc::ptr_eq(given, &required.target)) {
-                let value = self.decision(&required.target, scope)?;
-                add(&mut locals, required.import.as_ref(), &required.target.result_name, value);
-            }
-        }
-        knowledge::add_functions(&mut locals, &decision.knowledge);
-        let names = LocalScope { locals: &locals, outer: scope };
-        let result = self.recorded(&decision.id, &decision.name, &decision.logic, &names);
+        let failed = |error: FeelError| failure(decision, error.to_string());
+        self.budget.enter().map_err(failed)?;
+        let result = self.with_requirements(decision, scope);
         self.budget.leave();
         result
+    }
+
+    fn with_requirements(
+        &mut self,
+        decision: &Decision,
+        scope: &dyn Scope,
+    ) -> Result<Value, Failure> {
+        let failed = |error: FeelError| failure(decision, error.to_string());
+        let mut locals = Context::new();
+        for Required { import, target } in &decision.required {
+            self.budget
+                .step()
+                .and_then(|()| self.budget.visit(self.given.len()))
+                .map_err(failed)?;
+            if !self.given.iter().any(|given| Arc::ptr_eq(given, target)) {
+                let value = self.decision(target, scope)?;
+                bind(&mut locals, import.as_deref(), &target.result_name, value, self.budget)
+                    .map_err(failed)?;
+            }
+        }
+        knowledge::add_functions(&mut locals, &decision.knowledge, self.budget).map_err(failed)?;
+        let names = LocalScope { locals: &locals, outer: scope };
+        self.recorded(&decision.id, &decision.name, &decision.logic, &names)
             .and_then(|value| types::check(value, decision.result_type.as_deref()))
-            .map_err(failed)
+            .map_err(|message| failure(decision, message))
     }
 
     /// Evaluates the logic of a decision or business knowledge model, and records the result.
@@ -118,33 +94,57 @@ impl Run<'_> {
             return Err(format!("more than {MAX_EVALUATED} decisions were evaluated"));
         }
         let (mut inputs, mut matched_rules) = (Vec::new(), Vec::new());
-        let result = match logic {
+        let mut result = match logic {
             Logic::Table(table) => self.table(table, scope, &mut inputs, &mut matched_rules),
             logic => self.logic(logic, scope),
         };
-        self.evaluated.push(Evaluated {
+        let mut evaluated = Evaluated {
             id: id.to_owned(),
             name: name.to_owned(),
             decision_type: logic.type_name(),
             output: result.clone().unwrap_or_default(),
             inputs,
             matched_rules,
-        });
+        };
+        if let Err(error) = hold_record(&evaluated, self.budget) {
+            result = result.and(Err(error.to_string()));
+            evaluated.output = Value::Null;
+            evaluated.inputs.clear();
+            evaluated.matched_rules.clear();
+        }
+        self.evaluated.push(evaluated);
         result
     }
 
     /// Evaluates a boxed expression.
     pub fn logic(&mut self, logic: &Logic, scope: &dyn Scope) -> Result<Value, String> {
-        self.budget.enter().map_err(|error| error.to_string())?;
-        let result = match logic {
+        charged(self.budget.step())?;
+        charged(self.budget.enter())?;
+        let result = self.boxed(logic, scope);
+        self.budget.leave();
+        result
+    }
+
+    /// Charges for a list or context that was just built. Its parts may be shared, so it can be far
+    /// larger and deeper than the work of building it suggests.
+    pub fn built(&mut self, value: Value) -> Result<Value, String> {
+        charged(self.budget.hold(&value))?;
+        Ok(value)
+    }
+
+    fn boxed(&mut self, logic: &Logic, scope: &dyn Scope) -> Result<Value, String> {
+        match logic {
             Logic::Table(table) => self.table(table, scope, &mut Vec::new(), &mut Vec::new()),
             Logic::Literal(expression) => self.expression(expression, scope),
             Logic::Context { entries, result } => self.context(entries, result.as_deref(), scope),
-            Logic::List(items) => self.list(items, scope).map(Value::list),
+            Logic::List(items) => {
+                let items = self.list(items, scope)?;
+                self.built(Value::list(items))
+            }
             Logic::Relation { columns, rows } => self.relation(columns, rows, scope),
             Logic::Invocation { knowledge, bindings } => {
                 let mut locals = self.bound(bindings, scope)?;
-                knowledge::add_functions(&mut locals, &knowledge.required);
+                charged(knowledge::add_functions(&mut locals, &knowledge.required, self.budget))?;
                 self.invocation(knowledge, &LocalScope { locals: &locals, outer: scope })
             }
             Logic::Call { function, bindings } => self.call(function, bindings, scope),
@@ -157,11 +157,9 @@ impl Run<'_> {
             Logic::Quantified { every, name, list, condition } => {
                 self.quantified(*every, name, list, condition, scope)
             }
-            Logic::Function { parameters, body } => Ok(knowledge::defined(parameters, body)),
+            Logic::Function(definition) => Ok(knowledge::defined(definition)),
             Logic::Nothing => Ok(Value::Null),
-        };
-        self.budget.leave();
-        result
+        }
     }
 
     /// Evaluates a FEEL expression.
@@ -184,16 +182,21 @@ impl Run<'_> {
         let mut locals = Context::new();
         for (name, logic) in entries {
             let value = self.logic(logic, &LocalScope { locals: &locals, outer: scope })?;
-            locals.insert(name.clone(), value);
+            charged(bind(&mut locals, None, name, value, self.budget))?;
         }
         match result {
             Some(logic) => self.logic(logic, &LocalScope { locals: &locals, outer: scope }),
-            None => Ok(Value::context(locals)),
+            None => self.built(Value::context(locals)),
         }
     }
 
     fn list(&mut self, items: &[Logic], scope: &dyn Scope) -> Result<Vec<Value>, String> {
-        items.iter().map(|item| self.logic(item, scope)).collect()
+        // A loop needs less stack than `collect`.
+        let mut values = Vec::with_capacity(items.len());
+        for item in items {
+            values.push(self.logic(item, scope)?);
+        }
+        Ok(values)
     }
 
     fn relation(
@@ -205,9 +208,9 @@ impl Run<'_> {
         let mut out = Vec::with_capacity(rows.len());
         for row in rows {
             let values = self.list(row, scope)?;
-            out.push(Value::context(columns.iter().cloned().zip(values).collect()));
+            out.push(self.built(Value::context(columns.iter().cloned().zip(values).collect()))?);
         }
-        Ok(Value::list(out))
+        self.built(Value::list(out))
     }
 
     fn bound(
@@ -217,7 +220,8 @@ impl Run<'_> {
     ) -> Result<Context, String> {
         let mut locals = Context::new();
         for (name, expression) in bindings {
-            locals.insert(name.clone(), self.expression(expression, scope)?);
+            let value = self.expression(expression, scope)?;
+            charged(bind(&mut locals, None, name, value, self.budget))?;
         }
         Ok(locals)
     }
@@ -233,6 +237,7 @@ impl Run<'_> {
             return Err(format!("'{}' is not a function", function.text()));
         };
         let locals = self.bound(bindings, scope)?;
+        charged(self.budget.hold(&Value::Function(called.clone())))?;
         let argument = |name: &String| locals.get(name).cloned().unwrap_or_default();
         let arguments = called.parameters().iter().map(argument).collect();
         let result = called.call(arguments, scope, self.now, self.budget);
@@ -245,6 +250,7 @@ impl Run<'_> {
         names: &LocalScope<'_>,
     ) -> Result<Value, String> {
         for parameter in &knowledge.parameters {
+            charged(self.budget.step().and_then(|()| self.budget.read(parameter.name.len())))?;
             let Some(value) = names.variable(&parameter.name).map_err(|error| error.to_string())?
             else {
                 return Err(format!("no parameter found with name '{}'", parameter.name));
@@ -269,14 +275,37 @@ impl Run<'_> {
             Run { now: self.now, budget: &mut *self.budget, evaluated: Vec::new(), given };
         for decision in outputs {
             let value = inner.decision(decision, scope).map_err(|failure| failure.message)?;
-            results.insert(decision.result_name.clone(), value);
+            charged(bind(&mut results, None, &decision.result_name, value, inner.budget))?;
         }
-        Ok(match (outputs, results.swap_remove_index(0)) {
-            ([_], Some((_, value))) => value,
+        match (outputs, results.swap_remove_index(0)) {
+            ([_], Some((_, value))) => Ok(value),
             (_, first) => {
                 results.extend(first);
-                Value::context(results)
+                self.built(Value::context(results))
             }
-        })
+        }
     }
+}
+
+fn failure(decision: &Decision, message: String) -> Failure {
+    Failure { decision_id: decision.id.clone(), message }
+}
+
+/// Charges for the record of a decision, which is serialized with all its values.
+fn hold_record(evaluated: &Evaluated, budget: &mut Budget) -> Result<(), FeelError> {
+    let mut hold = |id: &str, label: &str, value: &Value| {
+        budget.spend(id.len() + label.len())?;
+        budget.hold(value)
+    };
+    hold(&evaluated.id, &evaluated.name, &evaluated.output)?;
+    for input in &evaluated.inputs {
+        hold(&input.id, &input.label, &input.value)?;
+    }
+    for rule in &evaluated.matched_rules {
+        hold(&rule.id, "", &Value::Null)?;
+        for output in &rule.outputs {
+            hold(&output.id, &output.label, &output.value)?;
+        }
+    }
+    Ok(())
 }

@@ -2,7 +2,8 @@
 
 use beegate_feel::{Context, Scope, Value};
 
-use super::decision::{LocalScope, Run};
+use super::decision::{Run, charged};
+use super::scopes::LocalScope;
 use crate::model::Logic;
 
 impl Run<'_> {
@@ -29,8 +30,10 @@ impl Run<'_> {
             return Err(format!("expected list but found '{}'", list.quoted()));
         };
         for item in items {
-            self.budget.step().map_err(|error| error.to_string())?;
             let locals = names(&item);
+            for name in locals.keys() {
+                charged(self.budget.step().and_then(|()| self.budget.read(name.len())))?;
+            }
             if !visit(self, item, &LocalScope { locals: &locals, outer: scope })? {
                 break;
             }
@@ -73,8 +76,7 @@ impl Run<'_> {
         let mut results = Vec::new();
         self.each(list, scope, bind_to(name), |this, _, names| {
             let value = this.logic(result, names)?;
-            this.budget.hold(&value).map_err(|error| error.to_string())?;
-            results.push(value);
+            results.push(this.built(value)?);
             Ok(true)
         })?;
         Ok(Value::list(results))

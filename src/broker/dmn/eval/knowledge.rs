@@ -6,9 +6,10 @@ use std::sync::Arc;
 use beegate_feel::{Budget, Callable, Context, FeelError, Function, Scope, Value};
 use beegate_model::Millis;
 
-use super::decision::{LocalScope, Run, add};
+use super::decision::Run;
+use super::scopes::{LocalScope, bind};
 use super::types;
-use crate::model::{Body, Knowledge, Logic, Parameter, Required};
+use crate::model::{Body, Definition, Knowledge, Parameter, Required};
 
 /// A business knowledge model or decision service as a FEEL function.
 #[derive(Debug)]
@@ -16,33 +17,36 @@ struct KnowledgeFunction(Arc<Knowledge>);
 
 /// A boxed function definition as a FEEL function.
 #[derive(Debug)]
-struct DefinedFunction {
-    parameters: Vec<Parameter>,
-    names: Vec<String>,
-    body: Logic,
-}
+struct DefinedFunction(Arc<Definition>);
 
 /// Adds the required functions to the local variables.
-pub(super) fn add_functions(locals: &mut Context, required: &[Required<Knowledge>]) {
+pub(super) fn add_functions(
+    locals: &mut Context,
+    required: &[Required<Knowledge>],
+    budget: &mut Budget,
+) -> Result<(), FeelError> {
     for Required { import, target } in required {
         let function = Value::Function(Function::native(KnowledgeFunction(target.clone())));
-        add(locals, import.as_ref(), &target.name, function);
+        bind(locals, import.as_deref(), &target.name, function, budget)?;
     }
+    Ok(())
 }
 
 /// Converts a function definition to a value.
-pub(super) fn defined(parameters: &[Parameter], body: &Logic) -> Value {
-    let names = parameters.iter().map(|parameter| parameter.name.clone()).collect();
-    let (parameters, body) = (parameters.to_vec(), body.clone());
-    Value::Function(Function::native(DefinedFunction { parameters, names, body }))
+pub(super) fn defined(definition: &Arc<Definition>) -> Value {
+    Value::Function(Function::native(DefinedFunction(definition.clone())))
 }
 
 /// Binds arguments to parameter names, and checks their declared types.
-fn bind(parameters: &[Parameter], arguments: Vec<Value>) -> Result<Context, FeelError> {
+fn bind_arguments(
+    parameters: &[Parameter],
+    arguments: Vec<Value>,
+    budget: &mut Budget,
+) -> Result<Context, FeelError> {
     let mut locals = Context::new();
     for (parameter, value) in parameters.iter().zip(arguments) {
         let value = types::check(value, parameter.type_name.as_deref());
-        locals.insert(parameter.name.clone(), value.map_err(FeelError::Failed)?);
+        bind(&mut locals, None, &parameter.name, value.map_err(FeelError::Failed)?, budget)?;
     }
     Ok(locals)
 }
@@ -60,8 +64,8 @@ impl Callable for KnowledgeFunction {
         budget: &mut Budget,
     ) -> Result<Value, FeelError> {
         let Knowledge { parameters, body, required, .. } = &*self.0;
-        let mut locals = bind(parameters, arguments)?;
-        add_functions(&mut locals, required);
+        let mut locals = bind_arguments(parameters, arguments, budget)?;
+        add_functions(&mut locals, required, budget)?;
         let names = LocalScope { locals: &locals, outer: scope };
         let mut run = Run { now, budget, evaluated: Vec::new(), given: &[] };
         match body {
@@ -74,7 +78,7 @@ impl Callable for KnowledgeFunction {
 
 impl Callable for DefinedFunction {
     fn parameters(&self) -> &[String] {
-        &self.names
+        &self.0.parameter_names
     }
 
     fn call(
@@ -84,9 +88,9 @@ impl Callable for DefinedFunction {
         now: Millis,
         budget: &mut Budget,
     ) -> Result<Value, FeelError> {
-        let locals = bind(&self.parameters, arguments)?;
+        let locals = bind_arguments(&self.0.parameters, arguments, budget)?;
         let mut run = Run { now, budget, evaluated: Vec::new(), given: &[] };
-        run.logic(&self.body, &LocalScope { locals: &locals, outer: scope })
+        run.logic(&self.0.body, &LocalScope { locals: &locals, outer: scope })
             .map_err(FeelError::Failed)
     }
 }

@@ -3,5 +3,6 @@
 mod decision;
 mod iteration;
 mod knowledge;
+mod scopes;
 mod table;
 mod types;

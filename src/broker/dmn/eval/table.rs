@@ -1,12 +1,14 @@
 //! Evaluation of decision tables: rule matching and hit policies.
 
-use std::cmp::Ordering;
+use beegate_feel::{Budget, Context, Scope, Value};
 
-use beegate_feel::{Context, Scope, Value};
-
-use super::decision::Run;
+use super::decision::{Run, charged};
+use super::scopes::bind;
 use crate::model::{Aggregation, HitPolicy, Output, Table};
 use crate::outcome::{EvaluatedInput, EvaluatedOutput, MatchedRule};
+
+/// Maximum number of different rows that the violation of the hit policy ANY lists.
+const MAX_LISTED: usize = 16;
 
 /// The outputs of one rule, in the order of the columns.
 type Row = Vec<Value>;
@@ -22,6 +24,7 @@ impl Run<'_> {
     ) -> Result<Value, String> {
         for input in &table.inputs {
             let value = self.expression(&input.expression, scope)?;
+            charged(self.budget.read(input.id.len() + input.label.len()))?;
             let (id, label) = (input.id.clone(), input.label.clone());
             inputs.push(EvaluatedInput { id, label, value });
         }
@@ -33,8 +36,12 @@ impl Run<'_> {
         for at in hits {
             let Some(rule) = table.rules.get(at) else { continue };
             let mut row = Vec::with_capacity(rule.outputs.len());
-            for expression in rule.outputs.iter().take(table.outputs.len()) {
-                row.push(self.expression(expression, scope)?);
+            charged(self.budget.read(rule.id.len()))?;
+            for (expression, output) in rule.outputs.iter().zip(&table.outputs) {
+                let value = self.expression(expression, scope)?;
+                charged(self.budget.read(output.id.len() + output.label.len()))?;
+                charged(self.budget.spend(output.name.len()))?;
+                row.push(self.built(value)?);
             }
             let output = |(output, value): (&Output, &Value)| EvaluatedOutput {
                 id: output.id.clone(),
@@ -45,7 +52,8 @@ impl Run<'_> {
             matched.push(MatchedRule { id: rule.id.clone(), index: at + 1, outputs });
             rows.push(row);
         }
-        apply(table, rows)
+        let result = apply(table, rows, self.budget)?;
+        self.built(result)
     }
 
     /// Returns the indices of the matching rules.
@@ -57,6 +65,7 @@ impl Run<'_> {
     ) -> Result<Vec<usize>, String> {
         let mut hits = Vec::new();
         'rules: for (at, rule) in table.rules.iter().enumerate() {
+            charged(self.budget.step().and_then(|()| self.budget.visit(rule.tests.len())))?;
             for (tests, input) in rule.tests.iter().zip(inputs) {
                 let found = tests.evaluate(&input.value, scope, self.now, self.budget);
                 let found = found.map_err(|error| error.to_string())?;
@@ -74,13 +83,15 @@ impl Run<'_> {
 
     /// The result when no rule matches: the default outputs, or null.
     fn defaults(&mut self, outputs: &[Output], scope: &dyn Scope) -> Result<Value, String> {
+        charged(self.budget.visit(outputs.len()))?;
         let mut values = Context::new();
         for output in outputs {
             if let Some(default) = &output.default {
-                values.insert(output.name.clone(), self.expression(default, scope)?);
+                let value = self.expression(default, scope)?;
+                charged(bind(&mut values, None, &output.name, value, self.budget))?;
             }
         }
-        Ok(match values.len() {
+        self.built(match values.len() {
             0 => Value::Null,
             1 => values.swap_remove_index(0).map(|(_, value)| value).unwrap_or_default(),
             _ => Value::context(values),
@@ -88,7 +99,7 @@ impl Run<'_> {
     }
 }
 
-fn apply(table: &Table, mut rows: Vec<Row>) -> Result<Value, String> {
+fn apply(table: &Table, mut rows: Vec<Row>, budget: &mut Budget) -> Result<Value, String> {
     let outputs = &table.outputs;
     match table.hit_policy {
         HitPolicy::First => {}
@@ -102,7 +113,7 @@ fn apply(table: &Table, mut rows: Vec<Row>) -> Result<Value, String> {
         HitPolicy::Any => {
             let mut distinct: Vec<Row> = Vec::new();
             for row in &rows {
-                if !distinct.contains(row) {
+                if distinct.len() < MAX_LISTED && !distinct.contains(row) {
                     distinct.push(row.clone());
                 }
             }
@@ -113,9 +124,9 @@ fn apply(table: &Table, mut rows: Vec<Row>) -> Result<Value, String> {
                 ));
             }
         }
-        HitPolicy::Priority => rows.sort_by(|a, b| by_priority(outputs, a, b)),
+        HitPolicy::Priority => sort_by_priority(outputs, &mut rows, budget)?,
         HitPolicy::OutputOrder => {
-            rows.sort_by(|a, b| by_priority(outputs, a, b));
+            sort_by_priority(outputs, &mut rows, budget)?;
             return Ok(all(outputs, rows));
         }
         HitPolicy::RuleOrder | HitPolicy::Collect(None) => return Ok(all(outputs, rows)),
@@ -149,19 +160,22 @@ fn format_rows(outputs: &[Output], rows: &[Row]) -> String {
 }
 
 /// Orders rows by the position of their values among the allowed values, column by column.
-fn by_priority(outputs: &[Output], a: &Row, b: &Row) -> Ordering {
-    let rank = |output: &Output, value: &Value| {
+fn sort_by_priority(
+    outputs: &[Output],
+    rows: &mut [Row],
+    budget: &mut Budget,
+) -> Result<(), String> {
+    let allowed: usize = outputs.iter().map(|output| output.values.len()).sum();
+    charged(budget.visit(rows.len() * allowed))?;
+    let rank = |(output, value): (&Output, &Value)| {
         let text = match value {
             Value::String(_) | Value::Number(_) => value.to_string(),
             _ => return usize::MAX,
         };
         output.values.iter().position(|known| *known == text).unwrap_or(usize::MAX)
     };
-    let columns = outputs.iter().zip(a.iter().zip(b));
-    columns
-        .map(|(output, (a, b))| rank(output, a).cmp(&rank(output, b)))
-        .find(|order| order.is_ne())
-        .unwrap_or(Ordering::Equal)
+    rows.sort_by_cached_key(|row| outputs.iter().zip(row).map(rank).collect::<Vec<_>>());
+    Ok(())
 }
 
 fn aggregate(aggregation: Aggregation, rows: &[Row]) -> Result<Value, String> {

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::files::{DependencyKind, Element};
 use super::logic::{logic_of, parameters};
-use super::reader::{Parsed, Reader};
+use super::reader::Reader;
 use super::xml::{attribute, child, children};
-use crate::model::{Body, Decision, Knowledge, Logic, Parameter, Required};
+use crate::model::{Body, Decision, Knowledge, Logic, Parameter, Parsed, Required};
 
 /// The namespace of Zeebe's extensions.
 const ZEEBE: &str = "http://camunda.org/schema/zeebe/1.0";
@@ -32,6 +32,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
                 "decisionService" => Parsed::Knowledge(Arc::new(self.service(element))),
                 _ => Parsed::Knowledge(Arc::new(self.model(element))),
             };
+            self.drop_order.push_front(parsed.clone());
             if let Some(slot) = self.parsed.get_mut(index) {
                 *slot = Some(parsed);
             }
@@ -118,11 +119,9 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         let decisions = |kind| self.linked(element, kind).into_iter().map(|link| link.target);
         let outputs = decisions(DependencyKind::Output).collect();
         let given: Vec<Arc<Decision>> = decisions(DependencyKind::Input).collect();
-        let root = self.files.get(element.file).map(|file| file.root);
         let data = |href: &str| {
             let id = href.rsplit_once('#').map_or(href, |(_, id)| id);
-            let mut data = root.into_iter().flat_map(|root| children(root, "inputData"));
-            data.find(|data| data.attribute("id") == Some(id))
+            self.files.get(element.file)?.input_data.get(id).copied()
         };
         let data = children(element.node, "inputData").filter_map(|node| {
             let data = data(node.attribute("href")?)?;

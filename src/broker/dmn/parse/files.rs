@@ -1,6 +1,7 @@
 //! A DMN file with its imports, and the dependency order of their elements.
 
 use std::collections::HashMap;
+use std::hash::Hash;
 
 use roxmltree::Node;
 
@@ -11,8 +12,10 @@ use super::xml::{child, children, text};
 pub(super) struct File<'a, 'input> {
     pub root: Node<'a, 'input>,
     pub names: Names<'a>,
-    /// The name and namespace of each import.
-    imports: Vec<(&'a str, &'a str)>,
+    /// The input data, by id.
+    pub input_data: HashMap<&'a str, Node<'a, 'input>>,
+    /// The name of each import, by its namespace.
+    imports: HashMap<&'a str, &'a str>,
 }
 
 /// A decision, a business knowledge model or a decision service.
@@ -54,6 +57,8 @@ const LINKS: [(DependencyKind, &str, &str); 2] = [
 /// All elements of all files.
 pub(super) struct Elements<'a, 'input> {
     pub all: Vec<Element<'a, 'input>>,
+    /// The indices of the business knowledge models, by file and name.
+    pub models: HashMap<(usize, &'a str), usize>,
     /// References into other files that cannot be resolved.
     pub missing: Vec<String>,
 }
@@ -62,16 +67,26 @@ impl<'a, 'input: 'a> File<'a, 'input> {
     /// Indexes each file. Its expressions may also use the names in the files that it imports.
     pub fn all(roots: &[Node<'a, 'input>]) -> Vec<File<'a, 'input>> {
         let file = |root: &Node<'a, 'input>| {
-            let imports: Vec<(&str, &str)> = imports(*root).collect();
+            let imports = first_wins(imports(*root).map(|(name, namespace)| (namespace, name)));
+            let with_id = |data: Node<'a, 'input>| Some((data.attribute("id")?, data));
+            let input_data = first_wins(children(*root, "inputData").filter_map(with_id));
             let used = |other: &&Node<'a, 'input>| {
-                *other == root
-                    || imports.iter().any(|(_, namespace)| *namespace == namespace_of(**other))
+                *other == root || imports.contains_key(namespace_of(**other))
             };
             let seen = roots.iter().filter(used).copied();
-            File { root: *root, names: Names::of(seen), imports }
+            File { root: *root, names: Names::of(seen), input_data, imports }
         };
         roots.iter().map(file).collect()
     }
+}
+
+/// Collects entries. Of several with the same key, the first stays.
+fn first_wins<K: Eq + Hash, V>(entries: impl Iterator<Item = (K, V)>) -> HashMap<K, V> {
+    let mut map = HashMap::new();
+    for (key, value) in entries {
+        map.entry(key).or_insert(value);
+    }
+    map
 }
 
 /// The namespace of a file.
@@ -102,19 +117,21 @@ impl<'a, 'input: 'a> Elements<'a, 'input> {
                 }));
             }
         }
-        let indices: HashMap<(usize, &str), usize> = all
-            .iter()
-            .enumerate()
-            .rev()
-            .map(|(index, element)| ((element.file, element.id), index))
-            .collect();
+        let indexed = || all.iter().zip(0..);
+        let indices = first_wins(indexed().map(|(element, at)| ((element.file, element.id), at)));
+        let models = first_wins(indexed().filter_map(|(element, at)| {
+            let is_model = element.node.tag_name().name() == "businessKnowledgeModel";
+            is_model.then_some(((element.file, element.node.attribute("name")?), at))
+        }));
         let mut missing = Vec::new();
-        let required: Vec<Vec<Dependency<'a>>> =
-            all.iter().map(|element| links(element, files, &all, &indices, &mut missing)).collect();
+        let required: Vec<Vec<Dependency<'a>>> = all
+            .iter()
+            .map(|element| links(element, files, &models, &indices, &mut missing))
+            .collect();
         for (element, required) in all.iter_mut().zip(required) {
             element.required = required;
         }
-        Elements { all, missing }
+        Elements { all, models, missing }
     }
 
     /// Returns the element indices in topological order. Elements that are in a cycle, or depend on
@@ -158,7 +175,7 @@ impl<'a, 'input: 'a> Elements<'a, 'input> {
 fn links<'a, 'input: 'a>(
     element: &Element<'a, 'input>,
     files: &[File<'a, 'input>],
-    all: &[Element<'a, 'input>],
+    models: &HashMap<(usize, &str), usize>,
     indices: &HashMap<(usize, &str), usize>,
     missing: &mut Vec<String>,
 ) -> Vec<Dependency<'a>> {
@@ -172,11 +189,11 @@ fn links<'a, 'input: 'a>(
             found.extend(to.map(|to| Dependency { kind, import: None, to: *to }));
             return;
         }
-        let import = file.imports.iter().find(|(_, known)| *known == namespace);
+        let import = file.imports.get(namespace);
         let other = files.iter().position(|file| namespace_of(file.root) == namespace);
         let to = other.and_then(|other| indices.get(&(other, id)));
         match import.zip(to) {
-            Some(((name, _), to)) => found.push(Dependency { kind, import: Some(name), to: *to }),
+            Some((name, to)) => found.push(Dependency { kind, import: Some(name), to: *to }),
             None => missing.push(href.to_owned()),
         }
     };
@@ -197,11 +214,7 @@ fn links<'a, 'input: 'a>(
     let invocations =
         element.node.descendants().filter(|node| node.tag_name().name() == "invocation");
     for name in invocations.filter_map(|node| text(child(node, "literalExpression")?)) {
-        let called = all.iter().position(|other| {
-            other.file == element.file
-                && other.node.tag_name().name() == "businessKnowledgeModel"
-                && other.node.attribute("name") == Some(name.trim())
-        });
+        let called = models.get(&(element.file, name.trim())).copied();
         found.extend(called.map(|to| Dependency {
             kind: DependencyKind::Called,
             import: None,

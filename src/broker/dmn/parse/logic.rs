@@ -1,11 +1,15 @@
 //! Parsing of decision logic: decision tables and other boxed expressions.
 
+use std::sync::Arc;
+
 use beegate_feel::{Expression, FeelError, UnaryTests};
 use roxmltree::Node;
 
 use super::reader::{Reader, Rules};
 use super::xml::{attribute, child, children, text};
-use crate::model::{Aggregation, HitPolicy, Input, Logic, Output, Parameter, Rule, Table};
+use crate::model::{
+    Aggregation, Definition, HitPolicy, Input, Logic, Output, Parameter, Rule, Table,
+};
 
 /// Maximum nesting of boxed expressions.
 const MAX_NESTING: usize = 32;
@@ -48,7 +52,10 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             },
             "functionDefinition" => {
                 let body = logic_of(node).map_or(Logic::Nothing, |body| self.logic(body));
-                Logic::Function { parameters: parameters(node), body: Box::new(body) }
+                let parameters = parameters(node);
+                let parameter_names =
+                    parameters.iter().map(|parameter| parameter.name.clone()).collect();
+                Logic::Function(Arc::new(Definition { parameters, parameter_names, body }))
             }
             other => {
                 self.error(format!("unsupported decision expression '{other}'"));

@@ -56,6 +56,9 @@ impl DecisionRequirements {
     fn read(file: &[u8], library: &[&[u8]], rules: Rules) -> Result<Self, DmnError> {
         let texts = std::iter::once(&file).chain(library).map(|file| beegate_xml::decode(file));
         let texts = texts.collect::<Result<Vec<_>, _>>()?;
+        if rules != Rules::Stored {
+            beegate_xml::check_limits(&texts[0])?;
+        }
         let documents = texts.iter().map(|text| beegate_xml::parse(text));
         let documents = documents.collect::<Result<Vec<Document<'_>>, _>>()?;
         let roots: Vec<Node<'_, '_>> = documents.iter().map(Document::root_element).collect();
@@ -84,15 +87,16 @@ impl DecisionRequirements {
         }
         let text = |name| roots.first().map(|root| attribute(*root, name)).unwrap_or_default();
         let (id, name, namespace) = (text("id"), text("name"), text("namespace"));
-        Ok(DecisionRequirements { id, name, namespace, decisions })
+        Ok(DecisionRequirements { id, name, namespace, decisions, _elements: reader.drop_order })
     }
 
     /// Returns the namespace of a file, and those of the files that it imports.
     ///
     /// # Errors
-    /// If the file is not XML.
+    /// If the file is not XML, or exceeds the limits for new deployments.
     pub fn namespaces(file: &[u8]) -> Result<(String, Vec<String>), DmnError> {
         let text = beegate_xml::decode(file)?;
+        beegate_xml::check_limits(&text)?;
         let document = beegate_xml::parse(&text)?;
         let root = document.root_element();
         let imports = files::imports(root).map(|(_, namespace)| namespace.to_owned());

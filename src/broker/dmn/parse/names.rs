@@ -1,7 +1,7 @@
 //! Names that contain spaces or dashes. DMN allows them unquoted in expressions, but our FEEL
 //! parser needs backticks.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
 use roxmltree::Node;
 
@@ -18,19 +18,15 @@ const NAMED: [&str; 9] = [
     "import",
 ];
 
-/// The names in a model. Those that need backticks are indexed by first word, longest first.
+/// The names in a model.
 pub(super) struct Names<'a> {
     all: BTreeSet<&'a str>,
-    quoted: HashMap<&'a str, Vec<&'a str>>,
+    /// Those that need backticks, sorted.
+    quoted: Vec<&'a str>,
 }
 
 fn continues(c: char) -> bool {
     c.is_alphanumeric() || matches!(c, '_' | '$' | '`')
-}
-
-fn first_word(text: &str) -> &str {
-    let end = text.find(|c| !continues(c)).unwrap_or(text.len());
-    text.get(..end).unwrap_or("")
 }
 
 impl<'a> Names<'a> {
@@ -40,15 +36,9 @@ impl<'a> Names<'a> {
             .flat_map(|root| root.descendants())
             .filter(|node| NAMED.contains(&node.tag_name().name()));
         let names: BTreeSet<&str> = named.filter_map(|node| node.attribute("name")).collect();
-        let mut by_word: HashMap<&str, Vec<&str>> = HashMap::new();
-        for name in &names {
-            let word = first_word(name);
-            if !word.is_empty() && name.contains(['-', ' ']) {
-                by_word.entry(word).or_default().push(name);
-            }
-        }
-        by_word.values_mut().for_each(|names| names.sort_by_key(|name| usize::MAX - name.len()));
-        Names { all: names, quoted: by_word }
+        let needs_backticks =
+            |name: &&str| name.starts_with(continues) && name.contains(['-', ' ']);
+        Names { quoted: names.iter().copied().filter(needs_backticks).collect(), all: names }
     }
 
     /// Whether the model defines `name`, or the part of it before the first dot.
@@ -85,12 +75,19 @@ impl<'a> Names<'a> {
         found.then_some((out, dashes))
     }
 
+    /// The longest name at the start of `text` that needs backticks.
     fn at(&self, text: &str) -> Option<&'a str> {
-        let fits = |name: &&&str| {
-            let tail = text.strip_prefix(**name);
-            tail.is_some_and(|tail| !tail.starts_with(continues))
-        };
-        self.quoted.get(first_word(text))?.iter().find(fits).copied()
+        let mut start = text.as_bytes();
+        loop {
+            // Any name that `start` begins with is also a prefix of this one.
+            let count = self.quoted.partition_point(|name| name.as_bytes() <= start);
+            let name = *self.quoted.get(count.checked_sub(1)?)?;
+            if text.strip_prefix(name).is_some_and(|tail| !tail.starts_with(continues)) {
+                return Some(name);
+            }
+            let shared = name.bytes().zip(start).take_while(|(a, b)| a == *b).count();
+            start = &start[..shared.min(name.len() - 1)];
+        }
     }
 }
 

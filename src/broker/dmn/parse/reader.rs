@@ -6,7 +6,7 @@ use beegate_model::Release;
 
 use super::files::{Elements, File};
 use super::names::Names;
-use crate::model::{Body, Decision, Knowledge};
+use crate::model::{DropOrder, Knowledge, Parsed};
 
 /// Maximum number of errors reported.
 const MAX_ERRORS: usize = 100;
@@ -22,13 +22,6 @@ pub(super) enum Rules {
     Camunda(Release),
 }
 
-/// A parsed element.
-#[derive(Clone)]
-pub(super) enum Parsed {
-    Decision(Arc<Decision>),
-    Knowledge(Arc<Knowledge>),
-}
-
 pub(super) struct Reader<'a, 'input> {
     pub files: &'a [File<'a, 'input>],
     pub elements: &'a Elements<'a, 'input>,
@@ -36,6 +29,8 @@ pub(super) struct Reader<'a, 'input> {
     pub file: usize,
     /// The parsed elements, by their index in `elements`.
     pub parsed: Vec<Option<Parsed>>,
+    /// Must follow `parsed`.
+    pub drop_order: DropOrder,
     pub errors: Vec<String>,
     pub nesting: usize,
     pub rules: Rules,
@@ -48,7 +43,16 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         rules: Rules,
     ) -> Self {
         let parsed = vec![None; elements.all.len()];
-        Reader { files, elements, file: 0, parsed, errors: Vec::new(), nesting: 0, rules }
+        Reader {
+            files,
+            elements,
+            file: 0,
+            parsed,
+            drop_order: DropOrder::new(),
+            errors: Vec::new(),
+            nesting: 0,
+            rules,
+        }
     }
 
     pub fn error(&mut self, message: impl Into<String>) {
@@ -65,12 +69,9 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
 
     /// The business knowledge model with this name in the current file.
     pub fn called(&self, name: &str) -> Option<Arc<Knowledge>> {
-        self.elements.all.iter().zip(&self.parsed).find_map(|(element, parsed)| match parsed {
-            Some(Parsed::Knowledge(knowledge)) if element.file == self.file => {
-                let is_model = matches!(knowledge.body, Body::Logic(_));
-                (is_model && knowledge.name == name).then(|| knowledge.clone())
-            }
+        match self.parsed.get(*self.elements.models.get(&(self.file, name))?)? {
+            Some(Parsed::Knowledge(knowledge)) => Some(knowledge.clone()),
             _ => None,
-        })
+        }
     }
 }

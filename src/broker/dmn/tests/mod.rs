@@ -1,5 +1,7 @@
 //! Tests that parse and evaluate valid and invalid models.
 
+mod bounds;
+
 use beegate_feel::{Context, Expression, Value};
 use beegate_model::Millis;
 
