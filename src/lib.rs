@@ -19,6 +19,7 @@ pub mod bootstrap;
 pub use beegate_actors as actors;
 pub use beegate_api as api;
 pub use beegate_auth as auth;
+#[cfg(feature = "broker")]
 pub use beegate_broker as broker;
 pub use beegate_config as config;
 pub use beegate_error as error;

@@ -32,12 +32,17 @@ fn main() -> ExitCode {
             return ExitCode::from(tools::BAD_CONFIGURATION);
         }
     };
+    let supported = tools::features::check(&loaded.config, arguments.dev().is_some());
     match &arguments.task {
         _ if arguments.print_config => {
             print(escaped(&loaded.to_commented_toml()));
             ExitCode::SUCCESS
         }
         Some(Task::Health(health)) => tools::health::run(health, &loaded.config),
+        _ if let Err(error) = supported => {
+            warn(error);
+            ExitCode::from(tools::BAD_CONFIGURATION)
+        }
         Some(Task::Check(check)) => check::configuration(check, &loaded),
         _ if arguments.check_config => check::configuration(&CheckArguments::default(), &loaded),
         _ => serve(&arguments, loaded),

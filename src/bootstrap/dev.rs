@@ -38,18 +38,18 @@ pub enum DevError {
 }
 
 /// A running `beegate dev`.
-pub(super) struct Dev<'a> {
-    arguments: &'a DevArguments,
+pub(super) struct Dev {
+    arguments: DevArguments,
     watcher: Option<Watcher>,
     /// The session that deploys watched models. It bypasses authentication and TLS.
     session: Option<SessionHandle>,
 }
 
-impl<'a> Dev<'a> {
-    pub(super) fn new(arguments: &'a DevArguments) -> Result<Self, DevError> {
+impl Dev {
+    pub(super) fn new(arguments: &DevArguments) -> Result<Self, DevError> {
         let watch = &arguments.watch;
         let watcher = (!watch.is_empty()).then(|| Watcher::new(watch)).transpose()?;
-        Ok(Self { arguments, watcher, session: None })
+        Ok(Self { arguments: arguments.clone(), watcher, session: None })
     }
 
     /// Waits for the leaders and deploys the watched models, before any client can connect.
@@ -81,11 +81,11 @@ impl<'a> Dev<'a> {
         config: &Config,
         addresses: Addresses,
         gateway: &Gateway,
-        broker: Option<&BrokerHandle>,
+        broker: &BrokerHandle,
         lifecycle: Lifecycle,
     ) {
         // A test may never read standard error, and a full pipe would block the broker.
-        if let Some(broker) = broker.filter(|_| !self.arguments.ephemeral) {
+        if !self.arguments.ephemeral {
             actix_rt::spawn(print_incidents(broker.events()()));
         }
         if let Some((watcher, session)) = self.watcher.zip(self.session) {

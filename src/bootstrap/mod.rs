@@ -3,9 +3,13 @@
 //! The main thread waits for signals and reloads the configuration. Clients and operators are
 //! served on the actors' threads; the embedded broker has its own.
 
+#[cfg(feature = "broker")]
 mod dev;
+#[cfg_attr(not(feature = "broker"), path = "not_embedded.rs")]
+mod embedded;
 mod reload;
 mod security;
+#[cfg(feature = "broker")]
 mod seed;
 
 use std::io;
@@ -22,23 +26,19 @@ use beegate_actors::gateway::Fatal;
 use beegate_actors::gateway::Shutdown;
 use beegate_actors::gateway::{FleetHandle, Gateway, MemberOptions, StartError};
 use beegate_api::admin::{
-    AuthMetrics, BrokerProblem, EVENTS, Lifecycle, Observation, TestBroker, Time, serve_admin,
-    serve_monitoring_reloadable,
+    AuthMetrics, Lifecycle, Observation, serve_admin, serve_monitoring_reloadable,
 };
 use beegate_api::grpc::{self, GrpcServer};
 use beegate_api::http::{self, Listening};
 use beegate_api::server::ServerHandle;
 use beegate_auth::{self as auth, Authenticator};
-use beegate_broker::{self as broker, BrokerError, BrokerHandle};
 use beegate_config::{self as config, Config, LiveConfig};
 use beegate_metrics as metrics;
 use beegate_request_log::RequestLog;
 use beegate_tls::{self as tls, TlsError};
 use beegate_tools::dev::{Addresses, DevArguments};
-use dev::Dev;
+use embedded::{Embedded, EmbeddedError};
 
-/// How long the ports stay closed while the gateway looks for the embedded broker.
-const LEADERS_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time needed to abort the remaining calls and return their jobs.
 const CUT_OFF: Duration = Duration::from_millis(500);
 
@@ -46,14 +46,8 @@ const CUT_OFF: Duration = Duration::from_millis(500);
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
     /// The embedded broker did not start.
-    #[error("embedded broker: {0}")]
-    Broker(#[from] BrokerError),
-    /// The seed could not be applied.
     #[error(transparent)]
-    Seed(#[from] seed::SeedError),
-    /// `beegate dev` did not start.
-    #[error(transparent)]
-    Dev(#[from] dev::DevError),
+    Embedded(#[from] EmbeddedError),
     /// The actors did not start.
     #[error("gateway: {0}")]
     Gateway(#[from] StartError),
@@ -108,41 +102,21 @@ pub fn run(live: &LiveConfig, dev: Option<&DevArguments>) -> Result<(), RunError
     let started = Instant::now();
     let mut config = Config::clone(&live.config());
     tls::check(&config).map_err(RunError::Tls)?;
-    let seed = seed::Seed::read(&config)?;
-    let dev = dev.map(Dev::new).transpose()?;
-    let broker = match config.embedded_broker() {
-        true => Some(broker::start(&config.broker, &config.cluster)?),
-        false => None,
-    };
-    if let Some(reads) = broker.as_ref().and_then(BrokerHandle::reads) {
-        config.use_embedded_broker(reads);
-    }
-    let result =
-        actix_rt::System::new().block_on(serve(&config, live, broker.as_ref(), seed, dev, started));
-    match (broker, &result) {
-        (Some(broker), Ok(()) | Err(RunError::Fatal(_))) => broker.stop(),
-        (Some(broker), Err(_)) => broker.abandon(),
+    let mut embedded = Embedded::start(&mut config, dev)?;
+    let result = actix_rt::System::new().block_on(serve(&config, live, embedded.as_mut(), started));
+    match (embedded, &result) {
+        (Some(embedded), Ok(()) | Err(RunError::Fatal(_))) => embedded.stop(),
+        (Some(embedded), Err(_)) => embedded.abandon(),
         (None, _) => {}
     }
     log::info!("event=stopped");
     result
 }
 
-/// The gateway's membership settings. The embedded broker occupies the well-known ports, so a
-/// gateway in the same process uses a free one.
-fn member(config: &Config, broker: Option<&BrokerHandle>) -> Result<MemberOptions, StartError> {
-    match broker {
-        None => MemberOptions::configured(config),
-        Some(broker) => Ok(MemberOptions::for_embedded_broker(broker.internal_address())),
-    }
-}
-
 async fn serve(
     config: &Config,
     live: &LiveConfig,
-    broker: Option<&BrokerHandle>,
-    seed: Option<seed::Seed>,
-    mut dev: Option<Dev<'_>>,
+    mut embedded: Option<&mut Embedded>,
     started: Instant,
 ) -> Result<(), RunError> {
     let mut signals = Signals::new().map_err(RunError::Signals)?;
@@ -154,23 +128,18 @@ async fn serve(
             log::error!("event=fatal_after_stop cause=\"{cause}\"");
         }
     });
-    let options = member(config, broker)?;
+    let options = match &embedded {
+        Some(embedded) => embedded.member_options(),
+        None => MemberOptions::configured(config)?,
+    };
     let (gateway, shutdown) =
         Gateway::start(config.clone(), options, metrics::Registry::default(), fatal).await?;
     let start = async {
-        // Before any client can connect.
-        if broker.is_some() && config.broker.cluster_size == 1 {
-            wait_for_leaders(&gateway, config.broker.partitions).await;
-        }
-        if let Some(seed) = seed {
-            seed.apply(&gateway).await?;
-        }
-        broker.map_or(Ok(()), BrokerHandle::seeded)?;
-        if let Some(dev) = &mut dev {
-            dev.prepare(config, &gateway).await?;
+        if let Some(embedded) = &mut embedded {
+            embedded.prepare(config, &gateway).await?;
         }
         let recorders = Recorders::start(config, &gateway)?;
-        Ok((recorders, Frontends::start(config, live, &gateway, broker)?))
+        Ok((recorders, Frontends::start(config, live, &gateway, embedded.as_deref())?))
     };
     let (recorders, frontends) = match start.await {
         Ok(started) => started,
@@ -185,8 +154,8 @@ async fn serve(
         log::warn!("event=open_to_the_network {warning}");
     }
     notify_systemd(NotifyState::Ready);
-    if let Some(dev) = dev {
-        dev.start(config, frontends.addresses(), &gateway, broker, frontends.lifecycle.clone());
+    if let Some(embedded) = embedded {
+        embedded.announce(config, frontends.addresses(), &gateway, &frontends.lifecycle);
     }
     let authenticator = frontends.authenticator.clone();
     let reloading = reload::start(hangup, live.clone(), gateway, authenticator);
@@ -221,26 +190,6 @@ fn log_fields(addresses: Addresses) -> String {
     let [rest, monitoring, admin] = [rest, monitoring, admin]
         .map(|address| address.map_or("off".to_owned(), |a| a.to_string()));
     format!("grpc={grpc} rest={rest} monitoring={monitoring} admin={admin}")
-}
-
-/// Waits until the gateway knows the embedded broker's partitions, so that no request finds none.
-async fn wait_for_leaders(gateway: &Gateway, partitions: u16) {
-    let changed = Arc::new(tokio::sync::Notify::new());
-    let notifier = Arc::clone(&changed);
-    gateway.on_view(move || notifier.notify_one());
-    let is_known = || {
-        let view = gateway.view();
-        let led = view.partitions.iter().filter(|partition| partition.leader.is_some());
-        !view.awaits_configuration && led.count() >= usize::from(partitions)
-    };
-    let known = async {
-        while !is_known() {
-            changed.notified().await;
-        }
-    };
-    if tokio::time::timeout(LEADERS_TIMEOUT, known).await.is_err() {
-        log::warn!("event=embedded_broker_not_found timeout_ms={}", LEADERS_TIMEOUT.as_millis());
-    }
 }
 
 /// Notifies the service manager, if there is one (`Type=notify`).
@@ -367,7 +316,7 @@ impl Frontends {
         config: &Config,
         live: &LiveConfig,
         gateway: &Gateway,
-        broker: Option<&BrokerHandle>,
+        embedded: Option<&Embedded>,
     ) -> Result<Self, RunError> {
         let lifecycle = Lifecycle::default();
         let authenticator = Authenticator::start(config)?;
@@ -389,12 +338,13 @@ impl Frontends {
             live,
             gateway.clone(),
             lifecycle.clone(),
-            broker.map(|broker| test_broker(broker.controls())),
+            embedded.map(Embedded::test_broker),
         )
         .map_err(|e| {
             http_error("monitoring", &config.monitoring.host, config.monitoring.port, e)
         })?;
-        let mut observations = observations(live, broker);
+        let mut observations = vec![configuration(live.clone())];
+        observations.extend(embedded.iter().flat_map(|embedded| embedded.observations(config)));
         observations.push(security::observation(config, authenticator.clone()));
         let admin = match config.admin.enabled {
             true => Some(Http::new(
@@ -479,48 +429,11 @@ impl Frontends {
     }
 }
 
-/// The embedded broker's controls for process tests, served on the monitoring port.
-fn test_broker(controls: broker::Controls) -> TestBroker {
-    let (purged, watched) = (controls.clone(), controls.clone());
-    TestBroker {
-        time: Box::new(move |change| {
-            let controls = controls.clone();
-            Box::pin(async move {
-                let change = match change {
-                    Time::Read => return Ok(controls.now()),
-                    Time::Add(millis) => broker::ClockChange::Add(millis),
-                    Time::Pin(at) => broker::ClockChange::Pin(at),
-                    Time::Reset => broker::ClockChange::Reset,
-                };
-                controls.change_clock(change).await
-            })
-        }),
-        purge: Box::new(move || {
-            let controls = purged.clone();
-            Box::pin(async move { controls.purge().await })
-        }),
-        problem: Box::new(move || {
-            Some(BrokerProblem { reason: watched.problem()?, is_outage: watched.refuses_all() })
-        }),
-    }
-}
-
-/// Additional endpoints of the admin port.
-fn observations(live: &LiveConfig, broker: Option<&BrokerHandle>) -> Vec<Observation> {
-    let events = broker.filter(|_| live.config().broker.records_events());
-    let live = live.clone();
+/// `/config` on the admin port.
+fn configuration(live: LiveConfig) -> Observation {
     let description =
         "the effective configuration, the source of each value, the result of the last reload";
-    let config = Observation::new("/config", description, move || live.snapshot());
-    let broker = broker.map(|broker| {
-        let description = "the embedded broker: partitions, their engines, open incidents";
-        Observation::new("/broker", description, broker.observer())
-    });
-    let events = events.map(|broker| {
-        let description = "the embedded broker's events, live, as JSON lines";
-        Observation::live(EVENTS, description, broker.events())
-    });
-    std::iter::once(config).chain(broker).chain(events).collect()
+    Observation::new("/config", description, move || live.snapshot())
 }
 
 fn http_error(table: &'static str, host: &str, port: u16, cause: io::Error) -> RunError {

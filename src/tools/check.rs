@@ -9,10 +9,10 @@ use serde_json::json;
 
 use super::dev::CAMUNDA_VERSIONS;
 use super::error::BAD_CONFIGURATION;
+use super::features::{DRY_RUN, needs_broker};
 use super::hints::file_hint;
 use super::models::{self, Model};
 use super::output::{print, print_json, warn};
-use beegate_broker::dry_run;
 use beegate_config::{CamundaVersion, Loaded, Loader};
 use beegate_runtime::clock::Clock;
 use beegate_tls as tls;
@@ -59,6 +59,10 @@ pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
 
 /// Prints the rejection, if any, with the line number of each element.
 pub(super) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
+    let Some(dry_run) = DRY_RUN else {
+        warn(needs_broker("checking models"));
+        return ExitCode::from(BAD_CONFIGURATION);
+    };
     let hint = arguments.files.iter().find_map(|file| file_hint(&file.display().to_string()));
     let read = || models::load(&arguments.files).map_err(|error| error.to_string());
     let models = match hint.map_or_else(read, Err) {

@@ -27,7 +27,7 @@ const DEFAULTS: [(&str, &str); 6] = [
 pub(super) const CAMUNDA_VERSIONS: [&str; 5] = ["8.6", "8.7", "8.8", "8.9", "8.10"];
 
 /// Arguments of `beegate dev`.
-#[derive(Args, Debug)]
+#[derive(Args, Clone, Debug)]
 pub struct DevArguments {
     /// The address that gRPC, REST and monitoring listen on.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1")]

@@ -14,6 +14,7 @@ pub mod dev;
 mod error;
 pub mod events;
 mod explanation;
+pub mod features;
 mod fleet;
 pub mod health;
 mod hints;

@@ -1,0 +1,39 @@
+//! What depends on the cargo feature `broker`, and the messages of a build without it.
+
+use beegate_config::{CamundaVersion, Config};
+use beegate_model::Millis;
+
+/// Deploys files, each a name and its content, to an engine that is then discarded.
+type DryRun = fn(Millis, CamundaVersion, Vec<(String, Vec<u8>)>) -> Result<(), String>;
+
+#[cfg(feature = "broker")]
+pub(super) const DRY_RUN: Option<DryRun> = Some(beegate_broker::dry_run);
+#[cfg(not(feature = "broker"))]
+pub(super) const DRY_RUN: Option<DryRun> = None;
+
+/// The message for something that needs the embedded broker.
+pub(super) fn needs_broker(what: &str) -> String {
+    format!(
+        "{what} needs the embedded broker, and this beegate was built without it (cargo feature \
+         `broker`)"
+    )
+}
+
+/// Checks that this build can serve with the configuration; as `beegate dev` if `is_dev`.
+///
+/// # Errors
+/// A message that names what needs the embedded broker.
+pub fn check(config: &Config, is_dev: bool) -> Result<(), String> {
+    if cfg!(feature = "broker") {
+        Ok(())
+    } else if is_dev {
+        Err(needs_broker("`beegate dev`"))
+    } else if config.embedded_broker() {
+        let missing = needs_broker("serving without a cluster");
+        Err(format!("{missing}: set `cluster.initial_contact_points`"))
+    } else if !config.broker.seed.is_empty() {
+        Err(needs_broker("`broker.seed`"))
+    } else {
+        Ok(())
+    }
+}
