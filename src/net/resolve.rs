@@ -1,9 +1,8 @@
 //! Name resolution, with a cache, for members that advertise a host name.
 //!
-//! A name with a dot is first looked up as an absolute name. With the search domains and `ndots:5`
-//! of a Kubernetes pod it would otherwise be tried under every search domain first, which can
-//! exceed the probe timeout. Results are cached for a few seconds, because every gossip datagram
-//! needs one. They are evicted when a connection fails, because the broker may have moved.
+//! Names go to the system's resolver unchanged, so the search list and `ndots` of `resolv.conf`
+//! apply. Results are cached for a few seconds, because every gossip datagram needs one. They are
+//! evicted when a connection fails, because the broker may have moved.
 
 use std::collections::HashMap;
 use std::io;
@@ -63,18 +62,14 @@ impl Resolver {
     }
 
     async fn lookup(&self, host: &str) -> io::Result<Vec<IpAddr>> {
-        let mut last = io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-        for form in forms(host) {
-            let found = sockets::lookup(&form, 0).await;
-            let found = found.map(|found| found.iter().map(SocketAddr::ip).collect::<Vec<_>>());
-            self.lookups.ended(found.as_ref().is_ok_and(|addresses| !addresses.is_empty()));
-            match found {
-                Ok(addresses) if !addresses.is_empty() => return Ok(addresses),
-                Ok(_) => {}
-                Err(error) => last = error,
+        let addresses = sockets::lookup(host, 0).await.and_then(|addresses| {
+            if addresses.is_empty() {
+                return Err(io::Error::new(io::ErrorKind::NotFound, "the name has no address"));
             }
-        }
-        Err(last)
+            Ok(addresses.iter().map(SocketAddr::ip).collect())
+        });
+        self.lookups.ended(addresses.is_ok());
+        addresses
     }
 
     /// Evicts a name whose addresses were unreachable, so that it is resolved again.
@@ -99,23 +94,11 @@ fn with_port(addresses: &[IpAddr], port: u16) -> Vec<SocketAddr> {
     addresses.iter().map(|ip| SocketAddr::new(*ip, port)).collect()
 }
 
-/// The forms in which a name is looked up, in order.
-fn forms(host: &str) -> impl Iterator<Item = String> {
-    let absolute = (host.contains('.') && !host.ends_with('.')).then(|| format!("{host}."));
-    absolute.into_iter().chain([host.to_owned()])
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn names_with_a_dot_are_absolute_first() {
-        let all = |host| forms(host).collect::<Vec<_>>();
-        assert_eq!(all("zeebe-0.zeebe.ns.svc"), ["zeebe-0.zeebe.ns.svc.", "zeebe-0.zeebe.ns.svc"]);
-        assert_eq!(all("localhost"), ["localhost"]);
-        assert_eq!(all("zeebe.example."), ["zeebe.example."]);
-    }
+    use beegate_metrics::messaging::Traffic;
+    use beegate_metrics::{Exposition, Source as _};
 
     #[tokio::test]
     async fn result_is_cached_until_a_connection_fails() {
@@ -144,8 +127,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_name_without_address_is_an_error() {
-        let address = Address::new("no-such-host.invalid", 1);
-        assert!(Resolver::default().resolve(&address).await.is_err());
+    async fn a_name_without_address_is_an_error_after_one_lookup() {
+        let traffic = Traffic::default();
+        let resolver = Resolver::new(traffic.lookups());
+        // The empty label keeps the query from reaching a name server.
+        assert!(resolver.resolve(&Address::new("zeebe-0..zeebe", 1)).await.is_err());
+        let mut metrics = Exposition::default();
+        traffic.expose(&mut metrics);
+        let metrics = metrics.finish();
+        assert!(metrics.contains("\nzeebe_dns_error_total 1"), "{metrics}");
     }
 }
