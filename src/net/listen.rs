@@ -6,7 +6,7 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -50,6 +50,9 @@ pub struct ServeOptions {
     pub handshake_timeout: Duration,
     /// A peer that reads none of its replies for this long is disconnected.
     pub write_timeout: Duration,
+    /// How long open connections outlive a stop. Pending requests still get their replies, and new
+    /// ones get "no handler", so a peer knows of each request whether it was executed.
+    pub drain: Duration,
 }
 
 impl Default for ServeOptions {
@@ -59,6 +62,7 @@ impl Default for ServeOptions {
             in_flight_bytes: 64 << 20,
             handshake_timeout: Duration::from_secs(5),
             write_timeout: Duration::from_secs(30),
+            drain: Duration::ZERO,
         }
     }
 }
@@ -94,7 +98,7 @@ impl Listener {
         self.tcp.local_addr()
     }
 
-    /// Serves until `stop`; then closes all connections and returns.
+    /// Serves until `stop`; then drains and closes all connections, and returns.
     pub async fn serve(
         self,
         endpoint: Endpoint,
@@ -103,6 +107,7 @@ impl Listener {
         stop: CancellationToken,
     ) {
         let mut connections = JoinSet::new();
+        let draining = Arc::new(AtomicBool::new(false));
         let mut turns = self.helpers.iter().map(Some).chain([None]).cycle();
         loop {
             let accepted = select! {
@@ -127,7 +132,8 @@ impl Listener {
                     let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
                     sockets::tune_accepted(&stream);
                     let (endpoint, handlers) = (endpoint.clone(), Arc::clone(&handlers));
-                    let serving = serve_peer(stream, peer, endpoint, handlers, options);
+                    let draining = Arc::clone(&draining);
+                    let serving = serve_peer(stream, peer, endpoint, handlers, options, draining);
                     connections.spawn_on(serving, helper.unwrap_or(&Handle::current()));
                 }
                 Err(error) => {
@@ -135,6 +141,12 @@ impl Listener {
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }
+        }
+        if !options.drain.is_zero() {
+            drop(self.tcp);
+            draining.store(true, Ordering::Relaxed);
+            let closed = async { while connections.join_next().await.is_some() {} };
+            let _still_open = tokio::time::timeout(options.drain, closed).await;
         }
         connections.shutdown().await;
     }
@@ -146,10 +158,11 @@ async fn serve_peer(
     endpoint: Endpoint,
     handlers: Arc<Handlers>,
     options: ServeOptions,
+    draining: Arc<AtomicBool>,
 ) {
     let securing = Stream::accept(stream, endpoint.tls());
     let ended = match tokio::time::timeout(options.handshake_timeout, securing).await {
-        Ok(Ok(stream)) => serve_connection(stream, &endpoint, &handlers, options).await,
+        Ok(Ok(stream)) => serve_stream(stream, &endpoint, &handlers, options, &draining).await,
         Ok(Err(error)) => Err(ServeError::Tls(error)),
         Err(_elapsed) => Err(ServeError::NoHandshake),
     };
@@ -189,6 +202,16 @@ pub async fn serve_connection<S: Transport>(
     handlers: &Handlers,
     options: ServeOptions,
 ) -> Result<(), ServeError> {
+    serve_stream(stream, endpoint, handlers, options, &AtomicBool::new(false)).await
+}
+
+async fn serve_stream<S: Transport>(
+    stream: S,
+    endpoint: &Endpoint,
+    handlers: &Handlers,
+    options: ServeOptions,
+    draining: &AtomicBool,
+) -> Result<(), ServeError> {
     let handshake = accept::<S>(stream, endpoint);
     let Connection { reader, writer } =
         match tokio::time::timeout(options.handshake_timeout, handshake).await {
@@ -200,6 +223,7 @@ pub async fn serve_connection<S: Transport>(
     let inbound = Inbound {
         number: CONNECTIONS.fetch_add(1, Ordering::Relaxed),
         handlers,
+        draining,
         replies,
         budget: Arc::new(Semaphore::new(units)),
         units: u32::try_from(units).unwrap_or(u32::MAX),
@@ -244,6 +268,7 @@ struct Inbound<'a> {
     /// Identifies the connection in the log, because message ids are unique only per connection.
     number: u64,
     handlers: &'a Handlers,
+    draining: &'a AtomicBool,
     replies: mpsc::UnboundedSender<Outgoing>,
     budget: Arc<Semaphore>,
     units: u32,
@@ -284,7 +309,8 @@ impl Inbound<'_> {
         };
         let responder = Responder::new(id, self.replies.clone(), permit);
         log::debug!("event=request connection={} id={id} subject={subject}", self.number);
-        match self.handlers.get(subject.as_str()) {
+        let is_serving = !self.draining.load(Ordering::Relaxed);
+        match self.handlers.get(subject.as_str()).filter(|_| is_serving) {
             Some(handler) => {
                 handler.handle(Message { subject, payload, sender: sender.clone() }, responder);
             }

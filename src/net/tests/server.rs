@@ -202,3 +202,32 @@ async fn a_helper_serves_every_second_connection() {
     helper.shutdown_background();
     assert_eq!(helped, [1, 0, 1, 0]);
 }
+
+#[tokio::test]
+async fn a_draining_server_finishes_pending_requests_and_executes_no_new_ones() {
+    let listener = Listener::bind("127.0.0.1", 0).await.unwrap();
+    let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
+    let (arrivals, mut arrived) = tokio::sync::mpsc::unbounded_channel();
+    let mut handlers = Handlers::new();
+    handlers.on("work", move |_: Message, responder: Responder| arrivals.send(responder).unwrap());
+    let options = ServeOptions { drain: Duration::from_secs(3600), ..ServeOptions::default() };
+    let stop = CancellationToken::new();
+    let serving = listener.serve(endpoint(address.port), Arc::new(handlers), options, stop.clone());
+    let serving = tokio::spawn(serving);
+    let mut connection = endpoint(1).dial(&address).await.unwrap();
+    connection.writer.request(1, "work", &[]).unwrap();
+    connection.writer.flush().await.unwrap();
+    let pending = soon(arrived.recv()).await.unwrap();
+
+    stop.cancel();
+    soon(async { while TcpStream::connect(("127.0.0.1", address.port)).await.is_ok() {} }).await;
+    connection.writer.request(2, "work", &[]).unwrap();
+    connection.writer.flush().await.unwrap();
+    let (id, status, _) = reply_of(&collect(&mut connection, 1).await[0]);
+    assert_eq!((id, status), (2, Status::NoHandler));
+    pending.reply(Bytes::new());
+    let (id, status, _) = reply_of(&collect(&mut connection, 1).await[0]);
+    assert_eq!((id, status), (1, Status::Ok));
+    drop(connection);
+    soon(serving).await.unwrap();
+}
