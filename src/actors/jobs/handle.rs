@@ -60,34 +60,34 @@ impl Jobs {
         &self.streams
     }
 
-    /// Registers the handlers for this group's job messages. The default group accepts
-    /// `stream-recreate` with and without its prefix.
+    /// Registers the handlers for this group's job messages. The default group accepts them with and
+    /// without its prefix.
     pub fn register(&self, handlers: &mut Handlers) {
-        let of_group = |name: &str| format!("{}-{name}", self.group);
-        let (available, recreate) = (of_group(JOBS_AVAILABLE), of_group("stream-recreate"));
-        let (available, recreate) = match &*self.group == DEFAULT_GROUP {
-            true => (JOBS_AVAILABLE, vec!["stream-recreate", &recreate]),
-            false => (available.as_str(), vec![recreate.as_str()]),
+        let subjects = |name: &str| {
+            let unprefixed = (&*self.group == DEFAULT_GROUP).then(|| name.to_owned());
+            unprefixed.into_iter().chain([format!("{}-{name}", self.group)])
         };
-        let activation = self.activation.clone();
-        handlers.on(available, move |message: Message, responder: Responder| {
-            match decode_jobs_available(&message.payload) {
-                Ok(job_type) => {
-                    activation
-                        .of(&job_type)
-                        .send(JobsAvailable { job_type, sender: message.sender });
-                    responder.reply(bytes::Bytes::new());
+        for subject in subjects(JOBS_AVAILABLE) {
+            let activation = self.activation.clone();
+            handlers.on(&subject, move |message: Message, responder: Responder| {
+                match decode_jobs_available(&message.payload) {
+                    Ok(job_type) => {
+                        activation
+                            .of(&job_type)
+                            .send(JobsAvailable { job_type, sender: message.sender });
+                        responder.reply(bytes::Bytes::new());
+                    }
+                    Err(error) => responder.error(format!("unreadable event: {error}")),
                 }
-                Err(error) => responder.error(format!("unreadable event: {error}")),
-            }
-        });
+            });
+        }
         let this = self.clone();
         handlers.on(streams::PUSH, move |message: Message, responder: Responder| {
             this.push(message, responder);
         });
-        for subject in recreate {
+        for subject in subjects("stream-recreate") {
             let streams = self.streams.clone();
-            handlers.on(subject, move |message: Message, responder: Responder| {
+            handlers.on(&subject, move |message: Message, responder: Responder| {
                 streams.all().for_each(|one| one.send(Recreate { sender: message.sender.clone() }));
                 responder.reply(bytes::Bytes::new());
             });

@@ -110,6 +110,19 @@ pub(super) fn response(payload: &Bytes) -> Result<ManagementOutcome, ManagementE
     }
 }
 
+/// Decodes the configuration that a broker of 8.10 or later shares with other members. It has the
+/// default partition group in the older format, for as long as brokers support mixed clusters.
+pub(super) fn gossiped(payload: &Bytes) -> Result<ManagementOutcome, ManagementError> {
+    let state = wire::GossipState::decode(payload.clone())
+        .map_err(|error| ManagementError::Unreadable(error.to_string()))?;
+    let topology = state.cluster_topology.ok_or_else(|| {
+        let advice = "The brokers report their configuration in a format that this version cannot \
+                      read. Use this path on a broker's management port";
+        ManagementError::Superseded(advice.to_owned())
+    })?;
+    configuration(&topology).map(ManagementOutcome::Configuration)
+}
+
 fn members(brokers: &[MemberId], dry_run: bool) -> Vec<u8> {
     wire::MembersRequest { member_ids: strings(brokers), dry_run }.encode_to_vec()
 }

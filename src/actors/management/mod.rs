@@ -20,6 +20,7 @@ use std::time::{Duration, Instant};
 
 use actix::{Actor, Context, Handler, Supervised};
 use arc_swap::ArcSwapOption;
+use bytes::Bytes;
 use futures::StreamExt;
 use serde::Serialize;
 use tokio::sync::oneshot;
@@ -29,13 +30,15 @@ use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::runtime::policy::MANAGEMENT;
 use crate::runtime::supervise;
 use crate::shared::Shared;
-use beegate_model::management::{ManagementOperation, ManagementOutcome};
+use beegate_model::Release;
+use beegate_model::management::{ConfigurationRequest, ManagementOperation, ManagementOutcome};
 use beegate_net::Messenger;
 use beegate_routing::management::{
     BrokerResponse, ManagementError, Target, fold, locate, should_retry, targets,
 };
 use beegate_runtime::task;
 use beegate_wire::Address;
+use beegate_wire::configuration::SYNC_SUBJECT;
 
 /// The kind of this actor.
 pub const KIND: &str = "management";
@@ -260,9 +263,19 @@ impl ManagementParts {
         })?;
         let (subject, payload) = codec::request(operation, target, &destination);
         self.count_sent();
+        let failed = |error| codec::failed(target, &error);
         let reply = self.messenger.request(&address, &subject, payload, remaining).await;
-        let reply = reply.map_err(|error| codec::failed(target, &error))?;
-        codec::response(operation, target, &reply)
+        let response = codec::response(operation, target, &reply.map_err(failed)?);
+        let is_query =
+            matches!(operation, ManagementOperation::Configuration(ConfigurationRequest::Query));
+        let is_unreadable = matches!(response, Err(ManagementError::Unreadable(_)));
+        if !(is_query && is_unreadable && destination.release >= Release::V8_10) {
+            return response;
+        }
+        // From 8.10 on, the response has partition groups, and we do not know that format.
+        self.count_sent();
+        let reply = self.messenger.request(&address, SYNC_SUBJECT, Bytes::new(), remaining).await;
+        configuration::gossiped(&reply.map_err(failed)?).map(Box::new).map(BrokerResponse::Outcome)
     }
 
     fn count_sent(&self) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::actor::Topology;
 use crate::shared::BrokerEvent;
 use beegate_gossip::{BrokerDirectory, Event};
-use beegate_model::ClusterView;
+use beegate_model::{ClusterView, DEFAULT_GROUP, Release};
 use beegate_wire::events::{JOBS_AVAILABLE, TOPICS_PROPERTY, topics_to_property};
 
 impl Topology {
@@ -83,12 +83,17 @@ impl Topology {
         directory.view(self.now(), members.own.as_ref(), &members.others)
     }
 
-    /// Subscribes to job notifications. Each group has its own topic.
+    /// Subscribes to job notifications. Each group has its own topic. Brokers of 8.10 notify the
+    /// default group with and without its prefix, so the prefix is needed only for later ones.
     fn subscribe(&mut self) {
         if !self.parts.shared.config().long_polling.enabled {
             return;
         }
-        let groups = self.groups.iter().map(|(group, _)| format!("{group}-{JOBS_AVAILABLE}"));
+        let view = self.parts.shared.view();
+        let is_prefixed = view.brokers.iter().any(|broker| broker.release() > Release::V8_10);
+        let groups = self.groups.iter().map(|(group, _)| &**group);
+        let groups = groups.chain(is_prefixed.then_some(DEFAULT_GROUP));
+        let groups = groups.map(|group| format!("{group}-{JOBS_AVAILABLE}"));
         let topics: BTreeSet<String> = groups.chain([JOBS_AVAILABLE.to_owned()]).collect();
         if topics != self.topics {
             let property = topics_to_property(&topics);

@@ -63,6 +63,9 @@ pub enum ManagementError {
         /// Its message.
         message: String,
     },
+    /// The brokers' release offers the operation in another way, which the message names.
+    #[error("{0}")]
+    Superseded(String),
     /// Backup ids must increase.
     #[error(
         "Requested backup has id {requested}. The latest backup has id {newest}. Id of new backups \

@@ -134,7 +134,7 @@ pub fn fold(
 ) -> Result<ManagementOutcome, ManagementError> {
     let mut confirmed = Vec::with_capacity(responses.len());
     for (target, response) in responses {
-        confirmed.push((target, response?));
+        confirmed.push((target, response.map_err(|failure| explain(operation, failure))?));
     }
     match operation {
         ManagementOperation::TakeBackup(id) => backups::taken(*id, &confirmed),
@@ -155,6 +155,22 @@ pub fn fold(
         | ManagementOperation::BanInstance(_)
         | ManagementOperation::SetFlowControl(_)
         | ManagementOperation::DeleteBackup(_) => Ok(ManagementOutcome::Done),
+    }
+}
+
+/// Names the alternative if a broker no longer accepts the operation. From 8.10 on, the state of
+/// exporting is part of the cluster configuration.
+fn explain(operation: &ManagementOperation, failure: ManagementError) -> ManagementError {
+    match (operation, failure) {
+        (
+            ManagementOperation::Exporting(_),
+            ManagementError::Broker { code: ErrorCode::UnsupportedMessage, message },
+        ) => ManagementError::Superseded(format!(
+            "Brokers from 8.10 on do not accept this request. Use POST /v2/exporting/pause and \
+             /v2/exporting/resume on the REST port, or this path on a broker's management port. \
+             The broker responded: {message}"
+        )),
+        (_, failure) => failure,
     }
 }
 

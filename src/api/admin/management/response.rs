@@ -158,6 +158,7 @@ fn status(error: &ManagementError) -> StatusCode {
         ManagementError::UnknownPartition(_) | ManagementError::NoBackup(_) => {
             StatusCode::NOT_FOUND
         }
+        ManagementError::Superseded(_) => StatusCode::NOT_IMPLEMENTED,
         ManagementError::Timeout(_) => StatusCode::GATEWAY_TIMEOUT,
         ManagementError::BackupExists { .. } => StatusCode::CONFLICT,
         ManagementError::Busy(_) | ManagementError::Interrupted => StatusCode::SERVICE_UNAVAILABLE,
