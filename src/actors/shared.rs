@@ -25,7 +25,7 @@ use beegate_model::{
     BrokerId, ClusterView, CommandKind, DEFAULT_GROUP, Millis, PHYSICAL_TENANT, PartitionId, Reply,
 };
 use beegate_request_log::RequestLog;
-use beegate_routing::QueueTime;
+use beegate_routing::{QueueTime, RetryPolicy};
 use beegate_runtime::clock::Clock;
 
 /// Receives the jobs of an activation whose poll was abandoned, so that they are returned to their
@@ -287,6 +287,11 @@ impl Shared {
     fn max_queue_time(&self) -> Duration {
         let config = self.config();
         if config.compatibility.exact { Duration::ZERO } else { config.limits.max_queue_time }
+    }
+
+    /// Which failures are followed by another attempt.
+    pub(super) fn retry_policy(&self) -> RetryPolicy {
+        RetryPolicy::new(self.config().compatibility.exact, &self.view())
     }
 
     /// Client and tenant quotas.

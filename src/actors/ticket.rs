@@ -14,7 +14,8 @@ use crate::admission::budget::{Budget, Purpose};
 use crate::admission::permits::Permits;
 use beegate_error::GatewayError;
 use beegate_model::{BrokerId, ClusterView, Command, DispatchInfo, Millis, PartitionId, Reply};
-use beegate_routing::{Candidates, Next, Throttle, after_failure, versions};
+use beegate_routing::health::is_prompt;
+use beegate_routing::{Candidates, Place, Slot, Throttle, versions};
 use beegate_runtime::clock::instant;
 
 /// The result of a command.
@@ -78,6 +79,8 @@ struct Contents {
     partition: PartitionId,
     candidates: Option<Candidates>,
     failures: Vec<GatewayError>,
+    /// Set once it has waited for a leader.
+    hold: Option<Box<Hold>>,
     attempt: u32,
     holder: Holder,
     admitted: Instant,
@@ -87,6 +90,13 @@ struct Contents {
     written: Option<(BrokerId, Instant)>,
     /// When the reply to that attempt was read, or the attempt was abandoned.
     settled: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct Hold {
+    place: Place,
+    /// Occupied from its release until the attempt ends.
+    slot: Option<Slot>,
 }
 
 impl Ticket {
@@ -108,6 +118,7 @@ impl Ticket {
             partition: PartitionId(0),
             candidates: None,
             failures: Vec::new(),
+            hold: None,
             attempt: 0,
             holder: Holder::Gateway,
             admitted,
@@ -212,26 +223,42 @@ impl Ticket {
         }
     }
 
-    /// For a creation: the partitions left to try.
+    /// For a command without a fixed partition: those left to try.
     pub fn candidates_mut(&mut self) -> &mut Option<Candidates> {
         &mut self.0.candidates
     }
 
-    /// Records a failed attempt of a creation.
+    /// Records a failed attempt at one of those.
     pub fn note_failure(&mut self, error: GatewayError) {
         self.0.failures.push(error);
     }
 
-    /// Responds with all failed attempts of a creation.
-    pub fn fail_all_attempts(mut self) {
-        let attempts = std::mem::take(&mut self.0.failures);
-        self.respond(Err(GatewayError::AllPartitionsFailed { attempts }));
+    /// Takes the recorded failures.
+    pub fn take_failures(&mut self) -> Vec<GatewayError> {
+        std::mem::take(&mut self.0.failures)
     }
 
-    /// What to do after the current attempt failed with `error`.
+    /// Its place among the held commands, if it was ever held.
     #[must_use]
-    pub fn after_failure(&self, error: &GatewayError) -> Next {
-        after_failure(&self.0.command, error)
+    pub fn place(&self) -> Option<Place> {
+        self.0.hold.as_ref().map(|hold| hold.place)
+    }
+
+    /// Records that it waits for a leader, and frees what its last attempt occupied.
+    pub fn hold_at(&mut self, place: Place) {
+        self.0.hold = Some(Box::new(Hold { place, slot: None }));
+        if let Some(permits) = &mut self.0.permits {
+            permits.hold_partition(None);
+        }
+    }
+
+    /// Records that it no longer waits. A command that awaits a result would block the window for
+    /// as long as its instance runs, so it does not keep the slot.
+    pub fn release(&mut self, slot: Slot) {
+        let keeps_slot = is_prompt(self.0.command.kind);
+        if let Some(hold) = &mut self.0.hold {
+            hold.slot = keeps_slot.then_some(slot);
+        }
     }
 
     /// Acquires a unit of the partition's budget and of its leader's concurrency limit, releasing

@@ -15,6 +15,7 @@ use crate::sources::merge::slot;
 pub(super) const RELOADABLE: &[&str] = &[
     "authentication.tenant_mapping",
     "authentication.users",
+    "cluster.leader_wait",
     "cluster.request_timeout",
     "idempotency.bytes",
     "idempotency.enabled",

@@ -1,4 +1,4 @@
-//! The order in which an instance creation tries partitions (command-api §3.4).
+//! The order in which a command without a fixed partition tries them (command-api §3.4).
 
 use beegate_model::{ClusterView, PartitionId};
 

@@ -14,7 +14,7 @@ const FALLBACK: PartitionId = PartitionId(1);
 pub struct Choice {
     /// The partition.
     pub partition: PartitionId,
-    /// For an instance creation: the partitions that are left to try.
+    /// For a command that any partition can execute: those that are left to try.
     pub candidates: Option<Candidates>,
 }
 
@@ -52,10 +52,12 @@ impl Router {
             Route::Partition(id) => specific(view, i64::from(id.0)).map(only),
             Route::Key(key) => specific(view, key.partition_number()).map(only),
             Route::CorrelationKey(key) => by_correlation(view, key).map(only),
-            Route::RoundRobin => {
-                strategy(view, self.shared.pick(view, admits).map_or(FALLBACK, |(id, _)| id))
-                    .map(only)
-            }
+            Route::RoundRobin => match self.shared.pick(view, admits) {
+                Some((partition, turn)) => {
+                    Ok(Choice { partition, candidates: Some(Candidates::after(turn, view)) })
+                }
+                None => strategy(view, FALLBACK).map(only),
+            },
             Route::Creation => self.creation(view, admits),
         }
     }

@@ -1,169 +1,107 @@
-//! The retry policy, and the queue of commands that wait for their next attempt.
+//! The retry policy: what follows a failed attempt.
 //!
-//! A command is retried only after a failure that proves it was not executed. Sources: command-api
-//! §3.4 (creation) and §3.6 (transport retry).
-
-use std::collections::{BTreeMap, BTreeSet};
+//! A command is retried only after a failure that proves it was not executed. [`hold`](super::hold)
+//! has the queue in which it waits. Sources: command-api §3.4 (creation) and §3.6 (transport retry).
 
 use beegate_error::GatewayError;
-use beegate_model::{Command, ErrorCode, Millis, PartitionId, Route};
-
-/// Time between two attempts of a transport retry.
-pub const RETRY_DELAY: Millis = Millis(10);
+use beegate_model::{ClusterView, Command, CommandKind, ErrorCode, Route};
 
 /// The action after a failed attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
     /// Return the failure to the caller.
     Fail,
-    /// Send again to the same partition after [`RETRY_DELAY`].
-    Retry,
+    /// Hold the command until its partition has a leader.
+    Hold,
     /// Send to the next partition at once.
     NextPartition,
 }
 
-/// Decides what to do after an attempt failed with `error`.
-#[must_use]
-pub fn after_failure(command: &Command, error: &GatewayError) -> Next {
-    if command.route == Route::Creation {
-        // This includes our own limit for that partition.
-        let unsent = matches!(error, GatewayError::Overloaded { .. });
-        return if unsent || error.provably_not_executed() {
-            Next::NextPartition
-        } else {
-            Next::Fail
-        };
-    }
-    let no_leader = match error {
-        GatewayError::Connect { .. }
-        | GatewayError::ConnectTimeout { .. }
-        | GatewayError::NoRemoteHandler { .. } => true,
-        GatewayError::Broker { code, .. } => *code == ErrorCode::PartitionLeaderMismatch,
-        _ => false,
-    };
-    if command.transport_retry && no_leader { Next::Retry } else { Next::Fail }
-}
-
-/// A command that leaves the [`RetryQueue`].
+/// Which failures are followed by another attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Dequeued<T> {
-    /// Try it again.
-    Retry(T),
-    /// Its deadline has passed.
-    Expired(T),
+pub enum RetryPolicy {
+    /// The same for both frontends: a command that finds no leader tries the other partitions if it
+    /// can, and is held otherwise.
+    Uniform,
+    /// That of the JVM gateway 8.6, which retries only over gRPC.
+    Jvm,
 }
 
-/// Commands between two attempts: each waits [`RETRY_DELAY`], or for a leader of its partition, but
-/// never beyond its deadline. One timer serves them all.
-#[derive(Debug)]
-pub struct RetryQueue<T> {
-    waiting: BTreeMap<u64, Waiting<T>>,
-    due: BTreeSet<(Millis, u64)>,
-    parked: BTreeSet<(PartitionId, u64)>,
-    next_id: u64,
-}
-
-#[derive(Debug)]
-struct Waiting<T> {
-    item: T,
-    due: Millis,
-    deadline: Millis,
-    partition: PartitionId,
-}
-
-impl<T> Default for RetryQueue<T> {
-    fn default() -> Self {
-        Self { waiting: BTreeMap::new(), due: BTreeSet::new(), parked: BTreeSet::new(), next_id: 0 }
-    }
-}
-
-impl<T> RetryQueue<T> {
-    /// Number of waiting commands.
+impl RetryPolicy {
+    /// The policy for this view. A gateway that has never seen a partition is more likely
+    /// misconfigured than waiting for an election, so it holds no more than the JVM gateway does.
     #[must_use]
-    pub fn len(&self) -> usize {
-        self.waiting.len()
+    pub fn new(exact: bool, view: &ClusterView) -> Self {
+        if exact || view.partitions.is_empty() { Self::Jvm } else { Self::Uniform }
     }
 
-    /// Whether the queue is empty.
+    /// Decides what to do after an attempt failed with `error`.
     #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.waiting.is_empty()
-    }
-
-    /// Queues a command for [`RETRY_DELAY`].
-    pub fn delay(&mut self, item: T, partition: PartitionId, now: Millis, deadline: Millis) {
-        self.insert(item, partition, (now + RETRY_DELAY).min(deadline), deadline);
-    }
-
-    /// Queues a command until [`RetryQueue::wake`] finds a leader for its partition.
-    pub fn park(&mut self, item: T, partition: PartitionId, deadline: Millis) {
-        let id = self.insert(item, partition, deadline, deadline);
-        self.parked.insert((partition, id));
-    }
-
-    /// The next time to call [`RetryQueue::take_due`].
-    #[must_use]
-    pub fn next_due(&self) -> Option<Millis> {
-        self.due.first().map(|(due, _)| *due)
-    }
-
-    /// Removes the earliest command that is due.
-    pub fn take_due(&mut self, now: Millis) -> Option<Dequeued<T>> {
-        let &(due, id) = self.due.first()?;
-        if due > now {
-            return None;
+    pub fn after_failure(self, command: &Command, error: &GatewayError) -> Next {
+        let no_leader = self.lacks_leader(error);
+        if self.is_movable_creation(command) {
+            // This includes our own limit for that partition.
+            let unsent = matches!(error, GatewayError::Overloaded { .. });
+            let moves = no_leader || unsent || error.provably_not_executed();
+            return if moves { Next::NextPartition } else { Next::Fail };
         }
-        let deadline_passed = |waiting: &Waiting<T>| waiting.deadline <= now;
-        let waiting = self.remove(id)?;
-        let expired = deadline_passed(&waiting);
-        Some(if expired { Dequeued::Expired(waiting.item) } else { Dequeued::Retry(waiting.item) })
+        match self {
+            _ if !no_leader => Next::Fail,
+            Self::Jvm if command.transport_retry => Next::Hold,
+            Self::Jvm => Next::Fail,
+            // Its poll continues with the other partitions, and has its own deadline.
+            Self::Uniform if command.kind == CommandKind::ActivateJobs => Next::Fail,
+            Self::Uniform if command.route == Route::RoundRobin => Next::NextPartition,
+            Self::Uniform => Next::Hold,
+        }
     }
 
-    /// Takes all commands parked for partitions that have a leader now, oldest first per partition.
-    pub fn wake(&mut self, has_leader: impl Fn(PartitionId) -> bool) -> Vec<T> {
-        let ids: Vec<u64> = self
-            .parked
-            .iter()
-            .filter(|(partition, _)| has_leader(*partition))
-            .map(|(_, id)| *id)
-            .collect();
-        ids.into_iter().filter_map(|id| self.remove(id)).map(|waiting| waiting.item).collect()
+    /// Whether a command that has no partition left to try is held until any has a leader. If one
+    /// of its `attempts` met overload, it is not.
+    #[must_use]
+    pub fn holds_for_any_partition(self, attempts: &[GatewayError]) -> bool {
+        self == Self::Uniform && attempts.iter().all(|error| self.lacks_leader(error))
     }
 
-    /// Removes all commands whose callers have stopped waiting.
-    pub fn take_if(&mut self, abandoned: impl Fn(&T) -> bool) -> Vec<T> {
-        let ids: Vec<u64> =
-            self.waiting.iter().filter(|(_, w)| abandoned(&w.item)).map(|(id, _)| *id).collect();
-        ids.into_iter().filter_map(|id| self.remove(id)).map(|waiting| waiting.item).collect()
+    /// Whether it creates an instance on whichever partition accepts it.
+    fn is_movable_creation(self, command: &Command) -> bool {
+        use CommandKind::{CreateProcessInstance, CreateProcessInstanceWithResult};
+        let creates =
+            matches!(command.kind, CreateProcessInstance | CreateProcessInstanceWithResult);
+        match command.route {
+            Route::Creation => true,
+            Route::RoundRobin => creates && self == Self::Uniform,
+            _ => false,
+        }
     }
 
-    fn insert(&mut self, item: T, partition: PartitionId, due: Millis, deadline: Millis) -> u64 {
-        let id = self.next_id;
-        self.next_id += 1;
-        self.waiting.insert(id, Waiting { item, due, deadline, partition });
-        self.due.insert((due, id));
-        id
-    }
-
-    fn remove(&mut self, id: u64) -> Option<Waiting<T>> {
-        let waiting = self.waiting.remove(&id)?;
-        self.due.remove(&(waiting.due, id));
-        self.parked.remove(&(waiting.partition, id));
-        Some(waiting)
+    /// Whether the command reached no leader.
+    fn lacks_leader(self, error: &GatewayError) -> bool {
+        match error {
+            GatewayError::Connect { .. }
+            | GatewayError::ConnectTimeout { .. }
+            | GatewayError::NoRemoteHandler { .. } => true,
+            GatewayError::Broker { code, .. } => *code == ErrorCode::PartitionLeaderMismatch,
+            // A replica is also inactive while its broker stops or starts.
+            GatewayError::PartitionInactive(_) => self == Self::Uniform,
+            _ => false,
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use proptest::prelude::*;
 
+    use super::super::partition::test_view;
+    use super::Next::{Fail, Hold, NextPartition};
+    use super::RetryPolicy::{Jvm, Uniform};
     use super::*;
-    use beegate_model::{CommandKind, Key};
+    use beegate_model::{Key, PartitionId, RejectionType};
 
-    fn command(route: Route, transport_retry: bool) -> Command {
+    fn command(kind: CommandKind, route: Route, transport_retry: bool) -> Command {
         Command {
-            kind: CommandKind::CompleteJob,
+            kind,
             key: Key::NONE,
             route,
             operation_reference: None,
@@ -178,97 +116,106 @@ mod tests {
         GatewayError::Broker { code, message: String::new() }
     }
 
-    #[test]
-    fn only_failures_that_prove_nothing_happened_are_followed_by_another_attempt() {
+    fn no_leader() -> [GatewayError; 4] {
         let text = String::new;
-        // (failure, with transport retry, creation)
-        let table = [
-            (GatewayError::Connect { detail: text() }, Next::Retry, Next::NextPartition),
-            (GatewayError::ConnectTimeout { detail: text() }, Next::Retry, Next::NextPartition),
-            (
-                GatewayError::NoRemoteHandler {
-                    partition: PartitionId(1),
-                    subject: text(),
-                    address: text(),
-                },
-                Next::Retry,
-                Next::NextPartition,
-            ),
-            (broker(ErrorCode::PartitionLeaderMismatch), Next::Retry, Next::NextPartition),
-            (broker(ErrorCode::ResourceExhausted), Next::Fail, Next::NextPartition),
-            (
-                GatewayError::Overloaded { limit: "x", detail: text() },
-                Next::Fail,
-                Next::NextPartition,
-            ),
-            (broker(ErrorCode::InternalError), Next::Fail, Next::Fail),
-            (GatewayError::Timeout { cause: text() }, Next::Fail, Next::Fail),
-            (GatewayError::ConnectionClosed { detail: text() }, Next::Fail, Next::Fail),
-            (GatewayError::LeaderChanged { detail: text() }, Next::Fail, Next::Fail),
-            (GatewayError::ActorRestarted { actor: "x", partition: None }, Next::Fail, Next::Fail),
-            (GatewayError::Internal(text()), Next::Fail, Next::Fail),
-        ];
-        for (error, with_retry, creation) in table {
-            let keyed = Route::Key(Key(1));
-            assert_eq!(after_failure(&command(keyed.clone(), true), &error), with_retry);
-            assert_eq!(after_failure(&command(keyed, false), &error), Next::Fail);
-            assert_eq!(after_failure(&command(Route::Creation, false), &error), creation);
+        let partition = PartitionId(1);
+        [
+            GatewayError::Connect { detail: text() },
+            GatewayError::ConnectTimeout { detail: text() },
+            GatewayError::NoRemoteHandler { partition, subject: text(), address: text() },
+            broker(ErrorCode::PartitionLeaderMismatch),
+        ]
+    }
+
+    fn overload() -> [GatewayError; 2] {
+        let own_limit = GatewayError::Overloaded { limit: "x", detail: String::new() };
+        [broker(ErrorCode::ResourceExhausted), own_limit]
+    }
+
+    /// Commands as the frontends build them: a completion, a signal and a creation, each over gRPC
+    /// and over REST; a creation with a business id; a job activation.
+    fn commands() -> [Command; 8] {
+        use CommandKind::{ActivateJobs, BroadcastSignal, CompleteJob, CreateProcessInstance};
+        [
+            command(CompleteJob, Route::Key(Key(1)), true),
+            command(CompleteJob, Route::Key(Key(1)), false),
+            command(BroadcastSignal, Route::RoundRobin, true),
+            command(BroadcastSignal, Route::RoundRobin, false),
+            command(CreateProcessInstance, Route::Creation, false),
+            command(CreateProcessInstance, Route::RoundRobin, false),
+            command(CreateProcessInstance, Route::CorrelationKey(Bytes::new()), false),
+            command(ActivateJobs, Route::Partition(PartitionId(1)), false),
+        ]
+    }
+
+    fn decisions(policy: RetryPolicy, error: &GatewayError) -> [Next; 8] {
+        commands().map(|command| policy.after_failure(&command, error))
+    }
+
+    #[test]
+    fn without_a_leader_both_frontends_wait_or_move_on() {
+        let moves = NextPartition;
+        for error in no_leader().into_iter().chain([GatewayError::PartitionInactive(1)]) {
+            let expected = [Hold, Hold, moves, moves, moves, moves, Hold, Fail];
+            assert_eq!(decisions(Uniform, &error), expected, "{error:?}");
         }
     }
 
     #[test]
-    fn parked_commands_leave_when_their_partition_has_a_leader_or_at_their_deadline() {
-        let mut queue = RetryQueue::default();
-        queue.park("one", PartitionId(1), Millis(100));
-        queue.park("two", PartitionId(2), Millis(100));
-        queue.park("one again", PartitionId(1), Millis(50));
-        assert_eq!(queue.take_due(Millis(49)), None);
-        assert_eq!(queue.take_due(Millis(50)), Some(Dequeued::Expired("one again")));
-        assert_eq!(queue.wake(|partition| partition.0 == 1), ["one"]);
-        assert_eq!(queue.next_due(), Some(Millis(100)));
-        assert_eq!(queue.take_if(|_| true), ["two"]);
-        assert!(queue.is_empty() && queue.due.is_empty() && queue.parked.is_empty());
+    fn under_overload_only_creations_move_on() {
+        for error in overload() {
+            let expected = [Fail, Fail, Fail, Fail, NextPartition, NextPartition, Fail, Fail];
+            assert_eq!(decisions(Uniform, &error), expected, "{error:?}");
+        }
     }
 
-    proptest! {
-        #[test]
-        fn each_command_leaves_once_and_in_time(
-            inputs in proptest::collection::vec((0i64..200, 0i64..100, any::<bool>()), 0..60),
-            steps in proptest::collection::vec(1i64..30, 0..60),
-        ) {
-            let mut inputs = inputs.into_iter().enumerate();
-            let (mut queue, mut now, mut left) = (RetryQueue::default(), 0, Vec::new());
-            let mut expected = 0;
-            for step in steps {
-                if let Some((id, (life, partition, parked))) = inputs.next() {
-                    let deadline = Millis(now + life);
-                    let partition = PartitionId(partition as u16);
-                    if parked {
-                        queue.park((id, deadline, now), partition, deadline);
-                    } else {
-                        queue.delay((id, deadline, now), partition, Millis(now), deadline);
-                    }
-                    expected += 1;
-                }
-                now += step;
-                while let Some(waited) = queue.take_due(Millis(now)) {
-                    match waited {
-                        Dequeued::Retry((id, deadline, since)) => {
-                            prop_assert!(deadline.0 > now && now >= since + RETRY_DELAY.0);
-                            left.push(id);
-                        }
-                        Dequeued::Expired((id, deadline, _)) => {
-                            prop_assert!(deadline.0 <= now);
-                            left.push(id);
-                        }
-                    }
-                }
-                prop_assert!(queue.next_due().is_none_or(|due| due.0 > now));
-            }
-            left.extend(queue.take_if(|_| true).into_iter().map(|(id, ..)| id));
-            left.sort_unstable();
-            prop_assert_eq!(left, (0..expected).collect::<Vec<_>>());
-            prop_assert!(queue.due.is_empty() && queue.parked.is_empty());
+    #[test]
+    fn the_jvm_gateway_retries_only_over_grpc() {
+        for error in no_leader() {
+            let expected = [Hold, Fail, Hold, Fail, NextPartition, Fail, Fail, Fail];
+            assert_eq!(decisions(Jvm, &error), expected, "{error:?}");
         }
+        for error in overload() {
+            let expected = [Fail, Fail, Fail, Fail, NextPartition, Fail, Fail, Fail];
+            assert_eq!(decisions(Jvm, &error), expected, "{error:?}");
+        }
+        assert_eq!(decisions(Jvm, &GatewayError::PartitionInactive(1)), [Fail; 8]);
+    }
+
+    #[test]
+    fn a_command_that_may_have_been_executed_is_never_repeated() {
+        let text = String::new;
+        let rejection = RejectionType::NotFound;
+        for error in [
+            broker(ErrorCode::InternalError),
+            GatewayError::Rejected { intent: "COMPLETE", rejection, reason: text() },
+            GatewayError::Timeout { cause: text() },
+            GatewayError::ConnectionClosed { detail: text() },
+            GatewayError::LeaderChanged { detail: text() },
+            GatewayError::ActorRestarted { actor: "x", partition: None },
+            GatewayError::Internal(text()),
+        ] {
+            assert_eq!(decisions(Uniform, &error), [Fail; 8], "{error:?}");
+            assert_eq!(decisions(Jvm, &error), [Fail; 8], "{error:?}");
+        }
+    }
+
+    #[test]
+    fn a_creation_is_held_only_if_no_partition_was_overloaded() {
+        assert!(Uniform.holds_for_any_partition(&[]));
+        assert!(Uniform.holds_for_any_partition(&no_leader()));
+        for error in overload() {
+            let attempts = [broker(ErrorCode::PartitionLeaderMismatch), error];
+            assert!(!Uniform.holds_for_any_partition(&attempts));
+        }
+        assert!(!Jvm.holds_for_any_partition(&[]));
+    }
+
+    #[test]
+    fn a_gateway_that_never_saw_a_partition_retries_like_the_jvm_gateway() {
+        let leaderless = test_view(&[(1, None)]);
+        assert_eq!(RetryPolicy::new(false, &leaderless), Uniform);
+        assert_eq!(RetryPolicy::new(true, &leaderless), Jvm);
+        assert_eq!(RetryPolicy::new(false, &ClusterView::default()), Jvm);
     }
 }

@@ -137,6 +137,12 @@ impl Budget {
         Ok(Permit { budget: self.clone(), units })
     }
 
+    /// Like [`Self::take`], even above the limit.
+    pub(crate) fn take_always(&self, units: usize) -> Permit {
+        self.claim_always(units);
+        Permit { budget: self.clone(), units }
+    }
+
     /// Acquires units until [`Self::release`] is called.
     pub(crate) fn claim(&self, units: usize, purpose: Purpose) -> Result<(), GatewayError> {
         let (pool, limit) = (&self.handle.pool, self.limit());

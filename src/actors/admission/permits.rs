@@ -135,12 +135,27 @@ impl Drop for Permits {
     }
 }
 
+/// What a command holds in addition to its [`Permits`] while it waits for a leader.
+#[derive(Debug)]
+pub(crate) struct HoldPermits {
+    _command: Permit,
+    _bytes: Permit,
+}
+
+/// How many commands and bytes may wait for a leader: half of the gateway's capacity, so that the
+/// other partitions keep working. A command's bytes count twice against `limits.request_bytes`.
+fn hold_limits(limits: &Limits) -> (usize, usize) {
+    (limits.in_flight.div_ceil(2), limits.request_bytes.div_ceil(4))
+}
+
 /// The gateway's limits and their usage.
 #[derive(Debug)]
 pub struct Admission {
     budgets: Budgets,
     cached: PerThread<Budgets>,
     sessions: Budget,
+    held_commands: Budget,
+    held_bytes: Budget,
     per_session: Arc<AtomicUsize>,
     per_partition: Arc<AtomicUsize>,
     adaptive: bool,
@@ -150,7 +165,12 @@ impl Admission {
     /// Creates the budgets, with nothing in use.
     #[must_use]
     pub fn new(limits: &Limits, compatibility: Compatibility) -> Self {
+        let (commands, bytes) = hold_limits(limits);
+        let budget =
+            |key, unit, limit: usize| Budget::with_reserve(key, unit, Arc::new(limit.into()));
         Self {
+            held_commands: budget("limits.in_flight", "places to wait for a leader", commands),
+            held_bytes: budget("limits.request_bytes", "bytes to wait for a leader", bytes),
             budgets: Budgets::new(limits.in_flight, limits.request_bytes),
             cached: PerThread::default(),
             sessions: Budget::new("limits.sessions", "sessions", limits.sessions),
@@ -168,6 +188,9 @@ impl Admission {
     pub fn set_limits(&self, limits: &Limits) {
         self.budgets.in_flight.set_limit(limits.in_flight);
         self.budgets.bytes.set_limit(limits.request_bytes);
+        let (commands, bytes) = hold_limits(limits);
+        self.held_commands.set_limit(commands);
+        self.held_bytes.set_limit(bytes);
         self.per_session.store(limits.in_flight_per_session, Ordering::Relaxed);
         self.per_partition.store(limits.in_flight_per_partition, Ordering::Relaxed);
     }
@@ -211,6 +234,25 @@ impl Admission {
         budgets.in_flight.claim_always(1);
         budgets.bytes.claim_always(bytes);
         Permits { budgets, bytes, _session: None, partition: None }
+    }
+
+    /// Lets an admitted command of this size wait for a leader.
+    ///
+    /// # Errors
+    /// [`GatewayError::Overloaded`].
+    pub(crate) fn admit_hold(
+        &self,
+        bytes: usize,
+        purpose: Purpose,
+    ) -> Result<HoldPermits, GatewayError> {
+        let _command = self.held_commands.take(1, purpose)?;
+        Ok(HoldPermits { _command, _bytes: self.held_bytes.take(bytes, purpose)? })
+    }
+
+    /// Like [`Self::admit_hold`], regardless of the limits.
+    pub(crate) fn admit_hold_always(&self, bytes: usize) -> HoldPermits {
+        let _command = self.held_commands.take_always(1);
+        HoldPermits { _command, _bytes: self.held_bytes.take_always(bytes) }
     }
 
     /// Admits a session.

@@ -63,7 +63,7 @@ impl Partition {
             }
         }
         if let Err(error) = &response
-            && ticket.after_failure(error) != Next::Fail
+            && self.shared.retry_policy().after_failure(ticket.command(), error) != Next::Fail
             && !ticket.is_abandoned()
         {
             self.cell.sent();

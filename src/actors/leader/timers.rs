@@ -13,9 +13,9 @@ use beegate_error::GatewayError;
 use beegate_model::Millis;
 use beegate_runtime::clock::iso_duration;
 
-/// How long to wait for replies that a deposed leader has already sent. None can come later,
-/// because the new leader does not know who sent the requests.
-pub(super) const RETIREMENT: Millis = Millis(200);
+/// How long to wait for a deposed leader's replies to the commands that it is still committing. The
+/// new leader sends none, because it does not know who sent the requests.
+pub(super) const RETIREMENT: Millis = Millis(1_000);
 
 impl LeaderConnection {
     /// Keeps the current connection only for outstanding replies, and requeues its unsent commands.

@@ -95,7 +95,7 @@ pub(super) async fn announce_one(
 
 #[tokio::test]
 async fn a_gateway_joins_finds_the_leader_and_publishes_its_view() {
-    let mut config = config();
+    let mut config = exact();
     config.cluster.member_id = "panics".to_owned();
     config.cluster.name = broker::CLUSTER.to_owned();
     let broker = FakeBroker::start(&[1]).await;

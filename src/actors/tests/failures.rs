@@ -100,7 +100,7 @@ async fn a_refused_connection_fails_at_once_or_is_retried() {
     let port = unused.local_addr().unwrap().port();
     drop(unused);
     let address = Address::new("127.0.0.1", port);
-    let (gateway, shutdown) = gateway(config(), view(1, &[Some(&address)]));
+    let (gateway, shutdown) = gateway(exact(), view(1, &[Some(&address)]));
     let session = session(&gateway);
     let attempts = creations(&execute(&session, creation()).await.unwrap_err());
     assert_eq!(attempts.len(), 1);
@@ -124,7 +124,7 @@ async fn a_refused_connection_fails_at_once_or_is_retried() {
 #[tokio::test]
 async fn a_stale_leader_is_retried_until_the_new_one_is_known() {
     let (stale, new) = (FakeBroker::start(&[2]).await, FakeBroker::start(&[1]).await);
-    let (gateway, shutdown) = gateway(config(), view(1, &[Some(&stale.address)]));
+    let (gateway, shutdown) = gateway(exact(), view(1, &[Some(&stale.address)]));
     let session = session(&gateway);
     let rest = Command { transport_retry: false, ..keyed(1, 1) };
     let error = execute(&session, rest).await.unwrap_err();

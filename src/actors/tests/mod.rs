@@ -6,12 +6,14 @@ mod cluster;
 mod failures;
 mod faults;
 mod groups;
+mod holding;
 mod idempotency;
 mod jobs;
 mod overload;
 mod panics;
 mod path;
 mod polls;
+mod releases;
 
 use std::time::Duration;
 
@@ -30,6 +32,13 @@ pub use harness::{TEST_TIMEOUT, eventually};
 fn config() -> Config {
     let mut config = Config::defaults();
     config.threads.data = 2;
+    config
+}
+
+/// A configuration with the retries of the JVM gateway, which report a failure without waiting.
+fn exact() -> Config {
+    let mut config = config();
+    config.compatibility.exact = true;
     config
 }
 

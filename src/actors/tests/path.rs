@@ -70,9 +70,9 @@ async fn an_unresponsive_broker_times_out_with_the_recorded_message() {
 }
 
 #[tokio::test]
-async fn a_keyed_command_waits_for_a_leader_and_a_rest_command_does_not() {
+async fn as_in_8_6_a_grpc_command_waits_for_a_leader_and_a_rest_command_does_not() {
     let broker = FakeBroker::start(&[1]).await;
-    let (gateway, shutdown) = gateway(config(), view(1, &[None]));
+    let (gateway, shutdown) = gateway(exact(), view(1, &[None]));
     let session = session(&gateway);
     let rest = Command { transport_retry: false, ..keyed(1, 1) };
     let error = execute(&session, rest).await.unwrap_err();

@@ -24,6 +24,8 @@ pub struct Cluster {
     #[serde(with = "value::duration")]
     pub request_timeout: Duration,
     #[serde(with = "value::duration")]
+    pub leader_wait: Duration,
+    #[serde(with = "value::duration")]
     pub connect_timeout: Duration,
     pub tls: ClusterTls,
     pub membership: Membership,

@@ -121,27 +121,26 @@ async fn every_call_fails_and_the_gateway_recovers_when_the_broker_restarts() {
     }
     let response = soon(held_rest).await.expect("runs");
     assert_eq!(response.status, 502, "{response:?}");
-    for call in load {
+    for call in load.into_iter().chain(keyed) {
         let status = soon(call).await.expect("runs");
         let sent = status.code() == Code::Aborted;
-        assert!(sent || status.code() == Code::ResourceExhausted, "{status}");
-    }
-    for call in keyed {
-        let status = soon(call).await.expect("runs");
-        let sent = status.code() == Code::Aborted;
-        assert!(sent || status.code() == Code::DeadlineExceeded, "{status}");
+        assert!(sent || status.code() == Code::Unavailable, "{status}");
     }
 
-    // Without a broker, REST fails immediately and gRPC waits for a leader until the timeout.
+    // Without a broker, both frontends wait for a leader until the timeout.
     let key = Key::new(PartitionId(1), 7).0;
-    for path in [format!("/v2/jobs/{key}/completion"), "/v2/signals/broadcast".to_owned()] {
-        let response = fixture.post(&path, br#"{"signalName":"s"}"#).await;
-        assert_eq!(response.status, 503, "{path}: {response:?}");
-    }
     let begin = Instant::now();
-    let late = complete(&mut client.clone(), key).await.expect_err("no broker is running");
-    assert_eq!(late.code(), Code::DeadlineExceeded, "{late}");
-    assert!(begin.elapsed() >= TIMEOUT);
+    let path = format!("/v2/jobs/{key}/completion");
+    let mut worker = client.clone();
+    let (late, response) = tokio::join!(complete(&mut worker, key), async {
+        let response = fixture.post(&path, b"{}").await;
+        assert!(begin.elapsed() >= TIMEOUT / 2);
+        response
+    });
+    assert_eq!(late.expect_err("no broker is running").code(), Code::Unavailable);
+    assert_eq!(response.status, 503, "{response:?}");
+    assert!(response.body.contains("not executed"), "{response:?}");
+    drop(worker);
 
     fixture.start_broker();
     let took = fixture.recovered().await;
@@ -149,6 +148,43 @@ async fn every_call_fails_and_the_gateway_recovers_when_the_broker_restarts() {
     fixture.deploy(&task_process("p", "t")).await.expect("deploys");
     fixture.client().await.create_process_instance(creation("p", "{}")).await.expect("creates");
     drop(client);
+    fixture.end().await;
+}
+
+/// A held command must not be executed after its client has given up.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_rest_command_is_held_until_its_client_leaves_or_the_broker_is_back() {
+    let ports = harness::ports::free(2).expect("free ports");
+    let mut fixture = Fixture::start(|config| {
+        config.cluster.request_timeout = TEST_TIMEOUT * 10;
+        config.cluster.leader_wait = TEST_TIMEOUT * 10;
+        (config.broker.command_port, config.broker.internal_port) = (ports[0], ports[1]);
+    })
+    .await;
+    fixture.stop_broker().await;
+    let (gateway, rest) = (fixture.gateway.clone(), fixture.rest);
+    eventually("the loss is noticed", || !gateway.view().has_leader(PartitionId(1))).await;
+    let held = |count: u64| {
+        let actors = gateway.actors();
+        let waiting =
+            actors.iter().filter_map(|actor| actor.observed["waiting_for_retry"].as_u64());
+        waiting.sum::<u64>() == count
+    };
+    let path = format!("/v2/jobs/{}/completion", Key::new(PartitionId(1), 7));
+    let complete = || {
+        let request = Request::new("POST", &path).json("{}");
+        tokio::spawn(async move { request.send(rest).await })
+    };
+    let impatient = complete();
+    eventually("it is held", || held(1)).await;
+    impatient.abort();
+    eventually("it is dropped", || held(0)).await;
+
+    let patient = complete();
+    eventually("it is held", || held(1)).await;
+    fixture.start_broker();
+    let response = soon(patient).await.expect("runs");
+    assert_eq!(response.status, 404, "the new broker knows no such job: {response:?}");
     fixture.end().await;
 }
 

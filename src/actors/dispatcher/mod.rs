@@ -1,23 +1,24 @@
 //! Routes each command to the leader of its partition, and decides whether to retry a failure.
 //!
 //! Frontend → **dispatcher** → leader connection. It reads the cluster view and never blocks.
-//! Commands between two attempts wait in one queue with one timer. The rules are in
+//! Commands that find no leader wait in `holding`. The rules are in
 //! [`routing`](beegate_routing).
 //!
 //! Each data thread has its own dispatcher and leader connections, so no command leaves its thread.
+
+mod holding;
+mod pauses;
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::time::Duration;
 
-use actix::{Actor, AsyncContext, Context, Handler, Supervised};
+use actix::{Actor, Context, Handler, Supervised};
 use rand::Rng as _;
 use serde::Serialize;
 
 use crate::leader::{self, Connector, LeaderHandle, Pool, Transmit};
-use crate::runtime::alarm::Alarm;
 use crate::runtime::cell::Observe;
 use crate::runtime::loop_lag::LoopLag;
 use crate::runtime::mailbox::{Mail, Mailbox};
@@ -27,16 +28,16 @@ use crate::runtime::supervise;
 use crate::shared::{Shared, ViewChanged};
 use crate::ticket::{Holder, Ticket};
 use beegate_error::GatewayError;
-use beegate_model::{ClusterView, CommandKind, PartitionId};
-use beegate_routing::{CircuitBreaker, Dequeued, Next, QueueTime, RetryQueue, Router};
-use beegate_runtime::clock::{instant, iso_duration};
+use beegate_model::{ClusterView, CommandKind, Millis, PartitionId, Route};
+use beegate_routing::{Awaited, CircuitBreaker, Next, QueueTime, RetryPolicy, Router};
+use beegate_runtime::clock::instant;
 use beegate_runtime::random;
+
+use holding::Holding;
+use pauses::Pauses;
 
 /// The kind of this actor.
 pub const KIND: &str = Holder::Dispatcher.name();
-
-/// How often abandoned commands are removed from the retry queue.
-const SWEEP: Duration = Duration::from_secs(1);
 
 /// A command to route.
 #[derive(Debug)]
@@ -61,6 +62,7 @@ struct DispatcherParts {
     connector: Connector,
     pool: Pool,
     router: Arc<Router>,
+    pauses: Arc<Pauses>,
     gauges: Arc<Gauges>,
 }
 
@@ -72,7 +74,7 @@ struct Gauges {
     retried: AtomicU64,
     moved: AtomicU64,
     refused: AtomicU64,
-    retries: AtomicU64,
+    held: AtomicU64,
 }
 
 /// What a dispatcher publishes.
@@ -98,7 +100,7 @@ impl Observe for Gauges {
             retried_same_partition: read(&self.retried),
             moved_to_next_partition: read(&self.moved),
             refused: read(&self.refused),
-            waiting_for_retry: read(&self.retries),
+            waiting_for_retry: read(&self.held),
             round_robin_picks: shared,
             creation_picks: creation,
         }
@@ -111,10 +113,7 @@ pub struct Dispatcher {
     leaders: BTreeMap<PartitionId, Rc<LeaderHandle>>,
     queue: QueueTime,
     lag: LoopLag,
-    retries: RetryQueue<Ticket>,
-    /// Whether a sweep is scheduled.
-    sweeping: bool,
-    alarm: Alarm,
+    holding: Holding,
 }
 
 /// Starts a dispatcher on each data thread. Dispatchers start the leader connections.
@@ -126,6 +125,8 @@ pub fn start(shared: &Shared, connector: &Connector) -> Vec<Mailbox<Dispatcher>>
         false => u64::from(random::rng().next_u32()),
     };
     let router = Arc::new(Router::starting_at(turn));
+    let pauses = Arc::new(Pauses::new(Arc::clone(shared.group())));
+    shared.measure(Arc::<Pauses>::clone(&pauses));
     let start = |thread| {
         let zero = || AtomicU64::new(0);
         let gauges = Arc::new(Gauges {
@@ -134,12 +135,13 @@ pub fn start(shared: &Shared, connector: &Connector) -> Vec<Mailbox<Dispatcher>>
             retried: zero(),
             moved: zero(),
             refused: zero(),
-            retries: zero(),
+            held: zero(),
         });
         let cell = shared.register(KIND, &of_thread(thread), Arc::<Gauges>::clone(&gauges));
         let supervision = shared.supervision(DISPATCHER);
         let (shared, connector) = (shared.clone(), connector.clone());
         let router = Arc::clone(&router);
+        let pauses = Arc::clone(&pauses);
         let executor = shared.spawner().nth(thread).clone();
         supervise::start(&executor, cell, supervision, move |mailbox| {
             let pool = Pool::default();
@@ -150,6 +152,7 @@ pub fn start(shared: &Shared, connector: &Connector) -> Vec<Mailbox<Dispatcher>>
                 connector,
                 pool,
                 router,
+                pauses,
                 gauges,
             })
         })
@@ -160,13 +163,11 @@ pub fn start(shared: &Shared, connector: &Connector) -> Vec<Mailbox<Dispatcher>>
 impl Dispatcher {
     fn new(parts: DispatcherParts) -> Self {
         Self {
+            holding: Holding::new(parts.shared.spawner().data_threads()),
             parts,
             leaders: BTreeMap::new(),
             queue: QueueTime::default(),
             lag: LoopLag::default(),
-            retries: RetryQueue::default(),
-            sweeping: false,
-            alarm: Alarm::default(),
         }
     }
 
@@ -175,7 +176,7 @@ impl Dispatcher {
         self.leaders.values().map(|leader| &leader.mailbox)
     }
 
-    fn choose(&mut self, mut ticket: Ticket, context: &mut Context<Self>) {
+    fn dispatch(&mut self, ticket: Ticket, context: &mut Context<Self>) {
         self.parts.gauges.dispatched.fetch_add(1, Relaxed);
         let (shared, at) = (&self.parts.shared, instant());
         // It also waited in its socket for this thread.
@@ -184,7 +185,12 @@ impl Dispatcher {
         if let Err(error) = passed {
             return self.refuse(ticket, error);
         }
-        let (leaders, now) = (&self.leaders, shared.clock().at(at));
+        self.choose(ticket, shared.clock().at(at), context);
+    }
+
+    /// Chooses the partition of a new command, or of one that waited for any leader.
+    fn choose(&mut self, mut ticket: Ticket, now: Millis, context: &mut Context<Self>) {
+        let leaders = &self.leaders;
         let admits =
             |partition| leaders.get(&partition).is_none_or(|leader| leader.breaker.admits(now));
         let chosen = self.parts.router.choose(ticket.command(), &self.parts.shared.view(), admits);
@@ -193,11 +199,31 @@ impl Dispatcher {
                 *ticket.candidates_mut() = choice.candidates;
                 self.transmit(ticket, choice.partition, context);
             }
-            Err(error) => self.refuse(ticket, error),
+            Err(error) => self.without_partition(ticket, error, context),
         }
     }
 
-    /// Sends a command to the partition's leader connection, or queues it until there is a leader.
+    /// Handles a command for which the router found no partition.
+    fn without_partition(
+        &mut self,
+        mut ticket: Ticket,
+        error: GatewayError,
+        context: &mut Context<Self>,
+    ) {
+        if self.parts.shared.retry_policy() == RetryPolicy::Jvm {
+            return self.refuse(ticket, error);
+        }
+        match error {
+            GatewayError::AllPartitionsFailed { .. } => self.after_all(ticket, context),
+            GatewayError::PartitionInactive(number) => {
+                ticket.route_to(PartitionId(u16::try_from(number).unwrap_or_default()));
+                self.after(ticket, error, context);
+            }
+            _ => self.refuse(ticket, error),
+        }
+    }
+
+    /// Sends a command to the partition's leader connection, or holds it until there is a leader.
     fn transmit(
         &mut self,
         mut ticket: Ticket,
@@ -248,44 +274,50 @@ impl Dispatcher {
             // The partition id is only a guess.
             GatewayError::Connect { detail: "no remote address found".to_owned() }
         };
-        if ticket.after_failure(&error) == Next::Retry {
-            let deadline = ticket.deadline();
-            self.retries.park(ticket, partition, deadline);
-            self.arm(context);
-        } else {
-            self.after(ticket, error, context);
-        }
+        self.after(ticket, error, context);
     }
 
+    /// Continues after a failed attempt.
     fn after(&mut self, mut ticket: Ticket, error: GatewayError, context: &mut Context<Self>) {
-        match ticket.after_failure(&error) {
+        match self.parts.shared.retry_policy().after_failure(ticket.command(), &error) {
             Next::Fail => self.refuse(ticket, error),
-            Next::Retry => {
-                self.parts.gauges.retried.fetch_add(1, Relaxed);
-                let (partition, deadline) = (ticket.partition(), ticket.deadline());
-                let now = self.parts.shared.clock().now();
-                self.retries.delay(ticket, partition, now, deadline);
-                self.arm(context);
+            Next::Hold => {
+                let awaited = Awaited::Partition(ticket.partition());
+                self.hold(ticket, awaited, error, context);
             }
             Next::NextPartition => {
                 ticket.note_failure(error);
-                let (view, now) = (self.parts.shared.view_owned(), self.parts.shared.clock().now());
-                let leaders = &self.leaders;
-                let admits = |partition| {
-                    leaders.get(&partition).is_none_or(|leader| leader.breaker.admits(now))
-                };
-                let left = ticket.candidates_mut().as_mut();
-                let next = left.and_then(|left| left.next(&view, admits));
-                match next {
-                    Some(partition) => {
-                        self.parts.gauges.moved.fetch_add(1, Relaxed);
-                        ticket.start_clock(self.parts.shared.clock().now());
-                        self.transmit(ticket, partition, context);
-                    }
-                    None => ticket.fail_all_attempts(),
-                }
+                self.try_next_partition(ticket, context);
             }
         }
+    }
+
+    fn try_next_partition(&mut self, mut ticket: Ticket, context: &mut Context<Self>) {
+        let (view, now) = (self.parts.shared.view_owned(), self.parts.shared.clock().now());
+        let leaders = &self.leaders;
+        let admits =
+            |partition| leaders.get(&partition).is_none_or(|leader| leader.breaker.admits(now));
+        let candidates = ticket.candidates_mut().as_mut();
+        let Some(partition) = candidates.and_then(|left| left.next(&view, admits)) else {
+            return self.after_all(ticket, context);
+        };
+        self.parts.gauges.moved.fetch_add(1, Relaxed);
+        if ticket.command().route == Route::Creation && ticket.place().is_none() {
+            ticket.start_clock(now);
+        }
+        self.transmit(ticket, partition, context);
+    }
+
+    /// Continues when a command has no partition left to try.
+    fn after_all(&mut self, mut ticket: Ticket, context: &mut Context<Self>) {
+        let mut attempts = ticket.take_failures();
+        if !self.parts.shared.retry_policy().holds_for_any_partition(&attempts) {
+            return self.refuse(ticket, GatewayError::AllPartitionsFailed { attempts });
+        }
+        let cause = attempts.pop().unwrap_or_else(|| GatewayError::Connect {
+            detail: "no remote address found: no partition has a known leader".to_owned(),
+        });
+        self.hold(ticket, Awaited::Any, cause, context);
     }
 
     fn refuse(&self, ticket: Ticket, error: GatewayError) {
@@ -307,44 +339,6 @@ impl Dispatcher {
         })
     }
 
-    /// Retries the commands whose backoff has elapsed, and fails those that timed out.
-    fn retry_due(&mut self, context: &mut Context<Self>) {
-        self.alarm.fired();
-        let now = self.parts.shared.clock().now();
-        while let Some(waited) = self.retries.take_due(now) {
-            match waited {
-                Dequeued::Retry(ticket) if ticket.is_abandoned() => drop(ticket),
-                Dequeued::Retry(ticket) => {
-                    let partition = ticket.partition();
-                    self.transmit(ticket, partition, context);
-                }
-                Dequeued::Expired(ticket) => {
-                    let (after, partition) = (iso_duration(ticket.timeout()), ticket.partition());
-                    let cause = format!("Request timed out after {after} (partition {partition})");
-                    self.refuse(ticket, GatewayError::Timeout { cause });
-                }
-            }
-        }
-        self.arm(context);
-    }
-
-    /// Sets the timer to when the next queued command is due.
-    fn arm(&mut self, context: &mut Context<Self>) {
-        let gauges = &self.parts.gauges;
-        gauges.retries.store(self.retries.len() as u64, Relaxed);
-        let Some(due) = self.retries.next_due() else { return };
-        if !std::mem::replace(&mut self.sweeping, true) {
-            context.run_later(SWEEP, Self::sweep);
-        }
-        self.alarm.set_by(due, self.parts.shared.clock(), context, Self::retry_due);
-    }
-
-    fn sweep(&mut self, context: &mut Context<Self>) {
-        self.sweeping = false;
-        drop(self.retries.take_if(Ticket::is_abandoned));
-        self.arm(context);
-    }
-
     fn follow_view(&mut self, context: &mut Context<Self>) {
         let view = self.parts.shared.view_owned();
         // The other threads connect on their first command.
@@ -356,10 +350,7 @@ impl Dispatcher {
         for leader in self.leaders.values() {
             leader.mailbox.send(ViewChanged);
         }
-        for ticket in self.retries.wake(|partition| view.has_leader(partition)) {
-            let partition = ticket.partition();
-            self.transmit(ticket, partition, context);
-        }
+        self.release(context);
     }
 }
 
@@ -399,7 +390,7 @@ impl Handler<Mail<Dispatch>> for Dispatcher {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<Dispatch>, context: &mut Self::Context) {
-        self.choose(mail.open().0, context);
+        self.dispatch(mail.open().0, context);
     }
 }
 

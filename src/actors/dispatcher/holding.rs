@@ -1,0 +1,180 @@
+//! Holds commands that found no leader, and releases them when there is one.
+//!
+//! [`routing::hold`](beegate_routing::hold) decides the order and the pace.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use actix::{AsyncContext, Context};
+
+use super::Dispatcher;
+use super::pauses::{Pause, Waiting};
+use crate::admission::budget::Purpose;
+use crate::admission::permits::HoldPermits;
+use crate::runtime::alarm::Alarm;
+use crate::ticket::Ticket;
+use beegate_error::GatewayError;
+use beegate_model::{Class, Millis};
+use beegate_routing::{Awaited, HoldEvent, HoldQueue, Place, RetryPolicy};
+use beegate_runtime::clock::iso_duration;
+
+/// How often abandoned commands are removed.
+const SWEEP: Duration = Duration::from_secs(1);
+/// How many released commands a leader has to respond to at a time, over all threads.
+const WINDOW: usize = 32;
+/// The smallest share of one thread in that.
+const MIN_THREAD_WINDOW: usize = 4;
+
+/// The held commands of one dispatcher.
+pub(super) struct Holding {
+    queue: HoldQueue<HeldCommand>,
+    pauses: BTreeMap<Awaited, Arc<Pause>>,
+    /// Whether a sweep is scheduled.
+    sweeping: bool,
+    alarm: Alarm,
+}
+
+struct HeldCommand {
+    ticket: Ticket,
+    awaited: Awaited,
+    place: Place,
+    /// Why its last attempt failed.
+    cause: GatewayError,
+    waiting: Waiting,
+    _permits: HoldPermits,
+}
+
+impl Holding {
+    pub fn new(data_threads: usize) -> Self {
+        Self {
+            queue: HoldQueue::new((WINDOW / data_threads).max(MIN_THREAD_WINDOW)),
+            pauses: BTreeMap::new(),
+            sweeping: false,
+            alarm: Alarm::default(),
+        }
+    }
+}
+
+impl Dispatcher {
+    /// Holds a command that was certainly not executed, unless it has waited long enough or too
+    /// many are held.
+    pub(super) fn hold(
+        &mut self,
+        mut ticket: Ticket,
+        awaited: Awaited,
+        cause: GatewayError,
+        context: &mut Context<Self>,
+    ) {
+        let now = self.parts.shared.clock().now();
+        let kind = ticket.command().kind;
+        let is_new = ticket.place().is_none();
+        let place = ticket.place().unwrap_or_else(|| {
+            let until = self.end_of_wait(&ticket, now);
+            self.holding.queue.new_place(Class::of(kind), now, until)
+        });
+        if is_new && place.until <= now {
+            return self.give_up(ticket, place, &cause);
+        }
+        let pauses = self.holding.pauses.entry(awaited);
+        let pause = pauses.or_insert_with(|| self.parts.pauses.join(awaited, now));
+        let (shared, bytes) = (&self.parts.shared, Ticket::bytes_of(ticket.command()));
+        // A command that returns from an attempt must not lose its place to a newer one.
+        let permits = if is_new && shared.retry_policy() == RetryPolicy::Uniform {
+            shared.admission().admit_hold(bytes, Purpose::of(kind))
+        } else {
+            Ok(shared.admission().admit_hold_always(bytes))
+        };
+        match permits {
+            Ok(_permits) => {
+                ticket.hold_at(place);
+                let waiting = pause.hold(is_new);
+                let command = HeldCommand { ticket, awaited, place, cause, waiting, _permits };
+                self.holding.queue.hold(command, awaited, place, now);
+            }
+            Err(error) => {
+                pause.reject();
+                self.holding.queue.begin_pause(awaited, now);
+                self.refuse(ticket, error);
+            }
+        }
+        self.arm(context);
+    }
+
+    fn end_of_wait(&self, ticket: &Ticket, now: Millis) -> Millis {
+        if self.parts.shared.retry_policy() == RetryPolicy::Jvm {
+            return ticket.deadline();
+        }
+        // A command's own timeout is longer than the request timeout if it awaits a result.
+        let cluster = &self.parts.shared.config().cluster;
+        ticket.deadline().min(now + cluster.leader_wait.min(cluster.request_timeout).into())
+    }
+
+    /// Fails a command for which no leader came in time.
+    fn give_up(&self, ticket: Ticket, place: Place, cause: &GatewayError) {
+        let error = match self.parts.shared.retry_policy() {
+            RetryPolicy::Uniform => {
+                let waited = (place.until - place.since).0.max(0);
+                let detail = format!("{cause}; not executed, after {waited} ms without a leader");
+                GatewayError::Connect { detail }
+            }
+            RetryPolicy::Jvm => {
+                let (after, partition) = (iso_duration(ticket.timeout()), ticket.partition());
+                let cause = format!("Request timed out after {after} (partition {partition})");
+                GatewayError::Timeout { cause }
+            }
+        };
+        self.refuse(ticket, error);
+    }
+
+    /// Sends the held commands whose turn it is, and fails those that have waited long enough.
+    pub(super) fn release(&mut self, context: &mut Context<Self>) {
+        let view = self.parts.shared.view_owned();
+        let now = self.parts.shared.clock().now();
+        for event in self.holding.queue.poll(now, |awaited| awaited.has_leader(&view)) {
+            match event {
+                HoldEvent::Released(command, _) if command.ticket.is_abandoned() => {}
+                HoldEvent::Released(HeldCommand { mut ticket, awaited, .. }, slot) => {
+                    self.parts.gauges.retried.fetch_add(1, Relaxed);
+                    ticket.release(slot);
+                    match awaited {
+                        Awaited::Partition(partition) => self.transmit(ticket, partition, context),
+                        Awaited::Any => self.choose(ticket, now, context),
+                    }
+                }
+                HoldEvent::Expired(HeldCommand { ticket, place, cause, waiting, .. }) => {
+                    waiting.expire();
+                    self.give_up(ticket, place, &cause);
+                }
+                HoldEvent::Resumed { awaited, at } => {
+                    if let Some(pause) = self.holding.pauses.remove(&awaited) {
+                        pause.end(at);
+                    }
+                }
+            }
+        }
+        self.arm(context);
+    }
+
+    /// Sets the timers.
+    fn arm(&mut self, context: &mut Context<Self>) {
+        let Holding { queue, sweeping, alarm, .. } = &mut self.holding;
+        self.parts.gauges.held.store(queue.len() as u64, Relaxed);
+        if !queue.is_empty() && !std::mem::replace(sweeping, true) {
+            context.run_later(SWEEP, Self::sweep);
+        }
+        if let Some(due) = queue.next_due() {
+            alarm.set_by(due, self.parts.shared.clock(), context, |this, context| {
+                this.holding.alarm.fired();
+                this.release(context);
+            });
+        }
+    }
+
+    fn sweep(&mut self, context: &mut Context<Self>) {
+        self.holding.sweeping = false;
+        self.holding.queue.discard(|command| command.ticket.is_abandoned());
+        self.arm(context);
+    }
+}

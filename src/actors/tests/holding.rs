@@ -1,0 +1,190 @@
+//! Commands that wait for a leader.
+
+use beegate_metrics::Exposition;
+use beegate_model::{BrokerId, ErrorCode};
+use tokio::task::JoinHandle;
+
+use super::broker::{Arrived, FakeBroker, view};
+use super::*;
+
+type Call = JoinHandle<Result<Reply, GatewayError>>;
+
+/// A command as the REST frontend builds it.
+fn rest(kind: CommandKind, route: Route) -> Command {
+    Command { kind, route, transport_retry: false, ..keyed(1, 1) }
+}
+
+fn completion() -> Command {
+    Command { transport_retry: false, ..keyed(1, 1) }
+}
+
+fn message() -> Command {
+    rest(CommandKind::PublishMessage, Route::Partition(PartitionId(1)))
+}
+
+fn rest_creation() -> Command {
+    rest(CommandKind::CreateProcessInstance, Route::RoundRobin)
+}
+
+fn call(session: &SessionHandle, command: Command) -> Call {
+    let session = session.clone();
+    tokio::spawn(async move { execute(&session, command).await })
+}
+
+/// A configuration in which no command times out during a test.
+fn patient() -> Config {
+    let mut config = config();
+    config.cluster.request_timeout = Duration::from_secs(3600);
+    config.cluster.leader_wait = Duration::from_secs(3600);
+    config
+}
+
+async fn reaches(gateway: &Gateway, metric: &str, partition: &str, value: u32) {
+    let sample = format!("{metric}{{partition=\"{partition}\"");
+    eventually(&format!("{sample} is {value}"), || {
+        let mut metrics = Exposition::default();
+        gateway.metrics().expose(&mut metrics);
+        let metrics = metrics.finish();
+        let line = metrics.lines().find(|line| line.starts_with(&sample));
+        line.and_then(|line| line.rsplit(' ').next()?.parse().ok()) == Some(f64::from(value))
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn every_kind_of_command_waits_for_a_leader_but_a_job_activation() {
+    let broker = FakeBroker::start(&[1]).await;
+    let mut inactive = view(1, &[None]);
+    inactive.partitions[0].inactive.push(BrokerId(0));
+    for leaderless in [view(1, &[None]), inactive] {
+        let (gateway, shutdown) = gateway(patient(), leaderless);
+        let session = session(&gateway);
+        let poll = rest(CommandKind::ActivateJobs, Route::Partition(PartitionId(1)));
+        assert!(execute(&session, poll).await.is_err());
+        let hashed = rest(CommandKind::PublishMessage, Route::CorrelationKey("key".into()));
+        let signal = rest(CommandKind::BroadcastSignal, Route::RoundRobin);
+        let commands = [keyed(1, 1), completion(), hashed, signal, creation(), rest_creation()];
+        let calls = commands.map(|command| call(&session, command));
+        reaches(&gateway, "beegate_held_commands", "1", 3).await;
+        reaches(&gateway, "beegate_held_commands", "any", 3).await;
+        gateway.publish(view(2, &[Some(&broker.address)]));
+        for call in calls {
+            call.await.unwrap().unwrap();
+        }
+        for partition in ["1", "any"] {
+            reaches(&gateway, "beegate_partition_pauses_total", partition, 1).await;
+            reaches(&gateway, "beegate_holds_total", partition, 3).await;
+            reaches(&gateway, "beegate_held_commands", partition, 0).await;
+        }
+        shutdown.stop(TEST_TIMEOUT).await;
+    }
+}
+
+#[tokio::test]
+async fn the_wait_ends_with_the_setting_or_the_commands_own_timeout() {
+    let (short, long) = (Duration::from_millis(50), Duration::from_secs(3600));
+    for (leader_wait, timeout) in [(short, long), (long, short), (Duration::ZERO, long)] {
+        let mut config = patient();
+        config.cluster.leader_wait = leader_wait;
+        let (gateway, shutdown) = gateway(config, view(1, &[None]));
+        for command in [keyed(1, 1), completion(), creation(), rest_creation()] {
+            let command = Command { timeout: Some(timeout), ..command };
+            let error = execute(&session(&gateway), command).await.unwrap_err();
+            assert_eq!((error.grpc_code(), error.http_status()), (tonic::Code::Unavailable, 503));
+            assert!(error.http_detail().contains("not executed"), "{error}");
+        }
+        shutdown.stop(TEST_TIMEOUT).await;
+    }
+}
+
+#[tokio::test]
+async fn a_command_whose_client_left_is_never_sent() {
+    let broker = FakeBroker::start(&[1]).await;
+    let mut arrived = broker.hold();
+    let (gateway, shutdown) = gateway(patient(), view(1, &[None]));
+    let session = session(&gateway);
+    let abandoned = call(&session, keyed(1, 1));
+    reaches(&gateway, "beegate_held_commands", "1", 1).await;
+    let wanted = call(&session, keyed(1, 2));
+    reaches(&gateway, "beegate_held_commands", "1", 2).await;
+    abandoned.abort();
+    assert!(abandoned.await.unwrap_err().is_cancelled());
+    gateway.publish(view(2, &[Some(&broker.address)]));
+    let first = harness::soon(arrived.recv()).await.unwrap();
+    assert_eq!(first.request.key, Key::new(PartitionId(1), 2).0);
+    first.complete();
+    wanted.await.unwrap().unwrap();
+    shutdown.stop(TEST_TIMEOUT).await;
+}
+
+#[tokio::test]
+async fn held_commands_are_released_gradually_and_completions_first() {
+    let broker = FakeBroker::start(&[1]).await;
+    let mut arrived = broker.hold();
+    let (gateway, shutdown) = gateway(patient(), view(1, &[None]));
+    let session = session(&gateway);
+    let commands = std::iter::repeat_n(message(), 50).chain(std::iter::repeat_n(completion(), 16));
+    let calls: Vec<Call> = commands.map(|command| call(&session, command)).collect();
+    reaches(&gateway, "beegate_held_commands", "1", 66).await;
+    gateway.publish(view(2, &[Some(&broker.address)]));
+    // Each of the two threads has half of the window.
+    let mut window = Vec::new();
+    while window.len() < 16 {
+        window.push(harness::soon(arrived.recv()).await.unwrap());
+    }
+    let completes = CommandKind::CompleteJob.intent();
+    assert!(window.iter().all(|arrived| arrived.request.intent == completes));
+    reaches(&gateway, "beegate_held_commands", "1", 50).await;
+    broker.on_command(Arrived::complete);
+    window.into_iter().for_each(Arrived::complete);
+    for call in calls {
+        call.await.unwrap().unwrap();
+    }
+    shutdown.stop(TEST_TIMEOUT).await;
+}
+
+#[tokio::test]
+async fn held_commands_leave_capacity_for_the_other_partitions() {
+    let broker = FakeBroker::start(&[1, 2]).await;
+    let mut by_number = patient();
+    by_number.limits.in_flight = 16;
+    let mut by_size = patient();
+    by_size.limits.request_bytes = 32 * crate::ticket::Ticket::bytes_of(&message());
+    for (config, key) in [(by_number, "limits.in_flight"), (by_size, "limits.request_bytes")] {
+        let (gateway, shutdown) = gateway(config, view(1, &[None, Some(&broker.address)]));
+        let session = session(&gateway);
+        let mut calls: Vec<Call> = (0..7).map(|_| call(&session, message())).collect();
+        reaches(&gateway, "beegate_held_commands", "1", 7).await;
+        let error = execute(&session, message()).await.unwrap_err();
+        assert!(matches!(error, GatewayError::Overloaded { limit, .. } if limit == key), "{error}");
+        reaches(&gateway, "beegate_holds_rejected_total", "1", 1).await;
+        // The last place is reserved for a worker.
+        calls.push(call(&session, completion()));
+        reaches(&gateway, "beegate_held_commands", "1", 8).await;
+        assert_eq!(execute(&session, rest_creation()).await.unwrap().partition.0, 2);
+        gateway.publish(view(2, &[Some(&broker.address), Some(&broker.address)]));
+        for call in calls {
+            call.await.unwrap().unwrap();
+        }
+        shutdown.stop(TEST_TIMEOUT).await;
+    }
+}
+
+#[tokio::test]
+async fn overload_is_rejected_at_once_and_a_rest_creation_tries_every_partition() {
+    let (first, second) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
+    let overloaded = |arrived: Arrived| arrived.fail(ErrorCode::ResourceExhausted, "full");
+    first.on_command(overloaded);
+    let leaders = [Some(&first.address), Some(&second.address), None];
+    let (gateway, shutdown) = gateway(patient(), view(1, &leaders));
+    let session = session(&gateway);
+    for _ in 0..3 {
+        assert_eq!(execute(&session, rest_creation()).await.unwrap().partition.0, 2);
+    }
+    second.on_command(overloaded);
+    for command in [rest_creation(), message()] {
+        let error = execute(&session, command).await.unwrap_err();
+        assert_eq!(error.exhausted_reason(), Some("BACKPRESSURE"), "{error}");
+    }
+    shutdown.stop(TEST_TIMEOUT).await;
+}

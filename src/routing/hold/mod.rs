@@ -1,0 +1,234 @@
+//! The queue in which commands wait for a leader (ADR 0002).
+//!
+//! A new leader starts cold and would reject a burst, so held commands are released through a
+//! window: the next ones follow as it responds to the first. Commands that arrive in the meantime
+//! do not pass through here.
+//!
+//! Invariants: each command leaves exactly once; none is released at or after its deadline, or
+//! while there is no leader; higher classes leave first, and within a class the oldest, also after
+//! a failed attempt; at most `window` released commands per partition are outstanding.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::Arc;
+
+use beegate_model::{Class, ClusterView, Millis, PartitionId};
+
+/// The time between two releases, and so between two attempts of a command.
+pub const STEP: Millis = Millis(10);
+/// A pause is over once nothing was held for this long. A leader that gossip announces may still
+/// turn out to be unreachable.
+pub const SETTLE: Millis = Millis(1_000);
+
+/// The partition whose leader a command waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Awaited {
+    /// Only this one can execute it.
+    Partition(PartitionId),
+    /// Any active partition can.
+    Any,
+}
+
+impl Awaited {
+    /// Whether the view has a leader for it.
+    #[must_use]
+    pub fn has_leader(self, view: &ClusterView) -> bool {
+        match self {
+            Self::Partition(id) => view.has_leader(id),
+            Self::Any => (0..view.active_partition_count())
+                .filter_map(|turn| view.nth_active_partition(turn))
+                .any(|id| view.has_leader(id)),
+        }
+    }
+}
+
+impl fmt::Display for Awaited {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Partition(id) => write!(f, "{id}"),
+            Self::Any => f.write_str("any"),
+        }
+    }
+}
+
+/// A command's position in the order of release. It keeps it over all its attempts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    class: Reverse<Class>,
+    number: u64,
+    /// When it was first held.
+    pub since: Millis,
+    /// When it stops waiting.
+    pub until: Millis,
+}
+
+/// A part of the window, which a released command occupies until this is dropped.
+#[derive(Debug)]
+pub struct Slot {
+    _window: Arc<()>,
+}
+
+/// The output of [`HoldQueue::poll`].
+#[derive(Debug)]
+pub enum HoldEvent<T> {
+    /// Try this command again.
+    Released(T, Slot),
+    /// This command's deadline has passed.
+    Expired(T),
+    /// The pause that began with the first held command is over.
+    Resumed {
+        /// Its partition.
+        awaited: Awaited,
+        /// When there was a leader and the last command had left.
+        at: Millis,
+    },
+}
+
+/// Held commands, by partition. One timer serves them all.
+#[derive(Debug)]
+pub struct HoldQueue<T> {
+    lanes: BTreeMap<Awaited, Lane<T>>,
+    window: usize,
+    places: u64,
+}
+
+/// The commands of one partition. It exists for the duration of a pause.
+#[derive(Debug)]
+struct Lane<T> {
+    waiting: BTreeMap<Place, T>,
+    deadlines: BTreeSet<(Millis, Place)>,
+    /// Each [`Slot`] is a clone.
+    window: Arc<()>,
+    /// The earliest time of the next release; `None` if that is as soon as there is a leader.
+    next_step: Option<Millis>,
+    /// Since when it has been empty and had a leader.
+    idle_since: Option<Millis>,
+}
+
+impl<T> HoldQueue<T> {
+    /// An empty queue that keeps at most `window` released commands per partition outstanding.
+    #[must_use]
+    pub fn new(window: usize) -> Self {
+        Self { lanes: BTreeMap::new(), window, places: 0 }
+    }
+
+    /// The number of held commands.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.lanes.values().map(|lane| lane.waiting.len()).sum()
+    }
+
+    /// Whether no command is held.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// The place of a command that is held for the first time.
+    pub fn new_place(&mut self, class: Class, now: Millis, until: Millis) -> Place {
+        self.places += 1;
+        Place { class: Reverse(class), number: self.places, since: now, until }
+    }
+
+    /// Begins or prolongs a pause, for a command that found no leader but cannot be held.
+    pub fn begin_pause(&mut self, awaited: Awaited, now: Millis) {
+        self.paused(awaited, now);
+    }
+
+    fn paused(&mut self, awaited: Awaited, now: Millis) -> &mut Lane<T> {
+        let lane = self.lanes.entry(awaited).or_insert_with(Lane::new);
+        if lane.waiting.is_empty() {
+            lane.next_step.get_or_insert(now + STEP);
+        }
+        lane.idle_since = None;
+        lane
+    }
+
+    /// Holds a command.
+    pub fn hold(&mut self, command: T, awaited: Awaited, place: Place, now: Millis) {
+        let lane = self.paused(awaited, now);
+        lane.waiting.insert(place, command);
+        lane.deadlines.insert((place.until, place));
+    }
+
+    /// The next time to call [`HoldQueue::poll`], unless leaders change before.
+    #[must_use]
+    pub fn next_due(&self) -> Option<Millis> {
+        self.lanes.values().filter_map(Lane::next_due).min()
+    }
+
+    /// Takes the commands that have expired or can be released.
+    pub fn poll(&mut self, now: Millis, has_leader: impl Fn(Awaited) -> bool) -> Vec<HoldEvent<T>> {
+        let mut events = Vec::new();
+        self.lanes.retain(|&awaited, lane| {
+            lane.expire(now, &mut events);
+            if !has_leader(awaited) {
+                lane.next_step = None;
+                lane.idle_since = None;
+                return true;
+            }
+            lane.release(self.window, now, &mut events);
+            let ended = lane.idle_since.filter(|&since| since + SETTLE <= now);
+            events.extend(ended.map(|at| HoldEvent::Resumed { awaited, at }));
+            ended.is_none()
+        });
+        events
+    }
+
+    /// Drops the commands whose callers have stopped waiting.
+    pub fn discard(&mut self, is_abandoned: impl Fn(&T) -> bool) {
+        for Lane { waiting, deadlines, .. } in self.lanes.values_mut() {
+            waiting.retain(|_, command| !is_abandoned(command));
+            deadlines.retain(|(_, place)| waiting.contains_key(place));
+        }
+    }
+}
+
+impl<T> Lane<T> {
+    fn new() -> Self {
+        Self {
+            waiting: BTreeMap::new(),
+            deadlines: BTreeSet::new(),
+            window: Arc::new(()),
+            next_step: None,
+            idle_since: None,
+        }
+    }
+
+    fn next_due(&self) -> Option<Millis> {
+        let deadline = self.deadlines.first().map(|(until, _)| *until);
+        let settled = self.idle_since.map(|since| since + SETTLE);
+        [deadline, self.next_step, settled].into_iter().flatten().min()
+    }
+
+    fn expire(&mut self, now: Millis, events: &mut Vec<HoldEvent<T>>) {
+        while let Some(&(until, place)) = self.deadlines.first()
+            && until <= now
+        {
+            self.deadlines.pop_first();
+            events.extend(self.waiting.remove(&place).map(HoldEvent::Expired));
+        }
+    }
+
+    fn release(&mut self, window: usize, now: Millis, events: &mut Vec<HoldEvent<T>>) {
+        if self.next_step.is_none_or(|step| step <= now) {
+            // The lane's own reference is not a slot.
+            while Arc::strong_count(&self.window) <= window
+                && let Some((place, command)) = self.waiting.pop_first()
+            {
+                self.deadlines.remove(&(place.until, place));
+                let slot = Slot { _window: Arc::clone(&self.window) };
+                events.push(HoldEvent::Released(command, slot));
+            }
+            self.next_step = Some(now + STEP);
+        }
+        if self.waiting.is_empty() {
+            self.next_step = None;
+            self.idle_since.get_or_insert(now);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

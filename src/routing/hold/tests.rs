@@ -1,0 +1,181 @@
+//! The hold queue in simulated time.
+
+use rand::rngs::StdRng;
+use rand::{RngExt as _, SeedableRng as _};
+
+use super::super::partition::test_view;
+use super::*;
+
+const ONE: Awaited = Awaited::Partition(PartitionId(1));
+const TWO: Awaited = Awaited::Partition(PartitionId(2));
+
+fn hold<T>(queue: &mut HoldQueue<T>, command: T, awaited: Awaited, class: Class) -> Place {
+    let place = queue.new_place(class, Millis(0), Millis(5_000));
+    queue.hold(command, awaited, place, Millis(0));
+    place
+}
+
+fn released<T>(events: Vec<HoldEvent<T>>) -> (Vec<T>, Vec<Slot>) {
+    let released = |event| match event {
+        HoldEvent::Released(command, slot) => (command, slot),
+        _ => panic!("not a release"),
+    };
+    events.into_iter().map(released).unzip()
+}
+
+#[test]
+fn completions_leave_first_and_the_rest_follows_as_the_leader_responds() {
+    let mut queue = HoldQueue::new(2);
+    hold(&mut queue, "message", ONE, Class::Creation);
+    hold(&mut queue, "cancellation", ONE, Class::Progress);
+    let first = hold(&mut queue, "completion 1", ONE, Class::Completion);
+    hold(&mut queue, "completion 2", ONE, Class::Completion);
+    hold(&mut queue, "elsewhere", TWO, Class::Completion);
+    assert!(queue.poll(Millis(10), |_| false).is_empty());
+    assert_eq!(queue.next_due(), Some(Millis(5_000)), "no timer runs without a leader");
+
+    let mut poll = |now| released(queue.poll(Millis(now), |awaited| awaited == ONE));
+    let (commands, mut slots) = poll(100);
+    assert_eq!(commands, ["completion 1", "completion 2"]);
+    assert!(poll(110).0.is_empty(), "the window is full");
+    slots.pop();
+    assert!(poll(119).0.is_empty(), "the step is not over");
+    assert_eq!(poll(120).0, ["cancellation"]);
+
+    drop(slots);
+    queue.hold("completion 1", ONE, first, Millis(125));
+    let (commands, _) = released(queue.poll(Millis(130), |awaited| awaited == ONE));
+    assert_eq!(commands, ["completion 1", "message"], "a failed attempt keeps its place");
+    assert_eq!(queue.len(), 1);
+}
+
+#[test]
+fn a_pause_ends_once_although_its_leader_is_announced_too_early() {
+    let mut queue = HoldQueue::new(8);
+    let place = hold(&mut queue, (), ONE, Class::Completion);
+    assert_eq!(released(queue.poll(Millis(250), |_| true)).0.len(), 1);
+    queue.hold((), ONE, place, Millis(260));
+    assert!(queue.poll(Millis(1_500), |_| false).is_empty());
+    assert_eq!(released(queue.poll(Millis(2_000), |_| true)).0.len(), 1);
+    assert_eq!(queue.next_due(), Some(Millis(3_000)));
+    let events = queue.poll(Millis(3_000), |_| true);
+    assert!(matches!(events[..], [HoldEvent::Resumed { awaited: ONE, at: Millis(2_000) }]));
+    assert_eq!(queue.next_due(), None);
+}
+
+#[test]
+fn any_partition_means_any_active_one() {
+    let mut view = test_view(&[(1, None), (2, Some(0))]);
+    assert!(Awaited::Any.has_leader(&view) && TWO.has_leader(&view) && !ONE.has_leader(&view));
+    view.active_partitions = Some(vec![PartitionId(1)]);
+    assert!(!Awaited::Any.has_leader(&view));
+}
+
+/// Clients and leaders that act at random. The queue is polled only when it asks for that, and when
+/// a leader changes.
+struct World {
+    random: StdRng,
+    window: usize,
+    queue: HoldQueue<(Awaited, Place)>,
+    leaders: BTreeSet<Awaited>,
+    held: BTreeSet<(Awaited, Place)>,
+    outstanding: Vec<((Awaited, Place), Slot)>,
+    paused: BTreeSet<Awaited>,
+}
+
+impl World {
+    fn hold(&mut self, (awaited, place): (Awaited, Place), now: Millis) {
+        self.queue.hold((awaited, place), awaited, place, now);
+        self.held.insert((awaited, place));
+        self.paused.insert(awaited);
+    }
+
+    fn act(&mut self, now: Millis) {
+        let awaited = [ONE, TWO, Awaited::Any][self.random.random_range(0..3)];
+        match self.random.random_range(0..100) {
+            0..20 => {
+                let classes = [Class::Creation, Class::Progress, Class::Completion];
+                let class = classes[self.random.random_range(0..3)];
+                let until = now + Millis(self.random.random_range(1..800));
+                let place = self.queue.new_place(class, now, until);
+                self.hold((awaited, place), now);
+            }
+            20..45 if !self.outstanding.is_empty() => {
+                let index = self.random.random_range(0..self.outstanding.len());
+                let (command, _) = self.outstanding.swap_remove(index);
+                if self.random.random_bool(0.3) && now < command.1.until {
+                    self.hold(command, now);
+                }
+            }
+            45 => {
+                if !self.leaders.remove(&awaited) {
+                    self.leaders.insert(awaited);
+                }
+                self.poll(now);
+            }
+            46 => {
+                let is_abandoned = |(_, place): &(Awaited, Place)| place.number.is_multiple_of(7);
+                self.queue.discard(is_abandoned);
+                self.held.retain(|command| !is_abandoned(command));
+            }
+            _ => {}
+        }
+    }
+
+    fn poll(&mut self, now: Millis) {
+        for event in self.queue.poll(now, |awaited| self.leaders.contains(&awaited)) {
+            match event {
+                HoldEvent::Released((awaited, place), slot) => {
+                    assert!(now < place.until && self.leaders.contains(&awaited));
+                    let first = self.held.iter().find(|(other, _)| *other == awaited);
+                    assert_eq!(first, Some(&(awaited, place)), "released out of order");
+                    self.held.remove(&(awaited, place));
+                    self.outstanding.push(((awaited, place), slot));
+                    let sent = self.outstanding.iter().filter(|((to, _), _)| *to == awaited);
+                    assert!(sent.count() <= self.window);
+                }
+                HoldEvent::Expired(command) => {
+                    assert_eq!(command.1.until, now, "expired early or late");
+                    assert!(self.held.remove(&command), "left twice");
+                }
+                HoldEvent::Resumed { awaited, .. } => {
+                    assert!(self.paused.remove(&awaited), "resumed twice");
+                    assert!(self.held.iter().all(|(other, _)| *other != awaited));
+                }
+            }
+        }
+        assert!(self.queue.next_due().is_none_or(|due| due > now), "the timer would spin");
+        assert_eq!(self.queue.len(), self.held.len());
+    }
+}
+
+#[test]
+fn each_command_leaves_once_in_order_and_in_time() {
+    for seed in 0..100 {
+        let mut random = StdRng::seed_from_u64(seed);
+        let window = random.random_range(1..6);
+        let mut world = World {
+            random,
+            window,
+            queue: HoldQueue::new(window),
+            leaders: BTreeSet::new(),
+            held: BTreeSet::new(),
+            outstanding: Vec::new(),
+            paused: BTreeSet::new(),
+        };
+        println!("seed {seed}");
+        for now in (0..2_000).map(Millis) {
+            if world.queue.next_due().is_some_and(|due| due <= now) {
+                world.poll(now);
+            }
+            world.act(now);
+        }
+        world.leaders.extend([ONE, TWO, Awaited::Any]);
+        world.poll(Millis(2_000));
+        while let Some(due) = world.queue.next_due() {
+            world.outstanding.clear();
+            world.poll(due);
+        }
+        assert!(world.held.is_empty() && world.paused.is_empty());
+    }
+}
