@@ -35,6 +35,8 @@ zeebeGateway:
     periodSeconds: 1
     failureThreshold: 30
   readinessProbe:
+    # Ready once it has joined the cluster, so a bad upgrade stops at the first pod.
+    probePath: /joined
     initialDelaySeconds: 0
     periodSeconds: 2
     failureThreshold: 2

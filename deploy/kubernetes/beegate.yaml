@@ -75,17 +75,18 @@ spec:
             httpGet: {path: /actuator/health/startup, port: http}
             periodSeconds: 1
             failureThreshold: 30
+          # Ready once it has joined the cluster, so a bad upgrade stops at the first pod. It stays
+          # ready if the brokers fail later.
           readinessProbe:
-            httpGet: {path: /actuator/health/readiness, port: http}
+            httpGet: {path: /joined, port: http}
             periodSeconds: 2
             failureThreshold: 2
-          # Liveness reports DOWN after five minutes without brokers. A restart would not bring them
-          # back, so the threshold is generous.
+          # Not /actuator/health/liveness, which restarts every pod in a long outage of the brokers.
           livenessProbe:
-            httpGet: {path: /actuator/health/liveness, port: http}
-            initialDelaySeconds: 60
+            httpGet: {path: /actuator/health/ping, port: http}
             periodSeconds: 10
-            failureThreshold: 30
+            timeoutSeconds: 5
+            failureThreshold: 6
           resources:
             requests: {cpu: 200m, memory: 64Mi}
             limits: {memory: 256Mi}

@@ -19,6 +19,9 @@ data:
     reads_from = ["http://camunda-zeebe-gateway:8080"]
     max_body_size = "10MB"
 
+    [proxies]
+    trusted = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"]
+
     [authentication]
     # These must match the chart's orchestration.security.authentication.oidc.
     mode = "oidc"

@@ -13,15 +13,22 @@ metadata:
 data:
   config.toml: |
     [cluster]
-    # The chart names both after its release.
+    # The chart names both after its release. If the release's name contains "zeebe", the services
+    # have no `-zeebe`, but the cluster's name keeps it.
     name = "camunda-zeebe"
     initial_contact_points = ["camunda-zeebe:26502"]
 
     [rest]
     # The chart's pods serve searches, documents and everything else that beegate forwards.
+    # Append `orchestration.contextPath` if it is set.
     reads_from = ["http://camunda-zeebe-gateway:8080"]
     # The chart's limit.
     max_body_size = "10MB"
+
+    [proxies]
+    # The ingress controller's networks. The cluster builds its redirects from the scheme and host
+    # that it reports. Narrow them to your own.
+    trusted = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"]
 
     [authentication]
     # The cluster checks passwords and tokens; its brokers check tenants and permissions.
@@ -89,4 +96,4 @@ spec:
     - host: api.camunda.example
       http:
         paths:
-          - {path: /v2, pathType: Prefix, backend: {service: {name: beegate, port: {name: rest}}}}
+          - {path: /, pathType: Prefix, backend: {service: {name: beegate, port: {name: rest}}}}

@@ -48,8 +48,8 @@ fn without_brokers_the_gateway_is_started_but_not_live_or_healthy() {
         let readiness = get(to, "/actuator/health/readiness").await;
         let expected = r#"{"status":"UP","components":{"gatewayStarted":{"status":"UP"}}}"#;
         assert_eq!((readiness.status, readiness.body.as_str()), (200, expected));
-        for path in ["/actuator/health", "/actuator/health/liveness", "/ready", "/live", "/health"]
-        {
+        let short = ["/ready", "/joined", "/live", "/health"];
+        for path in short.into_iter().chain(["/actuator/health", "/actuator/health/liveness"]) {
             let response = get(to, path).await;
             assert_eq!(response.status, 503, "{path}: {response:?}");
             assert_eq!(response.json()["status"], "DOWN", "{path}");

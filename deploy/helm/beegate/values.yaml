@@ -16,10 +16,12 @@ camunda:
   release: camunda
   # Default: <release>-zeebe
   clusterName: ""
-  # Default: [<release>-zeebe:26502]
+  # Default: [<release>-zeebe:26502], or [<release>:26502] if the release's name contains "zeebe".
   contactPoints: []
-  # The cluster's REST API, which checks credentials and serves searches.
-  # Default: [http://<release>-zeebe-gateway:8080]
+  # The value of `orchestration.contextPath` in Camunda's chart, such as /orchestration.
+  contextPath: ""
+  # The cluster's REST API, which checks credentials and serves searches, with its context path.
+  # Default: [http://<the contact point's host>-gateway:8080<contextPath>]
   restAddresses: []
   # The labels of the brokers' pods, for the network policy. Default: those of the release's brokers.
   brokerLabels: {}
@@ -56,6 +58,10 @@ service:
 ingress:
   className: nginx
   tlsSecret: ""
+  # The networks whose X-Forwarded-* headers beegate believes, so that the cluster sees the client's
+  # address and https. Narrow them to your ingress controller's: any caller in them can set these
+  # headers. `proxies.trusted` in `config` takes precedence.
+  trustedProxies: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 100.64.0.0/10, "fc00::/7"]
   grpc:
     host: ""
     annotations:

@@ -107,6 +107,8 @@ pub(super) struct Facts<'a> {
 pub(super) struct Health {
     brokers: Delayed,
     leaders: Delayed,
+    /// Whether it has ever known a leader and the cluster configuration.
+    has_joined: bool,
     /// The fraction of memory that must be free.
     memory_threshold: f64,
 }
@@ -205,6 +207,7 @@ impl Health {
         Self {
             brokers: Delayed::new(settings.brokers_max_downtime),
             leaders: Delayed::new(settings.leaders_max_downtime),
+            has_joined: false,
             memory_threshold: settings.memory_threshold,
         }
     }
@@ -213,6 +216,7 @@ impl Health {
     pub(super) fn observe(&mut self, now: Millis, view: &ClusterView) {
         self.brokers.observe(now, !view.brokers.is_empty());
         self.leaders.observe(now, any_leader(view));
+        self.has_joined |= any_leader(view) && !view.awaits_configuration;
     }
 
     /// The component with this name.
@@ -273,6 +277,17 @@ impl Health {
             "startup" => Report { components: None, ..self.report(&READINESS, facts) },
             _ => return None,
         })
+    }
+
+    /// Like [`Health::ready`] until that was up once. After that the brokers do not matter: their
+    /// outage would take all gateways out of service, although these can hold commands and explain
+    /// failures.
+    pub(super) fn joined(&self, facts: &Facts<'_>) -> Report {
+        if self.has_joined && facts.has_job_rules {
+            self.report(&READINESS, facts)
+        } else {
+            self.ready(facts)
+        }
     }
 
     /// Whether a command sent now can reach a partition.
@@ -372,6 +387,23 @@ mod tests {
         assert_eq!(health.overall(&facts).status, Status::Down);
         assert_eq!(health.ready(&facts).status, Status::Down);
         assert!(health.group("status", &facts).is_none());
+    }
+
+    #[test]
+    fn it_stays_joined_through_an_outage_but_not_through_its_shutdown() {
+        let (nothing, leaderless) = (ClusterView::default(), view(&[None]));
+        let healthy = view(&[Some(PartitionHealth::Healthy)]);
+        let unconfigured = ClusterView { awaits_configuration: true, ..healthy.clone() };
+        let mut health = Health::new(&beegate_config::Config::defaults().monitoring);
+        let statuses = [&nothing, &leaderless, &unconfigured, &healthy, &nothing].map(|view| {
+            health.observe(Millis(0), view);
+            health.joined(&facts(view, 0)).status
+        });
+        assert_eq!(statuses, [Status::Down, Status::Down, Status::Down, Status::Up, Status::Up]);
+        let without_rules = Facts { has_job_rules: false, ..facts(&healthy, 0) };
+        assert_eq!(health.joined(&without_rules).status, Status::Down);
+        let stopping = Facts { phase: Phase::Announcing, ..facts(&healthy, 0) };
+        assert_eq!(health.joined(&stopping).status, Status::OutOfService);
     }
 
     #[test]

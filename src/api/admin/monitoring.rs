@@ -2,6 +2,7 @@
 //!
 //! `/startup`, `/live` and `/health` respond like the JVM gateway's health groups and overall
 //! health. `/ready` is stricter than its readiness: at least one partition must have a leader.
+//! `/joined` requires that only once.
 
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -190,6 +191,7 @@ impl Monitoring {
                 })
             }
             "/ready" => self.probe(request, |health, facts| health.ready(facts).to_response()),
+            "/joined" => self.probe(request, |health, facts| health.joined(facts).to_response()),
             "/startup" => self.group(request, "startup"),
             "/live" => self.group(request, "liveness"),
             other => {

@@ -170,9 +170,9 @@ impl Refusal {
                 "Cannot verify credentials: the cluster's REST API is unavailable; try again later"
             }
             Self::NoUserEndpoint => {
-                "Cannot verify credentials: `rest.reads_from` has no /v2/authentication/me. For a \
-                 cluster without secondary storage or older than 8.8, choose another \
-                 `authentication.mode`"
+                "Cannot verify credentials: `rest.reads_from` has no /v2/authentication/me. Add the \
+                 cluster's context path to it, if there is one. For a cluster without secondary \
+                 storage or older than 8.8, choose another `authentication.mode`"
             }
             Self::Unprotected => {
                 "Cannot verify credentials: the API at `rest.reads_from` accepts requests without \

@@ -28,6 +28,20 @@ EVERYTHING = {
     "affinity": {"podAntiAffinity": {}},
 }
 
+INGRESS = {"tlsSecret": "tls", "rest": {"host": "rest.example"}, "trustedProxies": ["10.1.0.0/16", "10.2.0.1"]}
+# Values, a variable, and what it must be. The names are those that Camunda's charts 13 to 15 render.
+DERIVED = [
+    ({}, "CLUSTER_INITIAL_CONTACT_POINTS", "camunda-zeebe:26502"),
+    ({}, "REST_READS_FROM", "http://camunda-zeebe-gateway:8080"),
+    ({"camunda": {"release": "zeebe-prod"}}, "CLUSTER_NAME", "zeebe-prod-zeebe"),
+    ({"camunda": {"release": "zeebe-prod"}}, "CLUSTER_INITIAL_CONTACT_POINTS", "zeebe-prod:26502"),
+    ({"camunda": {"release": "zeebe-prod"}}, "REST_READS_FROM", "http://zeebe-prod-gateway:8080"),
+    ({"camunda": {"contextPath": "/core/"}}, "REST_READS_FROM", "http://camunda-zeebe-gateway:8080/core"),
+    ({}, "PROXIES_TRUSTED", None),
+    ({"ingress": INGRESS}, "PROXIES_TRUSTED", "10.1.0.0/16,10.2.0.1"),
+    ({"ingress": INGRESS, "config": "[proxies]\ntrusted = []"}, "PROXIES_TRUSTED", None),
+]
+
 # Values that must be rejected, each with a part of the message.
 INVALID = [
     ({"replicas": 3}, "replicas"),
@@ -50,6 +64,13 @@ def render(values: dict) -> str:
     return done.stdout
 
 
+def variables(values: dict, decode: Callable[[str], list[dict] | None]) -> dict[str, str]:
+    """The variables with literal values that the gateway's container gets."""
+    (deployment,) = [found for found in decode(render(values)) or [] if found["kind"] == "Deployment"]
+    container = deployment["spec"]["template"]["spec"]["containers"][0]
+    return {variable["name"]: variable["value"] for variable in container["env"] if "value" in variable}
+
+
 def check(report: Report, decode: Callable[[str], list[dict] | None]) -> None:
     """Checks the chart with its defaults, with everything enabled, and with invalid values."""
     for name, values in [("its defaults", {}), ("everything enabled", EVERYTHING)]:
@@ -60,6 +81,9 @@ def check(report: Report, decode: Callable[[str], list[dict] | None]) -> None:
     report(kinds == expected.split(), "it renders every object, and no Secret if one is named", str(kinds))
     monitored = render({"serviceMonitor": {"enabled": True}})
     report("kind: ServiceMonitor" in monitored and "kind: ServiceMonitor" not in render({}), "it has a ServiceMonitor")
+    for values, name, wanted in DERIVED:
+        value = variables(values, decode).get(f"BEEGATE_{name}")
+        report(value == wanted, f"{name} is {wanted} with {json.dumps(values)}", str(value))
     for values, message in INVALID:
         done = helm("template", values, "beegate")
         report(done.returncode != 0 and message in done.stderr, f"it rejects {json.dumps(values)}", done.stderr)

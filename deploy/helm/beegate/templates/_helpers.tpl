@@ -26,6 +26,26 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- .Values.fleet.existingSecret | default (printf "%s-fleet" (include "beegate.name" .)) -}}
 {{- end -}}
 
+{{/* The brokers' headless Service. Camunda's chart adds `-zeebe` only if the release's name lacks it. */}}
+{{- define "beegate.brokerService" -}}
+{{- $release := .Values.camunda.release -}}
+{{- ternary $release (printf "%s-zeebe" $release) (contains "zeebe" $release) | trunc 63 | trimSuffix "-" -}}
+{{- end -}}
+
+{{- define "beegate.restAddress" -}}
+{{- $path := trimAll "/" (.Values.camunda.contextPath | default "") -}}
+{{- printf "http://%s-gateway:8080/%s" (include "beegate.brokerService" .) $path | trimSuffix "/" -}}
+{{- end -}}
+
+{{/* Empty without an Ingress, and if `config` has its own list, which the variable would replace. */}}
+{{- define "beegate.trustedProxies" -}}
+{{- $ingress := .Values.ingress -}}
+{{- $isConfigured := regexMatch "(?m)^\\s*(proxies\\s*[.=]|trusted\\s*=)" .Values.config -}}
+{{- if and (or $ingress.grpc.host $ingress.rest.host) (not $isConfigured) -}}
+{{- join "," $ingress.trustedProxies -}}
+{{- end -}}
+{{- end -}}
+
 {{/* What the gateway's pods and the test's pod have in common. */}}
 {{- define "beegate.pod" -}}
 automountServiceAccountToken: false

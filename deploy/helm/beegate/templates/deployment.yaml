@@ -36,9 +36,9 @@ spec:
             - name: BEEGATE_CLUSTER_NAME
               value: {{ $camunda.clusterName | default (printf "%s-zeebe" $camunda.release) | quote }}
             - name: BEEGATE_CLUSTER_INITIAL_CONTACT_POINTS
-              value: {{ join "," $camunda.contactPoints | default (printf "%s-zeebe:26502" $camunda.release) | quote }}
+              value: {{ join "," $camunda.contactPoints | default (printf "%s:26502" (include "beegate.brokerService" .)) | quote }}
             - name: BEEGATE_REST_READS_FROM
-              value: {{ join "," $camunda.restAddresses | default (printf "http://%s-zeebe-gateway:8080" $camunda.release) | quote }}
+              value: {{ join "," $camunda.restAddresses | default (include "beegate.restAddress" .) | quote }}
             - name: BEEGATE_AUTHENTICATION_MODE
               value: {{ .Values.authentication.mode | quote }}
             # Brokers probe this member and push jobs to it, so it advertises the pod's address.
@@ -51,22 +51,27 @@ spec:
             - name: BEEGATE_FLEET_SECRET
               valueFrom:
                 secretKeyRef: {name: {{ include "beegate.fleetSecret" . | quote }}, key: secret}
+            {{- with include "beegate.trustedProxies" . }}
+            - name: BEEGATE_PROXIES_TRUSTED
+              value: {{ . | quote }}
+            {{- end }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           startupProbe:
             httpGet: {path: /actuator/health/startup, port: http}
             periodSeconds: 1
             failureThreshold: 30
+          # Ready once it has joined the cluster, so a bad upgrade stops at the first pod. It stays
+          # ready if the brokers fail later.
           readinessProbe:
-            httpGet: {path: /actuator/health/readiness, port: http}
+            httpGet: {path: /joined, port: http}
             periodSeconds: 2
             failureThreshold: 2
-          # Liveness reports DOWN after five minutes without brokers. A restart would not bring them
-          # back, so the threshold is generous.
+          # Not /actuator/health/liveness, which restarts every pod in a long outage of the brokers.
           livenessProbe:
-            httpGet: {path: /actuator/health/liveness, port: http}
-            initialDelaySeconds: 60
+            httpGet: {path: /actuator/health/ping, port: http}
             periodSeconds: 10
-            failureThreshold: 30
+            timeoutSeconds: 5
+            failureThreshold: 6
           volumeMounts:
             - {name: config, mountPath: /etc/beegate, readOnly: true}
             {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
