@@ -12,7 +12,13 @@ pub(super) fn read(given: &str) -> Result<String, CallError> {
         Some(file) => {
             let file = Path::new(file);
             let content = std::fs::read(file).map_err(|error| CallError::file(file, error))?;
-            beegate_config::decode(&content).map_err(|error| CallError::file(file, error))
+            let text =
+                beegate_config::decode(&content).map_err(|error| CallError::file(file, error))?;
+            // The gateway takes an empty text as no variables, which would hide a failed export.
+            if text.trim().is_empty() {
+                return Err(CallError::file(file, "the file is empty; write {} for no variables"));
+            }
+            Ok(text)
         }
         None => Ok(given.to_owned()),
     }
@@ -25,6 +31,16 @@ pub(super) fn parse(json: &str) -> Value {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn an_empty_file_is_an_error() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        for content in ["", " \n", "\u{feff}"] {
+            std::fs::write(&file, content).expect("written");
+            let error = super::read(&format!("@{}", file.path().display())).expect_err("empty");
+            assert!(error.to_string().contains("the file is empty"), "{error}");
+        }
+    }
+
     #[test]
     fn a_file_may_be_utf16_as_powershell_writes_it() {
         let file = tempfile::NamedTempFile::new().expect("a file");
