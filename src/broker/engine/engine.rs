@@ -1,5 +1,8 @@
 //! The engine: runs each input in a transaction and exposes the results.
 
+use std::sync::Arc;
+
+use crate::api::supervisor::Supervisor;
 use crate::api::{EngineConfig, EngineStats, IncidentView, Input, Output, UserTaskView};
 use crate::execution::transaction::Transaction;
 use crate::execution::{deadlines, executor};
@@ -86,6 +89,11 @@ impl Engine {
             }
             self.state.apply(event);
         }
+    }
+
+    /// Sets [`EngineConfig::supervisor`].
+    pub fn supervise(&mut self, supervisor: Arc<dyn Supervisor>) {
+        self.config.supervisor = Some(supervisor);
     }
 
     /// Deletes all state except the key counter, the position and the job streams.

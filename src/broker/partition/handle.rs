@@ -6,7 +6,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{mpsc, oneshot};
 
 use super::entry::Entry;
+use super::log::Content;
 use super::purge::PurgeBarrier;
+use super::store::StoredState;
 use crate::limits::Limits;
 use crate::reply;
 use beegate_engine::{ClusterWide, CommandInput, EngineStats, JobStream, PartitionMessage};
@@ -35,6 +37,7 @@ pub(super) enum Request {
     Wake,
     Purge(Arc<PurgeBarrier>),
     Store(Arc<[Entry]>, oneshot::Sender<Result<(), String>>),
+    Read(Content),
 }
 
 /// The handle through which the rest of the broker reaches a partition. Cheap to clone.
@@ -179,6 +182,17 @@ impl Partition {
         };
         self.shared.stats().refused += 1;
         submission.responder.reply(exhausted(self.id, limit));
+    }
+
+    /// Reads its log. That has the events of all records that the sinks received before this call.
+    ///
+    /// # Errors
+    /// The reason why the log cannot be read.
+    pub async fn read_log(&self) -> Result<StoredState, String> {
+        let (done, content) = oneshot::channel();
+        self.send(Request::Read(done));
+        let content = content.await.map_err(|_| format!("partition {} has failed", self.id))?;
+        content.map_err(|error| error.to_string())
     }
 
     /// Queues a message from another partition, or drops it if the queue is full.

@@ -4,12 +4,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::crashes::CrashGuard;
 use super::entry::{CLOCK, Entry};
 use super::leadership::Leadership;
 use super::log::LogWriter;
 use super::processor::{Engines, Processor};
 use super::store::{Snapshot, Store, StoreError, StoredState, Write, failed};
-use beegate_engine::Record;
+use beegate_engine::{CodecError, Input, Output, Record};
 use beegate_model::{Millis, PartitionId};
 
 /// The reason why this broker cannot lead a partition.
@@ -32,6 +33,20 @@ pub struct LeaderState<P> {
     pub term: i64,
     /// The log writer; `None` without a data directory.
     pub log: Option<LogWriter>,
+    /// `None` without a data directory, where nothing outlives a crash.
+    pub(super) crashes: Option<Arc<CrashGuard>>,
+}
+
+impl<P: Processor> LeaderState<P> {
+    /// Passes an input to the engine.
+    pub fn handle(&mut self, now: Millis, input: Input, out: &mut Vec<Output>) {
+        let is_stored = matches!(input, Input::Tick | Input::FromPartition { .. });
+        let handle = || self.processor.handle(now, input, out);
+        match &self.crashes {
+            Some(crashes) if is_stored => crashes.watch(handle),
+            _ => handle(),
+        }
+    }
 }
 
 /// What a consumer of records needs to catch up with a log.
@@ -146,11 +161,10 @@ impl<P: Processor> Recovered<P> {
         let snapshot = std::mem::take(&mut self.stored.snapshot);
         let stored = StoredState { snapshot, ..StoredState::default() };
         let snapshot = Box::new(move || {
-            let mut engine = engines(partition).restore(&stored).map_err(|source| {
-                StoreError::Content { path: path.clone().unwrap_or_default(), source }
-            })?;
-            engine.record_all(at);
-            Ok(engine.records())
+            describe(engines(partition), &stored, at).map_err(|source| StoreError::Content {
+                path: path.clone().unwrap_or_default(),
+                source,
+            })
         });
         let (compacted, position) = (self.stored.compacted, self.position());
         Replay { partition, compacted, position, snapshot, records }
@@ -163,8 +177,43 @@ impl<P: Processor> Recovered<P> {
     pub fn start(mut self, now: Millis, log_bytes: usize) -> Result<LeaderState<P>, LeadError> {
         self.upgrade(Vec::new())?;
         let Self { partition, mut processor, term, store, .. } = self;
+        let file = store.as_ref().map(|store| store.path().with_extension("crashes"));
+        let crashes = file.map(|file| Arc::new(CrashGuard::open(partition, file)));
+        if let Some(crashes) = &crashes {
+            processor.supervise(crashes.clone());
+        }
         let log = store.map(|store| LogWriter::start(partition, store, log_bytes)).transpose()?;
         processor.begin(now);
-        Ok(LeaderState { processor, term, log })
+        Ok(LeaderState { processor, term, log, crashes })
     }
+}
+
+/// The records that describe a stored state as a whole, dated `at`.
+fn describe<P: Processor>(
+    engine: P,
+    stored: &StoredState,
+    at: Millis,
+) -> Result<Vec<Record>, CodecError> {
+    let mut engine = engine.restore(stored)?;
+    engine.record_all(at);
+    Ok(engine.records())
+}
+
+/// All records that the content of a log yields, and the position of its last event. `now` dates the
+/// snapshot if no event follows it.
+///
+/// # Errors
+/// The content cannot be decoded.
+pub fn replay_all<P: Processor>(
+    engine: impl Fn() -> P,
+    mut stored: StoredState,
+    now: Millis,
+) -> Result<(Vec<Record>, u64), CodecError> {
+    let mut current = engine().restore(&stored)?;
+    let (later, position) = (current.records(), current.position());
+    drop(current);
+    stored.history.clear();
+    let mut records = describe(engine(), &stored, later.first().map_or(now, |record| record.at))?;
+    records.extend(later);
+    Ok((records, position))
 }

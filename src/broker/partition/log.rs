@@ -8,7 +8,9 @@ use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use super::store::{Store, Write};
+use tokio::sync::oneshot;
+
+use super::store::{Store, StoreError, StoredState, Write};
 use beegate_model::PartitionId;
 
 /// Delay between write attempts.
@@ -21,8 +23,13 @@ pub struct Batch {
     /// The change; `None` only waits for the earlier ones.
     pub write: Option<Write>,
     /// Called once the batch is on disk.
-    pub written: Box<dyn FnOnce() + Send>,
+    pub written: Written,
 }
+
+/// The callback of a batch.
+pub type Written = Box<dyn FnOnce(&Store) + Send>;
+/// Receives the content of a log.
+pub type Content = oneshot::Sender<Result<StoredState, StoreError>>;
 
 /// The handle of the writer thread. Dropping it waits until everything is written.
 #[derive(Debug)]
@@ -61,6 +68,13 @@ impl LogWriter {
         }
     }
 
+    /// Reads the log on its thread, after the queued batches are written.
+    pub fn read(&self, done: Content) {
+        // The caller may have gone away.
+        let read = move |store: &Store| drop(done.send(store.read()));
+        self.write(Batch { write: None, written: Box::new(read) });
+    }
+
     /// The current write error, if any.
     #[must_use]
     pub fn failure(&self) -> Option<String> {
@@ -76,7 +90,7 @@ impl LogWriter {
     /// Blocks until all queued batches are written.
     pub fn flush(&self) {
         let (done, written) = mpsc::sync_channel(1);
-        let notify = Box::new(move || done.send(()).unwrap_or_default());
+        let notify = Box::new(move |_: &Store| done.send(()).unwrap_or_default());
         self.write(Batch { write: None, written: notify });
         // An error means that the writer has exited, which it has logged.
         written.recv().unwrap_or_default();
@@ -116,7 +130,7 @@ impl Writer {
             }
             let is_long = self.store.is_longer_than(self.log_bytes);
             self.shared.wants_snapshot.store(is_long, Ordering::Relaxed);
-            batches.into_iter().for_each(|batch| (batch.written)());
+            batches.into_iter().for_each(|batch| (batch.written)(&self.store));
         }
     }
 
@@ -166,7 +180,7 @@ mod tests {
         let (sender, written) = mpsc::channel();
         for number in 0..3 {
             let sender = sender.clone();
-            let written = Box::new(move || sender.send(number).unwrap());
+            let written = Box::new(move |_: &Store| sender.send(number).unwrap());
             log.write(Batch { write: Some(Write::Events(vec![number; 30_000])), written });
         }
         while log.failure().is_none() {

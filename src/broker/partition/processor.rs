@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::store::StoredState;
 use crate::time::since_2024;
 use beegate_engine::{
-    CodecError, Engine, EngineStats, Input, Output, Record, Restoration, write_history,
+    CodecError, Engine, EngineStats, Input, Output, Record, Restoration, Supervisor, write_history,
 };
 use beegate_model::{Millis, PartitionId};
 
@@ -29,6 +29,8 @@ pub trait Processor: Sized + Send + 'static {
     fn restore(self, stored: &StoredState) -> Result<Self, CodecError>;
     /// Prepares for processing that starts at this time.
     fn begin(&mut self, now: Millis);
+    /// Makes it ask a supervisor before each piece of work.
+    fn supervise(&mut self, supervisor: Arc<dyn Supervisor>);
     /// Encodes the events since the last call; empty if there were none.
     ///
     /// # Errors
@@ -76,6 +78,10 @@ impl Processor for Engine {
     fn begin(&mut self, now: Millis) {
         let seconds = since_2024(now) / 1000;
         self.begin_keys((seconds << 20) + 1);
+    }
+
+    fn supervise(&mut self, supervisor: Arc<dyn Supervisor>) {
+        Engine::supervise(self, supervisor);
     }
 
     fn history(&mut self) -> Result<Vec<u8>, CodecError> {

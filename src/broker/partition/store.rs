@@ -290,6 +290,14 @@ impl Store {
         Ok(())
     }
 
+    /// Reads the file again.
+    ///
+    /// # Errors
+    /// It is damaged.
+    pub fn read(&self) -> Result<StoredState, StoreError> {
+        read(&self.database, self.format).map_err(|error| failed(&self.path, error))
+    }
+
     /// Copies the WAL to the main file: before the first write, and whenever the WAL is large.
     fn checkpoint_if_due(&mut self) -> rusqlite::Result<()> {
         let pages = |sql| self.database.query_row(sql, [], |row| row.get::<_, i64>(1));

@@ -15,7 +15,7 @@ use super::entry::Entry;
 use super::handle::{Inbox, Request, Shared, Submission, exhausted, finishes_work};
 use super::leader::{LeaderState, Recovered};
 use super::leadership::Leadership;
-use super::log::{Batch, LogWriter};
+use super::log::{Batch, LogWriter, Written};
 use super::output::{PartitionOutput, RecordSink};
 use super::processor::{Engines, Processor};
 use super::purge::PurgeBarrier;
@@ -230,6 +230,11 @@ impl<P: Processor> PartitionTask<P> {
             Request::Wake => {}
             Request::Purge(barrier) => self.purge = Some(barrier),
             Request::Store(entries, done) => self.store(entries, done),
+            Request::Read(done) => {
+                if let Some(log) = self.log() {
+                    log.read(done);
+                }
+            }
         }
     }
 
@@ -359,7 +364,7 @@ impl<P: Processor> PartitionTask<P> {
         let Some(mut leader) = self.leader.take() else { return };
         let (now, outputs) = (self.env.clock.now(), &mut self.outputs);
         let handled = catch_unwind(AssertUnwindSafe(move || {
-            leader.processor.handle(now, input, outputs);
+            leader.handle(now, input, outputs);
             leader
         }));
         let leader = match handled {
@@ -538,9 +543,9 @@ fn first_request(now: Millis) -> u64 {
 }
 
 /// A callback that notifies the task of a written batch. The task may have exited by then.
-fn notifier(written: &mpsc::UnboundedSender<()>) -> Box<dyn FnOnce() + Send> {
+fn notifier(written: &mpsc::UnboundedSender<()>) -> Written {
     let written = written.clone();
-    Box::new(move || written.send(()).unwrap_or_default())
+    Box::new(move |_| written.send(()).unwrap_or_default())
 }
 
 async fn wait(future: &mut Option<BoxFuture<'static, bool>>) -> bool {

@@ -1,10 +1,12 @@
 //! A fake engine that is scripted by the values of commands.
 
+use std::sync::Arc;
+
 use crate::partition::Processor;
 use crate::partition::store::StoredState;
 use beegate_engine::{
     CodecError, CommandInput, EngineStats, Input, JobStream, Output, PartitionMessage, Record,
-    RequestId, Response,
+    RequestId, Response, Supervisor,
 };
 use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::record::JobRecord;
@@ -129,6 +131,8 @@ impl Processor for Script {
     }
 
     fn begin(&mut self, _: Millis) {}
+
+    fn supervise(&mut self, _: Arc<dyn Supervisor>) {}
 
     fn history(&mut self) -> Result<Vec<u8>, CodecError> {
         Ok(Vec::new())

@@ -4,6 +4,7 @@ pub mod access;
 pub mod cluster_variables;
 pub mod cluster_wide;
 pub mod request;
+pub mod supervisor;
 
 use std::sync::Arc;
 
@@ -12,6 +13,7 @@ use bytes::Bytes;
 use self::access::Access;
 use self::cluster_wide::ClusterWide;
 use self::request::RequestId;
+use self::supervisor::Supervisor;
 use crate::state::PartitionMessage;
 use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
 use beegate_wire::record::JobRecord;
@@ -54,6 +56,8 @@ pub struct EngineConfig {
     pub release: Option<beegate_model::Release>,
     /// Cluster variables and global task listeners.
     pub cluster_wide: Arc<ClusterWide>,
+    /// Is asked before each piece of work.
+    pub supervisor: Option<Arc<dyn Supervisor>>,
 }
 
 impl EngineConfig {
@@ -76,6 +80,7 @@ impl EngineConfig {
             keep_records: false,
             release: None,
             cluster_wide: Arc::default(),
+            supervisor: None,
         }
     }
 }

@@ -1,7 +1,8 @@
 //! Firing of timers, timeouts and other deadlines.
 
-use crate::execution::suspension;
+use crate::api::supervisor::Work;
 use crate::execution::transaction::Transaction;
+use crate::execution::{supervision, suspension};
 use crate::jobs;
 use crate::partitions::remote;
 use crate::state::{Deadline, Event};
@@ -13,17 +14,22 @@ pub fn fire(tx: &mut Transaction<'_>) {
     for due in tx.state.schedule.due(tx.now, tx.config.max_due) {
         match due {
             Deadline::JobTimeout(key) | Deadline::JobBackoff(key) => jobs::reactivate(tx, key),
-            Deadline::Timer(key) => match suspended(tx, key) {
-                Some(process_instance) => tx.emit(Event::TimerHeld { process_instance, key }),
-                None => trigger::timer(tx, key),
-            },
+            Deadline::Timer(key) => timer(tx, key),
             Deadline::MessageExpiry(key) => tx.emit(Event::MessageExpired { key }),
             Deadline::Resend(to) => remote::resend(tx, to),
         }
     }
 }
 
-/// The process instance of a timer, if it is suspended.
-fn suspended(tx: &Transaction<'_>, key: Key) -> Option<Key> {
-    suspension::of(tx.state, tx.state.timers.get(key)?.owner)
+fn timer(tx: &mut Transaction<'_>, key: Key) {
+    let Some(owner) = tx.state.timers.get(key).map(|timer| timer.owner) else { return };
+    if tx.state.elements.get(owner).is_some() {
+        supervision::announce(tx, owner, None);
+    } else if !supervision::admits(tx, || Work::StartTimer(owner)) {
+        return tx.emit(Event::TimerFired { key });
+    }
+    match suspension::of(tx.state, owner) {
+        Some(process_instance) => tx.emit(Event::TimerHeld { process_instance, key }),
+        None => trigger::timer(tx, key),
+    }
 }

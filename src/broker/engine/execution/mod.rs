@@ -5,5 +5,6 @@ pub mod decision;
 pub mod executor;
 pub mod incident;
 pub mod overload;
+pub mod supervision;
 pub mod suspension;
 pub mod transaction;

@@ -1,6 +1,7 @@
 //! Deferral of steps while a process instance is suspended. Nothing activates or completes, but
 //! terminations proceed so that the instance can be canceled.
 
+use crate::execution::supervision;
 use crate::execution::transaction::Transaction;
 use crate::state::{Event, Phase, State, Step};
 use beegate_model::Key;
@@ -13,11 +14,10 @@ pub fn of(state: &State, element_instance: Key) -> Option<Key> {
 
 /// Defers a step if its process instance is suspended; otherwise returns it.
 pub fn pass(tx: &mut Transaction<'_>, step: Step) -> Option<Step> {
-    let Some(process_instance) =
-        advanced_instance(tx.state, &step).and_then(|key| of(tx.state, key))
-    else {
-        return Some(step);
-    };
+    let Some(advanced) = advanced_instance(tx.state, &step) else { return Some(step) };
+    let activated = if let Step::Activate { element, .. } = &step { Some(*element) } else { None };
+    supervision::announce(tx, advanced, activated);
+    let Some(process_instance) = of(tx.state, advanced) else { return Some(step) };
     if !tx.state.suspensions.has(&step) {
         tx.emit(Event::StepHeld { process_instance, step: Box::new(step) });
     }

@@ -28,6 +28,8 @@ pub struct Transaction<'a> {
     pub now: Millis,
     /// The command, until its processor returns.
     pub cause: Option<Cause>,
+    /// The keys from this one on are assigned in this transaction.
+    pub first_key: Key,
     next_counter: u64,
     steps: VecDeque<Step>,
     /// How many postponed steps this transaction may run before its own; `resumed` counts those it
@@ -60,6 +62,7 @@ impl<'a> Transaction<'a> {
         let next_counter = state.keys.next_counter();
         let now = state.pinned_clock.unwrap_or(now);
         Self {
+            first_key: state.keys.key(next_counter),
             config,
             state,
             streams,

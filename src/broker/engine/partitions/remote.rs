@@ -5,6 +5,8 @@
 //! and ignores commands that arrive early. The shell may therefore lose, duplicate and reorder
 //! messages.
 
+use crate::api::supervisor::Work;
+use crate::execution::supervision;
 use crate::execution::transaction::Transaction;
 use crate::partitions::deletion;
 use crate::state::{Event, PartitionMessage, RemoteCommand};
@@ -49,7 +51,11 @@ pub fn execute(tx: &mut Transaction<'_>, from: PartitionId, command: RemoteComma
         }
         RemoteCommand::DeleteResource(key) => tx.emit(Event::ResourceDeleted { key }),
         RemoteCommand::DeleteDefinition(key) => start_event::delete_definition(tx, key),
-        RemoteCommand::Broadcast(command) => trigger::signal(tx, &command),
+        RemoteCommand::Broadcast(command) => {
+            if supervision::admits(tx, || Work::Signal(command.name.clone())) {
+                trigger::signal(tx, &command);
+            }
+        }
         RemoteCommand::QueryRunning { deletion, definition } => {
             deletion::on_query(tx, from, deletion, definition);
         }
@@ -61,7 +67,10 @@ pub fn execute(tx: &mut Transaction<'_>, from: PartitionId, command: RemoteComma
         RemoteCommand::MigrateSubscription { id, process_id, interrupting } => {
             tx.emit(Event::SubscriptionMigrated { id, process_id, interrupting });
         }
-        RemoteCommand::Correlate(command) => correlation::deliver(tx, from, *command),
+        RemoteCommand::Correlate(command) => {
+            supervision::announce(tx, command.id.element_instance, None);
+            correlation::deliver(tx, from, *command);
+        }
         RemoteCommand::Correlated { id, message } => correlation::accepted(tx, id, message),
         RemoteCommand::NotCorrelated { id, message, process_id } => {
             correlation::declined(tx, id, message, process_id);

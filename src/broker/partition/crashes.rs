@@ -1,0 +1,258 @@
+//! Sets aside stored work that crashes a partition.
+//!
+//! A client's command that crashes the engine is gone afterwards. But timers, postponed steps and
+//! the commands of other partitions are stored, so they would crash every later start too.
+//!
+//! A file therefore has two checksums: of the work that was running at the last crash, and of the
+//! work that is running now. If a start finds the two equal, that work has crashed twice. The file
+//! is never flushed, because the operating system keeps it when only the process dies.
+
+use std::fs::{self, File};
+use std::hash::Hash as _;
+use std::io;
+use std::os::unix::fs::FileExt as _;
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use beegate_engine::{Supervisor, Work};
+use beegate_model::PartitionId;
+
+/// The checksum that stands for no work.
+const NONE: u32 = 0;
+
+/// Records the stored work of one partition while it runs.
+#[derive(Debug)]
+pub struct CrashGuard {
+    partition: PartitionId,
+    path: PathBuf,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// Opened for the first stored work.
+    file: Option<File>,
+    /// Whether a failure to write the file was logged.
+    has_failed: bool,
+    /// Whether the current input is stored.
+    is_watching: bool,
+    /// The work that was running at the last crash.
+    suspect: u32,
+    running: u32,
+    /// The work that has crashed twice.
+    refused: u32,
+}
+
+impl CrashGuard {
+    /// Reads what earlier runs left in the file. A missing or damaged one counts as no crash.
+    pub fn open(partition: PartitionId, path: PathBuf) -> Self {
+        let content = fs::read(&path).unwrap_or_default();
+        let (earlier, last) = match content.as_chunks() {
+            (&[earlier, last], []) => (u32::from_le_bytes(earlier), u32::from_le_bytes(last)),
+            _ => (NONE, NONE),
+        };
+        let suspect = if last == NONE { earlier } else { last };
+        let refused = if last == earlier { last } else { NONE };
+        let state = State { suspect, refused, running: last, ..State::default() };
+        let guard = Self { partition, path, state: Mutex::new(state) };
+        guard.record(&mut guard.state(), NONE);
+        guard
+    }
+
+    /// Runs an input that is stored. If `handle` does not return, its work stays in the file.
+    pub fn watch(&self, handle: impl FnOnce()) {
+        self.state().is_watching = true;
+        handle();
+        let mut state = self.state();
+        state.is_watching = false;
+        self.record(&mut state, NONE);
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn record(&self, state: &mut State, running: u32) {
+        if std::mem::replace(&mut state.running, running) != running
+            && let Err(error) = self.write(state)
+            && !std::mem::replace(&mut state.has_failed, true)
+        {
+            log::warn!("event=crashes_not_recorded file={} cause=\"{error}\"", self.path.display());
+        }
+    }
+
+    fn write(&self, state: &mut State) -> io::Result<()> {
+        let file = match &mut state.file {
+            Some(file) => file,
+            absent => {
+                let file =
+                    File::options().write(true).create(true).truncate(false).open(&self.path)?;
+                file.set_len(2 * size_of::<u32>() as u64)?;
+                absent.insert(file)
+            }
+        };
+        file.write_all_at([state.suspect, state.running].map(u32::to_le_bytes).as_flattened(), 0)
+    }
+}
+
+impl Supervisor for CrashGuard {
+    fn admits(&self, work: &Work) -> bool {
+        let mut state = self.state();
+        if !state.is_watching {
+            return true;
+        }
+        let mut hasher = crc32fast::Hasher::new();
+        work.hash(&mut hasher);
+        let checksum = hasher.finalize().max(NONE + 1);
+        if checksum != state.refused {
+            self.record(&mut state, checksum);
+            return true;
+        }
+        let outcome = match work {
+            Work::Instance(_) | Work::NewInstance { .. } => "it is suspended, with an incident",
+            Work::StartTimer(_) => "it is dropped; deploy a new version to start it again",
+            Work::Signal(_) => "this partition drops it",
+        };
+        log::error!(
+            "event=work_set_aside partition={} cause={:?} hint=\"{outcome}\"",
+            self.partition,
+            format!("{work} crashed the partition twice")
+        );
+        // A timer may start further such instances. An instance that is resumed gets another try.
+        if !matches!(work, Work::NewInstance { .. }) {
+            state.refused = NONE;
+        }
+        false
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+    use std::path::Path;
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::partition::store::Store;
+    use crate::partition::{LeaderState, Leadership, Processor, Recovered};
+    use beegate_engine::{Access, CommandInput, Engine, EngineConfig, Input, RequestId};
+    use beegate_model::{CommandKind, Key, Millis};
+    use beegate_wire::record::{
+        Binary, DeploymentRecord, DeploymentResource, ProcessInstanceCreationRecord, Record,
+    };
+
+    const ONE: PartitionId = PartitionId(1);
+    const TIMER: &str =
+        "<timerEventDefinition><timeDuration>PT1S</timeDuration></timerEventDefinition>";
+    const CYCLE: &str =
+        "<timerEventDefinition><timeCycle>R/PT1S</timeCycle></timerEventDefinition>";
+
+    /// Stands for a defect of the engine: panics in some of the work that its guard admits.
+    #[derive(Debug)]
+    struct Defect(Arc<CrashGuard>, fn(&Work) -> bool);
+
+    impl Supervisor for Defect {
+        fn admits(&self, work: &Work) -> bool {
+            let is_admitted = self.0.admits(work);
+            assert!(!(is_admitted && self.1(work)), "the defect");
+            is_admitted
+        }
+    }
+
+    /// Starts the partition in `dir`. Each run is later, and so assigns other keys.
+    fn start(dir: &Path, run: i64) -> LeaderState<Engine> {
+        let mut config = beegate_config::Config::defaults().broker;
+        (config.data, config.partitions) = (dir.display().to_string(), 1);
+        let engine = Engine::new(EngineConfig { keep_history: true, ..EngineConfig::new(ONE, 1) });
+        let recovered = Recovered::read(ONE, engine, &Leadership::new(&config)).unwrap().unwrap();
+        recovered.start(Millis(1_800_000_000_000 + run * 1_000), usize::MAX).unwrap()
+    }
+
+    /// A data directory with a process, and an instance unless a timer starts them.
+    fn directory(start_event: &str) -> tempfile::TempDir {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("partition-1.db");
+        Store::create(&file, ONE, 1).unwrap();
+        let xml = format!(
+            r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="n">
+            <process id="p" isExecutable="true"><startEvent id="s">{start_event}</startEvent>
+            <sequenceFlow id="f" sourceRef="s" targetRef="t"/>
+            <intermediateCatchEvent id="t">{TIMER}</intermediateCatchEvent></process></definitions>"#
+        );
+        let resource =
+            DeploymentResource { resource_name: "p.bpmn".to_owned(), resource: Binary(xml.into()) };
+        let deployment = DeploymentRecord { resources: vec![resource], ..Default::default() };
+        let creation =
+            ProcessInstanceCreationRecord { bpmn_process_id: "p".to_owned(), ..Default::default() };
+        let mut engine =
+            Engine::new(EngineConfig { keep_history: true, ..EngineConfig::new(ONE, 1) });
+        for (kind, value) in [
+            (CommandKind::Deploy, deployment.to_bytes()),
+            (CommandKind::CreateProcessInstance, creation.to_bytes()),
+        ] {
+            let command = CommandInput {
+                request: RequestId(1),
+                value_type: kind.value_type(),
+                intent: kind.intent(),
+                key: Key::NONE,
+                operation_reference: None,
+                access: Access::UNRESTRICTED,
+                value,
+            };
+            engine.handle(Millis(0), Input::Command(command), &mut Vec::new());
+        }
+        let events = crate::partition::store::Write::Events(engine.history().unwrap());
+        Store::open(&file, ONE, 1).unwrap().0.write([&events]).unwrap();
+        dir
+    }
+
+    /// Fires the timers in one run after another. Returns the first that survives, with its number.
+    fn first_survivor(dir: &Path, crashes: fn(&Work) -> bool) -> (i64, Engine) {
+        for run in 1..5 {
+            let mut leader = start(dir, run);
+            let guard = leader.crashes.clone().expect("a guard");
+            leader.processor.supervise(Arc::new(Defect(guard, crashes)));
+            let tick = || leader.handle(Millis(1_500), Input::Tick, &mut Vec::new());
+            if catch_unwind(AssertUnwindSafe(tick)).is_ok() {
+                return (run, leader.processor);
+            }
+        }
+        panic!("every run crashes");
+    }
+
+    #[test]
+    fn an_instance_that_crashed_twice_is_suspended_with_an_incident() {
+        let (waiting, started) = (directory(""), directory(CYCLE));
+        let survivors = [
+            first_survivor(waiting.path(), |work| matches!(work, Work::Instance(_))),
+            first_survivor(started.path(), |work| matches!(work, Work::NewInstance { .. })),
+        ];
+        for (run, engine) in survivors {
+            let stats = engine.observe();
+            assert_eq!((run, stats.process_instances, stats.incidents), (3, 1, 1));
+            assert!(stats.open_incidents[0].error_message.contains("crashed twice"));
+            assert!(engine.next_due().is_none_or(|due| due > Millis(1_500)));
+        }
+    }
+
+    #[test]
+    fn a_start_timer_that_crashed_twice_is_dropped() {
+        let dir = directory(CYCLE);
+        let (run, engine) = first_survivor(dir.path(), |work| matches!(work, Work::StartTimer(_)));
+        assert_eq!((run, engine.observe().process_instances, engine.next_due()), (3, 0, None));
+    }
+
+    #[test]
+    fn work_that_completes_or_crashes_once_is_not_set_aside() {
+        let dir = directory("");
+        let mut crashed = start(dir.path(), 0);
+        let guard = crashed.crashes.clone().expect("a guard");
+        crashed.processor.supervise(Arc::new(Defect(guard, |_| true)));
+        let tick = move || crashed.handle(Millis(1_500), Input::Tick, &mut Vec::new());
+        assert!(catch_unwind(AssertUnwindSafe(tick)).is_err());
+        for _ in 0..3 {
+            let (run, engine) = first_survivor(dir.path(), |_| false);
+            assert_eq!((run, engine.observe().process_instances), (1, 0));
+        }
+    }
+}
