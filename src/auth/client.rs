@@ -80,11 +80,33 @@ impl Client {
         uri: &str,
         credentials: Option<Header<'_>>,
     ) -> Result<(StatusCode, Bytes), FetchError> {
-        let request = request(method, uri, credentials)
+        let json = (method == Method::POST).then_some("{}");
+        self.exchange(request(method, uri, credentials, json)).await
+    }
+
+    /// Posts a JSON document and returns the status and body.
+    pub(super) async fn post(
+        &self,
+        uri: &str,
+        credentials: Header<'_>,
+        json: &'static str,
+    ) -> Result<(StatusCode, Bytes), FetchError> {
+        self.exchange(request(Method::POST, uri, Some(credentials), Some(json))).await
+    }
+
+    async fn exchange(
+        &self,
+        request: Result<Request<Full<Bytes>>, http::Error>,
+    ) -> Result<(StatusCode, Bytes), FetchError> {
+        let request = request
             .map_err(|error| FetchError::Unreachable(format!("invalid request: {error}")))?;
         let exchange = async {
             let response = self.pool.request(request).await.map_err(|e| unreachable(&e))?;
             let status = response.status();
+            // A refusal counts even if its body is broken, endless or too large.
+            if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
+                return Ok((status, Bytes::new()));
+            }
             let body = Limited::new(response.into_body(), BODY_MAX).collect().await;
             Ok((status, body.map_err(|e| unreachable(e.as_ref()))?.to_bytes()))
         };
@@ -96,16 +118,17 @@ fn request(
     method: Method,
     uri: &str,
     credentials: Option<Header<'_>>,
+    json: Option<&'static str>,
 ) -> Result<Request<Full<Bytes>>, http::Error> {
-    let mut request = Request::builder().method(&method).uri(uri).header(ACCEPT, JSON);
+    let mut request = Request::builder().method(method).uri(uri).header(ACCEPT, JSON);
     if let Some((name, value)) = credentials {
         let mut value = HeaderValue::from_bytes(value)?;
         value.set_sensitive(true);
         request = request.header(name, value);
     }
-    match method {
-        Method::POST => request.header(CONTENT_TYPE, JSON).body(Full::from("{}")),
-        _ => request.body(Full::default()),
+    match json {
+        Some(json) => request.header(CONTENT_TYPE, JSON).body(Full::from(json)),
+        None => request.body(Full::default()),
     }
 }
 

@@ -25,7 +25,7 @@ mod subject;
 mod tokens;
 
 pub use authenticator::{Access, Authenticator};
-pub use cluster::{DocumentPermission, Lease, Protection};
+pub use cluster::{DocumentPermission, Lease, Protection, TenantChecks};
 pub use core::{Refusal, caller_header};
 pub use identity::{Identity, StartError};
 pub use passwords::{Passwords, hash_password, hashed};

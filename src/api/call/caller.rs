@@ -7,7 +7,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 
 use beegate_actors::gateway::EndReason;
-use beegate_auth::{Identity, Lease, Refusal, SharedSubject};
+use beegate_auth::{Identity, Lease, Refusal, SharedSubject, TenantChecks};
 use beegate_config::MultiTenancy;
 use beegate_error::GatewayError;
 use beegate_model::{
@@ -42,9 +42,28 @@ pub struct Caller {
 pub struct ClusterTenancy {
     /// Whether a request must name a tenant (`multi_tenancy.enabled`). Otherwise it may.
     pub required: bool,
-    /// Whether brokers check tenants, as they do from 8.8 on. Older ones trust the gateway, which
-    /// then enforces the tenants that the cluster reported.
+    /// Whether the brokers can check tenants, as they do from 8.8 on. Older ones trust the gateway.
     pub brokers_check: bool,
+    /// Whether the cluster has multi-tenancy; `None` if it has not revealed that.
+    pub checks: Option<TenantChecks>,
+}
+
+impl ClusterTenancy {
+    /// Whether only the default tenant exists for a caller that the cluster lists in `tenants`.
+    fn is_disabled<'a>(self, mut tenants: impl Iterator<Item = &'a str>) -> bool {
+        match self.checks {
+            _ if self.required => false,
+            Some(checks) => checks == TenantChecks::Off,
+            None => tenants.all(|tenant| tenant == DEFAULT_TENANT),
+        }
+    }
+
+    /// Whether the brokers decide on a tenant that the cluster did not list for the caller. Its
+    /// list may be out of date, but brokers without multi-tenancy would accept any tenant.
+    fn defers_to_brokers(self, tenant: &str) -> bool {
+        let checked = self.checks.map_or(self.required, |checks| checks == TenantChecks::On);
+        self.brokers_check && (checked || tenant == DEFAULT_TENANT)
+    }
 }
 
 /// The reason why a request may not use a tenant.
@@ -282,7 +301,9 @@ impl Caller {
     /// Checks a tenant, in the same order as the JVM gateway.
     fn check(&self, tenant: Option<&str>) -> Result<(), TenantError> {
         let tenant = tenant.filter(|tenant| !is_blank(tenant));
-        if !self.multi_tenancy {
+        if !self.multi_tenancy
+            || self.cluster.is_some_and(|cluster| cluster.is_disabled(self.tenants()))
+        {
             return match tenant {
                 None | Some(DEFAULT_TENANT) => Ok(()),
                 Some(_) => Err(TenantError::Disabled),
@@ -306,8 +327,8 @@ impl Caller {
         }
         if !self.tenants().any(|one| one == tenant) {
             // Not recorded, so that a caller cannot use up the quota of a tenant it lacks.
-            let brokers_check = self.cluster.is_some_and(|tenancy| tenancy.brokers_check);
-            return if brokers_check { Ok(()) } else { Err(TenantError::NotGranted) };
+            let deferred = self.cluster.is_some_and(|cluster| cluster.defers_to_brokers(tenant));
+            return if deferred { Ok(()) } else { Err(TenantError::NotGranted) };
         }
         request_log::tenant(tenant);
         Ok(())
@@ -411,7 +432,9 @@ mod tests {
         let caller = |frontend, required, brokers_check| {
             let (subject, tenants) = (Subject::user("demo").into(), Some(["a".to_owned()].into()));
             let identity = Identity { name: None, subject, tenants, expires: None };
-            Caller::of_cluster(frontend, ClusterTenancy { required, brokers_check }, identity)
+            let tenancy =
+                ClusterTenancy { required, brokers_check, checks: Some(TenantChecks::On) };
+            Caller::of_cluster(frontend, tenancy, identity)
         };
         for frontend in [Frontend::Grpc, Frontend::Rest] {
             let newer = caller(frontend, false, true);
@@ -429,6 +452,31 @@ mod tests {
             let older = caller(frontend, false, false);
             assert_eq!(older.job_tenants("Stream", vec!["a".to_owned()]).unwrap(), ["a"]);
             assert!(older.job_tenants("Stream", vec!["b".to_owned()]).is_err());
+        }
+    }
+
+    #[test]
+    fn a_tenant_that_nobody_would_check_is_refused() {
+        const DISABLED: Option<TenantError> = Some(TenantError::Disabled);
+        const NOT_GRANTED: Option<TenantError> = Some(TenantError::NotGranted);
+        let off = Some(TenantChecks::Off);
+        // The errors for the tenants `a` and `typo`.
+        for (checks, required, listed, expected) in [
+            (off, false, "a", [DISABLED, DISABLED]),
+            (off, true, "a", [None, NOT_GRANTED]),
+            (None, false, DEFAULT_TENANT, [DISABLED, DISABLED]),
+            (None, false, "a", [None, NOT_GRANTED]),
+            (None, true, DEFAULT_TENANT, [None, None]),
+            (Some(TenantChecks::On), false, DEFAULT_TENANT, [None, None]),
+        ] {
+            let tenancy = ClusterTenancy { required, brokers_check: true, checks };
+            let caller =
+                Caller { cluster: Some(tenancy), ..granted(Frontend::Rest, true, &[listed]) };
+            let errors = ["a", "typo"].map(|tenant| caller.check(Some(tenant)).err());
+            assert_eq!(errors, expected, "{tenancy:?}, {listed}");
+            assert_eq!(caller.check(Some(DEFAULT_TENANT)), Ok(()), "{tenancy:?}, {listed}");
+            let poll = caller.job_tenants("Activate Jobs", vec!["typo".to_owned()]);
+            assert_eq!(poll.is_err(), expected[1].is_some(), "{tenancy:?}, {listed}");
         }
     }
 

@@ -75,7 +75,11 @@ impl Guard {
                 let view = physical_tenant.unwrap_or(&self.gateway).view();
                 let oldest = view.oldest_leader().map(|(_, broker)| broker.release());
                 let brokers_check = oldest.is_some_and(|release| release >= Release::V8_8);
-                let tenancy = ClusterTenancy { required: self.tenancy.enabled, brokers_check };
+                let tenancy = ClusterTenancy {
+                    required: self.tenancy.enabled,
+                    brokers_check,
+                    checks: lease.tenant_checks(),
+                };
                 Caller::of_cluster(self.frontend, tenancy, identity).with_lease(lease)
             }
         }))

@@ -43,6 +43,11 @@ impl Api {
         })
     }
 
+    /// The URL of a physical tenant's path at the address that responded last.
+    pub(super) fn url(&self, physical_tenant: Option<&str>, path: &str) -> String {
+        self.addresses[self.preferred.load(Relaxed)].clone() + &scoped(physical_tenant, path)
+    }
+
     /// Has the cluster verify a caller's header, and returns its response parsed and raw.
     /// Each physical tenant has its own users and identity providers.
     pub(super) async fn current_user(
@@ -50,9 +55,7 @@ impl Api {
         credentials: &Header<'_>,
         physical_tenant: Option<&str>,
     ) -> Result<(CurrentUser, Bytes), Refusal> {
-        let prefix =
-            physical_tenant.map(|id| format!("/physical-tenants/{id}")).unwrap_or_default();
-        let path = format!("{prefix}/v2/authentication/me");
+        let path = scoped(physical_tenant, "/v2/authentication/me");
         self.with_failover(&path, |url| self.verify(url, credentials)).await
     }
 
@@ -130,4 +133,8 @@ impl Api {
         }
         Err(Refusal::ClusterUnavailable)
     }
+}
+
+fn scoped(physical_tenant: Option<&str>, path: &str) -> String {
+    physical_tenant.map_or_else(|| path.to_owned(), |id| format!("/physical-tenants/{id}{path}"))
 }

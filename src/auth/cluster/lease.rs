@@ -9,7 +9,8 @@ use bytes::Bytes;
 
 use super::api::DocumentPermission;
 use super::probe::Protection;
-use super::verifier::{Cluster, Request};
+use super::settings::TenantChecks;
+use super::verifier::{Accepted, Cluster, Request};
 use crate::core::credentials::{Credentials, bearer_token};
 use crate::core::{Refusal, caller_header};
 use crate::identity::Identity;
@@ -29,8 +30,7 @@ pub struct Lease {
 #[derive(Clone)]
 struct Verified {
     request: Arc<Request>,
-    identity: Identity,
-    current_user: Bytes,
+    accepted: Accepted,
     stale_at: Millis,
 }
 
@@ -80,13 +80,9 @@ impl Lease {
     ) -> Result<(Identity, Self), Refusal> {
         let request = Arc::new(request);
         let decision = cluster.decide(&request).await;
-        let (identity, current_user) = decision.result?;
-        let verified = Verified {
-            request,
-            identity: identity.clone(),
-            current_user,
-            stale_at: decision.stale_at,
-        };
+        let accepted = decision.result?;
+        let identity = accepted.identity.clone();
+        let verified = Verified { request, accepted, stale_at: decision.stale_at };
         Ok((identity, Self { cluster: Arc::clone(cluster), verified: Some(verified) }))
     }
 
@@ -94,7 +90,7 @@ impl Lease {
     /// resolves them differently. In the last case brokers would still apply the old groups.
     pub async fn revoked(self) -> Refusal {
         let Self { cluster, verified } = self;
-        let Some(Verified { request, identity, mut stale_at, .. }) = verified else {
+        let Some(Verified { request, accepted, mut stale_at }) = verified else {
             let mut protection = cluster.protection.clone();
             let secured = protection.wait_for(|found| *found == Some(Protection::Secured)).await;
             return secured.map_or(Refusal::ClusterUnavailable, |_| Refusal::NoAuthorization);
@@ -103,7 +99,9 @@ impl Lease {
             tokio::time::sleep(cluster.clock.until(stale_at).max(RECHECK_MIN)).await;
             let decision = cluster.decide(&request).await;
             match decision.result {
-                Ok((current, _)) if current == identity => stale_at = decision.stale_at,
+                Ok(current) if current.identity == accepted.identity => {
+                    stale_at = decision.stale_at
+                }
                 Ok(_) => return Refusal::Changed,
                 Err(refusal) => return refusal,
             }
@@ -113,7 +111,13 @@ impl Lease {
     /// The cluster's response to `GET /v2/authentication/me`; `None` for an anonymous caller.
     #[must_use]
     pub fn current_user(&self) -> Option<Bytes> {
-        self.verified.as_ref().map(|verified| verified.current_user.clone())
+        self.verified.as_ref().map(|verified| verified.accepted.current_user.clone())
+    }
+
+    /// Whether the cluster has multi-tenancy; `None` if that is not known.
+    #[must_use]
+    pub fn tenant_checks(&self) -> Option<TenantChecks> {
+        self.verified.as_ref()?.accepted.tenant_checks
     }
 
     /// Whether the cluster grants the caller a permission on documents.

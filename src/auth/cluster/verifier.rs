@@ -18,6 +18,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 
 use super::api::{Api, DocumentPermission};
 use super::probe::{self, Protection};
+use super::settings::{Settings, TenantChecks};
 use crate::client::Header;
 use crate::core::credentials::{Credentials, bearer_token};
 use crate::core::fair_queue::FairQueue;
@@ -60,10 +61,18 @@ impl Request {
 /// The outcome of a check.
 #[derive(Clone)]
 pub(super) struct Decision {
-    /// The caller, and the body of the cluster's response.
-    pub(super) result: Result<(Identity, Bytes), Refusal>,
+    pub(super) result: Result<Accepted, Refusal>,
     /// When it must be checked again, in monotonic time.
     pub(super) stale_at: Millis,
+}
+
+/// A caller that the cluster accepts.
+#[derive(Clone)]
+pub(super) struct Accepted {
+    pub(super) identity: Identity,
+    /// The body of the cluster's response.
+    pub(super) current_user: Bytes,
+    pub(super) tenant_checks: Option<TenantChecks>,
 }
 
 /// Verifies credentials at the cluster. Its thread exits when this is dropped.
@@ -76,6 +85,7 @@ pub(crate) struct Cluster {
     key: hmac::Key,
     principal: PrincipalClaims,
     multi_tenancy: bool,
+    embedded: bool,
     ttl: Millis,
     skew: Millis,
     /// How long a call waits for a decision, including the time in the queue.
@@ -92,6 +102,8 @@ struct State {
     pending: HashMap<Digest, watch::Sender<Option<Decision>>>,
     queue: FairQueue<(Digest, Arc<Request>)>,
     workers: usize,
+    /// The settings of each physical tenant, and when they must be checked again.
+    settings: HashMap<Option<Arc<str>>, (Settings, Millis)>,
 }
 
 impl Cluster {
@@ -116,12 +128,14 @@ impl Cluster {
                 pending: HashMap::new(),
                 queue: FairQueue::new(QUEUED_MAX),
                 workers: 0,
+                settings: HashMap::new(),
             }),
             permission_checks: Semaphore::new(RUNNING_MAX),
             protection,
             key,
             principal: PrincipalClaims::new(settings),
             multi_tenancy: config.multi_tenancy.enabled,
+            embedded: config.rest.reads_embedded,
             // The embedded broker is cheap to ask, and changes to its users apply at once.
             ttl: match config.rest.reads_embedded {
                 true => Millis(0),
@@ -233,8 +247,9 @@ impl Cluster {
             let started = self.clock.now();
             let result = self.check(&request).await;
             let ttl = match &result {
-                Ok((Identity { expires: Some(at), .. }, _)) => self.ttl.min(*at - clock::wall()),
-                Ok(_) => self.ttl,
+                Ok(Accepted { identity, .. }) => {
+                    identity.expires.map_or(self.ttl, |at| self.ttl.min(at - clock::wall()))
+                }
                 Err(_) => self.ttl.min(REFUSAL_TTL),
             };
             let decision = Decision { result, stale_at: started + ttl };
@@ -263,9 +278,30 @@ impl Cluster {
         None
     }
 
-    async fn check(&self, request: &Request) -> Result<(Identity, Bytes), Refusal> {
+    /// The cluster's settings. They are cached, and checked with the credentials of whichever
+    /// accepted `request` finds them stale.
+    async fn settings(&self, request: &Request) -> Settings {
+        if self.embedded {
+            return Settings::EMBEDDED;
+        }
+        let now = self.clock.now();
+        let cached = self.state().settings.get(&request.physical_tenant).copied();
+        let known = match cached {
+            Some((settings, stale_at)) if now < stale_at => return settings,
+            Some((settings, _)) => settings,
+            None => Settings::default(),
+        };
         let physical_tenant = request.physical_tenant.as_deref();
-        let (user, body) = self.api.current_user(&request.header(), physical_tenant).await?;
+        let settings = known.refreshed(&self.api, &request.header(), physical_tenant).await;
+        self.state().settings.insert(request.physical_tenant.clone(), (settings, now + self.ttl));
+        settings
+    }
+
+    async fn check(&self, request: &Request) -> Result<Accepted, Refusal> {
+        let physical_tenant = request.physical_tenant.as_deref();
+        let (user, current_user) =
+            self.api.current_user(&request.header(), physical_tenant).await?;
+        let Settings { tenant_checks, groups } = self.settings(request).await;
         // The cluster has just verified this token, so its claims can be trusted.
         let claims = bearer_token(&request.authorization).map(Claims::verified_elsewhere);
         let claims = claims.transpose()?;
@@ -273,7 +309,7 @@ impl Cluster {
         let expires = expires.transpose()?.flatten();
         let subject = match request.is_verified {
             true => Subject::default(),
-            false => user.subject(claims.as_ref(), &self.principal)?,
+            false => user.subject(claims.as_ref(), &self.principal, groups)?,
         };
         let mut tenants = user.tenants();
         // Without multi-tenancy, the cluster need not assign the default tenant to anyone.
@@ -282,6 +318,7 @@ impl Cluster {
         }
         let name = subject.username.as_deref().or(subject.client_id.as_deref()).map(Arc::from);
         let (subject, tenants) = (subject.into(), Some(tenants.into()));
-        Ok((Identity { name, subject, tenants, expires }, body))
+        let identity = Identity { name, subject, tenants, expires };
+        Ok(Accepted { identity, current_user, tenant_checks })
     }
 }

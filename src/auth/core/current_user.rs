@@ -1,6 +1,7 @@
 //! The response of a cluster's `GET /v2/authentication/me`, and the subject that follows from it.
 
 use serde::Deserialize;
+use serde_json::Value;
 
 use super::jwt::Claims;
 use super::principal::PrincipalClaims;
@@ -10,6 +11,26 @@ use beegate_model::Subject;
 /// Claims in which identity providers name the OAuth client: RFC 9068, OpenID Connect, Entra ID
 /// (version 1) and Okta.
 const CLIENT_ID_CLAIMS: [&str; 4] = ["client_id", "azp", "appid", "cid"];
+
+/// Where a cluster with OIDC takes a caller's groups from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GroupSource {
+    /// It stores them. Brokers look them up, unless a command lists groups.
+    Cluster,
+    /// From a claim. Brokers know them only from the command, where even an empty list counts.
+    Token,
+}
+
+impl GroupSource {
+    /// Its name in the log.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Cluster => "cluster",
+            Self::Token => "token",
+        }
+    }
+}
 
 /// The caller, as the cluster resolved it.
 #[derive(Debug, Deserialize)]
@@ -34,6 +55,7 @@ impl CurrentUser {
     }
 
     /// The claims for brokers. `claims` are those of the caller's token, if it sent one.
+    /// `source` is `None` if the cluster has not revealed it.
     ///
     /// # Errors
     /// [`Refusal::UnknownClient`] if the caller is a client whose id cannot be determined, and
@@ -42,6 +64,7 @@ impl CurrentUser {
         &self,
         claims: Option<&Claims>,
         principal: &PrincipalClaims,
+        source: Option<GroupSource>,
     ) -> Result<Subject, Refusal> {
         let username = self.username.as_deref().filter(|name| !name.is_empty());
         let Some(claims) = claims else {
@@ -51,10 +74,23 @@ impl CurrentUser {
             Some(name) => Subject::user(name),
             None => Subject::client(&client_id(claims, principal)?),
         };
-        // If the cluster reads groups from tokens, brokers know them only from the command.
-        let resolved = Some(sorted(self.groups.iter().flatten())).filter(|all| !all.is_empty());
-        let groups = principal.groups(claims)?.or(resolved);
-        Ok(Subject { groups, token: claims.stable(), ..subject })
+        let token = claims.stable();
+        let resolved = sorted(self.groups.iter().flatten());
+        let in_token = |group: &String| token.values().any(|claim| mentions(claim, group));
+        let from_token = match source {
+            Some(source) => source == GroupSource::Token,
+            None => !resolved.is_empty() && resolved.iter().all(in_token),
+        };
+        let groups = principal.groups(claims)?.or(from_token.then_some(resolved));
+        Ok(Subject { groups, token, ..subject })
+    }
+}
+
+fn mentions(claim: &Value, group: &str) -> bool {
+    match claim {
+        Value::Array(items) => items.iter().any(|item| mentions(item, group)),
+        Value::Object(members) => members.values().any(|member| mentions(member, group)),
+        scalar => scalar == group,
     }
 }
 

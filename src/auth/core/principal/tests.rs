@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 
 use super::*;
-use crate::core::current_user::CurrentUser;
+use crate::core::current_user::{CurrentUser, GroupSource};
 
 fn keycloak_user() -> Value {
     json!({
@@ -117,7 +117,24 @@ fn claims_of_the_wrong_type_are_refused() {
 
 fn via_cluster(me: &Value, token: Value, principal: &PrincipalClaims) -> Result<Subject, Refusal> {
     let user: CurrentUser = serde_json::from_value(me.clone()).expect("a current user");
-    user.subject(Some(&Claims::trusted(token)), principal)
+    user.subject(Some(&Claims::trusted(token)), principal, None)
+}
+
+#[test]
+fn groups_are_sent_exactly_if_the_cluster_reads_them_from_tokens() {
+    let sent = |groups: &[&str], source| {
+        let me = json!({"username": "demo", "groups": groups});
+        let user: CurrentUser = serde_json::from_value(me).expect("a current user");
+        let claims = Claims::trusted(keycloak_user());
+        user.subject(Some(&claims), &PrincipalClaims::default(), source).expect("accepted").groups
+    };
+    assert_eq!(sent(&["b", "a"], Some(GroupSource::Token)), Some(vec!["a".into(), "b".into()]));
+    assert_eq!(sent(&[], Some(GroupSource::Token)), Some(vec![]));
+    assert_eq!(sent(&["billing"], Some(GroupSource::Cluster)), None);
+    // Without the setting, only groups that the token names can have come from it.
+    assert_eq!(sent(&["billing"], None), Some(vec!["billing".into()]));
+    assert_eq!(sent(&["billing", "stored"], None), None);
+    assert_eq!(sent(&[], None), None);
 }
 
 #[test]
@@ -128,7 +145,7 @@ fn the_cluster_decides_whether_a_token_belongs_to_a_user() {
     let token = &subject.as_ref().expect("accepted").token;
     assert_eq!(token["realm_access"]["roles"][1], "billing", "mapping rules need the claims");
     assert!(!token.contains_key("exp"));
-    assert_eq!(describe(subject), "user:demo [a b]");
+    assert_eq!(describe(subject), "user:demo");
     let from_token = configured("", "", "groups", false);
     assert_eq!(describe(via_cluster(&me, keycloak_user(), &from_token)), "user:demo [/sales/emea]");
 }

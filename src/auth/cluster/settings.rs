@@ -1,0 +1,104 @@
+//! Finds out two settings of the cluster that its gateway applies and its brokers rely on.
+//!
+//! The API of 8.8 reports neither, so each is inferred from a request that changes nothing.
+
+use bytes::Bytes;
+use http::StatusCode;
+
+use super::api::Api;
+use crate::client::Header;
+use crate::core::current_user::GroupSource;
+
+/// Both kinds of cluster refuse this tenant, with different messages, before any broker sees it.
+const INVALID_TENANT: &str =
+    r#"{"decisionDefinitionId":"beegate-tenant-check","tenantId":"beegate tenant check"}"#;
+
+/// Whether the cluster has multi-tenancy. Without it, brokers accept commands for any tenant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TenantChecks {
+    /// Brokers check the tenant of each command.
+    On,
+    /// Only the default tenant exists.
+    Off,
+}
+
+/// The settings of one physical tenant; `None` if no response has revealed one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Settings {
+    pub(super) tenant_checks: Option<TenantChecks>,
+    pub(super) groups: Option<GroupSource>,
+}
+
+impl Settings {
+    /// Those of the embedded broker.
+    pub(super) const EMBEDDED: Self =
+        Self { tenant_checks: Some(TenantChecks::On), groups: Some(GroupSource::Cluster) };
+
+    /// Asks the cluster with valid `credentials`. What it does not reveal stays as it is.
+    pub(super) async fn refreshed(
+        self,
+        api: &Api,
+        credentials: &Header<'_>,
+        physical_tenant: Option<&str>,
+    ) -> Self {
+        let post = async |path: &str, body: &'static str| {
+            let url = api.url(physical_tenant, path);
+            let response = api.client.post(&url, credentials.clone(), body).await;
+            response
+                .inspect_err(|error| {
+                    log::warn!("event=setting_check_failed url={url} cause=\"{error}\"")
+                })
+                .ok()
+        };
+        let (evaluation, search) = tokio::join!(
+            post("/v2/decision-definitions/evaluation", INVALID_TENANT),
+            post("/v2/groups/search", r#"{"page":{"limit":1}}"#),
+        );
+        let current = Self {
+            tenant_checks: evaluation.and_then(tenant_checks).or(self.tenant_checks),
+            groups: search.and_then(group_source).or(self.groups),
+        };
+        if current != self {
+            let Self { tenant_checks, groups } = current;
+            log::info!(
+                "event=cluster_settings physical_tenant={} multi_tenancy={} groups={}",
+                physical_tenant.unwrap_or(beegate_model::DEFAULT_GROUP),
+                tenant_checks.map_or("unknown", TenantChecks::name),
+                groups.map_or("unknown", GroupSource::name),
+            );
+        }
+        current
+    }
+}
+
+impl TenantChecks {
+    fn name(self) -> &'static str {
+        match self {
+            Self::On => "on",
+            Self::Off => "off",
+        }
+    }
+}
+
+fn tenant_checks((status, body): (StatusCode, Bytes)) -> Option<TenantChecks> {
+    let problem = String::from_utf8_lossy(&body);
+    match status {
+        StatusCode::BAD_REQUEST if problem.contains("multi-tenancy is disabled") => {
+            Some(TenantChecks::Off)
+        }
+        StatusCode::BAD_REQUEST if problem.contains("tenant identifier contains illegal") => {
+            Some(TenantChecks::On)
+        }
+        _ => None,
+    }
+}
+
+/// A groups claim switches the groups API off. A missing permission only empties a search.
+fn group_source((status, body): (StatusCode, Bytes)) -> Option<GroupSource> {
+    let result: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
+    match status {
+        StatusCode::FORBIDDEN => Some(GroupSource::Token),
+        StatusCode::OK if result["items"].is_array() => Some(GroupSource::Cluster),
+        _ => None,
+    }
+}
