@@ -164,9 +164,16 @@ async fn a_healthy_gateway_passes_and_nothing_is_left_behind() {
 
     let verified = verify(&format!("{target} --run-process"), "");
     verified.exits(0).has("creation", "pass", "on all 3 partitions", "");
-    for name in
-        ["deployment", "polling", "message", "job-push", "completion", "cleanup", "document"]
-    {
+    for name in [
+        "deployment",
+        "polling",
+        "message",
+        "job-push",
+        "completion",
+        "search",
+        "cleanup",
+        "document",
+    ] {
         verified.has(name, "pass", "", "");
     }
     assert_deleted(&gateway, &verified);
@@ -219,6 +226,41 @@ async fn a_broken_cluster_api_fails_reads_and_documents() {
         .has("reads", "fail", "503: no secondary storage", "rest.reads_from")
         .has("document", "fail", "store `aws` did not return document d", "all replicas share")
         .has("completion", "pass", "", "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn addresses_of_another_cluster_are_noticed() {
+    let other = Process::embedded("").await;
+    let gateway = Process::start(&[&format!("rest.reads_from={}", other.rest)]).await;
+    verify(&format!("--address {} --rest-address {}", address(&gateway.grpc), other.rest), "")
+        .exits(1)
+        .has("rest", "fail", "different clusters", "--rest-address");
+    let mut command = beegate();
+    command.args(["verify", "--run-process", "--timeout", "60s", "--wait", "3s"]);
+    let (_, out, _) = run(command.args(target(&gateway).split(' ')));
+    let search = out.lines().find(|line| line.starts_with("WARN  search"));
+    assert!(search.is_some_and(|line| line.contains("rest.reads_from")), "{out}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sigterm_ends_the_run_after_its_cleanup() {
+    // No search finds the process, so the run waits.
+    let cluster = mock(|_| (200, r#"{"items":[]}"#.to_owned()));
+    let gateway =
+        Process::start(&[&format!("rest.reads_from={cluster}"), "authentication.mode=none"]).await;
+    let mut command = beegate();
+    command.args(["verify", "--run-process", "--timeout", "60s", "--wait", "600s"]);
+    command.args(target(&gateway).split(' ')).stdout(Stdio::piped());
+    let mut child = command.spawn().expect("starts");
+    let mut lines =
+        BufReader::new(child.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
+    lines.find(|line| line.starts_with("PASS  deployment")).expect("it deploys");
+    let kill = std::process::Command::new("kill").arg(child.id().to_string()).status();
+    assert!(kill.expect("runs").success());
+    let out = lines.collect::<Vec<_>>().join("\n");
+    assert!(out.contains("FAIL  run             interrupted"), "{out}");
+    assert!(out.contains("PASS  cleanup         deleted"), "{out}");
+    assert_eq!(child.wait().expect("exits").code(), Some(1));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -120,7 +120,7 @@ impl Gateway {
     pub(super) async fn post(
         &self,
         path: &str,
-        json: &'static str,
+        json: impl Into<Bytes>,
     ) -> Result<Response<Bytes>, Finding> {
         self.send(self.request(Method::POST, path).header(CONTENT_TYPE, "application/json"), json)
             .await

@@ -5,9 +5,11 @@
 mod arguments;
 mod document;
 mod gateway;
+mod interruption;
 mod process;
 mod read_only;
 mod report;
+mod search;
 
 use std::process::ExitCode;
 
@@ -18,6 +20,7 @@ use super::error::{CALL_FAILED, CallError};
 pub use arguments::VerifyArguments;
 use beegate_proto::gateway::{TopologyRequest, TopologyResponse};
 use gateway::{Gateway, grpc_failure};
+use interruption::Interruption;
 use process::Run;
 use report::{Finding, Report, fail, pass};
 
@@ -30,7 +33,7 @@ pub(super) async fn run(arguments: &VerifyArguments, client: &Client) -> ExitCod
     report.skip_remaining(&READ_ONLY);
     if arguments.run_process {
         report.skip_remaining(&process::CHECKS);
-        report.skip_remaining(&["cleanup", "document"]);
+        report.skip_remaining(&["search", "cleanup", "document"]);
     }
     report.finish();
     match (reached, report.ok) {
@@ -60,24 +63,39 @@ async fn verify(arguments: &VerifyArguments, client: &Client, report: &mut Repor
     let healthy = report.record("topology", read_only::topology(&topology));
     report.record("version", read_only::version(&topology));
     let rest = report.record("rest", read_only::rest(&gateway, &topology).await);
+    let mut reads = false;
     if rest {
         report.record("authentication", read_only::authentication(&gateway, &topology).await);
         report.record("identity", read_only::identity(&gateway).await);
-        report.record("reads", read_only::reads(&gateway, &topology).await);
+        reads = report.record("reads", read_only::reads(&gateway, &topology).await);
     }
     if !arguments.run_process || !healthy {
         return true;
     }
+    let mut interruption = match Interruption::watch() {
+        Ok(interruption) => interruption,
+        Err(error) => {
+            let cause = format!("cannot handle signals, so cleanup is not assured: {error}");
+            report.record("run", Err(fail(cause, "run the command again")));
+            return true;
+        }
+    };
     let id = format!("beegate-verify-{:08x}", uuid::Uuid::new_v4().as_fields().0);
     let mut run = Run::new(&gateway, &topology, arguments, &id);
-    let interrupted = tokio::select! {
-        () = run.check(report) => false,
-        Ok(()) = tokio::signal::ctrl_c() => true,
-    };
+    run.check(report, &mut interruption).await;
+    if reads
+        && run.is_deployed()
+        && let Some(outcome) = interruption.or(search::finds(&gateway, &id, arguments.wait)).await
+    {
+        report.skip_remaining(&process::CHECKS);
+        report.record("search", outcome);
+    }
+    let interrupted = interruption.has_occurred().await;
     if interrupted {
         report.record("run", Err(fail("interrupted", "run the command again")));
     }
     report.skip_remaining(&process::CHECKS);
+    report.skip_remaining(&["search"]);
     report.record("cleanup", run.clean_up().await);
     if rest && !interrupted {
         report.record("document", document::round_trip(&gateway, &topology, &id).await);

@@ -11,6 +11,7 @@ use tonic::{Code, Status};
 
 use super::arguments::VerifyArguments;
 use super::gateway::{Gateway, grpc_failure};
+use super::interruption::Interruption;
 use super::read_only::oldest_leader;
 use super::report::{Finding, Outcome, Report, fail, pass, skip};
 use crate::output::listed;
@@ -56,21 +57,36 @@ impl<'a> Run<'a> {
         Self { gateway, topology, arguments, id, definition: None, instances: Vec::new() }
     }
 
-    /// Runs the checks until one fails.
-    pub(super) async fn check(&mut self, report: &mut Report) {
+    pub(super) fn is_deployed(&self) -> bool {
+        self.definition.is_some()
+    }
+
+    /// Runs the checks until one fails or the run is interrupted.
+    pub(super) async fn check(&mut self, report: &mut Report, interruption: &mut Interruption) {
         // Opened first, because brokers push only to streams that are already registered.
         let (_stream, mut pushes) = self.open_stream();
-        let waiting = report.record("deployment", self.deploy().await)
-            && report.record("creation", self.create().await)
-            && report.record("polling", self.poll().await);
-        if !waiting {
+        // No call that creates something is abandoned, because cleanup needs the key in its response.
+        if report.record("deployment", self.deploy().await)
+            && report.record("creation", self.create(interruption).await)
+        {
+            interruption.or(self.advance(report, &mut pushes)).await;
+        }
+    }
+
+    /// Takes the instances from their first job to their end.
+    async fn advance(
+        &mut self,
+        report: &mut Report,
+        pushes: &mut mpsc::Receiver<Result<ActivatedJob, Status>>,
+    ) {
+        if !report.record("polling", self.poll().await) {
             return;
         }
         if let Err(failure) = self.publish().await {
             report.record("message", Err(failure));
             return;
         }
-        let (correlated, pushed) = self.receive(&mut pushes).await;
+        let (correlated, pushed) = self.receive(pushes).await;
         let cure = "check that the brokers reach each other on port 26502, and that the gateway hashes \
                     correlation keys over the same partitions as they do";
         let message = self.require_all(&correlated, "no message was correlated", cure);
@@ -107,12 +123,15 @@ impl<'a> Run<'a> {
             .map(|key| pass(format!("process {}, key {key}", self.id)))
     }
 
-    async fn create(&mut self) -> Outcome {
+    async fn create(&mut self, interruption: &mut Interruption) -> Outcome {
         let deadline = Instant::now() + self.arguments.wait;
         let mut missing: BTreeSet<i32> = (1..=self.topology.partitions_count).collect();
         let max = missing.len() * INSTANCES_PER_PARTITION;
         let mut error = None;
         while !missing.is_empty() && self.instances.len() < max && Instant::now() < deadline {
+            if interruption.has_occurred().await {
+                return Ok(skip("interrupted"));
+            }
             let request = pb::CreateProcessInstanceRequest {
                 process_definition_key: self.definition.unwrap_or_default(),
                 variables: format!(r#"{{"correlationKey":"{}"}}"#, self.instances.len()),

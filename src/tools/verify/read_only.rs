@@ -6,6 +6,7 @@ use tonic::Code;
 
 use super::gateway::{Gateway, body, grpc_failure, rest_failure};
 use super::report::{Outcome, fail, pass, skip, warn};
+use super::search::PATH;
 use crate::output::listed;
 use crate::status::Status;
 use beegate_proto::gateway::partition::PartitionBrokerRole;
@@ -82,14 +83,34 @@ pub(super) fn version(topology: &TopologyResponse) -> Outcome {
 pub(super) async fn rest(gateway: &Gateway, topology: &TopologyResponse) -> Outcome {
     let path = topology_path(topology);
     let response = gateway.get(path).await?;
-    let Some(count) = body(&response)["partitionsCount"].as_i64() else {
+    let shown = body(&response);
+    let Some(count) = shown["partitionsCount"].as_i64() else {
         return Err(rest_failure(&format!("GET {path}"), &response));
     };
+    let cure = "pass the same gateway with --address and --rest-address";
     if count != i64::from(topology.partitions_count) {
         let cause = format!("REST shows {count} partitions, gRPC {}", topology.partitions_count);
-        return Err(fail(cause, "pass the same gateway with --address and --rest-address"));
+        return Err(fail(cause, cure));
+    }
+    if is_another_cluster(&shown, topology) {
+        return Err(fail("REST and gRPC show different clusters", cure));
     }
     Ok(pass(format!("{} shows the same {count} partitions", gateway.rest_base)))
+}
+
+/// Whether the topology that REST has `shown` has another cluster id, or only other brokers.
+fn is_another_cluster(shown: &Value, topology: &TopologyResponse) -> bool {
+    let id = shown["clusterId"].as_str().unwrap_or_default();
+    let other_id = !id.is_empty() && !topology.cluster_id.is_empty() && id != topology.cluster_id;
+    let brokers = shown["brokers"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let is_shared = |broker: &Value| {
+        topology
+            .brokers
+            .iter()
+            .any(|known| broker["host"] == known.host && broker["port"] == known.port)
+    };
+    let comparable = !brokers.is_empty() && !topology.brokers.is_empty();
+    other_id || (comparable && !brokers.iter().any(is_shared))
 }
 
 fn topology_path(topology: &TopologyResponse) -> &'static str {
@@ -162,7 +183,6 @@ fn id(item: &Value) -> Option<&str> {
 
 /// A search reaches the cluster's secondary storage.
 pub(super) async fn reads(gateway: &Gateway, topology: &TopologyResponse) -> Outcome {
-    const PATH: &str = "/v2/process-definitions/search";
     let response = gateway.post(PATH, r#"{"page":{"limit":1}}"#).await?;
     let result = body(&response);
     let mut failure = rest_failure(&format!("POST {PATH}"), &response);

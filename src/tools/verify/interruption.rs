@@ -1,0 +1,40 @@
+//! SIGINT and SIGTERM, which end a run early but not before its cleanup.
+
+use std::future::ready;
+use std::io;
+
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+/// Once it exists, neither signal ends the process.
+pub(super) struct Interruption {
+    interrupt: Signal,
+    terminate: Signal,
+    occurred: bool,
+}
+
+impl Interruption {
+    pub(super) fn watch() -> io::Result<Self> {
+        Ok(Self {
+            interrupt: signal(SignalKind::interrupt())?,
+            terminate: signal(SignalKind::terminate())?,
+            occurred: false,
+        })
+    }
+
+    /// The result of `work`, or `None` once a signal has arrived.
+    pub(super) async fn or<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
+        if !self.occurred {
+            tokio::select! {
+                biased;
+                _ = self.interrupt.recv() => self.occurred = true,
+                _ = self.terminate.recv() => self.occurred = true,
+                result = work => return Some(result),
+            }
+        }
+        None
+    }
+
+    pub(super) async fn has_occurred(&mut self) -> bool {
+        self.or(ready(())).await.is_none()
+    }
+}
