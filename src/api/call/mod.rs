@@ -11,6 +11,7 @@
 //! | The request is valid | `grpc::convert`, `http::v2` | |
 //! | The caller may use the tenant | [`Caller::tenant`] | `multi_tenancy` |
 //! | The brokers support its fields | [`VersionedFields::apply`] | the release of the oldest leader |
+//! | Its names are not too long | [`NameLimit::check`] | `limits.name_length` |
 //! | The caller has quota left, and the gateway has capacity | [`SessionHandle`] | `quotas`, `limits.in_flight`, `limits.in_flight_per_session`, `limits.request_bytes` |
 //! | A partition can accept it now | `actors::dispatcher` | its leader, `limits.max_queue_time`, `limits.adaptive_concurrency`, `limits.in_flight_per_partition` |
 //!
@@ -24,6 +25,7 @@ mod guard;
 pub(crate) mod job;
 mod kind;
 mod large;
+mod name_limit;
 pub(crate) mod topology;
 mod user_task;
 mod versioned;
@@ -33,8 +35,9 @@ pub(crate) use execute::{IDEMPOTENCY_HEADERS, created, execute, execute_with_key
 pub(crate) use guard::Guard;
 pub(crate) use kind::CallKind;
 pub(crate) use large::{is_large, offload};
+pub(crate) use name_limit::NameLimit;
 pub(crate) use user_task::UserTask;
-pub(crate) use versioned::{FieldError, VersionedFields};
+pub(crate) use versioned::{FieldError, VersionedFields, is_at_least};
 
 #[cfg(test)]
 pub(crate) mod tests;

@@ -123,13 +123,10 @@ impl VersionedFields {
         if let Some(invalid) = self.invalid {
             return Err(FieldError::BusinessId(invalid));
         }
-        // Without a leader the command fails later, with a more accurate error.
-        let oldest =
-            cluster.oldest_leader().map_or(Release::NEWEST, |(_, leader)| leader.release());
         let mut properties = Vec::new();
         for Field { name, since, property, value } in self.fields {
             match name {
-                _ if oldest >= since => properties.push((property, value)),
+                _ if is_at_least(cluster, since) => properties.push((property, value)),
                 Some(field) => return Err(FieldError::Unsupported { field, since }),
                 None => {}
             }
@@ -151,6 +148,12 @@ impl VersionedFields {
         let value = with_properties(&command.value, &properties).expect("a record is a map");
         Ok(Command { value, route, ..command })
     }
+}
+
+/// Whether no partition leader is older than `release`. Without a leader a command fails later,
+/// with a more accurate error.
+pub(crate) fn is_at_least(cluster: &ClusterView, release: Release) -> bool {
+    cluster.oldest_leader().is_none_or(|(_, leader)| leader.release() >= release)
 }
 
 impl FieldError {

@@ -23,7 +23,7 @@ use super::services::{self, Services};
 use super::status::status;
 use super::topology;
 use super::transport::ClientSocket;
-use crate::call::{self, Caller, Guard};
+use crate::call::{self, Caller, Guard, NameLimit};
 use crate::fleet::Fleet;
 use crate::physical_tenant;
 use crate::proxies::Proxies;
@@ -49,6 +49,7 @@ pub struct Common {
     pub metrics: Arc<GrpcMetrics>,
     /// The maximum message size in bytes.
     pub max_message_size: usize,
+    pub name_limit: NameLimit,
     /// Whether responses are compressed for clients that accept it.
     pub compression: bool,
     pub compatibility: Compatibility,
@@ -180,6 +181,7 @@ impl Connection {
         Ok(match rpc.action {
             Action::Command { translate, respond: answer, .. } => {
                 let command = input.translate(translate).await?;
+                self.common.name_limit.check(&command, gateway).map_err(|e| self.status(&e))?;
                 let reply =
                     call::execute_with_key(session, command, call.head.idempotency_key()).await;
                 let message = reply.and_then(|reply| answer(&reply, compatibility));

@@ -22,7 +22,7 @@ use super::services::Services;
 use super::transport::{ClientIo, ClientSocket};
 use super::xds::Xds;
 use crate::addresses::{Addresses, Counted};
-use crate::call::{Caller, Guard};
+use crate::call::{Caller, Guard, NameLimit};
 use crate::fleet::Fleet;
 use crate::limits::flood::{Allowance, FloodWatch};
 use crate::listeners;
@@ -202,6 +202,7 @@ fn common(
         fleet,
         metrics,
         max_message_size: config.grpc.max_message_size,
+        name_limit: NameLimit::new(config),
         compression: config.grpc.compression,
         compatibility: config.compatibility,
         calls_max: config.limits.calls_per_connection,

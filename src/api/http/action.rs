@@ -247,6 +247,7 @@ impl Call<'_> {
         respond: Option<WriteResponse>,
     ) -> Result<HttpResponse, Problem> {
         let command = self.translate(kind, translate).await?;
+        self.frontend.name_limit.check(&command, self.gateway())?;
         let key = IDEMPOTENCY_KEYS.iter().find_map(|name| self.request.headers().get(name));
         let reply =
             execute_with_key(&self.session()?, command, key.map(HeaderValue::as_bytes)).await?;

@@ -33,6 +33,7 @@ use super::response::fallback::{filter_issue, options};
 use super::response::unauthenticated;
 use super::router::Found;
 use super::transport::connection::Connection;
+use super::transport::framing;
 use crate::call::{self, Caller, Guard};
 use crate::physical_tenant;
 use beegate_actors::gateway::{Gateway, Purpose};
@@ -57,6 +58,7 @@ pub(super) async fn handle(
     let others = open.as_ref().map_or(0, |open| open.others());
     let capacity = call::check_connection_capacity(others, frontend.calls_max);
     let mut call = begin(&request, &frontend);
+    let payload = framing::request_body(&request, payload);
     let serving = pin!(guarded(&request, payload, &frontend, capacity));
     let serving = call.during(serving);
     let mut response = match connection.map(|connection| &connection.half_close) {
@@ -65,6 +67,7 @@ pub(super) async fn handle(
         }
         _ => serving.await,
     };
+    framing::delimit_response(&request, &mut response);
     frontend.cross_origin.share(&request, &mut response);
     if let BodySize::Sized(bytes) = response.body().size() {
         call.add_response_bytes(usize::try_from(bytes).unwrap_or(usize::MAX));
@@ -344,6 +347,9 @@ async fn respond(
         request.conn_data::<Connection>()
     {
         return failed(error.clone().into(), frontend, path);
+    }
+    if let Err(disabled) = frontend.disabled_apis.check(found.endpoint, path) {
+        return disabled.response(path);
     }
     if let Action::Documents(action) = found.endpoint.action {
         let id = found.variables[0].map(|(_, value)| value);

@@ -17,7 +17,8 @@ use super::request::body::{self, BodyError};
 use super::request::media;
 use super::router::Router;
 use super::v2::ENDPOINTS;
-use crate::call::{Caller, Guard};
+use super::v2::disabled::DisabledApis;
+use crate::call::{Caller, Guard, NameLimit};
 use crate::cross_origin::CrossOrigin;
 use crate::fleet::Fleet;
 use crate::lifecycle::Lifecycle;
@@ -66,6 +67,8 @@ pub(super) struct Frontend {
     /// Whether the embedded broker serves the searches.
     pub(super) embedded: bool,
     pub(super) id_pattern: IdPattern,
+    pub(super) name_limit: NameLimit,
+    pub(super) disabled_apis: DisabledApis,
     /// `rest.keys`.
     keys: Keys,
     pub(super) documents: Arc<Store>,
@@ -109,12 +112,13 @@ impl Frontend {
         };
         let metrics = Arc::new(HttpMetrics::new(&rows(ENDPOINTS), &forward::metric_rows()));
         gateway.metrics().add(metrics.clone());
+        let forwarder = Forwarder::new(config, authenticator.as_ref(), lifecycle.clone())?;
         let guard = authenticator.map(|one| Guard::new(one, Rest, config, &gateway));
         let needs_credentials = guard.is_some() && config.authentication.mode.is_enforced();
         Ok(Self {
             fleet: Fleet::new(config, &gateway),
             gateway,
-            forwarder: Forwarder::new(config, lifecycle.clone())?,
+            forwarder,
             lifecycle,
             router: Router::new(ENDPOINTS.iter().chain(forward::ENDPOINTS), exact)
                 .below(config.rest.base_path.clone()),
@@ -131,6 +135,8 @@ impl Frontend {
             exact,
             embedded: config.rest.reads_embedded,
             id_pattern: config.rest.id_pattern.clone(),
+            name_limit: NameLimit::new(config),
+            disabled_apis: DisabledApis::new(config),
             // 8.6 has no string keys, and clients of the embedded broker expect numbers.
             keys: match config.rest.keys {
                 _ if exact => Keys::Number,

@@ -7,7 +7,8 @@ use super::problem::Violations;
 use beegate_config::IdPattern;
 use beegate_model::DEFAULT_TENANT;
 
-const LENGTH_MAX: usize = 256;
+/// The limit for ids and, from 8.9 on, for names.
+pub(super) const LENGTH_MAX: usize = 256;
 const TENANT_LENGTH_MAX: usize = 31;
 const TENANT_PATTERN: &str = r"^[\w\.-]{1,31}$";
 
@@ -34,9 +35,8 @@ impl IdRule {
         if id.trim().is_empty() {
             return out.missing(field);
         }
-        // The JVM counts UTF-16 code units.
-        if id.encode_utf16().count() > max {
-            return out.add(format!("The provided {field} exceeds the limit of {max} characters"));
+        if !check_length(field, id, max, out) {
+            return;
         }
         let of_tenant = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '.' | '-');
         let expected = match self {
@@ -48,4 +48,14 @@ impl IdRule {
             "The provided {field} contains illegal characters. It must match the pattern '{expected}'"
         ));
     }
+}
+
+/// Adds a violation unless `value` has at most `max` characters; returns whether it has.
+pub(super) fn check_length(field: &str, value: &str, max: usize, out: &mut Violations) -> bool {
+    // The JVM counts UTF-16 code units.
+    let fits = value.encode_utf16().count() <= max;
+    if !fits {
+        out.add(format!("The provided {field} exceeds the limit of {max} characters"));
+    }
+    fits
 }

@@ -4,11 +4,12 @@
 use actix_web::http::StatusCode;
 use bytes::Bytes;
 
-use super::ids::IdRule;
+use super::ids::{IdRule, LENGTH_MAX, check_length};
 use super::input::Input;
 use super::json::{FromJson, Object, for_each_field};
 use super::problem::{Problem, Violations};
-use beegate_model::{Command, CommandKind, Key, PartitionId, Reply, Route};
+use crate::call::is_at_least;
+use beegate_model::{Command, CommandKind, Key, PartitionId, Release, Reply, Route};
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::{Kind, Reader};
 use beegate_wire::record::{Symbol, from_properties, property_bytes};
@@ -57,6 +58,8 @@ pub(super) enum Type {
     /// A string that a response has as `null` when it is empty.
     NullIfEmpty,
     Id(IdRule),
+    /// A string that from 8.9 on may be no longer than an id.
+    Name,
     Number,
     Bool,
     /// A list of constants in lower case, which a request may write in any case.
@@ -82,8 +85,11 @@ impl Field {
         violations: &mut Violations,
     ) -> Result<Bytes, Problem> {
         let (value, empty) = match self.of {
-            Type::String | Type::NullIfEmpty => {
+            Type::String | Type::NullIfEmpty | Type::Name => {
                 let string = String::from_json(json)?;
+                if matches!(self.of, Type::Name) && is_at_least(input.cluster, Release::V8_9) {
+                    check_length(self.name, &string, LENGTH_MAX, violations);
+                }
                 (property_bytes(&string), string.trim().is_empty())
             }
             Type::Id(rule) => {

@@ -37,6 +37,16 @@ fn invalid_requests() -> Vec<(&'static str, String, Value, &'static str)> {
             "The provided groupId contains illegal characters. It must match the pattern '^[a-zA-Z0-9_~@.+-]+$'."),
         ("POST", "/v2/roles".into(), json!({"roleId": "ä", "name": "n"}), "roleId contains illegal"),
         ("POST", "/v2/mapping-rules".into(), json!({"mappingRuleId": " "}), "No mappingRuleId provided"),
+        ("POST", "/v2/roles".into(), json!({"roleId": "r", "name": long}), "name exceeds the limit of 256"),
+        ("PUT", "/v2/mapping-rules/m".into(), json!({"claimName": long, "claimValue": long, "name": "n"}),
+            "The provided claimName exceeds the limit of 256 characters. The provided claimValue exceeds"),
+        ("POST", "/v2/conditionals/evaluation".into(), json!({"tenantId": "a", "variables": {}}), "No variables provided"),
+        ("POST", format!("/v2/element-instances/ad-hoc-activities/{KEY}/activation"),
+            json!({"elements": [{"elementId": " "}]}), "No elementId provided"),
+        ("POST", format!("{instance}/modification"), json!({"terminateInstructions": [{"elementId": " "}]}),
+            "No elementId provided"),
+        ("POST", format!("{instance}/modification"), json!({"moveInstructions": [{"variableInstructions": [{}]}]}),
+            "No sourceElementInstruction provided. No targetElementId provided. No variables provided."),
         ("PUT", "/v2/groups/a%20b".into(), json!({"name": "n"}), "groupId contains illegal"),
         ("PUT", "/v2/roles/r/users/a%7Cb".into(), none.clone(), "username contains illegal"),
         ("PUT", format!("/v2/roles/r/groups/{long}"), none.clone(), "groupId exceeds"),
@@ -104,5 +114,54 @@ async fn ids_that_the_cluster_allows_are_accepted() {
         ("DELETE", "/v2/groups/Created%20Earlier", 204),
     ] {
         assert_eq!(cluster.rest(method, path, Value::Null).await.status, status, "{path}");
+    }
+}
+
+/// Requests that store `name`, each with its error message.
+#[rustfmt::skip]
+fn requests_with(name: &str) -> Vec<(&'static str, String, Value, &'static str)> {
+    const VARIABLE: &str = "Expected variable names to be no longer than 4 characters, but found one with length 5.";
+    const CORRELATION: &str = "The provided correlationKey exceeds the limit of 4 characters.";
+    let variables = json!({"a": {"nested names are values": 1}, name: 1});
+    let mut requests = vec![
+        ("POST", "/v2/process-instances".into(),
+            json!({"processDefinitionId": "p", "tenantId": "a", "variables": variables}), VARIABLE),
+        ("POST", format!("/v2/jobs/{KEY}/completion"), json!({"variables": variables}), VARIABLE),
+        ("POST", format!("/v2/user-tasks/{KEY}/completion"), json!({"variables": variables}), VARIABLE),
+        ("PUT", format!("/v2/element-instances/{KEY}/variables"), json!({"variables": variables}), VARIABLE),
+    ];
+    for path in ["/v2/messages/publication", "/v2/messages/correlation"] {
+        requests.extend([
+            ("POST", path.into(), json!({"name": "m", "tenantId": "a", "variables": variables}), VARIABLE),
+            ("POST", path.into(), json!({"name": "m", "tenantId": "a", "correlationKey": name}), CORRELATION),
+        ]);
+    }
+    requests
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn long_names_reach_no_broker_of_8_9() {
+    let cluster = Cluster::start("8.9.0", |config| config.limits.name_length = 4).await;
+    // The bee counts twice, as on the JVM.
+    for (method, path, body, message) in requests_with("abc🐝") {
+        let problem = cluster.rest(method, &path, body).await.json();
+        assert_eq!((&problem["status"], &problem["detail"]), (&json!(400), &json!(message)));
+    }
+    let variables = json!({"abcde": 1}).to_string();
+    let completion = pb::CompleteJobRequest { job_key: KEY, variables, ..Default::default() };
+    let status = cluster.grpc().await.complete_job(completion).await.unwrap_err();
+    assert_eq!(status.code(), tonic::Code::InvalidArgument, "{status}");
+    assert!(status.message().contains("no longer than 4 characters"), "{status}");
+    assert_eq!(cluster.take_commands(), [Value::Null; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn names_up_to_the_limit_and_all_names_for_older_brokers_are_sent() {
+    for (version, name) in [("8.9.0", "ää🐝"), ("8.8.0", "abcde")] {
+        let cluster = Cluster::start(version, |config| config.limits.name_length = 4).await;
+        for (method, path, body, _) in requests_with(name) {
+            cluster.rest(method, &path, body).await;
+            assert_eq!(cluster.take_commands().len(), 1, "{version} {path}");
+        }
     }
 }

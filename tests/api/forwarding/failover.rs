@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use beegate::config::AuthenticationMode;
 use harness::{Retry, eventually};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
@@ -96,5 +97,44 @@ fn an_upstream_is_probed_when_a_client_gives_up_on_it() {
             eventually("the upstream is probed", || probed.get()).await;
         })
         .await;
+    });
+}
+
+#[test]
+fn a_proxy_without_servers_leaves_the_rotation() {
+    run(async {
+        for status in [502, 504] {
+            let response = BUSY.replace("503", &status.to_string());
+            let gone = Cluster::with(move |_| Some(response.clone())).await;
+            let healthy = Cluster::start(FOUND).await;
+            let config = || forwarding_to(&[gone.base(), healthy.base()]);
+            with_gateway(config(), async |to| {
+                for _ in 0..4 {
+                    assert_eq!(search().send(to).await.status, 200);
+                }
+            })
+            .await;
+            assert_eq!((gone.count(), healthy.count()), (1, 4));
+            with_gateway(config(), async |to| {
+                let create = async || request("POST /v2/users").json("{}").send(to).await.status;
+                assert_eq!(create().await, status, "a change is not sent again");
+                let mut retry = Retry::default();
+                while (create().await, create().await) != (200, 200) {
+                    retry.pause("changes still go to the proxy").await;
+                }
+            })
+            .await;
+        }
+    });
+}
+
+#[test]
+fn a_401_closes_the_gateway_whatever_its_body() {
+    run(async {
+        let cut_off = "HTTP/1.1 401 Unauthorized\r\nContent-Length: 100\r\n\r\n{";
+        let mut config = forwarding_to(&[Cluster::start(cut_off).await.base()]);
+        config.authentication.mode = AuthenticationMode::Auto;
+        config.authentication.timeout = harness::TEST_TIMEOUT;
+        assert_eq!(send(config, request("GET /v2/topology")).await.status, 401);
     });
 }

@@ -146,3 +146,67 @@ fn a_drain_ends_event_streams_cleanly() {
         .await;
     });
 }
+
+#[test]
+fn a_drain_lets_the_event_stream_of_a_call_finish() {
+    run(async {
+        let ((listener, address), lifecycle) = (listen().await, Lifecycle::default());
+        let config = forwarding_to(&[format!("http://{address}")]);
+        with_lifecycle(config, lifecycle.clone(), async |to| {
+            let post = format!("{UPLOAD}2\r\n{{}}\r\n0\r\n\r\n");
+            let (mut client, mut events) = open(to, &listener, &post, "\r\n0\r\n\r\n").await;
+            write(&mut events, &format!("{CHUNKED}Content-Type: text/event-stream\r\n\r\n")).await;
+            read_until(&mut client, "\r\n\r\n").await;
+            lifecycle.drain("a test");
+            write(&mut events, "9\r\ndata: 1\n\n\r\n0\r\n\r\n").await;
+            assert!(read_until(&mut client, "0\r\n\r\n").await.contains("data: 1"));
+        })
+        .await;
+    });
+}
+
+#[test]
+fn an_upstream_that_stalls_in_its_body_leaves_the_rotation() {
+    run(async {
+        let ((listener, address), healthy) = (listen().await, Cluster::start(FOUND).await);
+        let mut config = forwarding_to(&[format!("http://{address}"), healthy.base()]);
+        config.rest.reads_timeout = Duration::from_secs(2);
+        with_gateway(config, async |to| {
+            let get = "GET /v2/variables/1 HTTP/1.1\r\nHost: localhost\r\n\r\n";
+            let (client, mut stalling) = open(to, &listener, get, "\r\n\r\n").await;
+            write(&mut stalling, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n{").await;
+            rest_of(client).await;
+            for _ in 0..4 {
+                assert_eq!(search().send(to).await.status, 200);
+            }
+        })
+        .await;
+    });
+}
+
+#[test]
+fn http_1_0_and_websocket_offers_get_bodies_that_they_can_read() {
+    run(async {
+        let chunked =
+            |_: &str| Some(format!("{CHUNKED}Connection: close\r\n\r\n2\r\n{{}}\r\n0\r\n\r\n"));
+        let cluster = Cluster::with(chunked).await;
+        let offer = "HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: WebSocket";
+        with_gateway(forwarding_to(&[cluster.base()]), async |to| {
+            for version in ["HTTP/1.0", "HTTP/1.0\r\nConnection: keep-alive", offer] {
+                for (start, body) in [
+                    (format!("GET /v2/variables/1 {version}"), ""),
+                    (format!("POST {SEARCH} {version}\r\nContent-Length: 3"), "{ }"),
+                    (format!("POST /v2/users {version}\r\nContent-Length: 3"), "{ }"),
+                ] {
+                    let mut client = TcpStream::connect(to).await.expect("connects");
+                    write(&mut client, &format!("{start}\r\n\r\n{body}")).await;
+                    let response = rest_of(client).await;
+                    assert!(response.ends_with("\r\n\r\n{}"), "{start}: {response}");
+                    assert!(!response.contains("chunked"), "{start}: {response}");
+                    assert!(cluster.last().ends_with(&format!("\r\n\r\n{body}")), "{start}");
+                }
+            }
+        })
+        .await;
+    });
+}

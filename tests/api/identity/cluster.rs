@@ -285,6 +285,83 @@ fn brokers_decide_about_tenants() {
 }
 
 #[test]
+fn a_cluster_without_multi_tenancy_gets_commands_of_the_default_tenant_only() {
+    let single_tenant = |config: &mut Config, api: &Provider| {
+        cluster(config, api);
+        api.cluster(|cluster| cluster.single_tenant = true);
+    };
+    with_fixture(false, single_tenant, |fixture, api| async move {
+        // Even such a cluster can assign users to tenants, as it has done with `t1`.
+        for (tenant, status) in [("typo", 400), ("t1", 400), ("<default>", 200)] {
+            let body = json!({"name": "m", "correlationKey": "k", "tenantId": tenant});
+            let response = fixture.post_as_demo("/v2/messages/publication", &body).await;
+            assert_eq!(response.status, status, "{response:?}");
+            assert_eq!(response.body.contains("multi-tenancy is disabled"), status == 400);
+        }
+        let signal = pb::BroadcastSignalRequest { tenant_id: "typo".into(), ..Default::default() };
+        let mut call = Call::new(signal);
+        call.metadata_mut().insert("authorization", demo().parse().expect("a header"));
+        let refused = GatewayClient::new(fixture.channel.clone()).broadcast_signal(call).await;
+        assert_eq!(refused.expect_err("refused").code(), Code::InvalidArgument);
+
+        let other = basic_header("other", "other");
+        api.cluster(|cluster| cluster.add(&other, current_user(Some("other"), &[])));
+        assert_eq!(fixture.outcome(Some(&other)).await, ACCEPTED);
+        assert_eq!(api.requests("/v2/decision-definitions/evaluation"), 1, "callers share it");
+    });
+}
+
+#[test]
+fn the_clusters_groups_claim_decides_on_groups_and_their_api() {
+    let uncached = |config: &mut Config, api: &Provider| {
+        cluster(config, api);
+        config.authentication.cluster_cache = Duration::ZERO;
+    };
+    with_fixture(false, uncached, |fixture, api| async move {
+        let token = signer().token(&json!({"client_id": "worker", "exp": now() + 3600}));
+        let header = format!("Bearer {token}");
+        for (groups_claim, resolved, sent, status) in [
+            (false, json!(["stored"]), Value::Null, 200),
+            (true, json!([]), json!([]), 403),
+            (true, json!(["external"]), json!(["external"]), 403),
+        ] {
+            api.cluster(|cluster| {
+                cluster.groups_claim = groups_claim;
+                cluster.add(&header, json!({"groups": resolved}));
+            });
+            let access =
+                fixture.authenticator.authenticate(Some(header.as_bytes()), None, None, None);
+            let Ok(Access::Cluster(identity, _)) = access.await else { panic!("refused") };
+            assert_eq!(json!(identity.subject.groups), sent);
+            let group = json!({"groupId": "g", "name": "n"});
+            assert_eq!(fixture.post("/v2/groups", &token, &group).await.status, status);
+        }
+        assert_eq!(api.requests("/v2/groups"), 3, "the cluster decides");
+    });
+}
+
+#[test]
+fn mode_oidc_switches_off_what_the_identity_provider_owns() {
+    let oidc = |config: &mut Config, provider: &Provider| {
+        provider.oidc(config);
+        config.cluster.initial_contact_points = vec!["127.0.0.1:1".to_owned()];
+        config.authentication.groups_claim = "groups".parse().expect("a path");
+    };
+    with_fixture(false, oidc, |fixture, provider| async move {
+        let mut claims = claims("demo");
+        claims["iss"] = json!(format!("{}/realm", provider.url));
+        let header = format!("Bearer {}", signer().token(&claims));
+        for (path, disabled) in
+            [("/v2/groups/g", true), ("/v2/users/u", true), ("/v2/roles/r", false)]
+        {
+            let request = Request::new("DELETE", path).header("Authorization", &header);
+            let response = request.send(fixture.rest).await;
+            assert_eq!(response.status == 403, disabled, "{response:?}");
+        }
+    });
+}
+
+#[test]
 fn documents_in_the_gateways_own_store_need_the_clusters_permission() {
     let own_store = |config: &mut Config, api: &Provider| {
         cluster(config, api);

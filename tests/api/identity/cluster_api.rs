@@ -28,6 +28,10 @@ pub struct ClusterApi {
     pub users: BTreeMap<(String, String), Value>,
     /// The HTTP methods on documents that users are permitted.
     pub document_methods: Vec<&'static str>,
+    /// Whether it has no multi-tenancy.
+    pub single_tenant: bool,
+    /// Whether it reads groups from tokens, which switches its groups API off.
+    pub groups_claim: bool,
     /// Requests for the current user that carried credentials.
     pub checks: usize,
 }
@@ -53,6 +57,18 @@ impl ClusterApi {
             (_, None) => (401, json!({"status": 401, "title": "Unauthorized"})),
             (Security::NoSecondaryStorage, _) if is_me => (404, json!({"status": 404})),
             (_, Some(user)) if is_me => (200, user.clone()),
+            _ if path.ends_with("/v2/decision-definitions/evaluation") => {
+                let reason = if self.single_tenant {
+                    "multi-tenancy is disabled"
+                } else {
+                    "tenant identifier contains illegal characters."
+                };
+                (400, json!({"title": "INVALID_ARGUMENT", "detail": format!("…, but {reason}")}))
+            }
+            _ if path.contains("/v2/groups") && self.groups_claim => {
+                (403, json!({"title": "Access issue"}))
+            }
+            _ if path.ends_with("/search") => (200, json!({"items": []})),
             _ if !path.starts_with("/v2/documents/") => (200, json!({})),
             _ if self.document_methods.contains(&request.method().as_str()) => (404, json!({})),
             _ => (403, json!({"status": 403})),

@@ -7,6 +7,7 @@
 //! Invariants: responses and uploads are streamed; redirects are not followed; a request that may
 //! change something is retried only if it reached no server.
 
+mod connector;
 mod hop;
 mod path;
 mod pipe;
@@ -38,13 +39,13 @@ use crate::call::Caller;
 use crate::lifecycle::Lifecycle;
 use crate::proxies::Proxies;
 use beegate_actors::gateway::OpenCall;
-use beegate_auth::caller_header;
+use beegate_auth::{Authenticator, caller_header};
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use request::{Outgoing, PublicAddress, UploadError};
 use response::{Relay, Rewriter};
 use route::{RESOURCE_METADATA, Routes};
-use upstreams::{Upstream, Upstreams, causes};
+use upstreams::{Upstream, Upstreams, causes, is_unavailable};
 
 pub(super) use route::{Access, Target, metric_rows};
 pub(super) use table::ENDPOINTS;
@@ -134,13 +135,17 @@ impl Forwarder {
     ///
     /// # Errors
     /// TLS cannot be set up.
-    pub(super) fn new(config: &Config, lifecycle: Lifecycle) -> io::Result<Option<Self>> {
+    pub(super) fn new(
+        config: &Config,
+        authenticator: Option<&Authenticator>,
+        lifecycle: Lifecycle,
+    ) -> io::Result<Option<Self>> {
         let rest = &config.rest;
         if rest.reads_from.is_empty() {
             return Ok(None);
         }
         Ok(Some(Self {
-            routes: Routes::new(config),
+            routes: Routes::new(config, authenticator),
             upstreams: Upstreams::new(rest)?,
             permits: Arc::new(Semaphore::new(config.limits.reads.min(Semaphore::MAX_PERMITS))),
             capacity: config.limits.reads,
@@ -219,8 +224,13 @@ impl Forwarder {
             let body = response::resource_metadata(response.into_body(), &rewriter, self.timeout);
             return Ok(head.body(body.await?));
         }
-        let (timeout, lifecycle) = (self.timeout, self.lifecycle.clone());
-        Ok(Relay { timeout, lifecycle, permits: (permit, open) }.start(head, response))
+        let relay = Relay {
+            upstream: Arc::clone(upstream),
+            timeout: self.timeout,
+            lifecycle: (request.method() == Method::GET).then(|| self.lifecycle.clone()),
+            permits: (permit, open),
+        };
+        Ok(relay.start(head, response))
     }
 
     fn prepare(
@@ -260,22 +270,27 @@ impl Forwarder {
         &self,
         prepared: &Prepared,
         pending: &mut Pending,
-    ) -> Result<(&Upstream, Response<Incoming>), Problem> {
-        let (mut unavailable, mut cause) = (Vec::<(&Upstream, _)>::new(), String::new());
+    ) -> Result<(&Arc<Upstream>, Response<Incoming>), Problem> {
+        let mut unavailable: Vec<(&Arc<Upstream>, Response<Incoming>)> = Vec::new();
+        let mut cause = String::new();
         for upstream in self.upstreams.rotation() {
             pending.0 = Some(Arc::clone(upstream));
             let result = attempt(upstream, prepared).await;
             pending.0 = None;
             match result? {
-                Ok(response) if response.status() != 503 => {
-                    upstream.succeeded();
-                    // Only now is it clear that a 503 was not the state of the whole cluster.
-                    unavailable.iter().for_each(|(other, _)| other.failed("status 503"));
+                Ok(response) if !is_unavailable(response.status()) => {
+                    // Only now is it clear that the others did not report the cluster's own state.
+                    for (other, response) in unavailable {
+                        other.failed(format_args!("status {}", response.status().as_u16()));
+                    }
                     return Ok((upstream, response));
                 }
                 Ok(response) if prepared.repeatable => unavailable.push((upstream, response)),
-                // The request may have been executed in part.
-                Ok(response) => return Ok((upstream, response)),
+                // The request may have been executed in part, so a probe judges the upstream.
+                Ok(response) => {
+                    upstream.probe_in_background();
+                    return Ok((upstream, response));
+                }
                 Err(error) => {
                     cause = causes(&error);
                     upstream.failed(&cause);

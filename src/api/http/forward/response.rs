@@ -1,5 +1,7 @@
 //! Relays an upstream response to the client, as fast as the client reads it.
 
+use std::future::pending;
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::body::{BodyStream, SizedStream};
@@ -18,6 +20,7 @@ use super::super::problem::Problem;
 use super::hop::HopByHop;
 use super::pipe::{Sender, pipe};
 use super::route::Routes;
+use super::upstreams::{Upstream, causes, is_unavailable};
 use crate::lifecycle::Lifecycle;
 
 /// How long an event stream may be silent before the client gets a comment line. Writing is the
@@ -100,11 +103,22 @@ pub(super) async fn resource_metadata(
     Ok(rewritten.unwrap_or(body))
 }
 
-/// Copies a response body to the client.
+/// Why a body was not copied to its end.
+#[derive(Debug)]
+enum Cut {
+    /// The client has gone, or does not read.
+    Client,
+    Upstream(String),
+}
+
+/// Copies a response body to the client, and records whether its upstream delivered all of it.
 pub(super) struct Relay<P> {
+    pub(super) upstream: Arc<Upstream>,
     /// How long either side may stall. An event stream may be silent for any time.
     pub(super) timeout: Duration,
-    pub(super) lifecycle: Lifecycle,
+    /// Set if an event stream ends at shutdown. That of a GET never ends by itself, and its client
+    /// reconnects to another gateway. That of a POST carries the result of a running call.
+    pub(super) lifecycle: Option<Lifecycle>,
     /// Released when the body has been sent or the client has gone.
     pub(super) permits: P,
 }
@@ -120,15 +134,26 @@ impl<P: 'static> Relay<P> {
         let events = header(CONTENT_TYPE).is_some_and(|kind| kind.starts_with("text/event-stream"))
             && header(CONTENT_ENCODING).is_none()
             && length.is_none();
+        let available = !is_unavailable(response.status());
         let body = response.into_body();
         // A response to HEAD has a length but no body.
-        if body.is_end_stream() && length.unwrap_or(0) == 0 {
+        let empty = body.is_end_stream() && length.unwrap_or(0) == 0;
+        if available && (empty || events) {
+            self.upstream.succeeded();
+        }
+        if empty {
             return head.finish();
         }
         let (sender, chunks) = pipe();
         let mut copy = Box::pin(async move {
-            if let Err(cause) = self.copy(body, &sender, events).await {
-                log::debug!("event=read_cut_off cause=\"{cause}\"");
+            match self.copy(body, &sender, events).await {
+                Ok(()) if available && !events => self.upstream.succeeded(),
+                Ok(()) => {}
+                // Proxies cut event streams off as a matter of course.
+                Err(cut) if events => log::debug!("event=read_cut_off cause={cut:?}"),
+                Err(Cut::Upstream(cause)) => self.upstream.failed(cause),
+                // It may have given up on an upstream that hangs.
+                Err(Cut::Client) => self.upstream.probe_in_background(),
             }
             drop(self.permits);
         });
@@ -142,16 +167,15 @@ impl<P: 'static> Relay<P> {
         }
     }
 
-    async fn copy(&self, mut body: Incoming, sender: &Sender, events: bool) -> Result<(), String> {
+    async fn copy(&self, mut body: Incoming, sender: &Sender, events: bool) -> Result<(), Cut> {
         let mut at_line_start = true;
         loop {
             let may_idle = events && at_line_start;
             let frame = tokio::select! {
                 biased;
-                // An event stream never ends by itself; its client reconnects to another gateway.
-                () = self.lifecycle.drains(), if may_idle => Ok(None),
+                () = self.shutdown(), if may_idle => Ok(None),
                 frame = timeout(if may_idle { HEARTBEAT } else { self.timeout }, body.frame()) => frame,
-                () = sender.closed() => return Ok(()),
+                () = sender.closed() => return Err(Cut::Client),
             };
             let chunk = match frame {
                 Ok(None) => None,
@@ -159,17 +183,26 @@ impl<P: 'static> Relay<P> {
                     Ok(chunk) => Some(chunk),
                     Err(_trailers) => continue,
                 },
-                Ok(Some(Err(error))) => return Err(error.to_string()),
+                Ok(Some(Err(error))) => return Err(Cut::Upstream(causes(&error))),
                 Err(_elapsed) if may_idle => Some(Bytes::from_static(b":\n")),
-                Err(_elapsed) => return Err("the upstream stalled".to_owned()),
+                Err(_elapsed) => return Err(Cut::Upstream("its response stalled".to_owned())),
             };
             let last = chunk.is_none();
             at_line_start =
                 chunk.as_ref().is_some_and(|chunk| matches!(chunk.last(), Some(b'\n' | b'\r')));
             let sent = timeout(self.timeout, sender.send(chunk)).await;
-            if sent.map_err(|_| "the client stalled")?.is_err() || last {
+            // A client that knows the length need not wait for the end.
+            if last {
                 return Ok(());
             }
+            sent.ok().and_then(Result::ok).ok_or(Cut::Client)?;
+        }
+    }
+
+    async fn shutdown(&self) {
+        match &self.lifecycle {
+            Some(lifecycle) => lifecycle.drains().await,
+            None => pending().await,
         }
     }
 }

@@ -12,7 +12,8 @@ use super::path::{is_under, normalise};
 use super::{table, unsupported};
 use crate::call::CallKind;
 use crate::physical_tenant;
-use beegate_config::{BasePath, Config, DocumentStore};
+use beegate_auth::Authenticator;
+use beegate_config::{AuthenticationMode, BasePath, Config, DocumentStore};
 use beegate_model::{DEFAULT_GROUP, Key};
 use beegate_request_log::Operation;
 
@@ -39,6 +40,9 @@ const PREFIXES: [(&str, &str, Access); 6] = [
 
 /// Prefixes that a cluster with an unprotected API leaves open, unlike its web applications.
 const LEGACY_APIS: [&str; 2] = ["/v1", "/api"];
+
+/// The APIs that a cluster's settings can switch off.
+const OPTIONAL_APIS: [&str; 3] = ["/v2/groups", "/v2/tenants", "/v2/users"];
 
 /// The `uri` labels of requests that match no table row. The last is for `rest.forward_paths`.
 const LABELS: [&str; 5] = ["/v2/**", "/cluster/v2/**", "/mcp/**", "/.well-known/**", "/**"];
@@ -110,13 +114,20 @@ pub(in crate::http) struct Routes {
     table_only: bool,
     /// Whether documents go to the cluster's store.
     documents: bool,
+    /// Set if it leaves authentication to the cluster. Only a cluster that knows the caller is sent
+    /// the commands of [`OPTIONAL_APIS`]; any other would refuse them, or check no permissions.
+    cluster_authenticator: Option<Authenticator>,
     /// Whether the embedded broker lets anybody create its first administrator.
     open_setup: bool,
 }
 
 impl Routes {
-    pub(super) fn new(config: &Config) -> Self {
+    pub(super) fn new(config: &Config, authenticator: Option<&Authenticator>) -> Self {
+        let mode = config.authentication.mode;
+        let asks_cluster = matches!(mode, AuthenticationMode::Auto | AuthenticationMode::Cluster)
+            && !config.rest.reads_embedded;
         Self {
+            cluster_authenticator: authenticator.filter(|_| asks_cluster).cloned(),
             base: config.rest.base_path.clone(),
             extra_prefixes: config.rest.forward_paths.clone(),
             table_only: config.rest.reads_embedded,
@@ -235,8 +246,13 @@ impl Routes {
 
     /// Whether the gateway implements this row itself.
     fn is_served(&self, found: &Found<'_>) -> bool {
+        let is_left_to_cluster = |authenticator: &Authenticator| {
+            OPTIONAL_APIS.iter().any(|api| is_under(found.endpoint.path, api))
+                && authenticator.is_enforcing()
+        };
         match found.endpoint.action {
             Action::Forward { .. } | Action::Refuse(_) => false,
+            _ if self.cluster_authenticator.as_ref().is_some_and(is_left_to_cluster) => false,
             Action::Documents(_) => !self.documents,
             // A word in place of a key is an operation that this version does not know.
             _ => !keys(found).any(|key| key.starts_with(|c: char| c.is_ascii_alphabetic())),

@@ -11,6 +11,7 @@ use std::{fmt, io};
 use bytes::Bytes;
 use futures::future::join_all;
 use http::{Request, StatusCode};
+use http_body_util::BodyExt as _;
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::connect::HttpConnector;
@@ -18,6 +19,7 @@ use hyper_util::client::legacy::{Client, ResponseFuture};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use thread_local::ThreadLocal;
 
+use super::connector::Connector;
 use beegate_config::Rest;
 use beegate_runtime::clock::instant;
 
@@ -51,10 +53,10 @@ pub(super) struct Upstream {
     pub(super) base: String,
     /// Its name in the log. The path of the embedded broker's URL is a secret.
     name: String,
-    connector: HttpsConnector<HttpConnector>,
+    connector: HttpsConnector<Connector>,
     /// A connection runs on the thread that opened it. With one pool per thread, a request never
     /// has to wake another thread.
-    clients: ThreadLocal<Client<HttpsConnector<HttpConnector>, Body>>,
+    clients: ThreadLocal<Client<HttpsConnector<Connector>, Body>>,
     probe_timeout: Duration,
     probing: AtomicBool,
     health: Mutex<Health>,
@@ -71,7 +73,7 @@ impl Upstreams {
         tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
         let connector =
             HttpsConnectorBuilder::new().with_tls_config(tls.map_err(io::Error::other)?);
-        let connector = connector.https_or_http().enable_http1().wrap_connector(tcp);
+        let connector = connector.https_or_http().enable_http1().wrap_connector(Connector(tcp));
         let upstream = |address: &String| {
             Arc::new(Upstream {
                 base: address.trim_end_matches('/').to_owned(),
@@ -140,7 +142,7 @@ impl Upstream {
         client.request(request)
     }
 
-    /// Records that a client's request got a response.
+    /// Records that a client's request got a complete response.
     pub(super) fn succeeded(&self) {
         if std::mem::take(&mut *self.health()).failures > 0 {
             log::info!("event=reads_address_recovered address={}", self.name);
@@ -172,13 +174,23 @@ impl Upstream {
     async fn probe(&self) -> Option<StatusCode> {
         let request =
             Request::get(format!("{}{PROBE_PATH}", self.base)).body(Body::default()).ok()?;
-        let cause = match tokio::time::timeout(self.probe_timeout, self.request(request)).await {
-            Ok(Ok(response)) if !matches!(response.status().as_u16(), 502..=504) => {
-                self.health().probe_succeeded(instant());
-                return Some(response.status());
+        let exchange = async {
+            let mut response = self.request(request).await.map_err(|error| causes(&error))?;
+            // An upstream may stall after its head. A refusal counts whatever its body.
+            while response.status().is_success()
+                && let Some(frame) = response.body_mut().frame().await
+            {
+                frame.map_err(|error| causes(&error))?;
             }
-            Ok(Ok(response)) => format!("status {}", response.status().as_u16()),
-            Ok(Err(error)) => causes(&error),
+            Ok(response.status())
+        };
+        let cause = match tokio::time::timeout(self.probe_timeout, exchange).await {
+            Ok(Ok(status)) if !is_unavailable(status) => {
+                self.health().probe_succeeded(instant());
+                return Some(status);
+            }
+            Ok(Ok(status)) => format!("status {}", status.as_u16()),
+            Ok(Err(cause)) => cause,
             Err(_elapsed) => "a probe timed out".to_owned(),
         };
         self.failed(cause);
@@ -188,6 +200,11 @@ impl Upstream {
     fn health(&self) -> MutexGuard<'_, Health> {
         self.health.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Whether a status may come from a proxy that has no working server behind it.
+pub(super) fn is_unavailable(status: StatusCode) -> bool {
+    matches!(status.as_u16(), 502..=504)
 }
 
 /// An error followed by its sources, which hold the useful detail.

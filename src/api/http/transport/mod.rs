@@ -2,5 +2,6 @@
 
 pub(super) mod accept;
 pub(super) mod connection;
+pub(super) mod framing;
 pub(super) mod socket;
 mod upgrade;

@@ -2,7 +2,7 @@
 
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
-use super::super::problem::Problem;
+use super::super::problem::{Problem, Violations};
 use beegate_model::{Command, Reply, Route};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{ConditionalEvaluationRecord, Record as _};
@@ -17,10 +17,16 @@ request! {
 
 pub(super) fn evaluate(input: &Input<'_>) -> Result<Command, Problem> {
     let request: EvaluateRequest<'_> = input.required()?;
+    let tenant_id = input.caller.tenant("Evaluate Conditional", request.tenant_id)?;
+    let mut violations = Violations::default();
+    if request.variables.as_ref().is_none_or(Variables::is_empty) {
+        violations.missing("variables");
+    }
+    violations.check()?;
     let record = ConditionalEvaluationRecord {
         process_definition_key: request.process_definition_key.unwrap_or(-1),
         variables: document(request.variables)?,
-        tenant_id: input.caller.tenant("Evaluate Conditional", request.tenant_id)?,
+        tenant_id,
         ..ConditionalEvaluationRecord::default()
     };
     Ok(input.unkeyed(Route::RoundRobin, &record))

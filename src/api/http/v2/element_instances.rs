@@ -3,6 +3,7 @@
 use super::super::input::Input;
 use super::super::json::{Variables, document, request};
 use super::super::problem::{Problem, Violations};
+use crate::call::is_blank;
 use beegate_model::{Command, Route};
 use beegate_wire::record::{
     ActivateElement, AdHocInstructionRecord, Symbol, VariableDocumentRecord,
@@ -34,7 +35,7 @@ pub(super) fn activate_ad_hoc(input: &Input<'_>) -> Result<Command, Problem> {
     if elements.is_empty() {
         violations.missing("elements");
     }
-    if elements.iter().any(|one| one.element_id.as_deref().is_none_or(str::is_empty)) {
+    if elements.iter().any(|one| one.element_id.as_deref().is_none_or(is_blank)) {
         violations.missing("elementId");
     }
     violations.check()?;

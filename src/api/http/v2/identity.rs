@@ -13,7 +13,7 @@ pub(super) struct Entity {
     fields: &'static [Field],
 }
 
-const NAME: Field = required("name", Type::String);
+const NAME: Field = required("name", Type::Name);
 const DESCRIPTION: Field = optional("description", Type::String);
 
 pub(super) const GROUP: Entity = Entity {
@@ -30,8 +30,8 @@ pub(super) const MAPPING_RULE: Entity = Entity {
     id: &[MAPPING_RULE_ID],
     fields: &[
         required("mappingRuleId", Type::Id(Pattern)),
-        required("claimName", Type::String),
-        required("claimValue", Type::String),
+        required("claimName", Type::Name),
+        required("claimValue", Type::Name),
         NAME,
     ],
 };

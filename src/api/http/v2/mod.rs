@@ -13,6 +13,7 @@ mod cluster_variables;
 mod conditionals;
 mod decisions;
 mod deployments;
+pub(super) mod disabled;
 mod element_instances;
 mod expressions;
 mod identity;

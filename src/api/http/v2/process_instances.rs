@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use crate::call::{FieldError, business_id, created as created_instance};
+use crate::call::{FieldError, business_id, created as created_instance, is_blank};
 use beegate_model::{Command, CommandKind, Release, Reply, Route, ValueType};
 use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
@@ -278,9 +278,14 @@ pub(super) fn modify(input: &Input<'_>) -> Result<Command, Problem> {
     if activate.iter().any(|a| a.element_id.as_deref().is_none_or(str::is_empty)) {
         violations.missing("elementId");
     }
-    let without = |set: &SetVariables<'_>| set.variables.as_ref().is_none_or(|v| v.is_empty());
-    if activate.iter().flat_map(|a| a.variable_instructions.iter().flatten()).any(without) {
+    if activate.iter().flat_map(|a| a.variable_instructions.iter().flatten()).any(sets_nothing) {
         violations.missing("variables");
+    }
+    let is_unnamed = |one: &Terminate<'_>| {
+        one.element_instance_key.is_none() && one.element_id.as_deref().is_some_and(is_blank)
+    };
+    if by_element && terminate.iter().any(is_unnamed) {
+        violations.missing("elementId");
     }
     let named = |one: &Terminate<'_>| by_element && one.element_id.is_some();
     if terminate.iter().any(|one| one.element_instance_key.is_none() && !named(one)) {
@@ -317,6 +322,10 @@ pub(super) fn modify(input: &Input<'_>) -> Result<Command, Problem> {
     Ok(Command { operation_reference: request.operation_reference, ..command })
 }
 
+fn sets_nothing(instruction: &SetVariables<'_>) -> bool {
+    instruction.variables.as_ref().is_none_or(Variables::is_empty)
+}
+
 fn variable_instructions(
     sets: Option<Vec<SetVariables<'_>>>,
 ) -> Result<Vec<VariableInstruction>, Problem> {
@@ -332,8 +341,12 @@ fn move_instruction(request: Move<'_>) -> Result<MoveInstruction, Problem> {
         (request.source.unwrap_or_default(), request.ancestor.unwrap_or_default());
     let scope = ancestor.scope_type.as_deref();
     let mut violations = Violations::default();
+    let has_id = !source.source_element_id.as_deref().is_none_or(is_blank);
     match source.source_type.as_deref() {
-        Some("byId") if source.source_element_id.is_none() => violations.missing("sourceElementId"),
+        None if !has_id && source.source_element_instance_key.is_none() => {
+            violations.missing("sourceElementInstruction");
+        }
+        Some("byId") if !has_id => violations.missing("sourceElementId"),
         Some("byKey") if source.source_element_instance_key.is_none() => {
             violations.missing("sourceElementInstanceKey");
         }
@@ -342,6 +355,12 @@ fn move_instruction(request: Move<'_>) -> Result<MoveInstruction, Problem> {
     }
     if let Some(other) = scope.filter(|it| !["direct", "inferred", "sourceParent"].contains(it)) {
         violations.value("ancestorScopeType", other, "direct, inferred or sourceParent");
+    }
+    if request.target_element_id.as_deref().is_none_or(is_blank) {
+        violations.missing("targetElementId");
+    }
+    if request.variable_instructions.iter().flatten().any(sets_nothing) {
+        violations.missing("variables");
     }
     violations.check()?;
     Ok(MoveInstruction {
