@@ -13,6 +13,7 @@ use super::data::DataDirectory;
 use super::partition::entry::{CLOCK, Entry};
 use super::partition::{Partition, PurgeBarrier};
 use super::time::ClockChange;
+use super::unavailable::Unavailable;
 use beegate_model::Millis;
 use beegate_wire::configuration::{GOSSIP_SUBJECT, encode};
 
@@ -67,7 +68,8 @@ impl Controls {
     /// Whether all partitions that it leads refuse commands.
     #[must_use]
     pub fn refuses_all(&self) -> bool {
-        let led = self.context.node.partitions.iter().filter(|it| it.term().is_some());
+        let led =
+            self.context.node.partitions.iter().filter(|partition| partition.term().is_some());
         led.map(|partition| partition.refusal().is_some()).reduce(|a, b| a && b).unwrap_or(false)
     }
 
@@ -84,7 +86,9 @@ impl Controls {
             // Recovery reads the entries of the first partition that this broker leads.
             let first = node.partitions.iter().find(|partition| partition.term().is_some());
             if let Some(log) = first.filter(|_| controls.data.is_some()) {
-                log.store([Entry::put(CLOCK, CLOCK, setting.clone())].into()).await?;
+                log.store([Entry::put(CLOCK, CLOCK, setting.clone())].into())
+                    .await
+                    .map_err(Unavailable::Storage)?;
             }
             time.set(&setting);
             node.partitions.iter().for_each(Partition::wake);
@@ -111,20 +115,23 @@ impl Controls {
 
     async fn run<T: Send + 'static>(
         &self,
-        operation: impl Future<Output = Result<T, String>> + Send + 'static,
+        operation: impl Future<Output = Result<T, Unavailable>> + Send + 'static,
     ) -> Result<T, String> {
         let busy = Arc::clone(&self.busy);
         let task = self.runtime.spawn(async move {
             let _busy = busy.lock().await;
             operation.await
         });
-        task.await.map_err(|_| "the broker is shutting down".to_owned())?
+        task.await.unwrap_or(Err(Unavailable::ShuttingDown)).map_err(|reason| reason.to_string())
     }
 
-    async fn delete_all(&self) -> Result<(), String> {
+    async fn delete_all(&self) -> Result<(), Unavailable> {
         let Context { node, metadata, search, .. } = &*self.context;
         if self.data.is_some() {
-            node.partitions.iter().try_for_each(Partition::check_writable)?;
+            node.partitions
+                .iter()
+                .try_for_each(Partition::check_writable)
+                .map_err(Unavailable::Storage)?;
         }
         let transaction = metadata.begin().await?;
         if let Err(reason) = self.set_purging(true).await {
@@ -145,10 +152,11 @@ impl Controls {
         Ok(())
     }
 
-    async fn set_purging(&self, is_purging: bool) -> Result<(), String> {
+    async fn set_purging(&self, is_purging: bool) -> Result<(), Unavailable> {
         let Some(data) = self.data.clone() else { return Ok(()) };
         let set = tokio::task::spawn_blocking(move || data.set_purging(is_purging)).await;
-        set.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+        let set = set.map_err(|_| Unavailable::ShuttingDown)?;
+        set.map_err(|error| Unavailable::Storage(error.to_string()))
     }
 
     async fn end_purging(&self) {

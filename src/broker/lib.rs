@@ -36,11 +36,13 @@ mod outputs;
 mod partition;
 mod recovery;
 mod reply;
+mod rest;
 mod search;
 mod server;
 #[cfg(test)]
 mod tests;
 mod time;
+mod unavailable;
 mod version;
 
 use std::io;
@@ -147,7 +149,7 @@ fn start_with<P: Processor>(
 async fn serve_searches(context: &commands::Context) -> io::Result<Option<String>> {
     match &context.search {
         Some(search) => {
-            search::serve(Arc::clone(search), Arc::clone(&context.authority), context.time.clone())
+            rest::serve(Arc::clone(search), Arc::clone(&context.authority), context.time.clone())
                 .await
                 .map(Some)
         }

@@ -55,6 +55,6 @@ pub fn unknown_sender(message: &net::Message) -> String {
 }
 
 /// Encodes the refusal of a command that changed nothing, because storage is not available.
-pub fn unavailable(reason: &str) -> Bytes {
+pub fn unavailable(reason: &(impl std::fmt::Display + ?Sized)) -> Bytes {
     error(ErrorCode::ResourceExhausted, format!("Failed to write client request, because {reason}"))
 }

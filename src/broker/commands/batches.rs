@@ -50,7 +50,7 @@ pub async fn run(context: Arc<Context>) {
         match search.next_items(CONCURRENCY).await {
             Ok(items) if items.is_empty() => search.batches_changed().await,
             Ok(items) => execute(&context, search, items).await,
-            Err(reason) => pause(&reason).await,
+            Err(reason) => pause(reason).await,
         }
     }
 }
@@ -68,11 +68,11 @@ async fn execute(context: &Context, search: &Search, items: Vec<Item>) {
     }
     // Only storing is retried, because the changes were made.
     while let Err(reason) = search.store_outcomes(context.time.now(), outcomes.clone()).await {
-        pause(&reason).await;
+        pause(reason).await;
     }
 }
 
-async fn pause(reason: &str) {
+async fn pause(reason: impl std::fmt::Display) {
     log::debug!("event=batch_operations_wait cause=\"{reason}\"");
     tokio::time::sleep(PAUSE).await;
 }

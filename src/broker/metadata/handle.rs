@@ -11,6 +11,7 @@ use super::{cluster_variables, task_listeners};
 use crate::partition::Partition;
 use crate::partition::entry::{Entry, Fields};
 use crate::time::since_2024;
+use crate::unavailable::Unavailable;
 use beegate_engine::ClusterWide;
 use beegate_model::{Key, PartitionId};
 use beegate_runtime::{clock, task};
@@ -86,8 +87,11 @@ impl Metadata {
     ///
     /// # Errors
     /// The log cannot be written at the moment.
-    pub async fn begin(self: &Arc<Self>) -> Result<Transaction, String> {
-        self.log.as_ref().map_or(Ok(()), Partition::check_writable)?;
+    pub async fn begin(self: &Arc<Self>) -> Result<Transaction, Unavailable> {
+        self.log
+            .as_ref()
+            .map_or(Ok(()), Partition::check_writable)
+            .map_err(Unavailable::Storage)?;
         let last_key = Arc::clone(&self.last_key).lock_owned().await;
         Ok(Transaction { metadata: Arc::clone(self), last_key })
     }
@@ -136,7 +140,7 @@ impl Transaction {
     ///
     /// # Errors
     /// The log cannot be written. Nothing was changed.
-    pub async fn commit(self, entries: Vec<Entry>) -> Result<(), String> {
+    pub async fn commit(self, entries: Vec<Entry>) -> Result<(), Unavailable> {
         if entries.is_empty() {
             return Ok(());
         }
@@ -144,12 +148,12 @@ impl Transaction {
         let commit = task::spawn(async move {
             let (transaction, entries) = (self, Arc::from(entries));
             if let Some(log) = &transaction.metadata.log {
-                log.store(Arc::clone(&entries)).await?;
+                log.store(Arc::clone(&entries)).await.map_err(Unavailable::Storage)?;
             }
             transaction.metadata.publish(entries);
             Ok(())
         });
-        commit.await.map_err(|_| "the broker is shutting down".to_owned())?
+        commit.await.map_err(|_| Unavailable::ShuttingDown)?
     }
 
     /// Empties the directory, after a purge has deleted its entries from the log.

@@ -11,12 +11,14 @@
 
 mod cluster_variables;
 mod directory;
+mod entity;
 mod handle;
 mod rules;
 mod task_listeners;
 
 pub use cluster_variables::ClusterVariable;
 pub use directory::Directory;
+pub use entity::EntityType;
 pub use handle::Metadata;
 pub use rules::{DirectoryError, Operation};
 pub use task_listeners::complete as complete_task_listener;

@@ -4,6 +4,7 @@ use serde_json::{Value as Json, json};
 
 use super::directory::{Directory, MEMBERSHIP, table_of, text};
 use crate::partition::entry::{Entry, Fields};
+use crate::unavailable::Unavailable;
 use beegate_model::DEFAULT_TENANT;
 
 /// An operation on an entry.
@@ -33,7 +34,7 @@ pub enum DirectoryError {
     /// It would delete the default tenant.
     Protected,
     /// The log cannot be written, for this reason. Nothing was changed.
-    Unavailable(String),
+    Unavailable(Unavailable),
 }
 
 /// The fields in which two authorizations must differ if they share a permission.

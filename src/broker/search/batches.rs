@@ -1,35 +1,22 @@
-//! Creation of batch operations, which apply one change to all items that match a filter.
+//! Selection of the items of batch operations, which apply one change to all that match a filter.
 //!
-//! The items are selected once, here; `execution` stores the resulting plan. `progress` tracks their outcomes.
+//! The items are selected once, here. `execution` stores them, and `progress` tracks their outcomes.
 
 use std::collections::BTreeSet;
 
 use rusqlite::types::Value;
-use rusqlite::{Connection, OptionalExtension as _, params, params_from_iter};
-use serde::Deserialize;
-use serde_json::{Map, Value as Json, json};
+use rusqlite::{Connection, OptionalExtension as _, params_from_iter};
+use serde_json::{Value as Json, json};
 
-use super::change::{Change, ElementMove, JobChanges, Migration};
+use super::change::Change;
 use super::columns::Table;
-use super::filter::condition;
-use super::plan::{NewBatch, Plan};
-use super::query::{Condition, Failure, Invalid, QueryResult};
-use super::request::ApiRequest;
-use super::tables::{DECISION_INSTANCES, JOBS, PROCESS_INSTANCES};
-use super::{limits, mirror, retention};
-use crate::partition::entry::fields;
+use super::query::Condition;
+use super::tables::{
+    BATCH_OPERATION_ITEMS, BATCH_OPERATIONS, DECISION_INSTANCES, JOBS, PROCESS_INSTANCES,
+};
+use crate::partition::entry::{Entry, Fields, fields};
 use beegate_engine::Access;
 use beegate_model::{BrokerCaller, Key, Millis, Tenants};
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-struct BatchRequest {
-    filter: Option<Map<String, Json>>,
-    operation_reference: Option<i64>,
-    migration_plan: Option<Migration>,
-    move_instructions: Option<Vec<ElementMove>>,
-    changeset: Option<JobChanges>,
-}
 
 impl Change {
     /// The operation type in the API.
@@ -47,83 +34,83 @@ impl Change {
         }
     }
 
-    /// The change that a path and a request body specify.
-    fn parse(verb: &str, parsed: &mut BatchRequest) -> Result<Option<Self>, Invalid> {
-        let plan = parsed.migration_plan.take();
-        let steps = parsed.move_instructions.take();
-        if parsed.changeset.is_some() {
-            return Err("`changeset` belongs to an update of jobs".to_owned());
+    /// The table that its filter applies to.
+    #[must_use]
+    pub const fn table(&self) -> &'static Table {
+        match self {
+            Self::UpdateJob(_) => &JOBS,
+            Self::DeleteDecision => &DECISION_INSTANCES,
+            _ => &PROCESS_INSTANCES,
         }
-        Ok(Some(match (verb, plan, steps) {
-            ("migration", Some(plan), None) if !plan.mapping_instructions.is_empty() => {
-                Self::Migrate(plan)
-            }
-            ("migration", Some(_), None) => {
-                return Err("No migrationPlan.mappingInstructions provided.".to_owned());
-            }
-            ("migration", None, None) => return Err("No migrationPlan provided.".to_owned()),
-            ("modification", None, Some(steps)) if !steps.is_empty() => Self::Move(steps),
-            ("modification", None, _) => return Err("No moveInstructions provided.".to_owned()),
-            (_, Some(_), _) => return Err("`migrationPlan` belongs to a migration".to_owned()),
-            (_, _, Some(_)) => return Err("`moveInstructions` belong to a modification".to_owned()),
-            ("cancellation", ..) => Self::Cancel,
-            ("suspension", ..) => Self::Suspend,
-            ("resumption", ..) => Self::Resume,
-            ("incident-resolution", ..) => Self::Resolve,
-            ("deletion", ..) => Self::DeleteInstance,
-            _ => return Ok(None),
-        }))
+    }
+
+    /// The states of the running process instances that it can change, if it changes those.
+    #[must_use]
+    pub const fn instance_states(&self) -> Option<&'static [&'static str]> {
+        match self {
+            Self::Cancel => Some(&["ACTIVE", "SUSPENDED"]),
+            Self::Suspend | Self::Resolve | Self::Migrate(_) | Self::Move(_) => Some(&["ACTIVE"]),
+            Self::Resume => Some(&["SUSPENDED"]),
+            Self::UpdateJob(_) | Self::DeleteInstance | Self::DeleteDecision => None,
+        }
     }
 
     /// The SQL that selects eligible items: the key of each, its process instance, its root
     /// instance and its tenant.
-    fn items(&self) -> &'static str {
+    fn items(&self) -> String {
+        const OF_INSTANCE: &str = "t.processInstanceKey, t.rootProcessInstanceKey, t.tenantId \
+            FROM \"process-instances\" t";
+        let states = self.instance_states().unwrap_or_default().join("', '");
         match self {
-            Self::Cancel => {
-                "t.processInstanceKey AS item, t.processInstanceKey AS instance, t.rootProcessInstanceKey \
-                 AS root, t.tenantId FROM \
-                 \"process-instances\" t WHERE t.endDate IS NULL AND t.parentProcessInstanceKey IS NULL"
+            Self::Cancel => format!(
+                "t.processInstanceKey, {OF_INSTANCE} WHERE t.state IN ('{states}') AND \
+                 t.parentProcessInstanceKey IS NULL"
+            ),
+            Self::Suspend | Self::Resume | Self::Migrate(_) | Self::Move(_) => {
+                format!("t.processInstanceKey, {OF_INSTANCE} WHERE t.state IN ('{states}')")
             }
-            Self::Resume => {
-                "t.processInstanceKey AS item, t.processInstanceKey AS instance, t.rootProcessInstanceKey \
-                 AS root, t.tenantId FROM \
-                 \"process-instances\" t WHERE t.state = 'SUSPENDED'"
+            Self::Resolve => format!(
+                "n.incidentKey, {OF_INSTANCE} JOIN incidents n ON \
+                 n.processInstanceKey = t.processInstanceKey WHERE n.state = 'ACTIVE' AND \
+                 t.state IN ('{states}')"
+            ),
+            Self::DeleteInstance => {
+                format!("t.processInstanceKey, {OF_INSTANCE} WHERE t.endDate IS NOT NULL")
             }
             Self::UpdateJob(_) => {
-                "t.jobKey AS item, t.processInstanceKey AS instance, (SELECT p.rootProcessInstanceKey FROM \
-                 \"process-instances\" p WHERE p.processInstanceKey = t.processInstanceKey) AS root, t.tenantId \
-                 FROM jobs t WHERE t.endTime IS NULL"
+                "t.jobKey, t.processInstanceKey, (SELECT p.rootProcessInstanceKey \
+                FROM \"process-instances\" p WHERE p.processInstanceKey = t.processInstanceKey), \
+                t.tenantId FROM jobs t WHERE t.endTime IS NULL"
+                    .to_owned()
             }
-            Self::Suspend | Self::Migrate(_) | Self::Move(_) => {
-                "t.processInstanceKey AS item, t.processInstanceKey AS instance, t.rootProcessInstanceKey \
-                 AS root, t.tenantId FROM \
-                 \"process-instances\" t WHERE t.state = 'ACTIVE'"
-            }
-            Self::Resolve => {
-                "n.incidentKey AS item, t.processInstanceKey AS instance, t.rootProcessInstanceKey AS root, t.tenantId FROM incidents n JOIN \
-                 \"process-instances\" t ON n.processInstanceKey = t.processInstanceKey WHERE \
-                 n.state = 'ACTIVE' AND t.endDate IS NULL"
-            }
-            Self::DeleteInstance => {
-                "t.processInstanceKey AS item, t.processInstanceKey AS instance, t.rootProcessInstanceKey \
-                 AS root, t.tenantId FROM \
-                 \"process-instances\" t WHERE t.endDate IS NOT NULL"
-            }
-            Self::DeleteDecision => {
-                "DISTINCT t.decisionEvaluationKey AS item, NULL AS instance, NULL AS root, t.tenantId FROM \"decision-instances\" t WHERE 1"
-            }
+            Self::DeleteDecision => "DISTINCT t.decisionEvaluationKey, NULL, NULL, t.tenantId \
+                FROM \"decision-instances\" t WHERE 1"
+                .to_owned(),
         }
     }
+}
 
-    /// The filter fields that the change overrides.
-    const fn decides(&self) -> &'static [&'static str] {
-        match self {
-            Self::Cancel => &["state", "parentProcessInstanceKey"],
-            Self::Suspend | Self::Resume | Self::Resolve | Self::Migrate(_) | Self::Move(_) => {
-                &["state"]
-            }
-            Self::UpdateJob(_) | Self::DeleteInstance | Self::DeleteDecision => &[],
-        }
+/// A batch operation that has no key yet.
+#[derive(Clone, Debug, PartialEq)]
+pub struct NewBatch {
+    /// The operation type in the API.
+    pub kind: &'static str,
+    operation: Fields,
+    items: Vec<Fields>,
+}
+
+impl NewBatch {
+    /// The entries of the operation and its items.
+    pub fn into_entries(self, key: Key) -> Vec<Entry> {
+        let with_key = |mut fields: Fields| {
+            fields.insert(BATCH_OPERATIONS.key.to_owned(), key.0.into());
+            fields
+        };
+        let items = self.items.into_iter().map(|item| {
+            let id = format!("{key}-{}", item["itemKey"]);
+            Entry::put(BATCH_OPERATION_ITEMS.name, id, with_key(item))
+        });
+        items.chain([Entry::put(BATCH_OPERATIONS.name, key, with_key(self.operation))]).collect()
     }
 }
 
@@ -136,72 +123,7 @@ pub struct StartedBatch {
     pub kind: &'static str,
 }
 
-impl StartedBatch {
-    /// The response to its request.
-    pub fn to_json(self) -> Json {
-        json!({"batchOperationKey": self.key.to_string(), "batchOperationType": self.kind})
-    }
-}
-
-/// Starts a batch operation on process instances; `None` if `verb` is unknown.
-///
-/// # Errors
-/// The request is invalid.
-pub fn begin(database: &Connection, request: &ApiRequest, verb: &str) -> QueryResult<Option<Plan>> {
-    let mut parsed = read(request)?;
-    match Change::parse(verb, &mut parsed)? {
-        Some(change) => filtered(database, request, change, parsed, &PROCESS_INSTANCES).map(Some),
-        None => Ok(None),
-    }
-}
-
-/// Starts deleting decision instances.
-///
-/// # Errors
-/// The request is invalid.
-pub fn delete_decisions(database: &Connection, request: &ApiRequest) -> QueryResult<Plan> {
-    let mut parsed = read(request)?;
-    // Rejects the fields of other operations.
-    Change::parse("deletion", &mut parsed)?;
-    filtered(database, request, Change::DeleteDecision, parsed, &DECISION_INSTANCES)
-}
-
-/// Starts updating jobs.
-///
-/// # Errors
-/// The request is invalid.
-pub fn update_jobs(database: &Connection, request: &ApiRequest) -> QueryResult<Plan> {
-    let mut parsed = read(request)?;
-    let changes = parsed.changeset.take().ok_or_else(|| "No changeset provided.".to_owned())?;
-    if matches!(changes, JobChanges { retries: None, timeout: None, priority: None }) {
-        return Err("At least one of [retries, timeout, priority] is required".to_owned().into());
-    }
-    if changes.retries.is_some_and(|retries| retries < 1) {
-        return Err("The value for retries must be > 0.".to_owned().into());
-    }
-    // Rejects the fields of other operations.
-    Change::parse("", &mut parsed)?;
-    filtered(database, request, Change::UpdateJob(changes), parsed, &JOBS)
-}
-
-/// Starts resolving the incidents of a process instance; `None` if it does not exist.
-///
-/// # Errors
-/// A database error.
-pub fn resolve(
-    database: &Connection,
-    request: &ApiRequest,
-    instance: i64,
-) -> QueryResult<Option<Plan>> {
-    let known = "SELECT 1 FROM \"process-instances\" WHERE processInstanceKey = ?";
-    if database.query_row(known, params![instance], |_| Ok(())).optional()?.is_none() {
-        return Ok(None);
-    }
-    let own = Condition::new("t.processInstanceKey = ?", [Value::Integer(instance)]);
-    Ok(Some(Plan::Batch(start(database, Origin::of(request), &Change::Resolve, &own, None)?)))
-}
-
-/// Starts deleting the finished instances of a resource; `None` for a resource without instances.
+/// Selects the finished instances of a resource; `None` for a resource without instances.
 ///
 /// # Errors
 /// A database error.
@@ -218,85 +140,21 @@ pub fn delete_history(
         let sql = format!("SELECT tenantId FROM \"{name}\" WHERE {column} = ?");
         if let Some(tenant) = database.query_row(&sql, [resource.0], |row| row.get(0)).optional()? {
             let own = Condition::new(format!("t.{column} = ?"), [Value::Integer(resource.0)]);
-            let origin =
-                Origin { now, caller: None, access: &Access::of(Tenants::of(vec![tenant])) };
-            return start(database, origin, &change, &own, None).map(Some);
+            let access = Access::of(Tenants::of(vec![tenant]));
+            return select(database, now, &access, &change, &own, None).map(Some);
         }
     }
     Ok(None)
 }
 
-/// Deletes a finished process instance; `None` if it does not exist.
-///
-/// # Errors
-/// It is still running.
-pub fn delete_instance(database: &Connection, instance: i64) -> QueryResult<Option<Plan>> {
-    let sql = "SELECT endDate IS NOT NULL FROM \"process-instances\" WHERE processInstanceKey = ?";
-    match database.query_row(sql, params![instance], |row| row.get(0)).optional()? {
-        Some(true) => Ok(Some(Plan::Delete(mirror::delete_instance(instance)))),
-        Some(false) => Err(Failure::Conflict(format!(
-            "Process instance {instance} has not ended, so it cannot be deleted"
-        ))),
-        None => Ok(None),
-    }
-}
-
-/// Deletes a decision evaluation; `None` if it does not exist.
+/// Selects the eligible items that meet a condition, for a batch operation that a caller starts.
 ///
 /// # Errors
 /// A database error.
-pub fn delete_decision(database: &Connection, evaluation: i64) -> QueryResult<Option<Plan>> {
-    let exists = retention::has_decision(database, evaluation)?;
-    Ok(exists.then(|| Plan::Delete(mirror::delete_decision(evaluation))))
-}
-
-fn read(ApiRequest { body, .. }: &ApiRequest) -> Result<BatchRequest, Invalid> {
-    limits::check(body)?;
-    let parsed: BatchRequest =
-        serde_json::from_slice(if body.is_empty() { b"{}" } else { &body[..] })
-            .map_err(|error| format!("the request cannot be read: {error}"))?;
-    match parsed.operation_reference {
-        Some(reference) if reference < 1 => {
-            Err(format!("The value for operationReference is '{reference}' but must be > 0."))
-        }
-        _ => Ok(parsed),
-    }
-}
-
-fn filtered(
+pub fn select(
     database: &Connection,
-    request: &ApiRequest,
-    change: Change,
-    parsed: BatchRequest,
-    table: &Table,
-) -> QueryResult<Plan> {
-    let mut filter = parsed.filter.unwrap_or_default();
-    if filter.is_empty() {
-        // An empty filter is more likely an error than a request to change everything.
-        return Err("No filter provided.".to_owned().into());
-    }
-    filter.retain(|name, _| !change.decides().contains(&name.as_str()));
-    let requested = condition(table, &filter)?;
-    let reference = parsed.operation_reference;
-    Ok(Plan::Batch(start(database, Origin::of(request), &change, &requested, reference)?))
-}
-
-/// The start time and the actor of a batch operation.
-struct Origin<'a> {
     now: Millis,
-    caller: Option<&'a str>,
-    access: &'a Access,
-}
-
-impl<'a> Origin<'a> {
-    fn of(request: &'a ApiRequest) -> Self {
-        Self { now: request.now, caller: request.caller.as_deref(), access: &request.access }
-    }
-}
-
-fn start(
-    database: &Connection,
-    Origin { now, caller, access }: Origin<'_>,
+    access: &Access,
     change: &Change,
     requested: &Condition,
     reference: Option<i64>,
@@ -335,7 +193,7 @@ fn start(
         ("errors", json!([])),
         ("change", plan.into()),
         ("operationReference", reference.into()),
-        ("actorId", caller.into()),
+        ("actorId", access.name.as_deref().into()),
         ("tenantIds", json!(Some(tenants).filter(|all| !all.is_empty()))),
         ("creator", json!(creator)),
     ]);

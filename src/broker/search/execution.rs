@@ -1,92 +1,25 @@
-//! Execution of requests and of the steps of batch operations.
+//! Starting batch operations, and storing their steps.
 //!
 //! The search database is only read here. Changes go to the metadata, which it mirrors.
 
 use rusqlite::Connection;
-use serde_json::{Value as Json, json};
 
-use super::batches::{self, StartedBatch};
+use super::batches::{self, NewBatch, StartedBatch};
 use super::handle::Search;
-use super::plan::{NewBatch, Plan};
 use super::progress::{self, ActionError, BatchAction, Item, Outcome};
-use super::request::{ApiRequest, ApiResponse};
+use super::visibility;
 use super::writer::describe;
-use super::{routes, visibility};
-use crate::metadata::{DirectoryError, Fields, Operation};
 use crate::partition::entry::Entry;
+use crate::unavailable::Unavailable;
 use beegate_engine::Access;
 use beegate_model::{Key, Millis};
 
-/// The size of a request above which its statements are too large to be worth caching.
-const CACHED_BYTES: usize = 8 << 10;
-/// The fields of a user that requests set and responses show.
-const USER_FIELDS: [&str; 3] = ["username", "name", "email"];
-
-fn unavailable(reason: String) -> ApiResponse {
-    let detail = format!("The embedded broker cannot serve the request, because {reason}");
-    ApiResponse::Problem(503, "UNAVAILABLE", detail)
-}
-
 impl Search {
-    /// Executes a request, which sees every command that was acknowledged before. Dropping the
-    /// future interrupts it.
-    pub async fn query(&self, request: ApiRequest) -> Option<ApiResponse> {
-        let is_lookup = !request.is_write && request.path.matches('/').count() == 1;
-        let readers = if is_lookup { &self.lookups } else { &self.searches };
-        let response = self.read(readers, move |database| {
-            let response = routes::respond(database, &request);
-            if request.body.len() > CACHED_BYTES {
-                database.flush_prepared_statement_cache();
-            }
-            response
-        });
-        Some(match response.await {
-            Ok(ApiResponse::Planned(plan)) => self.execute(plan).await.unwrap_or_else(unavailable),
-            Ok(response) => response,
-            Err(reason) => unavailable(reason),
-        })
-    }
-
-    async fn execute(&self, plan: Plan) -> Result<ApiResponse, String> {
-        match plan {
-            Plan::User(operation, name, fields) => self.change_user(operation, &name, fields).await,
-            Plan::Batch(batch) => Ok(ApiResponse::Json(self.start_batch(batch).await?.to_json())),
-            Plan::Delete(marker) => {
-                self.metadata().begin().await?.commit(vec![marker]).await?;
-                Ok(ApiResponse::Nothing)
-            }
-        }
-    }
-
-    async fn change_user(
-        &self,
-        operation: Operation,
-        name: &str,
-        mut fields: Fields,
-    ) -> Result<ApiResponse, String> {
-        fields.retain(|name, _| USER_FIELDS.contains(&name.as_str()) || name == "passwordHash");
-        match self.metadata().change("USER", operation, fields).await {
-            Ok(_) => {}
-            Err(DirectoryError::Unavailable(reason)) => return Err(reason),
-            Err(DirectoryError::AlreadyExists) => {
-                let detail = format!("Expected to create user '{name}', but it already exists");
-                return Ok(ApiResponse::Problem(409, "INVALID_STATE", detail));
-            }
-            Err(_) => {
-                let detail = format!("Nothing was found at /v2/users/{name}");
-                return Ok(ApiResponse::Problem(404, "NOT_FOUND", detail));
-            }
-        }
-        let directory = self.metadata().current();
-        let user = directory.get("USER", name);
-        let shown = USER_FIELDS.map(|field| (field, json!(user.and_then(|user| user.get(field)))));
-        Ok(match operation {
-            Operation::Create => ApiResponse::Created(Json::from_iter(shown)),
-            _ => ApiResponse::Json(Json::from_iter(shown)),
-        })
-    }
-
-    async fn start_batch(&self, batch: NewBatch) -> Result<StartedBatch, String> {
+    /// Stores a batch operation, which then runs.
+    ///
+    /// # Errors
+    /// The log cannot be written.
+    pub async fn start_batch(&self, batch: NewBatch) -> Result<StartedBatch, Unavailable> {
         let mut transaction = self.metadata().begin().await?;
         let started = StartedBatch { key: transaction.next_key(), kind: batch.kind };
         // Before the commit, which completes even if the caller goes away. The executor then waits
@@ -105,7 +38,7 @@ impl Search {
     ///
     /// # Errors
     /// The log cannot be written.
-    pub async fn delete_obsolete(&self) -> Result<(), String> {
+    pub async fn delete_obsolete(&self) -> Result<(), Unavailable> {
         self.metadata().begin().await?.commit(self.obsolete.clone()).await
     }
 
@@ -114,7 +47,7 @@ impl Search {
     ///
     /// # Errors
     /// The reason why batch operations cannot be read or written.
-    pub async fn next_items(&self, limit: usize) -> Result<Vec<Item>, String> {
+    pub async fn next_items(&self, limit: usize) -> Result<Vec<Item>, Unavailable> {
         let retained = self.retention.finished;
         self.update(move |database| match progress::pending(database, limit)? {
             none if none.is_empty() => Ok((none, progress::prune_old(database, retained)?)),
@@ -131,7 +64,7 @@ impl Search {
         &self,
         now: Millis,
         outcomes: Vec<(String, Outcome)>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Unavailable> {
         self.update(move |database| Ok(((), progress::finish(database, now, outcomes)?))).await
     }
 
@@ -144,7 +77,7 @@ impl Search {
         &self,
         now: Millis,
         resource: Key,
-    ) -> Result<Option<StartedBatch>, String> {
+    ) -> Result<Option<StartedBatch>, Unavailable> {
         let select = move |database: &Connection| batches::delete_history(database, now, resource);
         match self.read(&self.searches, select).await?.map_err(unreadable)? {
             Some(batch) => self.start_batch(batch).await.map(Some),
@@ -181,7 +114,7 @@ impl Search {
     async fn update<T: Send + 'static>(
         &self,
         decide: impl FnOnce(&Connection) -> rusqlite::Result<(T, Vec<Entry>)> + Send + 'static,
-    ) -> Result<T, String> {
+    ) -> Result<T, Unavailable> {
         let transaction = self.metadata().begin().await?;
         let (result, entries) = self.read(&self.lookups, decide).await?.map_err(unreadable)?;
         transaction.commit(entries).await?;
@@ -189,7 +122,7 @@ impl Search {
     }
 }
 
-fn unreadable(error: rusqlite::Error) -> String {
+fn unreadable(error: rusqlite::Error) -> Unavailable {
     log::error!("event=search_failed cause=\"{error}\"");
-    format!("the search database cannot be read: {}", describe(&error))
+    Unavailable::Search(format!("the search database cannot be read: {}", describe(&error)))
 }

@@ -15,18 +15,19 @@ use crate::metadata::{Directory, Metadata};
 use crate::partition::Replay;
 use crate::partition::entry::Entry;
 use crate::partition::store::StoreError;
+use crate::unavailable::Unavailable;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
-
-const STOPPING: &str = "the broker is shutting down";
 
 /// The handle of the search database.
 #[derive(Debug)]
 pub struct Search {
     queue: mpsc::Sender<Task>,
     shared: Arc<Shared>,
-    pub(super) lookups: Readers,
-    pub(super) searches: Readers,
+    /// The connections for lookups of single rows.
+    pub lookups: Readers,
+    /// The connections for all other queries.
+    pub searches: Readers,
     metadata: Arc<Metadata>,
     pub(super) retention: Retention,
     /// Signals that batch operations may have work.
@@ -131,15 +132,16 @@ impl Search {
     ///
     /// # Errors
     /// The reason why the database is not available.
-    pub(super) async fn read<T: Send + 'static>(
+    pub async fn read<T: Send + 'static>(
         &self,
         readers: &Readers,
         query: impl FnOnce(&Connection) -> T + Send + 'static,
-    ) -> Result<T, String> {
+    ) -> Result<T, Unavailable> {
         let (done, committed) = oneshot::channel();
         self.send(Task::Commit(done));
-        committed.await.map_err(|_| STOPPING)??;
-        readers.acquire().await.ok_or(STOPPING)?.run(query).await
+        committed.await.map_err(|_| Unavailable::ShuttingDown)?.map_err(Unavailable::Search)?;
+        let reader = readers.acquire().await.ok_or(Unavailable::ShuttingDown)?;
+        reader.run(query).await.map_err(Unavailable::Search)
     }
 
     fn write(&self, write: Write) {

@@ -8,7 +8,6 @@ use super::columns::{Kind, Table, Visibility, date, derived, json as object, num
 use super::filter::required;
 use super::paging::Rows;
 use super::query::{Condition, Invalid, QueryResult, property};
-use super::request::{ApiRequest, BODY_BYTES};
 
 /// One row per job event.
 const STEPS: &str = "(SELECT type AS jobType, worker, 'created' AS step, creationTime AS date FROM jobs \
@@ -63,24 +62,34 @@ pub fn window<'a>(
     Ok([at(names[0])?, at(names[1])?])
 }
 
-/// The rows of a job statistic; `None` if `by` is unknown.
+/// What the rows of a job statistic stand for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Grouping {
+    /// A job type.
+    Type,
+    /// A worker.
+    Worker,
+    /// An interval.
+    Time,
+    /// An error code and message.
+    Error,
+}
+
+/// The rows of a job statistic. Removes the fields that it applies from the filter.
 ///
 /// # Errors
 /// The filter lacks a required field.
-pub fn rows(by: &str, filter: &mut Map<String, Json>) -> Result<Option<Rows<'static>>, Invalid> {
-    if !["by-types", "by-workers", "time-series", "errors"].contains(&by) {
-        return Ok(None);
-    }
+pub fn rows(by: Grouping, filter: &mut Map<String, Json>) -> Result<Rows<'static>, Invalid> {
     let [from, to] = match by {
         // Only this filter is optional.
-        "by-types" if filter.is_empty() => [0, i64::MAX],
+        Grouping::Type if filter.is_empty() => [0, i64::MAX],
         _ => window(|name| filter.get(name)?.as_str(), ["from", "to"])?,
     };
     filter.remove("from");
     filter.remove("to");
     let mut values = vec![Value::Integer(from), Value::Integer(to)];
     let mut of_type = String::new();
-    if by != "by-types" {
+    if by != Grouping::Type {
         let requested = property("jobType", Kind::Text, required(filter, "jobType")?)?;
         filter.remove("jobType");
         of_type = format!(" AND ({})", requested.sql);
@@ -89,20 +98,20 @@ pub fn rows(by: &str, filter: &mut Map<String, Json>) -> Result<Option<Rows<'sta
     let counts = counts();
     let within = format!("WHERE date BETWEEN ? AND ?{of_type}");
     let (table, sql) = match by {
-        "by-types" => (
+        Grouping::Type => (
             &BY_TYPE,
             format!(
                 "SELECT jobType, {counts}, count(DISTINCT nullif(worker, '')) AS workers \
                  FROM {STEPS} {within} GROUP BY jobType"
             ),
         ),
-        "by-workers" => (
+        Grouping::Worker => (
             &BY_WORKER,
             format!(
                 "SELECT worker, {counts} FROM {STEPS} {within} AND worker <> '' GROUP BY worker"
             ),
         ),
-        "time-series" => {
+        Grouping::Time => {
             let step = resolution(filter.remove("resolution"), to - from)?;
             (
                 &BY_TIME,
@@ -111,7 +120,7 @@ pub fn rows(by: &str, filter: &mut Map<String, Json>) -> Result<Option<Rows<'sta
                 ),
             )
         }
-        _ => (
+        Grouping::Error => (
             &BY_ERROR,
             format!(
                 "SELECT errorCode || char(10) || errorMessage AS place, errorCode, errorMessage, \
@@ -121,7 +130,7 @@ pub fn rows(by: &str, filter: &mut Map<String, Json>) -> Result<Option<Rows<'sta
         ),
     };
     let from = Condition::new(format!("({sql})"), values);
-    Ok(Some(Rows { table, from, within: Condition::new("1", []) }))
+    Ok(Rows { table, from, within: Condition::new("1", []) })
 }
 
 /// The bucket size in milliseconds: the requested one, or whole minutes that yield at most 100
@@ -143,14 +152,17 @@ fn resolution(given: Option<Json>, range: i64) -> Result<i64, Invalid> {
 /// The totals of all jobs, or of one type, in a time range.
 ///
 /// # Errors
-/// The time range is missing or invalid.
-pub fn all(database: &Connection, request: &ApiRequest) -> QueryResult<Json> {
-    let [from, to] = window(|name| request.parameter(name), ["from", "to"])?;
+/// A database error.
+pub fn all(
+    database: &Connection,
+    [from, to]: [i64; 2],
+    job_type: Option<&str>,
+) -> QueryResult<Json> {
     let sql = format!(
         "SELECT {} FROM {STEPS} WHERE date BETWEEN ?1 AND ?2 AND (?3 IS NULL OR jobType = ?3)",
         counts()
     );
-    let job_type = request.parameter("jobType").map(str::to_owned);
+    let job_type = job_type.map(str::to_owned);
     let values = [Value::Integer(from), Value::Integer(to), job_type.into()];
     let counts = database.prepare_cached(&sql)?.query_row(params_from_iter(values), |row| {
         Ok([row.get::<_, String>(0)?, row.get(1)?, row.get(2)?])
@@ -158,20 +170,4 @@ pub fn all(database: &Connection, request: &ApiRequest) -> QueryResult<Json> {
     let [created, completed, failed] =
         counts.map(|text| serde_json::from_str::<Json>(&text).unwrap_or_default());
     Ok(json!({"created": created, "completed": completed, "failed": failed, "isIncomplete": false}))
-}
-
-/// The system configuration that the API reports. Job metrics have no delay and no limits.
-#[must_use]
-pub fn configuration() -> Json {
-    json!({"components": {"active": []},
-        "deployment": {"isMultiTenancyEnabled": false, "maxRequestSize": BODY_BYTES},
-        "authentication": {"canLogout": false, "isLoginDelegated": false},
-        "cloud": {"stage": null}, "jobMetrics": {
-        "enabled": true,
-        "exportInterval": "PT0S",
-        "maxWorkerNameLength": i32::MAX,
-        "maxJobTypeLength": i32::MAX,
-        "maxTenantIdLength": i32::MAX,
-        "maxUniqueKeys": i32::MAX,
-    }})
 }

@@ -14,6 +14,7 @@ use super::change::Change;
 use super::tables::{BATCH_OPERATION_ITEMS as ITEMS, BATCH_OPERATIONS as OPERATIONS};
 use super::{mirror, retention};
 use crate::partition::entry::{Entry, Fields, fields};
+use crate::unavailable::Unavailable;
 use beegate_model::{BrokerCaller, Key, Millis};
 
 /// A pending item of a batch operation.
@@ -157,7 +158,7 @@ pub enum ActionError {
     /// Its state does not allow the action.
     InvalidState(String),
     /// Batch operations cannot be read or written, for this reason.
-    Unavailable(String),
+    Unavailable(Unavailable),
 }
 
 /// The entries that apply an action to a batch operation.

@@ -21,8 +21,6 @@ pub type Invalid = String;
 pub enum Failure {
     /// The request is invalid.
     Invalid(Invalid),
-    /// It conflicts with the current state.
-    Conflict(String),
     /// A database error.
     Database(rusqlite::Error),
 }

@@ -7,10 +7,8 @@ use serde_json::{Map, Value as Json, json};
 use super::columns::{Column, Table, derived, flag, key, number, text};
 use super::filter::{condition, required};
 use super::incidents::OF_ELEMENT;
-use super::job_statistics as jobs;
-use super::paging::{self, Rows};
+use super::paging::Rows;
 use super::query::{Condition, Invalid, QueryResult};
-use super::request::ApiRequest;
 use super::tables::{MESSAGE_SUBSCRIPTIONS, PROCESS_INSTANCES};
 
 /// A process with the active instances of all its versions.
@@ -73,46 +71,6 @@ pub static OF_ERROR: Table = derived(
 
 static VARIABLE_NAMES: Table = derived("name", &[text("name")]);
 
-/// Executes a statistics request; `None` for an unknown path.
-///
-/// # Errors
-/// The request is invalid.
-pub fn respond(
-    database: &Connection,
-    request: &ApiRequest,
-    path: &[&str],
-) -> QueryResult<Option<Json>> {
-    let mut parsed = paging::request(&request.body)?;
-    let mut filter = parsed.filter.take().unwrap_or_default();
-    let rows = match *path {
-        ["process-definitions", definition, "statistics", "element-instances"] => {
-            let definition: i64 =
-                definition.parse().map_err(|_| format!("'{definition}' is not a key"))?;
-            return elements_of(database, definition, &filter).map(Some);
-        }
-        ["process-definitions", "statistics", "process-instances"] => by_process(),
-        ["process-definitions", "statistics", "process-instances-by-version"] => {
-            required(&filter, "processDefinitionId")?;
-            by_version()
-        }
-        ["process-definitions", "statistics", "message-subscriptions"] => {
-            by_subscriptions(&std::mem::take(&mut filter))?
-        }
-        ["incidents", "statistics", "process-instances-by-error"] => by_error(),
-        ["incidents", "statistics", "process-instances-by-definition"] => of_error(&mut filter)?,
-        ["jobs", "statistics", "global"] => return jobs::all(database, request).map(Some),
-        ["jobs", "statistics", by] => match jobs::rows(by, &mut filter)? {
-            Some(rows) => rows,
-            None => return Ok(None),
-        },
-        ["system", "configuration"] => return Ok(Some(jobs::configuration())),
-        ["system", "usage-metrics"] => return usage(database, request).map(Some),
-        _ => return Ok(None),
-    };
-    parsed.filter = Some(filter);
-    paging::search(database, parsed, rows, false).map(Some)
-}
-
 fn rows(table: &'static Table, sql: String, values: Vec<Value>) -> Rows<'static> {
     let from = Condition::new(format!("({sql})"), values);
     Rows { table, from, within: Condition::new("1", []) }
@@ -128,7 +86,8 @@ fn counts() -> String {
     )
 }
 
-fn by_process() -> Rows<'static> {
+/// The rows of [`BY_PROCESS`].
+pub fn by_process() -> Rows<'static> {
     let sql = format!(
         "SELECT d.processDefinitionId, d.tenantId, (SELECT l.name FROM \"process-definitions\" l \
          WHERE l.processDefinitionId = d.processDefinitionId AND l.tenantId = d.tenantId \
@@ -143,7 +102,8 @@ fn by_process() -> Rows<'static> {
     rows(&BY_PROCESS, sql, Vec::new())
 }
 
-fn by_version() -> Rows<'static> {
+/// The rows of [`BY_VERSION`].
+pub fn by_version() -> Rows<'static> {
     let sql = format!(
         "SELECT d.processDefinitionId, d.processDefinitionKey, d.name AS processDefinitionName, \
          d.tenantId, d.version AS processDefinitionVersion, \
@@ -156,7 +116,8 @@ fn by_version() -> Rows<'static> {
     rows(&BY_VERSION, sql, Vec::new())
 }
 
-fn by_subscriptions(filter: &Map<String, Json>) -> Result<Rows<'static>, Invalid> {
+/// The rows of [`BY_SUBSCRIPTIONS`], for the subscriptions that match a filter.
+pub fn by_subscriptions(filter: &Map<String, Json>) -> Result<Rows<'static>, Invalid> {
     let requested = condition(&MESSAGE_SUBSCRIPTIONS, filter)?;
     let definition = MESSAGE_SUBSCRIPTIONS.column("processDefinitionKey").map(Column::sql);
     let sql = format!(
@@ -170,14 +131,16 @@ fn by_subscriptions(filter: &Map<String, Json>) -> Result<Rows<'static>, Invalid
     Ok(rows(&BY_SUBSCRIPTIONS, sql, requested.values))
 }
 
-fn by_error() -> Rows<'static> {
+/// The rows of [`BY_ERROR`].
+pub fn by_error() -> Rows<'static> {
     let sql = "SELECT error_hash(errorMessage) AS errorHashCode, errorMessage, \
         count(DISTINCT processInstanceKey) AS activeInstancesWithErrorCount \
         FROM incidents WHERE state = 'ACTIVE' GROUP BY errorMessage";
     rows(&BY_ERROR, sql.to_owned(), Vec::new())
 }
 
-fn of_error(filter: &mut Map<String, Json>) -> Result<Rows<'static>, Invalid> {
+/// The rows of [`OF_ERROR`], for the error that it removes from a filter.
+pub fn of_error(filter: &mut Map<String, Json>) -> Result<Rows<'static>, Invalid> {
     let hash = required(filter, "errorHashCode")?.as_i64();
     let hash = hash.ok_or("filter.errorHashCode is not a number")?;
     filter.remove("errorHashCode");
@@ -197,7 +160,8 @@ pub fn variable_names(definition: i64) -> Rows<'static> {
     rows(&VARIABLE_NAMES, sql.to_owned(), vec![Value::Integer(definition)])
 }
 
-fn elements_of(
+/// [`elements`] in those instances of a process that match a filter.
+pub fn elements_of(
     database: &Connection,
     definition: i64,
     filter: &Map<String, Json>,
@@ -241,9 +205,12 @@ pub fn elements(database: &Connection, within: &Condition) -> QueryResult<Json> 
 }
 
 /// Usage metrics for a time range, from the data that is still retained.
-fn usage(database: &Connection, request: &ApiRequest) -> QueryResult<Json> {
-    let [from, to] = jobs::window(|name| request.parameter(name), ["startTime", "endTime"])?;
-    let tenant = request.parameter("tenantId");
+pub fn usage(
+    database: &Connection,
+    [from, to]: [i64; 2],
+    tenant: Option<&str>,
+    with_tenants: bool,
+) -> QueryResult<Json> {
     let sql = "SELECT tenant, sum(kind = 1), sum(kind = 2), count(DISTINCT assignee) FROM (\
         SELECT tenantId AS tenant, 1 AS kind, NULL AS assignee, startDate AS date \
         FROM \"process-instances\" WHERE parentProcessInstanceKey IS NULL UNION ALL \
@@ -260,9 +227,10 @@ fn usage(database: &Connection, request: &ApiRequest) -> QueryResult<Json> {
     let all = found.iter().fold([0; 3], |all, (_, one)| [0, 1, 2].map(|at| all[at] + one[at]));
     let mut response = to_json(all);
     response["activeTenants"] = found.len().into();
-    let named = request.parameter("withTenants") == Some("true");
-    let tenants =
-        found.into_iter().filter(|_| named).map(|(tenant, counts)| (tenant, to_json(counts)));
+    let tenants = found
+        .into_iter()
+        .filter(|_| with_tenants)
+        .map(|(tenant, counts)| (tenant, to_json(counts)));
     response["tenants"] = tenants.collect::<Map<_, _>>().into();
     Ok(response)
 }

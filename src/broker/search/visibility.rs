@@ -1,16 +1,12 @@
-//! The check that every request to the search API passes.
+//! The rows that a caller may see.
 //!
 //! Temporary views shadow the tables with the rows that the caller may see, so no query needs a
 //! condition of its own, and none can omit one.
 
-use percent_encoding::percent_decode_str;
 use rusqlite::{Connection, OptionalExtension as _};
 use serde_json::json;
 
 use super::columns::Table;
-use super::permissions::{self, RowFilter, Rule};
-use super::query::QueryResult;
-use super::request::{ApiRequest, ApiResponse};
 use super::tables::{ALL, AUXILIARY, BATCH_OPERATIONS};
 use beegate_engine::{Access, Permission};
 use beegate_model::{Key, Tenants};
@@ -18,79 +14,29 @@ use beegate_model::{Key, Tenants};
 const READ_TASKS: Permission = Permission::process("READ_USER_TASK");
 const READ_DECISIONS: Permission = Permission::new("DECISION_DEFINITION", "READ_DECISION_INSTANCE");
 
-/// Runs `query` with only the rows visible that the caller of `request` may see, or responds with
-/// 403.
-///
-/// # Errors
-/// Those of `query`, or the views cannot be created or dropped.
-pub fn within(
-    database: &Connection,
-    request: &ApiRequest,
-    query: impl FnOnce() -> QueryResult<Option<ApiResponse>>,
-) -> QueryResult<Option<ApiResponse>> {
-    let access = &request.access;
-    if access.is_unrestricted() {
-        return query();
-    }
-    let decode = |segment| percent_decode_str(segment).decode_utf8_lossy();
-    let segments: Vec<_> = request.path.split('/').map(decode).collect();
-    let path: Vec<&str> = segments.iter().map(AsRef::as_ref).collect();
-    let forbidden = |detail| Ok(Some(ApiResponse::Problem(403, "FORBIDDEN", detail)));
-    let mut shows = RowFilter::Everything;
-    if access.grants.is_some() {
-        let Some(rule) = permissions::rule(&path, request.is_write) else {
-            return forbidden(format!("No authorization rule allows /v2/{}", request.path));
-        };
-        if let Some(detail) = refusal(database, request, rule, &path)? {
-            return forbidden(detail);
-        }
-        shows = rule.shows;
-    }
-    let visible = Visible { access, shows, actor: request.caller.as_deref() };
-    let views: Vec<_> = visible.views().collect();
-    let create = |(name, rows): &(&str, String)| {
-        format!("CREATE TEMP VIEW \"{name}\" AS SELECT * FROM main.\"{name}\" WHERE {rows};")
-    };
-    let remove = |(name, _): &(&str, String)| format!("DROP VIEW IF EXISTS temp.\"{name}\";");
-    let created = database.execute_batch(&views.iter().map(create).collect::<String>());
-    let response = created.map(|()| query());
-    database.execute_batch(&views.iter().map(remove).collect::<String>())?;
-    response?
+/// How permissions restrict rows. Tenants restrict them in addition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RowFilter {
+    /// Not at all.
+    Everything,
+    /// To the data of the processes on which the caller has this permission. Messages and
+    /// decision evaluations need their own permissions to be read.
+    Processes(Permission),
+    /// To the user tasks that the caller may read.
+    UserTasks,
+    /// To the rows of a table whose column is an id on which the caller has this permission.
+    Rows(Permission, &'static str, &'static str),
+    /// To the authorizations that apply to the caller.
+    OwnAuthorizations,
 }
 
-/// The reason for a 403. Searches omit what the caller may not read, but Camunda refuses a request
-/// for one such entity.
-fn refusal(
-    database: &Connection,
-    request: &ApiRequest,
-    rule: Rule,
-    path: &[&str],
-) -> rusqlite::Result<Option<String>> {
-    let access = &request.access;
-    if let Some(last) = rule.needs.last()
-        && !rule.needs.iter().any(|permission| access.allows(*permission, ""))
-    {
-        return Ok(Some(if last.resource == "BATCH" { last.missing("") } else { denied(*last) }));
-    }
-    let permission = match rule.shows {
-        RowFilter::Processes(permission) | RowFilter::Rows(permission, ..) => permission,
-        RowFilter::UserTasks => READ_TASKS,
-        RowFilter::Everything | RowFilter::OwnAuthorizations => return Ok(None),
-    };
-    let Some((table, column, id)) = addressed(path) else { return Ok(None) };
-    let visible = Visible { access, shows: rule.shows, actor: request.caller.as_deref() };
-    let [permitted, in_tenant] = [visible.by_permission(table), visible.by_tenant(table)]
-        .map(|condition| condition.unwrap_or_else(|| "1".to_owned()));
-    let sql = format!(
-        "SELECT ({permitted}) IS TRUE, ({in_tenant}) IS TRUE FROM main.\"{}\" WHERE \"{column}\" = ?",
-        table.name
-    );
-    let found = database.query_row(&sql, [id], |row| Ok((row.get(0)?, row.get(1)?))).optional()?;
-    Ok(match found {
-        Some((false, _)) => Some(denied(permission)),
-        Some((true, false)) => Some("Tenant access was denied".to_owned()),
-        Some((true, true)) | None => None,
-    })
+/// What a caller lacks to see a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hidden {
+    /// This permission.
+    Permission(Permission),
+    /// Its tenant.
+    Tenant,
 }
 
 /// Whether a batch operation is within the tenants of a caller.
@@ -98,34 +44,11 @@ fn refusal(
 /// # Errors
 /// A database error.
 pub fn shows_batch(database: &Connection, access: &Access, key: Key) -> rusqlite::Result<bool> {
-    let visible = Visible { access, shows: RowFilter::Everything, actor: access.name.as_deref() };
+    let visible = Visible::new(access, RowFilter::Everything);
     let Some(condition) = visible.by_tenant(&BATCH_OPERATIONS) else { return Ok(true) };
     let sql =
         format!("SELECT 1 FROM \"batch-operations\" WHERE batchOperationKey = ? AND {condition}");
     database.prepare(&sql)?.exists([key.0])
-}
-
-/// The detail with which Camunda refuses a query.
-#[must_use]
-pub fn denied(Permission { resource, action }: Permission) -> String {
-    format!("Unauthorized to perform operation '{action}' on resource '{resource}'")
-}
-
-/// The table, column and value of the one entity that a path addresses. Statistics, sequence flows
-/// and members are searches, although their paths have a key.
-fn addressed(path: &[&str]) -> Option<(&'static Table, &'static str, String)> {
-    let table = ALL.into_iter().find(|table| Some(&table.name) == path.first())?;
-    let (column, id) = match *path {
-        ["cluster-variables", "global", name] => (table.key, json!([null, name]).to_string()),
-        ["cluster-variables", "tenants", id, name] => (table.key, json!([id, name]).to_string()),
-        ["decision-instances", key, "deletion"] => ("decisionEvaluationKey", key.to_owned()),
-        [_, "search"]
-        | [_, _, "statistics" | "sequence-flows" | "variable-names", ..]
-        | ["groups" | "roles" | "tenants", _, _, ..] => return None,
-        [_, id, ..] => (table.key, id.to_owned()),
-        _ => return None,
-    };
-    Some((table, column, id))
 }
 
 /// A subquery that selects these strings.
@@ -145,23 +68,83 @@ fn of_instances(condition: &str) -> String {
 }
 
 /// The rows that a caller sees on one route. Each condition is `None` if it sees all.
-struct Visible<'a> {
+#[derive(Debug)]
+pub struct Visible<'a> {
     access: &'a Access,
-    shows: RowFilter,
-    /// The name under which the caller's batch operations are listed.
-    actor: Option<&'a str>,
+    filter: RowFilter,
 }
 
-impl Visible<'_> {
+impl<'a> Visible<'a> {
+    /// The rows that `filter` and the tenants of a caller let through.
+    #[must_use]
+    pub const fn new(access: &'a Access, filter: RowFilter) -> Self {
+        Self { access, filter }
+    }
+
+    /// Runs `query` with only these rows in the tables.
+    ///
+    /// # Errors
+    /// The views cannot be created or dropped.
+    pub fn within<T>(
+        &self,
+        database: &Connection,
+        query: impl FnOnce() -> T,
+    ) -> rusqlite::Result<T> {
+        if self.access.is_unrestricted() {
+            return Ok(query());
+        }
+        let views: Vec<_> = self.views().collect();
+        let create = |(name, rows): &(&str, String)| {
+            format!("CREATE TEMP VIEW \"{name}\" AS SELECT * FROM main.\"{name}\" WHERE {rows};")
+        };
+        let remove = |(name, _): &(&str, String)| format!("DROP VIEW IF EXISTS temp.\"{name}\";");
+        let created = database.execute_batch(&views.iter().map(create).collect::<String>());
+        let result = created.map(|()| query());
+        database.execute_batch(&views.iter().map(remove).collect::<String>())?;
+        result
+    }
+
+    /// Why the row with `id` in `column` is hidden; `None` if it is visible or does not exist.
+    ///
+    /// # Errors
+    /// A database error.
+    pub fn hides(
+        &self,
+        database: &Connection,
+        table: &Table,
+        column: &str,
+        id: &str,
+    ) -> rusqlite::Result<Option<Hidden>> {
+        let permission = match self.filter {
+            RowFilter::Processes(permission) | RowFilter::Rows(permission, ..) => permission,
+            RowFilter::UserTasks => READ_TASKS,
+            RowFilter::Everything | RowFilter::OwnAuthorizations => return Ok(None),
+        };
+        let [permitted, in_tenant] = [self.by_permission(table), self.by_tenant(table)]
+            .map(|condition| condition.unwrap_or_else(|| "1".to_owned()));
+        let sql = format!(
+            "SELECT ({permitted}) IS TRUE, ({in_tenant}) IS TRUE FROM main.\"{}\" WHERE \"{column}\" = ?",
+            table.name
+        );
+        let row =
+            database.query_row(&sql, [id], |row| Ok((row.get(0)?, row.get(1)?))).optional()?;
+        Ok(match row {
+            Some((false, _)) => Some(Hidden::Permission(permission)),
+            Some((true, false)) => Some(Hidden::Tenant),
+            Some((true, true)) | None => None,
+        })
+    }
+
     /// The restricted tables, each with the condition for its visible rows.
     fn views(&self) -> impl Iterator<Item = (&'static str, String)> {
-        let tables = ALL.map(|it| (it.name, [self.by_tenant(it), self.by_permission(it)]));
+        let tables =
+            ALL.map(|table| (table.name, [self.by_tenant(table), self.by_permission(table)]));
         let of_instance = [self.tenant_condition(), self.process_condition()];
-        let of_instance = of_instance.map(|condition| condition.map(|it| of_instances(&it)));
+        let of_instance = of_instance.map(|condition| condition.map(|sql| of_instances(&sql)));
         let auxiliary = AUXILIARY.map(|(name, _)| (name, of_instance.clone()));
         tables.into_iter().chain(auxiliary).filter_map(|(name, conditions)| {
-            let conditions = conditions.into_iter().flatten().map(|it| format!("({it})"));
-            Some((name, conditions.reduce(|all, one| format!("{all} AND {one}"))?))
+            let conditions = conditions.into_iter().flatten().map(|sql| format!("({sql})"));
+            Some((name, conditions.reduce(|left, right| format!("{left} AND {right}"))?))
         })
     }
 
@@ -174,12 +157,13 @@ impl Visible<'_> {
     }
 
     fn process_condition(&self) -> Option<String> {
-        let RowFilter::Processes(permission) = self.shows else { return None };
+        let RowFilter::Processes(permission) = self.filter else { return None };
         Some(format!("processDefinitionId IN {}", one_of(self.access.ids(permission)?)))
     }
 
     fn by_tenant(&self, table: &Table) -> Option<String> {
-        let (tenants, own) = (self.tenants()?, self.tenant_condition()?);
+        let tenants = self.tenants()?;
+        let own = self.tenant_condition()?;
         Some(match table.name {
             // With permissions, they alone decide who sees a tenant and its members.
             "tenants" | "members" if self.access.grants.is_some() => return None,
@@ -198,12 +182,12 @@ impl Visible<'_> {
             "batchOperationKey IN (SELECT o.batchOperationKey FROM main.\"batch-operations\" o WHERE \
              iif(o.tenantIds IS NULL, o.actorId IN {}, NOT EXISTS (SELECT 1 FROM \
              json_each(o.tenantIds) e WHERE e.value NOT IN {tenants})))",
-            one_of(self.actor.as_slice())
+            one_of(self.access.name.as_deref().as_slice())
         )
     }
 
     fn by_permission(&self, table: &Table) -> Option<String> {
-        match self.shows {
+        match self.filter {
             // The explanation of an instance includes its decisions, which have their own permission.
             RowFilter::Processes(_) if table.name == "decision-instances" => Some(format!(
                 "decisionDefinitionId IN {}",
@@ -235,7 +219,8 @@ impl Visible<'_> {
 
     /// A task is visible by its process, by its key, or by a property that names the caller.
     fn user_tasks(&self) -> Option<String> {
-        let (access, read) = (self.access, Permission::new("USER_TASK", "READ"));
+        let access = self.access;
+        let read = Permission::new("USER_TASK", "READ");
         let mut any = vec![
             format!("processDefinitionId IN {}", one_of(access.ids(READ_TASKS)?)),
             format!("CAST(userTaskKey AS TEXT) IN {}", one_of(access.ids(read)?)),
@@ -264,7 +249,7 @@ mod tests {
     #[test]
     fn every_table_is_restricted_or_shared_by_all_tenants() {
         let access = Access::of(Tenants::Default);
-        let visible = Visible { access: &access, shows: RowFilter::Everything, actor: None };
+        let visible = Visible::new(&access, RowFilter::Everything);
         let shared = ALL.into_iter().filter(|table| visible.by_tenant(table).is_none());
         assert_eq!(
             shared.map(|table| table.name).collect::<Vec<_>>(),

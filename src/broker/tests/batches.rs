@@ -3,29 +3,16 @@
 
 use serde_json::{Value as Json, json};
 
+use super::directory::send_request as post;
 use super::process::{deploy, send_to};
 use super::siblings::{create, take_jobs};
 use super::*;
-use crate::search::{ApiRequest, ApiResponse};
+use crate::rest::ApiResponse;
 use beegate_model::CommandKind;
 use beegate_wire::msgpack::Writer;
 use beegate_wire::record::{
     JobRecord, Record as _, ResourceDeletionRecord, property_bytes, with_properties,
 };
-
-async fn post(broker: &BrokerHandle, path: &str, body: Json) -> ApiResponse {
-    let (context, body) = (&broker.components.context, body.to_string().into());
-    let api_request = ApiRequest {
-        is_write: true,
-        path: path.to_owned(),
-        query: Vec::new(),
-        body,
-        now: context.time.now(),
-        caller: None,
-        access: beegate_engine::Access::UNRESTRICTED,
-    };
-    context.search.as_ref().expect("searches").query(api_request).await.expect("a response")
-}
 
 pub async fn found(broker: &BrokerHandle, path: &str, filter: Json) -> Vec<Json> {
     match post(broker, &format!("{path}/search"), json!({"filter": filter})).await {
@@ -59,7 +46,7 @@ async fn matching_instances_are_canceled_on_all_partitions() {
     for number in 0..90 {
         create(&broker, 1 + number % 3, if number < 80 { "old" } else { "new" }).await;
     }
-    let old = json!({"variables": [{"name": "order", "value": "\"old\""}], "state": "COMPLETED"});
+    let old = json!({"variables": [{"name": "order", "value": "\"old\""}], "state": "ACTIVE"});
     let batch = all(&broker, "process-instances/cancellation", json!({"filter": old})).await;
     assert_eq!(counts(&batch), [80, 80, 0]);
     assert_eq!(batch["batchOperationType"], "CANCEL_PROCESS_INSTANCE");

@@ -4,29 +4,14 @@ use serde_json::{Value as Json, json};
 
 use super::process::try_at;
 use super::*;
-use crate::search::{ApiRequest, ApiResponse};
+use crate::rest::{self, ApiRequest, ApiResponse};
 use beegate_model::{CommandKind as Kind, RejectionType};
 use beegate_wire::record::{property_bytes, with_properties};
 
 pub async fn send_request(broker: &BrokerHandle, path: &str, body: Json) -> ApiResponse {
-    let api_request = ApiRequest {
-        is_write: !body.is_null(),
-        path: path.to_owned(),
-        query: Vec::new(),
-        body: body.to_string().into(),
-        now: broker.components.context.time.now(),
-        caller: None,
-        access: beegate_engine::Access::UNRESTRICTED,
-    };
-    broker
-        .components
-        .context
-        .search
-        .as_ref()
-        .expect("searches")
-        .query(api_request)
-        .await
-        .expect("a response")
+    let context = &broker.components.context;
+    let request = ApiRequest { now: context.time.now(), ..rest::tests::request(path, &body) };
+    rest::tests::send(context.search.as_ref().expect("searches"), request).await
 }
 
 async fn found(broker: &BrokerHandle, path: &str) -> Json {

@@ -13,7 +13,8 @@ use super::persistence::{broker_in, instances, killed};
 use super::process::{deploy, send_to};
 use super::siblings::create;
 use super::*;
-use crate::search::{ActionError, ApiResponse, BatchAction};
+use crate::rest::ApiResponse;
+use crate::search::{ActionError, BatchAction};
 use beegate_engine::Access;
 use beegate_model::{CommandKind as Kind, Millis};
 use beegate_wire::record::{ProcessInstanceRecord, Record as _};
@@ -188,7 +189,7 @@ async fn new_tables_and_columns_are_filled_and_the_history_stays() {
     Connection::open(dir.path().join("search.db")).unwrap().execute_batch(earlier).unwrap();
     let broker = broker_in(dir.path()).unwrap();
     assert_eq!((everything(&broker).await, found(&broker, "variables", json!({})).await), before);
-    assert_eq!(found(&broker, "forms", json!({})).await.len(), 1);
+    assert!(matches!(request(&broker, "forms/1", Json::Null).await, ApiResponse::Json(_)));
     broker.stop();
 }
 

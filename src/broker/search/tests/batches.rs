@@ -101,3 +101,142 @@ async fn the_actor_of_a_batch_operation_is_the_caller() {
     let actors: Vec<_> = batches.iter().map(|it| [&it["actorType"], &it["actorId"]]).collect();
     assert_eq!(json!(actors), json!([["UNKNOWN", null], ["USER", "ann"]]));
 }
+
+/// An active, a suspended and a cancelled instance, each with an incident if it still runs.
+async fn one_of_each_state() -> (Fixture, [Json; 3]) {
+    let mut fixture = Fixture::new(10);
+    for order in ["o-1", "o-2", "o-3"] {
+        fixture.create(order);
+    }
+    fixture.fail_jobs("closed").await;
+    let instances = fixture.items("process-instances/search", json!({})).await;
+    let keys = [0, 1, 2].map(|index| instances[index]["processInstanceKey"].clone());
+    let changes = [CommandKind::SuspendProcessInstance, CommandKind::CancelProcessInstance];
+    for (kind, key) in changes.into_iter().zip(&keys[1..]) {
+        let key = Key(key.as_str().unwrap().parse().unwrap());
+        fixture.command(kind, key, ProcessInstanceRecord::default().to_bytes());
+    }
+    (fixture, keys)
+}
+
+/// The batch operations on process instances: each path, the rest of its request, and the indices
+/// of the instances in [`one_of_each_state`] that it can change.
+fn operations() -> [(&'static str, Json, &'static [usize]); 7] {
+    let moves = json!([{"sourceElementId": "charge", "targetElementId": "charge"}]);
+    let plan = json!({"targetProcessDefinitionKey": "1", "mappingInstructions": moves});
+    [
+        ("process-instances/cancellation", json!({}), &[0, 1]),
+        ("process-instances/suspension", json!({}), &[0]),
+        ("process-instances/resumption", json!({}), &[1]),
+        ("process-instances/incident-resolution", json!({}), &[0]),
+        ("process-instances/migration", json!({"migrationPlan": plan}), &[0]),
+        ("process-instances/modification", json!({"moveInstructions": moves}), &[0]),
+        ("process-instances/deletion", json!({}), &[2]),
+    ]
+}
+
+/// The sorted values of a field in the items of a search.
+async fn values(fixture: &Fixture, collection: &str, filter: &Json, field: &str) -> Vec<Json> {
+    let items = fixture.items(&format!("{collection}/search"), json!({"filter": filter})).await;
+    let mut values: Vec<_> = items.iter().map(|item| item[field].clone()).collect();
+    values.sort_by_key(Json::to_string);
+    values
+}
+
+/// Starts a batch operation, and returns a field of its items.
+async fn selected(fixture: &Fixture, path: &str, body: Json, field: &str) -> Vec<Json> {
+    let batch = json!({"batchOperationKey": key_of(&fixture.query(path, body).await).to_string()});
+    values(fixture, "batch-operation-items", &batch, field).await
+}
+
+/// For each column that is not a list, a filter for the rows with a value and one for the others.
+fn filters_of(table: &columns::Table) -> impl Iterator<Item = Json> {
+    let scalars = table.columns.iter().filter(|column| column.kind != columns::Kind::Json);
+    scalars.flat_map(|column| [true, false].map(|is_set| json!({column.name: {"$exists": is_set}})))
+}
+
+#[tokio::test]
+async fn a_batch_operation_takes_the_eligible_instances_that_a_search_finds() {
+    let (fixture, keys) = one_of_each_state().await;
+    let others = [
+        json!({"state": {"$neq": "ACTIVE"}}),
+        json!({"state": {"$like": "TERM*"}}),
+        json!({"$or": [{"state": "SUSPENDED"}, {"state": "TERMINATED"}]}),
+        json!({"tags": ["urgent"]}),
+        json!({"variables": [{"name": "order", "value": "\"o-2\""}]}),
+        json!({"elementId": "charge", "elementInstanceState": "TERMINATED"}),
+        json!({"hasElementInstanceIncident": true}),
+        json!({"errorMessage": "open"}),
+        json!({"incidentErrorHashCode": 1}),
+        json!({"hasRetriesLeft": true}),
+        json!({"batchOperationKey": "1"}),
+    ];
+    for filter in filters_of(&tables::PROCESS_INSTANCES).chain(others) {
+        let matching = values(&fixture, "process-instances", &filter, "processInstanceKey").await;
+        for (path, mut body, eligible) in operations() {
+            if path.ends_with("cancellation")
+                && filter["parentProcessInstanceKey"]["$exists"] == true
+            {
+                continue;
+            }
+            let mut expected: Vec<_> = eligible.iter().map(|index| keys[*index].clone()).collect();
+            expected.retain(|key| matching.contains(key));
+            body["filter"] = filter.clone();
+            let items = selected(&fixture, path, body, "processInstanceKey").await;
+            assert_eq!(items, expected, "{path} {filter}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_batch_update_takes_the_open_jobs_that_a_search_finds() {
+    let (fixture, _) = one_of_each_state().await;
+    let open = values(&fixture, "jobs", &json!({"endTime": {"$exists": false}}), "jobKey").await;
+    assert_eq!(open.len(), 2);
+    for filter in filters_of(&tables::JOBS) {
+        let mut expected = values(&fixture, "jobs", &filter, "jobKey").await;
+        expected.retain(|key| open.contains(key));
+        let body = json!({"filter": filter, "changeset": {"retries": 1}});
+        assert_eq!(
+            selected(&fixture, "jobs/batch-update", body, "itemKey").await,
+            expected,
+            "{filter}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_filter_that_contradicts_its_batch_operation_or_selects_everything_is_refused() {
+    let (fixture, keys) = one_of_each_state().await;
+    let refused = async |path: &str, mut body: Json, filter: Json| {
+        body["filter"] = filter;
+        match fixture.query(path, body.clone()).await {
+            ApiResponse::Problem(400, _, detail) => detail,
+            other => panic!("{path} {body}: {other:?}"),
+        }
+    };
+    for (path, body, _) in operations() {
+        for blank in [
+            json!({"processInstanceKey": {"$in": []}}),
+            json!({"tags": [], "variables": [], "$or": [], "businessId": null}),
+            json!({"$or": [{}, {"processDefinitionId": "other"}]}),
+        ] {
+            assert_eq!(refused(path, body.clone(), blank).await, "No filter provided.");
+        }
+        if path.ends_with("deletion") {
+            continue;
+        }
+        for state in
+            [json!("COMPLETED"), json!({"$eq": "completed"}), json!({"$in": ["TERMINATED"]})]
+        {
+            let detail = refused(path, body.clone(), json!({"state": state})).await;
+            assert!(detail.starts_with("The value for state is"), "{detail}");
+        }
+    }
+    let cancel = "process-instances/cancellation";
+    let detail = refused(cancel, json!({}), json!({"parentProcessInstanceKey": keys[0]})).await;
+    assert!(detail.contains("only root instances"), "{detail}");
+    assert!(fixture.items("batch-operations/search", json!({})).await.is_empty());
+    let suspended = json!({"filter": {"state": "SUSPENDED"}});
+    assert_eq!(selected(&fixture, cancel, suspended, "itemKey").await, [keys[1].clone()]);
+}

@@ -3,7 +3,7 @@
 use serde_json::{Value as Json, json};
 
 use super::Fixture;
-use crate::search::ApiResponse;
+use crate::rest::ApiResponse;
 use crate::tests::process::document;
 use beegate_model::{CommandKind, Key};
 use beegate_wire::record::{

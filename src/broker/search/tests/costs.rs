@@ -43,7 +43,7 @@ async fn endless_searches_delay_no_write_and_no_lookup_and_end_when_they_are_dro
     search.publish(ONE, fixture.engine.take_records());
     let lookup =
         fixture.request(&format!("process-instances/{}", key.as_str().unwrap()), &Json::Null);
-    assert!(matches!(harness::soon(search.query(lookup)).await, Some(ApiResponse::Json(_))));
+    assert!(matches!(harness::soon(rest::send(&search, lookup)).await, ApiResponse::Json(_)));
 
     endless.iter().for_each(tokio::task::JoinHandle::abort);
     for _ in &endless {
@@ -51,9 +51,10 @@ async fn endless_searches_delay_no_write_and_no_lookup_and_end_when_they_are_dro
         assert_eq!(ended, Some(Some(rusqlite::ErrorCode::OperationInterrupted)));
     }
     // The connections are usable again, and have nothing left of those queries.
-    let jobs = endless.iter().map(|_| search.query(fixture.request("jobs/search", &json!({}))));
+    let jobs =
+        endless.iter().map(|_| rest::send(&search, fixture.request("jobs/search", &json!({}))));
     for response in join_all(jobs).await {
-        let Some(ApiResponse::Json(found)) = response else { panic!("{response:?}") };
+        let ApiResponse::Json(found) = response else { panic!("{response:?}") };
         assert_eq!(found["page"]["totalItems"], 1);
     }
 }
@@ -180,7 +181,7 @@ fn a_page_that_is_too_large_is_refused_unless_its_values_are_truncated() {
     let large = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 65) \
         INSERT INTO variables (scopeKey, value) SELECT i, ? FROM n";
     database.execute(large, ["x".repeat(2 << 20)]).unwrap();
-    let search = |path| routes::respond(&database, &Fixture::new(1).request(path, &json!({})));
+    let search = |path| rest::query(&database, &Fixture::new(1).request(path, &json!({})));
     assert!(matches!(search("variables/search"), ApiResponse::Json(_)));
     let detail = "the page exceeds 128 MiB; set `page.limit` to at most 63".to_owned();
     let refused = ApiResponse::Problem(400, "INVALID_ARGUMENT", detail);
@@ -190,7 +191,7 @@ fn a_page_that_is_too_large_is_refused_unless_its_values_are_truncated() {
 #[test]
 fn a_database_error_shows_no_sql() {
     let database = Connection::open_in_memory().unwrap();
-    let response = routes::respond(&database, &Fixture::new(1).request("jobs/search", &json!({})));
+    let response = rest::query(&database, &Fixture::new(1).request("jobs/search", &json!({})));
     let detail =
         "The search database cannot be read: an internal error, which the broker has logged";
     assert_eq!(response, ApiResponse::Problem(500, "INTERNAL", detail.to_owned()));
@@ -234,7 +235,9 @@ fn queries() -> Vec<(String, Json)> {
             .filter(|column| column.computed.is_some() && column.kind != columns::Kind::Json);
         let filters = computed.map(|column| json!({"filter": {column.name: {"$exists": true}}}));
         let path = format!("{}/search", table.name);
-        all.extend(filters.chain([json!({})]).map(|body| (path.clone(), body)));
+        if rest::has_route(&path) {
+            all.extend(filters.chain([json!({})]).map(|body| (path.clone(), body)));
+        }
     }
     let variable = json!([{"name": "order", "value": {"$like": "*1*"}}]);
     let window = json!({"from": "2000-01-01T00:00:00Z", "to": "2100-01-01T00:00:00Z"});
@@ -273,7 +276,7 @@ async fn cost(fixture: &Fixture, path: &str, body: &Json) -> u64 {
         database
             .progress_handler(10, Some(move || counter.fetch_add(1, Ordering::Relaxed) == 0))
             .unwrap();
-        let response = routes::respond(database, &request);
+        let response = rest::query(database, &request);
         assert!(!matches!(response, ApiResponse::Problem(..)), "{request:?}: {response:?}");
         steps.load(Ordering::Relaxed)
     };

@@ -17,6 +17,8 @@ use serde_json::{Value as Json, json};
 
 use super::schema::prepare;
 use super::*;
+use crate::rest::tests as rest;
+use crate::rest::{ApiRequest, ApiResponse};
 use crate::tests::process::{PROCESS, document};
 use beegate_engine::{Access, CommandInput, Engine, EngineConfig, Input, RequestId};
 use beegate_model::{CommandKind, DEFAULT_TENANT, Key, Millis, PartitionId, Tenants};
@@ -127,21 +129,13 @@ impl Fixture {
     }
 
     async fn query(&self, path: &str, body: Json) -> ApiResponse {
-        self.search.query(self.request(path, &body)).await.expect("it runs")
+        rest::send(&self.search, self.request(path, &body)).await
     }
 
     fn request(&self, path: &str, body: &Json) -> ApiRequest {
-        let (path, query) = path.split_once('?').unwrap_or((path, ""));
-        let query = query.split('&').filter_map(|one| one.split_once('='));
-        ApiRequest {
-            is_write: !body.is_null(),
-            path: path.to_owned(),
-            query: query.map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
-            now: Millis(self.now),
-            caller: self.caller.clone(),
-            access: Access::of(self.tenants.clone().map_or(Tenants::All, Tenants::of)),
-            body: if body.is_null() { Vec::new() } else { body.to_string().into() },
-        }
+        let tenants = self.tenants.clone().map_or(Tenants::All, Tenants::of);
+        let access = Access { name: self.caller.as_deref().map(Into::into), ..Access::of(tenants) };
+        ApiRequest { now: Millis(self.now), access, ..rest::request(path, body) }
     }
 
     async fn items(&self, path: &str, body: Json) -> Vec<Json> {
@@ -293,24 +287,11 @@ fn every_search_and_filter_produces_valid_sql() {
                 columns::Visibility::Never => json!([]),
                 _ => json!([{"field": column.name}]),
             };
-            let body = json!({"filter": {column.name: wanted}, "sort": sort}).to_string().into();
-            let path = format!("{}/search", table.name);
-            let api_request = ApiRequest {
-                is_write: true,
-                path,
-                query: Vec::new(),
-                body,
-                now: Millis(0),
-                caller: None,
-                access: Access::UNRESTRICTED,
-            };
-            let outcome = routes::respond(&database, &api_request);
-            assert!(
-                matches!(outcome, ApiResponse::Json(_)),
-                "{} {}: {outcome:?}",
-                table.name,
-                column.name
-            );
+            let body = json!({"filter": {column.name: wanted}, "sort": sort}).to_string();
+            let request = paging::request(body.as_bytes()).unwrap();
+            let rows = paging::Rows::of(table, query::Condition::and([]));
+            let outcome = paging::search(&database, request, rows, false);
+            assert!(outcome.is_ok(), "{} {}: {outcome:?}", table.name, column.name);
         }
     }
 }
@@ -330,20 +311,9 @@ async fn a_file_of_an_earlier_release_is_upgraded() {
     drop(before);
     let search = Search::open(Some(&path), keep(10)).unwrap();
     assert_eq!(search.next_items(1).await, Ok(Vec::new()));
-    let api_request = ApiRequest {
-        is_write: true,
-        path: "batch-operations/search".to_owned(),
-        query: Vec::new(),
-        body: Vec::new(),
-        now: Millis(0),
-        caller: None,
-        access: Access::UNRESTRICTED,
-    };
-    let instances =
-        ApiRequest { path: "process-instances/search".to_owned(), ..api_request.clone() };
-    for api_request in [api_request, instances] {
-        let outcome = search.query(api_request).await;
-        assert!(matches!(outcome, Some(ApiResponse::Json(_))), "{outcome:?}");
+    for path in ["batch-operations/search", "process-instances/search"] {
+        let outcome = rest::send(&search, rest::request(path, &json!({}))).await;
+        assert!(matches!(outcome, ApiResponse::Json(_)), "{outcome:?}");
     }
 }
 
@@ -354,18 +324,8 @@ fn all_sequence_flows_of_an_instance_are_listed() {
     let flows = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 250) \
         INSERT INTO \"sequence-flows\" (sequenceFlowId, processInstanceKey) SELECT '5_' || i, 5 FROM n";
     database.execute_batch(flows).unwrap();
-    let api_request = ApiRequest {
-        is_write: false,
-        path: "process-instances/5/sequence-flows".to_owned(),
-        query: Vec::new(),
-        body: Vec::new(),
-        now: Millis(0),
-        caller: None,
-        access: Access::UNRESTRICTED,
-    };
-    let ApiResponse::Json(found) = routes::respond(&database, &api_request) else {
-        panic!("no flows")
-    };
+    let api_request = rest::request("process-instances/5/sequence-flows", &Json::Null);
+    let ApiResponse::Json(found) = rest::query(&database, &api_request) else { panic!("no flows") };
     assert_eq!(found["items"].as_array().unwrap().len(), 250);
 }
 

@@ -38,8 +38,8 @@ async fn seen(fixture: &Fixture, path: &str, body: Json, permissions: &[[&str; 3
     };
     let grants = Grants { entries: permissions.iter().map(grant).collect(), ..Grants::default() };
     let access = Access { grants: Some(Arc::new(grants)), ..Access::UNRESTRICTED };
-    match fixture.search.query(ApiRequest { access, ..fixture.request(path, &body) }).await {
-        Some(ApiResponse::Json(json)) => json,
+    match rest::send(&fixture.search, ApiRequest { access, ..fixture.request(path, &body) }).await {
+        ApiResponse::Json(json) => json,
         other => panic!("{other:?}"),
     }
 }

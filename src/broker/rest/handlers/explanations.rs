@@ -1,0 +1,40 @@
+//! Explanations, which only the embedded broker has.
+
+use rusqlite::Connection;
+
+use super::searches;
+use crate::rest::call::Call;
+use crate::rest::entity::Entity;
+use crate::rest::request::{ApiResponse, ApiResult};
+use crate::search::explain;
+use crate::search::tables::{ELEMENT_INSTANCES, PROCESS_INSTANCES};
+
+/// All explanations of a process instance.
+pub fn instance(database: &Connection, call: &Call) -> ApiResult {
+    let instance = Entity::of(&PROCESS_INSTANCES, call)?;
+    let explanation = explain::instance::explanation(database, call.key()?)?;
+    explanation.map(ApiResponse::Json).ok_or_else(|| instance.not_found())
+}
+
+/// The variables that an element instance saw.
+pub fn variables_seen(database: &Connection, call: &Call) -> ApiResult {
+    let element = Entity::of(&ELEMENT_INSTANCES, call)?;
+    let variables = explain::instance::variables_seen(database, call.key()?)?;
+    variables.map(ApiResponse::Json).ok_or_else(|| element.not_found())
+}
+
+/// Searches published messages.
+pub fn published_messages(database: &Connection, call: &Call) -> ApiResult {
+    Ok(ApiResponse::Json(explain::instance::messages(database, &call.request.body, None)?))
+}
+
+/// Searches the messages that a process instance may have missed.
+pub fn missed_messages(database: &Connection, call: &Call) -> ApiResult {
+    let instance = Some(call.key()?);
+    Ok(ApiResponse::Json(explain::instance::messages(database, &call.request.body, instance)?))
+}
+
+/// Searches the values that variables had.
+pub fn variable_changes(database: &Connection, call: &Call) -> ApiResult {
+    searches::rows(database, call, explain::variables::changes())
+}

@@ -1,0 +1,10 @@
+//! The handlers of the routes. They read a request and shape its response; the SQL is in `search`.
+
+pub mod batches;
+pub mod explanations;
+pub mod members;
+pub mod parts;
+pub mod searches;
+pub mod statistics;
+pub mod system;
+pub mod users;

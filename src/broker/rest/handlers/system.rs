@@ -1,0 +1,33 @@
+//! Responses that depend on no data.
+
+use futures::future::{BoxFuture, ready};
+use serde_json::json;
+
+use crate::rest::call::{Backend, Call};
+use crate::rest::request::{ApiError, ApiResponse, ApiResult, BODY_BYTES};
+
+/// The system configuration. Job metrics have no delay and no limits.
+pub fn configuration(backend: Backend<'_>, _: Call) -> BoxFuture<'_, ApiResult> {
+    Box::pin(ready(Ok(ApiResponse::Json(json!({
+        "components": {"active": []},
+        "deployment": {
+            "isMultiTenancyEnabled": backend.authority.callers().multi_tenancy,
+            "maxRequestSize": BODY_BYTES,
+        },
+        "authentication": {"canLogout": false, "isLoginDelegated": false},
+        "cloud": {"stage": null},
+        "jobMetrics": {
+            "enabled": true,
+            "exportInterval": "PT0S",
+            "maxWorkerNameLength": i32::MAX,
+            "maxJobTypeLength": i32::MAX,
+            "maxTenantIdLength": i32::MAX,
+            "maxUniqueKeys": i32::MAX,
+        },
+    })))))
+}
+
+/// The response about a document to a caller who has the route's permission.
+pub fn no_document(_: Backend<'_>, _: Call) -> BoxFuture<'_, ApiResult> {
+    Box::pin(ready(Err(ApiError::NotFound("There is no such document".to_owned()))))
+}

@@ -1,0 +1,149 @@
+//! Creating, updating and describing users.
+
+use std::num::NonZeroU32;
+
+use futures::future::{BoxFuture, ready};
+use serde_json::{Value as Json, json};
+use tokio::sync::Mutex;
+
+use crate::access::{ADMIN, Authority};
+use crate::metadata::{DirectoryError, Fields, Operation};
+use crate::partition::entry::fields;
+use crate::rest::call::{Backend, Call};
+use crate::rest::request::{ApiError, ApiResponse, ApiResult};
+use crate::search::query::Invalid;
+use crate::unavailable::Unavailable;
+
+/// Maximum length of a user name, in UTF-16 code units.
+const NAME_MAX: usize = 256;
+/// The iterations of a password's hash. They are few, because test suites create many users.
+const ROUNDS: NonZeroU32 = NonZeroU32::new(10_000).expect("more than 0");
+
+/// Describes the caller.
+pub fn current(backend: Backend<'_>, Call { request, .. }: Call) -> BoxFuture<'_, ApiResult> {
+    let description = backend.authority.describe(&request.subject, &request.access);
+    Box::pin(ready(Ok(ApiResponse::Json(description))))
+}
+
+/// Creates a user.
+pub fn create(backend: Backend<'_>, call: Call) -> BoxFuture<'_, ApiResult> {
+    Box::pin(async move { create_user(backend, &call).await.map(ApiResponse::Created) })
+}
+
+/// Changes the fields of a user that the request has.
+pub fn update(backend: Backend<'_>, call: Call) -> BoxFuture<'_, ApiResult> {
+    Box::pin(async move {
+        let request = parse(&call.request.body)?;
+        store(backend, Operation::Update, call.id(), request).await.map(ApiResponse::Json)
+    })
+}
+
+/// Creates a user with the role `admin`, unless there is one. The messages are Camunda's.
+pub fn create_first_administrator(backend: Backend<'_>, call: Call) -> BoxFuture<'_, ApiResult> {
+    /// Of concurrent requests, only one may find no administrator.
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::const_new(());
+    let forbidden = |detail: &str| Err(ApiError::Forbidden(detail.to_owned()));
+    Box::pin(async move {
+        if !backend.authority.enforces() {
+            return forbidden(
+                "The embedded broker has no administrators, because `broker.authorizations` is false.",
+            );
+        }
+        if !backend.authority.callers().stored_users {
+            return forbidden(
+                "The initial admin user can only be created with basic authentication.",
+            );
+        }
+        let _alone = ONE_AT_A_TIME.lock().await;
+        let metadata = backend.search.metadata();
+        if metadata.current().members().any(|it| it[..3] == ["ROLE", ADMIN, "USER"]) {
+            return forbidden(
+                "Expected to create an initial admin user, but found existing admin users. Please \
+                 ask your admin to create a new user with the 'admin' role.",
+            );
+        }
+        let user = create_user(backend, &call).await?;
+        let (role, kind, id) = (json!(ADMIN), json!("USER"), user["username"].clone());
+        let member = fields([("roleId", role), ("entityType", kind), ("entityId", id)]);
+        if let Err(error) = metadata.change("ROLE", Operation::AddMember, member).await {
+            let detail = format!("The user was created, but did not get the role: {error:?}");
+            return Err(ApiError::Unavailable(detail));
+        }
+        Ok(ApiResponse::Created(user))
+    })
+}
+
+fn parse(body: &[u8]) -> Result<Fields, Invalid> {
+    let request: Fields = serde_json::from_slice(body)
+        .map_err(|error| format!("the request cannot be read: {error}"))?;
+    for name in ["name", "email", "password"] {
+        if request.get(name).is_some_and(|value| !value.is_string() && !value.is_null()) {
+            return Err(format!("The value for {name} must be a string."));
+        }
+    }
+    Ok(request)
+}
+
+/// A field of a request, unless it is missing or empty.
+fn text(request: &Fields, name: &str) -> Option<String> {
+    Some(request.get(name)?.as_str()?.to_owned()).filter(|text| !text.is_empty())
+}
+
+/// Checks a user name by the gateway's rule for ids.
+fn check_name(authority: &Authority, name: &str) -> Result<(), Invalid> {
+    if name.encode_utf16().count() > NAME_MAX {
+        return Err(format!("The provided username exceeds the limit of {NAME_MAX} characters."));
+    }
+    match &authority.callers().id_pattern {
+        Some(pattern) if !pattern.matches(name) => Err(format!(
+            "The provided username contains illegal characters. It must match the pattern '{}'.",
+            pattern.as_ref()
+        )),
+        _ => Ok(()),
+    }
+}
+
+async fn create_user(backend: Backend<'_>, call: &Call) -> ApiResult<Json> {
+    let request = parse(&call.request.body)?;
+    let name = text(&request, "username").ok_or_else(|| "No username provided.".to_owned())?;
+    check_name(backend.authority, &name)?;
+    if text(&request, "password").is_none() {
+        return Err("No password provided.".to_owned().into());
+    }
+    store(backend, Operation::Create, &name, request).await
+}
+
+/// Stores the fields of a request, and returns the user.
+async fn store(
+    backend: Backend<'_>,
+    operation: Operation,
+    name: &str,
+    mut request: Fields,
+) -> ApiResult<Json> {
+    let password = text(&request, "password");
+    request.retain(|field, _| field == "name" || field == "email");
+    request.insert("username".to_owned(), name.into());
+    if let Some(password) = password {
+        request.insert("passwordHash".to_owned(), hash(password).await?.into());
+    }
+    let metadata = backend.search.metadata();
+    metadata.change("USER", operation, request).await.map_err(|error| match error {
+        DirectoryError::Unavailable(reason) => reason.into(),
+        DirectoryError::AlreadyExists => {
+            ApiError::Conflict(format!("Expected to create user '{name}', but it already exists"))
+        }
+        _ => ApiError::NoSuchPath,
+    })?;
+    let directory = metadata.current();
+    let user = directory.get("USER", name);
+    let shown = ["username", "name", "email"]
+        .map(|field| (field, json!(user.and_then(|user| user.get(field)))));
+    Ok(Json::from_iter(shown))
+}
+
+/// Hashes a password on another thread, because the engines run on this one.
+async fn hash(password: String) -> ApiResult<String> {
+    let hashing = move || beegate_auth::hashed(password.as_bytes(), ROUNDS);
+    let hash = tokio::task::spawn_blocking(hashing).await.map_err(|_| Unavailable::ShuttingDown)?;
+    Ok(hash.map_err(|error| ApiError::Conflict(error.to_string()))?.to_string())
+}
