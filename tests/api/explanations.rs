@@ -92,7 +92,7 @@ async fn a_gateway_and_a_decision_show_what_they_read() {
     let all = loans.get(&format!("process-instances/{instance}/explanation")).await;
     let flows = &all["gateways"]["items"][0]["flows"];
     let expected = json!([
-        ["to-large", "amuont > 100", "null", false],
+        ["to-large", "amuont = 1000", "false", false],
         ["to-offer", "risk = \"low\"", "true", true],
         ["to-review", "amount < 5000", "true", false],
         ["to-refused", null, null, false],

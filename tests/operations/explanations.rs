@@ -13,7 +13,7 @@ fn a_description_explains_the_instance() {
     let describe = format!("instances describe {}", key.trim());
     let text = dev.ok(&describe);
     for expected in [
-        "  to large, not taken: amuont > 100 is null\n    there is no variable amuont; did you mean amount?\n",
+        "  to large, not taken: amuont = 1000 is false\n    there is no variable amuont; did you mean amount?\n",
         "  to offer, taken: risk = \"low\" is true\n    risk = \"low\"\n",
         "  to refused, not taken: the default flow\n",
         "decision risk returned \"low\"\n  Amount = 200\n  rule 2 (low) matched\n",

@@ -28,7 +28,9 @@ pub use model::scope::Scope;
 pub use model::value::{Context, RangeValue, Value};
 pub use model::zone::Zone;
 pub use timer::cron::Cron;
-pub use timer::interval::{Cycle, Interval, IntervalError, iso_date_time, parse_due_date};
+pub use timer::interval::{
+    Cycle, Interval, IntervalError, iso_date_time, lacks_offset, parse_due_date,
+};
 
 #[cfg(test)]
 mod tests;

@@ -100,6 +100,14 @@ pub fn start_subscription(database: &Connection, at: Millis, step: &StartStep) -
         .put(database)
 }
 
+/// Marks a process as deleted, or as draining while any partition runs an instance of it.
+pub fn process_deleted(database: &Connection, key: Key) -> Written {
+    let sql = "UPDATE \"process-definitions\" SET state = IIF(EXISTS(SELECT 1 FROM \
+        \"process-instances\" WHERE processDefinitionKey = ?1 AND state IN ('ACTIVE', 'SUSPENDED')), \
+        'DRAINING', 'DELETED') WHERE processDefinitionKey = ?1";
+    database.prepare_cached(sql)?.execute(params![key.0]).map(drop)
+}
+
 /// Removes a deleted resource. Decisions and forms stay for the instances that used them.
 pub fn resource_deleted(database: &Connection, key: Key) -> Written {
     let mut delete = database.prepare_cached("DELETE FROM resources WHERE resourceKey = ?")?;

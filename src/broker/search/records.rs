@@ -11,7 +11,7 @@ use super::explain::{gateways, messages, timers, variables};
 use super::row::{PendingRows, Row};
 use super::tables::{
     CORRELATED_MESSAGES, DECISION_INSTANCES, ELEMENT_INSTANCES, INCIDENTS, JOBS,
-    MESSAGE_SUBSCRIPTIONS, PROCESS_DEFINITIONS, PROCESS_INSTANCES, SEQUENCE_FLOWS, USER_TASKS,
+    MESSAGE_SUBSCRIPTIONS, PROCESS_INSTANCES, SEQUENCE_FLOWS, USER_TASKS,
 };
 use super::{deployments, waits};
 use beegate_engine::{
@@ -59,7 +59,7 @@ const MERGED: usize = 20_000;
 pub fn write(database: &Connection, records: &[(PartitionId, &Record)]) -> Written {
     let mut items = PendingItems::default();
     for records in records.chunks(MERGED) {
-        // For process instances, elements and jobs, which no other statement here reads.
+        // For process instances, elements and jobs, which only a deletion reads here.
         let mut rows = PendingRows::default();
         for (partition, record) in records {
             items.take(database, record)?;
@@ -80,7 +80,8 @@ fn write_one(
     match &record.change {
         Change::ProcessDeployed(definition) => deployments::process(database, definition),
         Change::ProcessDeleted(key) => {
-            Row::new(&PROCESS_DEFINITIONS, *key).set("state", "DELETED").change(database)
+            std::mem::take(rows).write(database)?;
+            deployments::process_deleted(database, *key)
         }
         Change::ResourceDeployed(it) => deployments::resource(database, it),
         Change::ResourceDeleted(key) => deployments::resource_deleted(database, *key),

@@ -5,6 +5,7 @@ mod cluster_variables;
 mod commands;
 mod compatibility;
 mod damage;
+mod deletions;
 mod directory;
 mod exports;
 mod members;

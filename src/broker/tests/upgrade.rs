@@ -3,9 +3,14 @@
 //! `released/waiting/` is the data directory that the release `7f1798d` wrote. It has two instances
 //! of each process: one in the snapshot and one in the log after it. The processes named
 //! `refused-…` could not be deployed today. The others are named after what their instances wait in.
+//!
+//! `released/f5766e5/` was written by that release, which subscribed scopes before their start
+//! events, and accepted dates without an offset, empty job types and overwritten output collections.
+//! It has one instance for each of these, and its clock is pinned to 2031-01-01.
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Read as _;
 
 use serde_json::{Value as Json, json};
 
@@ -14,6 +19,7 @@ use super::process::send_to;
 use super::*;
 use beegate_model::CommandKind;
 use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack};
+use beegate_wire::record::{Document, Record as _, VariableDocumentRecord};
 
 const FILES: [(&str, &[u8]); 2] = [
     ("partition-1.db", include_bytes!("released/waiting/partition-1.db")),
@@ -111,5 +117,84 @@ async fn old_definitions_run_and_old_instances_can_be_finished() {
             assert_eq!(found(&broker, "variables", filter).await[0]["value"], value, "{process}");
         }
     }
+    broker.stop();
+}
+
+const LENIENT_FILES: [(&str, &[u8]); 2] = [
+    ("partition-1.db", include_bytes!("released/f5766e5/partition-1.db.gz")),
+    ("search.db", include_bytes!("released/f5766e5/search.db.gz")),
+];
+
+async fn complete_jobs(broker: &BrokerHandle, mut filter: Json) {
+    filter["endTime"] = json!({"$exists": false});
+    for job in found(broker, "jobs", filter).await {
+        send(broker, CommandKind::CompleteJob, (&job, "jobKey"), json!({})).await;
+    }
+}
+
+/// Sets the variables that the incidents need, and resolves them. Returns their processes.
+async fn repair(broker: &BrokerHandle) -> Vec<String> {
+    let variables = json!({"key": "k", "amount": 2, "out": [1, null]}).to_string();
+    let variables = json_to_msgpack(&variables, JsonDialect::Strict).unwrap();
+    let mut processes = Vec::new();
+    for incident in found(broker, "incidents", json!({"state": "ACTIVE"})).await {
+        let record = VariableDocumentRecord {
+            scope_key: text(&incident, "elementInstanceKey").parse().unwrap(),
+            update_semantics: "PROPAGATE".into(),
+            variables: Document::from_msgpack(variables.clone()).unwrap(),
+        };
+        send_to(broker, 1, CommandKind::SetVariables, -1, record.to_bytes()).await;
+        send(broker, CommandKind::ResolveIncident, (&incident, "incidentKey"), json!({})).await;
+        processes.push(text(&incident, "processDefinitionId").to_owned());
+    }
+    processes.sort();
+    processes
+}
+
+/// Pins the clock to a day of January 2031, and waits until no timer is due.
+async fn pin(broker: &BrokerHandle, day: u8) {
+    let date = format!("2031-01-{day:02}T00:00:00Z");
+    let time = date.parse::<jiff::Timestamp>().unwrap().as_millisecond();
+    send(broker, CommandKind::PinClock, (&Json::Null, ""), json!({"time": time})).await;
+    let due = json!({"dueDate": {"$lte": date}});
+    let fired = async {
+        while !found(broker, "timers", due.clone()).await.is_empty() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, fired).await.expect("the timers fire");
+}
+
+#[tokio::test]
+async fn what_a_more_lenient_release_stored_can_be_finished() {
+    let dir = tempfile::tempdir().unwrap();
+    for (name, packed) in LENIENT_FILES {
+        let mut content = Vec::new();
+        flate2::read::GzDecoder::new(packed).read_to_end(&mut content).unwrap();
+        fs::write(dir.path().join(name), content).unwrap();
+    }
+    let (mut config, cluster) = broker_config();
+    (config.data, config.partitions) = (dir.path().display().to_string(), 1);
+    let broker = start(&config, &cluster).unwrap();
+    assert_eq!(found(&broker, "process-instances", json!({"state": "ACTIVE"})).await.len(), 7);
+    let creation = json!({"bpmnProcessId": "local-dates"});
+    send(&broker, CommandKind::CreateProcessInstance, (&Json::Null, ""), creation).await;
+
+    complete_jobs(&broker, json!({"type": {"$in": ["listen", "collect"]}})).await;
+    assert_eq!(repair(&broker).await, ["gateway-incident", "overwritten", "process-incident"]);
+    // Each scope is subscribed once, whichever release did it.
+    assert_eq!(found(&broker, "timers", json!({"elementId": "t_start"})).await.len(), 2);
+
+    pin(&broker, 11).await;
+    assert_eq!(
+        found(&broker, "element-instances", json!({"elementId": "reminded"})).await.len(),
+        1
+    );
+    complete_jobs(&broker, json!({})).await;
+    for task in found(&broker, "user-tasks", json!({"state": "CREATED"})).await {
+        send(&broker, CommandKind::CompleteUserTask, (&task, "userTaskKey"), json!({})).await;
+    }
+    pin(&broker, 12).await;
+    assert_eq!(found(&broker, "process-instances", json!({"state": "COMPLETED"})).await.len(), 8);
     broker.stop();
 }

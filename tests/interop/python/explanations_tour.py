@@ -39,7 +39,7 @@ def post(path: str, body: dict) -> dict:
         return json.loads(response.read() or "{}")
 
 
-def start_loan(variables: dict, **fields: str) -> str:
+def start_loan(variables: dict, **fields: object) -> str:
     request = {"processDefinitionId": "loan", "variables": {"amount": 200, **variables}, **fields}
     return str(post("process-instances", request)["processInstanceKey"])
 
@@ -174,7 +174,7 @@ def explains(page: Page) -> None:
     ]
     has(page, "every event of the gateway and the event sub-process is listed", "waits-rows", *waits)
     conditions = [
-        "amuont > 100",
+        "amuont = 1000",
         "Did you mean “amount”?",
         'risk = "low"',
         "amount = 200",
@@ -222,7 +222,7 @@ def explains(page: Page) -> None:
 
 
 def never_misleads(page: Page) -> None:
-    blocked = start_loan({})
+    blocked = start_loan({}, startInstructions=[{"elementId": "offer"}])
     go(page, f"#instances/{blocked}")
     has(
         page,

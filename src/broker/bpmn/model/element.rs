@@ -122,10 +122,17 @@ impl Element {
     /// Whether it is an error catch event. An error's variables stay local to such an event.
     #[must_use]
     pub fn catches_errors(&self) -> bool {
+        matches!(self.trigger(), Some(Trigger::Error(_)))
+    }
+
+    /// What triggers it, if it is a catch, boundary or start event.
+    #[must_use]
+    pub fn trigger(&self) -> Option<&Trigger> {
         match &self.kind {
-            ElementKind::BoundaryEvent(boundary) => matches!(boundary.trigger, Trigger::Error(_)),
-            ElementKind::StartEvent(start) => matches!(start.trigger, Some(Trigger::Error(_))),
-            _ => false,
+            ElementKind::IntermediateCatchEvent(trigger) => Some(trigger),
+            ElementKind::BoundaryEvent(boundary) => Some(&boundary.trigger),
+            ElementKind::StartEvent(start) => start.trigger.as_ref(),
+            _ => None,
         }
     }
 

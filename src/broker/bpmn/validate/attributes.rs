@@ -2,7 +2,7 @@
 //!
 //! They apply wherever an extension appears, even on an element that ignores it.
 
-use beegate_feel::{Expression, Value, parse_due_date};
+use beegate_feel::{Expression, Value, lacks_offset, parse_due_date};
 use beegate_model::Release;
 use roxmltree::Node;
 
@@ -171,8 +171,12 @@ fn static_values(node: Node<'_, '_>, report: Report<'_>) {
         }
         "taskSchedule" => {
             let dates = ["dueDate", "followUpDate"].into_iter().filter_map(fixed);
-            for text in dates.filter(|text| parse_due_date(&Value::string(text)).is_err()) {
-                report(format!("Expected a date and time in ISO 8601, but found '{text}'."));
+            let is_invalid =
+                |text: &&str| lacks_offset(text) || parse_due_date(&Value::string(text)).is_err();
+            for text in dates.filter(is_invalid) {
+                report(format!(
+                    "Expected a date and time in ISO 8601 with an offset, but found '{text}'."
+                ));
             }
         }
         "assignmentDefinition" => {

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use beegate_feel::{Cycle, lacks_offset};
 use beegate_model::Release;
 use roxmltree::Node;
 
@@ -90,6 +91,12 @@ fn problem(node: Node<'_, '_>, hosts: &HashSet<&str>, release: Release) -> Optio
                 && scope.parent_element()?.bpmn() == Some("adHocSubProcess") =>
         {
             "An interrupting event subprocess is not allowed inside an ad-hoc subprocess"
+        }
+        "timeDate" if lacks_offset(node.text()?.trim()) => {
+            "Invalid timer date expression: the time needs an offset, such as 'Z' or '+02:00'"
+        }
+        "timeCycle" if Cycle::parse(node.text()?.trim()).ok()?.lacks_offset() => {
+            "Invalid timer cycle expression: the start needs an offset, such as 'Z' or '+02:00'"
         }
         "completionCondition"
             if scope.bpmn() == Some("adHocSubProcess")

@@ -15,21 +15,18 @@ pub fn activate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let key = Key(record.ad_hoc_sub_process_instance_key);
     if tx.state.elements.get(key).is_none() {
         let reason = format!(
-            "Expected to activate elements of ad-hoc sub-process with key '{key}', but no such \
-             element instance was found"
+            "Expected to activate activities for ad-hoc sub-process but no ad-hoc sub-process \
+             instance found with key '{key}'."
         );
         return reject(RejectionType::NotFound, reason);
     }
-    let what = format!("activate elements of ad-hoc sub-process with key '{key}'");
+    let what = format!("activate activities for ad-hoc sub-process with key '{key}'");
     suspension::check(tx, key, &what)?;
     let (requested, cancel_rest) = (&record.activate_elements, record.cancel_remaining_instances);
     match element::plan_ad_hoc(tx, key, requested, false, cancel_rest) {
         Ok(plan) => element::execute_ad_hoc_plan(tx, key, plan),
         Err((rejection, problem)) => {
-            let reason = format!(
-                "Expected to activate elements of ad-hoc sub-process with key '{key}', but {problem}"
-            );
-            return reject(rejection, reason);
+            return reject(rejection, format!("Expected to {what}, but {problem}."));
         }
     }
     event(key, ValueType::AdHocSubProcessInstruction, intents::ACTIVATED, &record)

@@ -4,7 +4,8 @@ use super::outcome::{Processed, Refusal, event, reject};
 use super::suspension;
 use crate::api::CommandInput;
 use crate::execution::transaction::Transaction;
-use crate::state::Event;
+use crate::state::{Event, Phase};
+use beegate_bpmn::BUSINESS_ID_CHARS_MAX;
 use beegate_model::intent::process_instance_business_id as intents;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{BusinessIdRecord, Record};
@@ -15,7 +16,7 @@ pub fn assign(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let key = command.key;
     let found = tx.state.elements.get(key).filter(|instance| instance.scope.is_none());
     if found.is_none() {
-        let reason = format!("{}, but no such process was found", expected(key));
+        let reason = format!("{}, but no such process instance was found", expected(key));
         return reject(RejectionType::NotFound, reason);
     }
     suspension::check(tx, key, &format!("assign a business id to process instance '{key}'"))?;
@@ -38,20 +39,27 @@ pub fn assignment(
 ) -> Result<Option<Event>, Refusal> {
     let instance = tx.state.elements.get(process_instance);
     let known = instance.and_then(|it| it.names.as_ref()).map_or("", |names| &names.business_id);
-    let problem = if business_id.is_empty() {
-        return reject(
-            RejectionType::InvalidArgument,
-            format!("{}, but it is empty", expected(process_instance)),
-        );
-    } else if instance.is_some_and(|instance| instance.caller.is_some()) {
-        "but another process instance called it".to_owned()
+    let (rejection, problem) = if instance.is_some_and(|instance| instance.caller.is_some()) {
+        (RejectionType::InvalidState, "it is a child process instance".to_owned())
+    } else if instance.is_some_and(|instance| instance.phase != Phase::Active) {
+        (RejectionType::InvalidState, "it is not active".to_owned())
+    } else if business_id.is_empty() {
+        (RejectionType::InvalidArgument, "the provided business id is empty".to_owned())
+    } else if let Some(problem) = invalid(business_id) {
+        (RejectionType::InvalidArgument, problem)
     } else if known == business_id {
         return Ok(None);
     } else if !known.is_empty() {
-        format!("but it has the business id '{known}'")
+        (RejectionType::InvalidState, "it already has a business id assigned".to_owned())
     } else {
         let business_id = business_id.to_owned();
         return Ok(Some(Event::BusinessIdAssigned { process_instance, business_id }));
     };
-    reject(RejectionType::InvalidState, format!("{}, {problem}", expected(process_instance)))
+    reject(rejection, format!("{}, but {problem}", expected(process_instance)))
+}
+
+/// What is wrong with a business id, if anything.
+pub fn invalid(business_id: &str) -> Option<String> {
+    (business_id.chars().count() > BUSINESS_ID_CHARS_MAX)
+        .then(|| format!("the business id has more than {BUSINESS_ID_CHARS_MAX} characters"))
 }

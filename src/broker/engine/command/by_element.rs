@@ -26,6 +26,9 @@ pub fn resolve(
     record: &mut ProcessInstanceModificationRecord,
 ) -> Result<(), Refusal> {
     let process = &instance.definition.process;
+    if let Some(problem) = contradiction(state, instance, &requested) {
+        return refuse(process, &format!("it contains {problem}"));
+    }
     let terminate = |key: Key| TerminateInstruction { element_instance_key: key.0 };
     let ended = &mut record.terminate_instructions;
     for instruction in requested.terminate_instructions {
@@ -55,6 +58,69 @@ pub fn resolve(
         }
     }
     Ok(())
+}
+
+/// Describes an instruction that is incomplete or ambiguous, if there is one.
+fn contradiction(
+    state: &State,
+    instance: &ElementInstance,
+    requested: &ModificationByElement,
+) -> Option<String> {
+    let mut terminations = requested.terminate_instructions.iter();
+    if let Some(termination) = terminations.find(|termination| {
+        termination.element_instance_key > 0 && !termination.element_id.is_empty()
+    }) {
+        return Some(format!(
+            "one or more terminate instructions with both element instance key and element id, but \
+             only one of them is allowed: '{}'",
+            termination.element_id
+        ));
+    }
+    let mut sources = BTreeSet::new();
+    requested.move_instructions.iter().find_map(|instruction| {
+        let id = &instruction.source_element_id;
+        if !id.is_empty() && !sources.insert(id) {
+            return Some(format!(
+                "multiple move instructions with identical source element ids: '{id}'"
+            ));
+        }
+        let problem = invalid_move(state, instance, instruction)?;
+        Some(format!("one or more move instructions with {problem}"))
+    })
+}
+
+fn invalid_move(
+    state: &State,
+    instance: &ElementInstance,
+    instruction: &MoveInstruction,
+) -> Option<String> {
+    let MoveInstruction { source_element_id: id, target_element_id: target, .. } = instruction;
+    let key = Key(instruction.source_element_instance_key);
+    let has_key = key.0 > 0;
+    let ancestors = [
+        instruction.ancestor_scope_key > 0,
+        instruction.infer_ancestor_scope,
+        instruction.use_source_parent,
+    ];
+    let owner = state.elements.get(key).map(|source| source.process_instance);
+    Some(if target.is_empty() || (id.is_empty() && !has_key) {
+        format!("either or both the source or target element id missing: '({id}, {target})'")
+    } else if has_key && !id.is_empty() {
+        format!(
+            "both source element instance key and source element id, but only one of them is \
+             allowed: '{id}'"
+        )
+    } else if ancestors.into_iter().filter(|is_set| *is_set).count() > 1 {
+        format!("multiple ancestor scope options set. Choose one for '{target}'")
+    } else if has_key && owner.is_none() {
+        format!("a source element instance that could not be found: '{key}'")
+    } else if has_key && owner != Some(instance.key) {
+        format!(
+            "a source element instance that does not belong to the modified process instance: '{key}'"
+        )
+    } else {
+        return None;
+    })
 }
 
 fn find(process: &Process, id: &str) -> Result<ElementIndex, Refusal> {
@@ -87,7 +153,7 @@ fn sources(
     instance: &ElementInstance,
     requested: &MoveInstruction,
 ) -> Result<Vec<Key>, Refusal> {
-    if requested.source_element_instance_key >= 0 {
+    if requested.source_element_instance_key > 0 {
         return Ok(vec![Key(requested.source_element_instance_key)]);
     }
     let element = find(&instance.definition.process, &requested.source_element_id)?;

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::business_id;
 use super::outcome::{Outcome, Processed, Refusal, check_size, reject};
 use crate::api::{CommandInput, Response};
-use crate::element::{self, Launch};
+use crate::element::{self, Launch, NotActivatable};
 use crate::execution::transaction::Transaction;
 use crate::state::{Definition, Entries, Event, Labels, entries};
 use beegate_bpmn::ElementIndex;
@@ -13,7 +14,7 @@ use beegate_model::intent::process_instance_creation;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{
     CreationInstructions, CreationLabels, CreationVersionTag, ProcessInstanceCreationRecord,
-    Record, RuntimeInstruction,
+    Record, RuntimeInstruction, StartInstruction,
 };
 
 /// Maximum number of different tags of a process instance.
@@ -63,8 +64,9 @@ pub fn create_with_result(tx: &mut Transaction<'_>, command: &CommandInput) -> P
 fn validate(tx: &Transaction<'_>, command: &CommandInput) -> Result<Creation, Refusal> {
     let record = ProcessInstanceCreationRecord::from_bytes(&command.value)?;
     let variables = entries(&record.variables)?;
-    let definition =
-        find(tx, &record, &CreationVersionTag::from_bytes(&command.value)?.version_tag)?.clone();
+    let CreationVersionTag { version_tag } = CreationVersionTag::from_bytes(&command.value)?;
+    check_version_tag(&record, &version_tag)?;
+    let definition = find(tx, &record, &version_tag)?.clone();
     let starts = starts(&definition, &record)?;
     let ends_after = ends_after(&definition, command)?;
     check_size(tx, &record.variables)?;
@@ -73,10 +75,34 @@ fn validate(tx: &Transaction<'_>, command: &CommandInput) -> Result<Creation, Re
     let mut seen = BTreeSet::new();
     tags.retain(|tag| seen.insert(tag.clone()));
     check_tags(&tags)?;
+    if let Some(problem) = business_id::invalid(&business_id) {
+        let reason = format!(
+            "Expected to create instance of process with a valid business id, but {problem}."
+        );
+        return reject(RejectionType::InvalidArgument, reason);
+    }
     let is_named = !tags.is_empty() || !business_id.is_empty();
     let names = is_named.then(|| Box::new(Labels { tags, business_id }));
     let launch = Launch { starts, ends_after, names };
     Ok(Creation { record, definition, launch, variables })
+}
+
+/// A version tag excludes the other ways to choose a version.
+fn check_version_tag(record: &ProcessInstanceCreationRecord, tag: &str) -> Result<(), Refusal> {
+    let (other, value) = if tag.is_empty() {
+        return Ok(());
+    } else if record.process_definition_key > 0 {
+        ("process definition key", format!("key '{}'", record.process_definition_key))
+    } else if record.version >= 0 {
+        ("version", format!("version '{}'", record.version))
+    } else {
+        return Ok(());
+    };
+    let reason = format!(
+        "Expected to create process instance by either {other} or version tag, but both were \
+         provided: {value}, version tag '{tag}'"
+    );
+    reject(RejectionType::InvalidArgument, reason)
 }
 
 /// Rejects tags with the rules and the messages of a JVM broker.
@@ -116,7 +142,8 @@ fn ends_after(
             || {
                 let reason = format!(
                     "Expected to create instance of process with runtime instructions but no \
-                     element found with id '{id}'."
+                     element found with id '{id}' in process definition '{}'.",
+                    definition.process_id()
                 );
                 reject(RejectionType::InvalidArgument, reason)
             },
@@ -146,7 +173,25 @@ pub fn find<'a>(
         let reason = "Expected at least a bpmnProcessId or a key greater than -1, but none given";
         return reject(RejectionType::InvalidArgument, reason);
     };
+    let is_requested = |definition: &&Arc<Definition>| {
+        let has_tag = definition.process.version_tag.as_deref() == Some(tag);
+        let is_named = match id.as_str() {
+            "" => definition.key.0 == record.process_definition_key,
+            id => definition.process_id() == id && (has_tag || definition.version == version),
+        };
+        is_named && *definition.tenant == **tenant
+    };
     let missing = || {
+        if let Some(draining) = tx.state.draining().find(is_requested) {
+            let reason = format!(
+                "Expected to create instance of process with ID '{}' and version {} (key {}), but \
+                 it is being deleted",
+                draining.process_id(),
+                draining.version,
+                draining.key
+            );
+            return reject(RejectionType::InvalidState, reason);
+        }
         let requested = if id.is_empty() {
             format!("key '{}'", record.process_definition_key)
         } else if !tag.is_empty() {
@@ -179,30 +224,28 @@ fn starts(
             ),
         };
     }
-    let mut starts = Vec::with_capacity(record.start_instructions.len());
-    for instruction in &record.start_instructions {
+    let start = |instruction: &StartInstruction| {
         let id = &instruction.element_id;
-        let Some(element) = process.find(id) else {
-            let reason = format!(
-                "Expected to create instance of process with start instructions but no element \
-                 found with id '{id}'."
-            );
-            return reject(RejectionType::InvalidArgument, reason);
+        let problem = match element::activatable(process, id) {
+            Ok(element) => {
+                let is_repeated = |scope| process.element(scope).multi_instance.is_some();
+                if !element::scopes(process, element).any(is_repeated) {
+                    return Ok(element);
+                }
+                format!("the element with id '{id}' is inside a multi-instance subprocess")
+            }
+            Err(NotActivatable::Unknown) => format!("no element found with id '{id}'"),
+            Err(NotActivatable::Type(name)) => {
+                format!("the element with id '{id}' targets unsupported element type '{name}'")
+            }
+            Err(NotActivatable::AfterEventGateway) => {
+                format!("the element with id '{id}' belongs to an event-based gateway")
+            }
         };
-        let is_repeated = |scope| process.element(scope).multi_instance.is_some();
-        let checked = if element::scopes(process, element).any(is_repeated) {
-            Err(element::NO_MULTI_INSTANCE)
-        } else {
-            element::can_activate(process, element)
-        };
-        if let Err(problem) = checked {
-            let reason = format!(
-                "Expected to create instance of process with start instructions but the element \
-                 with id '{id}' cannot be started at: {problem}."
-            );
-            return reject(RejectionType::InvalidArgument, reason);
-        }
-        starts.push(element);
-    }
-    Ok(starts)
+        let reason = format!(
+            "Expected to create instance of process with start instructions but {problem}."
+        );
+        reject(RejectionType::InvalidArgument, reason)
+    };
+    record.start_instructions.iter().map(start).collect()
 }

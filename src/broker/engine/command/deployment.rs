@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use md5::{Digest, Md5};
 
-use super::outcome::{Processed, Refusal, event, reject};
+use super::outcome::{Processed, event, reject};
 use super::resource_files::{self, Candidate as OtherCandidate};
 use crate::api::CommandInput;
 use crate::execution::transaction::Transaction;
@@ -18,7 +18,7 @@ use crate::trigger::start_event;
 use beegate_bpmn::{Binding, Element, ElementIndex, ElementKind, Form, Process, UserTask};
 use beegate_feel::Expression;
 use beegate_model::intent::deployment;
-use beegate_model::{Key, PartitionId, RejectionType, ValueType};
+use beegate_model::{Key, PartitionId, RejectionType, Release, ValueType};
 use beegate_wire::record::{Binary, DeploymentRecord, DeploymentResource, ProcessMetadata, Record};
 
 /// A process found in one of the resources.
@@ -34,7 +34,23 @@ struct Candidate {
 /// DEPLOYMENT CREATE.
 pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut record = DeploymentRecord::from_bytes(&command.value)?;
-    let (candidates, others) = read(tx, &record)?;
+    if record.resources.is_empty() {
+        let reason = "Expected to deploy at least one resource, but none given";
+        return reject(RejectionType::InvalidArgument, reason);
+    }
+    let (candidates, others) = read(tx, &record, tx.config.release).or_else(|problems| {
+        let hint = accepting_release(tx, &record).map(|release| {
+            format!(
+                "\nCamunda {release} accepts this deployment. Choose it with `--camunda {release}`, \
+                 or with `broker.camunda_version`."
+            )
+        });
+        let reason = format!(
+            "Expected to deploy new resources, but encountered the following errors:{problems}{}",
+            hint.unwrap_or_default()
+        );
+        reject(RejectionType::InvalidArgument, reason)
+    })?;
     let deployment_key = tx.new_key();
     tx.emit(Event::KeyUsed { key: deployment_key });
     record.resources = Vec::new();
@@ -80,20 +96,27 @@ fn keys(record: &DeploymentRecord) -> Vec<Key> {
     processes.chain(graphs).chain(forms).chain(others).map(Key).collect()
 }
 
-/// Parses all resources and reports all their errors at once.
+/// The release nearest to the chosen one whose rules accept a deployment, preferably a newer one.
+fn accepting_release(tx: &Transaction<'_>, record: &DeploymentRecord) -> Option<Release> {
+    const ALL: [Release; 5] =
+        [Release::V8_6, Release::V8_7, Release::V8_8, Release::V8_9, Release::V8_10];
+    let chosen = tx.config.release.unwrap_or(Release::NEWEST);
+    let newer = ALL.into_iter().filter(|release| *release > chosen);
+    let older = ALL.into_iter().rev().filter(|release| *release < chosen);
+    newer.chain(older).find(|release| read(tx, record, Some(*release)).is_ok())
+}
+
+/// Parses all resources by the rules of a release, and reports all their errors at once.
 fn read(
     tx: &Transaction<'_>,
     record: &DeploymentRecord,
-) -> Result<(Vec<Candidate>, Vec<OtherCandidate>), Refusal> {
-    if record.resources.is_empty() {
-        let reason = "Expected to deploy at least one resource, but none given";
-        return reject(RejectionType::InvalidArgument, reason);
-    }
+    release: Option<Release>,
+) -> Result<(Vec<Candidate>, Vec<OtherCandidate>), String> {
     let mut problems = String::new();
     let mut candidates: Vec<Candidate> = Vec::new();
     let mut others: Vec<OtherCandidate> = Vec::new();
     for resource in &record.resources {
-        match resource_files::read(tx, &record.tenant_id, resource, &record.resources) {
+        match resource_files::read(tx, &record.tenant_id, resource, &record.resources, release) {
             Some(Ok(found)) => {
                 resource_files::check_unique(&others, &found, &mut problems);
                 others.push(found);
@@ -105,7 +128,7 @@ fn read(
             }
             None => {}
         }
-        match parse(tx, resource).and_then(|found| check_starts(tx, resource, found)) {
+        match parse(resource, release).and_then(|found| check_starts(tx, resource, found)) {
             Ok(processes) => {
                 for (process, checksum) in processes {
                     check_unique(&candidates, &process, resource, &mut problems);
@@ -118,24 +141,18 @@ fn read(
     if problems.is_empty() {
         check_bindings(&candidates, &others, &mut problems);
     }
-    if problems.is_empty() {
-        return Ok((candidates, others));
-    }
-    let reason = format!(
-        "Expected to deploy new resources, but encountered the following errors:{problems}"
-    );
-    reject(RejectionType::InvalidArgument, reason)
+    if problems.is_empty() { Ok((candidates, others)) } else { Err(problems) }
 }
 
 fn parse(
-    tx: &Transaction<'_>,
     resource: &DeploymentResource,
+    release: Option<Release>,
 ) -> Result<Vec<(Process, [u8; 16])>, String> {
     let name = &resource.resource_name;
     let content: &[u8] = &resource.resource.0;
     if resource_files::is_bpmn(resource) {
         let checksum: [u8; 16] = Md5::digest(content).into();
-        let processes = beegate_bpmn::parse_as(content, tx.config.release)
+        let processes = beegate_bpmn::parse_as(content, release)
             .map_err(|error| format!("\n'{name}': {error}"))?;
         return Ok(processes.into_iter().map(|process| (process, checksum)).collect());
     }

@@ -191,11 +191,13 @@ pub fn throw_error(tx: &mut Transaction<'_>, command: &CommandInput) -> Processe
     let variables = entries(&record.variables)?;
     let mut job = reportable(tx, command, "throw an error for")?.clone();
     check_lease(&job, &record.job_lease_token)?;
-    if job.listener.is_some() {
+    if let Some(event) = job.listener {
+        let is_task_listener = matches!(event, ListenerEvent::Task(_));
+        let kind = if is_task_listener { "TASK_LISTENER" } else { "EXECUTION_LISTENER" };
         let reason = format!(
-            "Expected to throw an error for job with key '{}', but it is the job of a \
-             listener, which cannot throw errors",
-            job.key
+            "Cannot throw BPMN error from {kind} job with key '{}', type '{}' and \
+             processInstanceKey '{}'",
+            job.key, job.job_type, job.process_instance
         );
         return reject(RejectionType::InvalidState, reason);
     }

@@ -32,7 +32,12 @@ pub fn migrate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     };
     suspension::check(tx, key, "migrate process instance")?;
     let target = Key(record.target_process_definition_key);
-    let Some(target) = tx.state.definitions.get(target, &instance.definition.tenant) else {
+    let tenant = &instance.definition.tenant;
+    if tx.state.draining().any(|draining| draining.key == target && draining.tenant == *tenant) {
+        let problem = format!("the target process definition '{target}' is being deleted");
+        return refuse(key, RejectionType::InvalidState, &problem);
+    }
+    let Some(target) = tx.state.definitions.get(target, tenant) else {
         let reason = format!(
             "Expected to migrate process instance to process definition but no process definition \
              found with key '{target}'"
@@ -83,8 +88,9 @@ fn plan(
             }
         }
         if !mapped.insert(from) {
-            let problem =
-                format!("the mapping instructions contain duplicate source element ids '{from}'.");
+            let problem = format!(
+                "the mapping instructions contain duplicate source element ids '[{from}]'."
+            );
             return refuse(instance.key, RejectionType::InvalidArgument, &problem);
         }
         // An element that is mapped to a flow, or the reverse, counts as unmapped.

@@ -6,7 +6,7 @@ use super::by_element::{self, refuse};
 use super::outcome::{Processed, Refusal, check_size, event, reject};
 use super::suspension;
 use crate::api::CommandInput;
-use crate::element::{self, Unreachable};
+use crate::element::{self, NotActivatable, Unreachable};
 use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Entries, Phase, State, entries};
 use beegate_bpmn::{ElementIndex, Process};
@@ -75,7 +75,7 @@ fn activations(
     let unknown: Vec<&str> = instructions
         .iter()
         .map(|instruction| instruction.element_id.as_str())
-        .filter(|id| process.find(id).is_none())
+        .filter(|id| element::activatable(process, id) == Err(NotActivatable::Unknown))
         .collect();
     if !unknown.is_empty() {
         let problem = format!(
@@ -95,23 +95,30 @@ fn activation(
     instruction: &ActivateInstruction,
 ) -> Result<Activation, Refusal> {
     let id = &instruction.element_id;
-    let Some(element) = process.find(id) else {
-        return refuse(process, &format!("element '{id}' could not be found"));
-    };
-    let unsupported = |problem: &str| {
-        format!(
+    let element = element::activatable(process, id).or_else(|reason| {
+        let what = match reason {
+            NotActivatable::Unknown => "unknown elements".to_owned(),
+            NotActivatable::Type(name) => format!("elements with type '{name}'"),
+            NotActivatable::AfterEventGateway => {
+                "events belonging to an event-based gateway".to_owned()
+            }
+        };
+        let problem = format!(
             "it contains one or more activate instructions for elements that are unsupported: \
-             '{id}'. {problem}."
-        )
-    };
-    if let Err(problem) = element::can_activate(process, element) {
-        return refuse(process, &unsupported(problem));
-    }
+             '{id}'. The activation of {what} is not supported."
+        );
+        refuse(process, &problem)
+    })?;
     let ancestor = ancestor(tx.state, instance, process, instruction)?;
     let scope = match element::target_scope(tx.state, instance.key, ancestor, element) {
         Ok(target) => target.scope,
-        Err(Unreachable::MultiInstance) => {
-            return refuse(process, &unsupported(element::NO_MULTI_INSTANCE));
+        Err(Unreachable::MultiInstance(repeated)) => {
+            let problem = format!(
+                "it contains one or more activate instructions that would result in the activation \
+                 of multi-instance element '{}', which is currently unsupported.",
+                process.element(repeated).id
+            );
+            return refuse(process, &problem);
         }
         Err(Unreachable::Ambiguous) => {
             let problem = format!(
@@ -146,15 +153,16 @@ fn ancestor(
     if key.0 <= 0 {
         return Ok(None);
     }
-    let found = state.elements.get(key).filter(|found| found.phase == Phase::Active);
-    if found.is_none_or(|found| found.process_instance != instance.key) {
-        let problem = format!(
-            "it contains one or more activate instructions with an ancestor scope key that does \
-             not exist, or is not in an active state: '{key}'"
-        );
-        return refuse(process, &problem);
-    }
-    Ok(Some(key))
+    let problem = match state.elements.get(key).filter(|scope| scope.phase == Phase::Active) {
+        Some(scope) if scope.process_instance == instance.key => return Ok(Some(key)),
+        Some(_) => "does not belong to the modified process instance",
+        None => "does not exist, or is not in an active state",
+    };
+    let problem = format!(
+        "it contains one or more activate instructions with an ancestor scope key that {problem}: \
+         '{key}'"
+    );
+    refuse(process, &problem)
 }
 
 fn variables(
@@ -167,6 +175,13 @@ fn variables(
     for instruction in &instruction.variable_instructions {
         let scope = match instruction.element_id.as_str() {
             "" => Some(ElementIndex::PROCESS),
+            id if process.find(id).is_none() => {
+                let problem = format!(
+                    "it contains one or more variable instructions with a scope element id that \
+                     could not be found: '{id}'"
+                );
+                return refuse(process, &problem);
+            }
             id => process.find(id).filter(|scope| {
                 *scope == element || element::scopes(process, element).any(|known| known == *scope)
             }),

@@ -44,6 +44,12 @@ pub fn delete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     if let Some(other) = tx.state.resources.get(resource).cloned() {
         return delete_other(tx, &other, record);
     }
+    if tx.state.draining().any(|definition| definition.key == resource) {
+        let reason = format!(
+            "Expected to delete resource with key `{resource}`, but it is already being deleted"
+        );
+        return reject(RejectionType::InvalidState, reason);
+    }
     let Some(definition) = tx.state.definitions.of_any_tenant(resource) else {
         let reason =
             format!("Expected to delete resource but no resource found with key `{resource}`");

@@ -56,16 +56,17 @@ pub fn read(
     tenant: &str,
     file: &DeploymentResource,
     all: &[DeploymentResource],
+    release: Option<Release>,
 ) -> Option<Result<Candidate, String>> {
     let found = if file.resource_name.ends_with(".dmn") {
-        read_decisions(tx, file, library(tx, tenant, file, all))
+        read_decisions(file, library(tx, tenant, file, all), release)
     } else if file.resource_name.ends_with(".form") {
         read_json(file, ResourceKind::Form)
-    } else if file.resource_name.ends_with(".rpa") && tx.config.release != Some(Release::V8_6) {
+    } else if file.resource_name.ends_with(".rpa") && release != Some(Release::V8_6) {
         read_json(file, ResourceKind::Generic)
     } else if !is_bpmn(file)
         && !file.resource_name.is_empty()
-        && tx.config.release.is_none_or(|release| release >= Release::V8_10)
+        && release.is_none_or(|release| release >= Release::V8_10)
     {
         Ok(candidate(ResourceKind::Generic, file, &file.resource_name))
     } else {
@@ -78,6 +79,11 @@ pub fn read(
                 && (found.kind == ResourceKind::Generic
                     || latest.resource_name == file.resource_name)
                 && latest.library == found.library
+                // Another graph may have a newer version of one of its decisions.
+                && found.decisions.iter().all(|id| {
+                    let newest = tx.state.resources.decisions(tenant, id).next();
+                    newest.is_some_and(|decision| decision.resource.key == latest.key)
+                })
         };
         Candidate { duplicate_of: latest.filter(same).cloned(), ..found }
     });
@@ -137,12 +143,12 @@ fn library(
 }
 
 fn read_decisions(
-    tx: &Transaction<'_>,
     file: &DeploymentResource,
     library: Vec<Bytes>,
+    release: Option<Release>,
 ) -> Result<Candidate, String> {
     let files: Vec<&[u8]> = library.iter().map(|file| &file[..]).collect();
-    let graph = DecisionRequirements::parse_as(&file.resource.0, &files, tx.config.release);
+    let graph = DecisionRequirements::parse_as(&file.resource.0, &files, release);
     let graph = graph.map_err(|error| error.to_string())?;
     let decisions = graph.decisions.iter().map(|decision| decision.id.clone()).collect();
     Ok(Candidate { decisions, library, ..candidate(ResourceKind::Decisions, file, &graph.id) })
@@ -163,9 +169,11 @@ fn read_json(file: &DeploymentResource, kind: ResourceKind) -> Result<Candidate,
     let json: serde_json::Value = serde_json::from_slice(&file.resource.0)
         .map_err(|error| format!("Failed to parse {what} JSON: {error}"))?;
     let text = |name: &str| json.get(name).and_then(serde_json::Value::as_str);
-    let Some(id) = text("id").filter(|id| !id.trim().is_empty()) else {
-        return Err(format!("Expected the {what} id to be present and not blank"));
-    };
+    let id = text("id")
+        .ok_or_else(|| format!("Expected the {what} id to be present, but none given"))?;
+    if id.trim().is_empty() {
+        return Err(format!("Expected the {what} id to be filled, but it is blank"));
+    }
     let version_tag = text("versionTag").map(str::to_owned);
     Ok(Candidate { version_tag, ..candidate(kind, file, id) })
 }
@@ -174,14 +182,12 @@ fn read_json(file: &DeploymentResource, kind: ResourceKind) -> Result<Candidate,
 pub fn check_unique(earlier: &[Candidate], found: &Candidate, problems: &mut String) {
     for other in earlier.iter().filter(|other| other.kind == found.kind) {
         let (first, second) = (&other.file.resource_name, &found.file.resource_name);
-        if other.id == found.id {
-            let what = name(found.kind);
-            problems
-                .push_str(&format!("\nDuplicated {what} id in resources '{first}' and '{second}'"));
-        }
-        if found.decisions.iter().any(|id| other.decisions.contains(id)) {
+        let shared_id = (other.id == found.id).then_some((name(found.kind), &found.id));
+        let shared_decision = found.decisions.iter().find(|id| other.decisions.contains(id));
+        if let Some((what, id)) = shared_id.or(shared_decision.map(|id| ("decision", id))) {
             problems.push_str(&format!(
-                "\nDuplicated decision id in resources '{first}' and '{second}'"
+                "\nExpected the {what} ids to be unique within a deployment but found a duplicated \
+                 id '{id}' in the resources '{first}' and '{second}'."
             ));
         }
     }

@@ -15,7 +15,7 @@ pub fn suspend(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let key = command.key;
     if tx.state.suspensions.contains(key) {
         let reason = format!(
-            "Expected to suspend a process instance with key '{key}', but it is suspended already"
+            "Expected to suspend a process instance with key '{key}', but it is already suspended"
         );
         return reject(RejectionType::InvalidState, reason);
     }

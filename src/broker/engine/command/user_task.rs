@@ -76,6 +76,13 @@ pub fn assign(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
 pub fn claim(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = UserTaskRecord::from_bytes(&command.value)?;
     let task = existing(tx, command, "claim")?;
+    if record.assignee.trim().is_empty() {
+        let reason = format!(
+            "Expected to claim user task with key '{}', but provided assignee is empty",
+            task.key
+        );
+        return reject(RejectionType::InvalidState, reason);
+    }
     if !task.assignee.is_empty() && task.assignee != record.assignee {
         let reason = format!(
             "Expected to claim user task with key '{}', but it has already been assigned",

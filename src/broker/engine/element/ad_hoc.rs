@@ -87,24 +87,23 @@ fn elements(
     model: &AdHoc,
 ) -> Result<Vec<ElementIndex>, Failure> {
     let Some(collection) = &model.active_elements else { return Ok(Vec::new()) };
-    let ids = expression::read(tx, context.key, collection, "'ARRAY'", |value| match value {
-        Value::List(items) => {
-            let ids = items.iter().map(|item| item.as_str().map(str::to_owned));
-            ids.collect::<Option<Vec<String>>>()
-        }
-        _ => None,
-    })?;
-    let find = |id: String| {
-        inside(context, &id).ok_or_else(|| {
-            let message = format!(
-                "Expected to activate elements of ad-hoc sub-process '{}', but it contains no \
-                 element with id '{id}'",
-                context.element().id
-            );
+    let ids = expression::evaluate(tx, context.key, collection).and_then(|ids| ids.strings());
+    let elements = ids.and_then(|ids| {
+        all_inside(context, ids.iter().map(String::as_str)).map_err(|unknown| {
+            let message = format!("No BPMN elements found with ids: '{}'.", unknown.join("', '"));
             Failure::new(IncidentKind::ExtractValue, message)
         })
-    };
-    ids.into_iter().map(find).collect()
+    });
+    elements.map_err(|failure| failure.after("Failed to activate ad-hoc elements."))
+}
+
+/// The activatable elements with these ids, or else the ids that have none.
+fn all_inside<'a>(
+    context: &Context,
+    ids: impl Iterator<Item = &'a str> + Clone,
+) -> Result<Vec<ElementIndex>, Vec<&'a str>> {
+    let elements: Option<_> = ids.clone().map(|id| inside(context, id)).collect();
+    elements.ok_or_else(|| ids.filter(|id| inside(context, id).is_none()).collect())
 }
 
 /// The activatable element with this id: one that no flow or event leads to.
@@ -149,12 +148,17 @@ pub fn child_completed(tx: &mut Transaction<'_>, child: &Context) -> Result<(), 
     // Everything is evaluated first, so that a retry after an incident collects the output once.
     let job = if is_open { new_job(tx, &context, model)? } else { None };
     let output = model.output.as_ref();
-    let output = output.map(|it| expression::value_after(tx, child.key, &[], &it.element));
-    let output = output.transpose()?;
+    let output = output.map(|output| expression::evaluate(tx, child.key, &output.element));
+    let output = output.transpose()?.map(|result| result.value);
+    if let Some(found) = scope::overwritten_output(tx.state, key) {
+        let message =
+            format!("The output collection has the wrong type. Expected ARRAY but was {found}.");
+        return Err(Failure::new(IncidentKind::ExtractValue, message));
+    }
     let done = match &model.completion_condition {
         Some(condition) if is_open => {
             let collected = output.as_ref().and_then(|value| collection_with(tx.state, key, value));
-            expression::boolean_after(tx, key, collected.as_slice(), condition)?
+            expression::evaluate_after(tx, key, collected.as_slice(), condition)?.boolean()?
         }
         // Without a condition or a worker, it ends with its last child.
         None => model.worker.is_none() && container.children == 1,
@@ -213,12 +217,13 @@ pub fn plan(
         let problem = "it cannot be done and activate elements at once";
         return Err((RejectionType::InvalidArgument, problem.to_owned()));
     }
+    let ids = requested.iter().map(|instruction| instruction.element_id.as_str());
+    let indices = all_inside(&context, ids).map_err(|unknown| {
+        let problem = format!("the given elements [{}] do not exist", unknown.join(", "));
+        (RejectionType::NotFound, problem)
+    })?;
     let mut elements = Vec::with_capacity(requested.len());
-    for ActivateElement { element_id, variables } in requested {
-        let Some(element) = inside(&context, element_id) else {
-            let problem = format!("it contains no element with id '{element_id}'");
-            return Err((RejectionType::NotFound, problem));
-        };
+    for (element, ActivateElement { element_id, variables }) in indices.into_iter().zip(requested) {
         let variables = entries(variables).map_err(|error| {
             let problem = format!("the variables of '{element_id}' cannot be read: {error}");
             (RejectionType::InvalidArgument, problem)

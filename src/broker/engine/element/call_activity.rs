@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use super::context::{Context, Failure};
-use super::{expression, lifecycle, process};
+use super::{expression, lifecycle, linked, process};
 use crate::execution::transaction::Transaction;
 use crate::state::{Definition, Entries, IncidentKind, Phase, entries};
 use crate::variables::scope;
 use beegate_bpmn::{BUSINESS_ID_CHARS_MAX, Binding, CallActivity, ElementIndex, ElementKind};
+use beegate_feel::Value;
 use beegate_model::Key;
 
 /// Resolves the called process.
@@ -16,37 +17,38 @@ pub fn called(
     context: &Context,
     call: &CallActivity,
 ) -> Result<Arc<Definition>, Failure> {
-    let id = expression::string(tx, context.key, &call.process_id)?;
     let failure = |message: String| Failure::new(IncidentKind::CalledElement, message);
+    let limit = tx.config.max_call_depth;
+    if depth(tx, context) >= limit {
+        return Err(failure(format!(
+            "The call activity has reached the maximum depth of {limit}. Does the process call \
+             itself without end?"
+        )));
+    }
+    let id = expression::string(tx, context.key, &call.process_id)?;
     let definitions = &tx.state.definitions;
-    let tenant = &context.definition.tenant;
-    let (found, how) = match &call.binding {
-        Binding::Latest => (definitions.latest(tenant, &id), String::new()),
-        Binding::Deployment => (
-            definitions.deployed_with(tenant, &id, context.definition.deployment_key),
-            " together with the calling process".to_owned(),
-        ),
-        Binding::VersionTag(tag) => {
-            (definitions.tagged(tenant, &id, tag), format!(" with version tag '{tag}'"))
-        }
+    let Definition { tenant, deployment_key, .. } = &*context.definition;
+    let found = match &call.binding {
+        Binding::Latest => definitions.latest(tenant, &id),
+        Binding::Deployment => definitions.deployed_with(tenant, &id, *deployment_key),
+        Binding::VersionTag(tag) => definitions.tagged(tenant, &id, tag),
     };
     let Some(found) = found else {
-        let message = format!(
-            "Expected process with BPMN process id '{id}' to be deployed{how}, but not found."
-        );
-        return Err(failure(message));
+        let process = format!("process with BPMN process id '{id}'");
+        return Err(failure(match &call.binding {
+            Binding::Latest => format!("Expected {process} to be deployed, but not found."),
+            Binding::Deployment => {
+                let problem = linked::not_in_deployment(context, "process");
+                format!("Expected to call {process} with {problem}")
+            }
+            Binding::VersionTag(tag) => {
+                format!("Expected to call {process} {}", linked::not_tagged(tag, "process"))
+            }
+        }));
     };
     if found.process.none_start(ElementIndex::PROCESS).is_none() {
         let message = format!(
             "Expected process with BPMN process id '{id}' to have a none start event, but not found."
-        );
-        return Err(failure(message));
-    }
-    let depth = depth(tx, context);
-    if depth >= tx.config.max_call_depth {
-        let message = format!(
-            "Expected to call process '{id}', but {depth} processes call each other already; does \
-             it call itself without end?"
         );
         return Err(failure(message));
     }
@@ -63,14 +65,31 @@ pub fn business_id(
         let labels = tx.state.labels(context.process_instance);
         return Ok(labels.map(|labels| labels.business_id.clone()).unwrap_or_default());
     };
-    let id = expression::string_or_null(tx, context.key, source)?;
+    let result = expression::evaluate(tx, context.key, source)?;
+    let text = source.text();
+    let id = match &result.value {
+        Value::String(id) => id.to_string(),
+        // A null without warnings is intended. Otherwise it stands for an error.
+        Value::Null if result.warnings.is_empty() => String::new(),
+        Value::Null => {
+            return Err(result.failure(format!(
+                "Expected to resolve the business id for the call activity from expression \
+                 '{text}', but it evaluated to null."
+            )));
+        }
+        _ => {
+            return Err(result.failure(format!(
+                "Expected the business id for the call activity to resolve to a string, but \
+                 expression '{text}' evaluated to '{}'.",
+                result.type_name()
+            )));
+        }
+    };
     if id.chars().count() > BUSINESS_ID_CHARS_MAX {
-        let message = format!(
-            "Expected the business id of the called process to have at most \
-             {BUSINESS_ID_CHARS_MAX} characters, but the result of '{}' is longer.",
-            source.text()
-        );
-        return Err(Failure::new(IncidentKind::ExtractValue, message));
+        return Err(result.failure(format!(
+            "Expected to resolve a valid business id for the call activity, but it has more than \
+             {BUSINESS_ID_CHARS_MAX} characters."
+        )));
     }
     Ok(id)
 }

@@ -20,6 +20,12 @@ impl Failure {
     pub fn new(kind: IncidentKind, message: impl Into<String>) -> Self {
         Self { kind, message: message.into() }
     }
+
+    /// The same failure, with a sentence before its message.
+    #[must_use]
+    pub fn after(self, sentence: &str) -> Self {
+        Self { message: format!("{sentence} {}", self.message), ..self }
+    }
 }
 
 /// The data of the element instance that a behaviour works on. It is a copy, so the state can

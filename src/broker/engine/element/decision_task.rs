@@ -1,7 +1,7 @@
 //! Business rule tasks that evaluate a deployed decision.
 
 use super::context::{Context, Failure};
-use super::expression;
+use super::{expression, linked};
 use crate::execution::decision;
 use crate::execution::transaction::Transaction;
 use crate::state::{DeployedDecision, Entries, Event, IncidentKind, Name};
@@ -17,7 +17,9 @@ pub fn run(
     let id = expression::string(tx, context.key, &task.decision_id)?;
     let binding = match (&task.binding, &task.dynamic_tag) {
         (Binding::VersionTag(_), Some(tag)) => {
-            &Binding::VersionTag(expression::string(tx, context.key, tag)?)
+            let tag = expression::string(tx, context.key, tag)
+                .map_err(|failure| Failure { kind: IncidentKind::CalledDecision, ..failure })?;
+            &Binding::VersionTag(tag)
         }
         (binding, _) => binding,
     };
@@ -49,22 +51,20 @@ fn find(
 ) -> Result<DeployedDecision, Failure> {
     let process = &context.definition;
     let mut versions = tx.state.resources.decisions(&process.tenant, id);
-    let (found, missing) = match binding {
-        Binding::Latest => (versions.next(), format!("no decision found for id '{id}'")),
-        Binding::Deployment => (
-            versions.find(|decision| decision.resource.deployment_key == process.deployment_key),
-            format!(
-                "no such decision found in current deployment of the process with key '{}'",
-                process.deployment_key
-            ),
-        ),
-        Binding::VersionTag(tag) => (
-            versions.find(|found| found.decision().version_tag.as_ref() == Some(tag)),
-            format!("no decision found for id '{id}' and version tag '{tag}'"),
-        ),
-    };
+    let found = versions.find(|deployed| match binding {
+        Binding::Latest => true,
+        Binding::Deployment => deployed.resource.deployment_key == process.deployment_key,
+        Binding::VersionTag(tag) => deployed.decision().version_tag.as_ref() == Some(tag),
+    });
     found.cloned().ok_or_else(|| {
-        let message = format!("Expected to evaluate decision '{id}', but {missing}");
+        let problem = match binding {
+            Binding::Latest => format!(", but no decision found for id '{id}'"),
+            Binding::Deployment => {
+                format!(" with {}", linked::not_in_deployment(context, "decision"))
+            }
+            Binding::VersionTag(tag) => format!(" {}", linked::not_tagged(tag, "decision")),
+        };
+        let message = format!("Expected to evaluate decision '{id}'{problem}");
         Failure::new(IncidentKind::CalledDecision, message)
     })
 }

@@ -53,11 +53,7 @@ pub fn find_catcher(tx: &Transaction<'_>, thrower: Key, thrown: Thrown<'_>) -> O
         let inside: &[ElementIndex] =
             if instance.interrupted { &[] } else { instance.part.event_sub_processes(element) };
         let catches = |event: &&ElementIndex, by_code: bool| {
-            let trigger = match &process.element(**event).kind {
-                ElementKind::BoundaryEvent(boundary) => Some(&boundary.trigger),
-                ElementKind::StartEvent(start) => start.trigger.as_ref(),
-                _ => None,
-            };
+            let trigger = process.element(**event).trigger();
             trigger.is_some_and(|trigger| thrown.is_caught_by(trigger, by_code))
         };
         // An event with this code takes precedence over a catch-all.
@@ -84,7 +80,7 @@ pub fn catch(tx: &mut Transaction<'_>, catcher: &Catcher, variables: Entries) {
     catch_event::trigger(tx, catcher.watched, catcher.event, variables);
 }
 
-/// The incident message for an uncaught error. It lists the available error events.
+/// The incident message for an uncaught error. It lists the codes that would be caught, by scope.
 pub fn uncaught(tx: &Transaction<'_>, thrower: Key, code: &str, message: &str) -> String {
     let elements = &tx.state.elements;
     let around = std::iter::successors(elements.get(thrower), |i| elements.get(i.container()?));
@@ -94,8 +90,14 @@ pub fn uncaught(tx: &Transaction<'_>, thrower: Key, code: &str, message: &str) -
         let element = process.element(instance.element);
         let inside = instance.part.event_sub_processes(element);
         let watching = inside.iter().chain(instance.part.boundary_events(element));
-        let catching = watching.map(|event| process.element(*event)).filter(|e| e.catches_errors());
-        events.extend(catching.map(|event| event.id.as_str()));
+        let mut codes: Vec<&str> = watching
+            .filter_map(|event| match process.element(*event).trigger()? {
+                Trigger::Error(code) => code.as_deref(),
+                _ => None,
+            })
+            .collect();
+        codes.sort_unstable_by(|left, right| right.cmp(left));
+        events.extend(codes);
     }
     let detail =
         if message.is_empty() { String::new() } else { format!(" with message '{message}'") };

@@ -70,16 +70,13 @@ fn choose(
 /// An outgoing flow with its evaluated condition.
 struct Candidate {
     choice: FlowChoice,
-    is_true: Option<bool>,
+    is_true: Option<Result<bool, Failure>>,
 }
 
 impl Candidate {
-    /// Whether its condition is true; `None` without one. A non-boolean counts as false.
+    /// Whether its condition is true; `None` without one.
     fn holds(&self) -> Result<Option<bool>, Failure> {
-        match self.choice.trace.as_ref().map(|trace| &trace.result) {
-            Some(Err(failure)) => Err(Failure::new(IncidentKind::ExtractValue, failure.clone())),
-            _ => Ok(self.is_true),
-        }
+        self.is_true.clone().transpose()
     }
 }
 

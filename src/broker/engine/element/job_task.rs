@@ -10,6 +10,7 @@ use crate::execution::transaction::Transaction;
 use crate::jobs;
 use crate::state::{Event, Job, JobState};
 use beegate_bpmn::{Element, ElementKind, JobTask, UserTask};
+use beegate_feel::Expression;
 use beegate_model::Key;
 use beegate_wire::msgpack::Writer;
 
@@ -18,10 +19,9 @@ const LINKED_RESOURCES: &str = "linkedResources";
 
 /// Builds the job of a task, without a key.
 pub fn new_job(tx: &Transaction<'_>, context: &Context, task: &JobTask) -> Result<Job, Failure> {
-    let job_type = expression::string(tx, context.key, &task.job_type)?;
-    let retries = expression::integer(tx, context.key, &task.retries)?;
+    let (job_type, retries) = type_and_retries(tx, context, &task.job_type, &task.retries)?;
     let priority = match &task.priority {
-        Some(priority) => expression::integer(tx, context.key, priority)?,
+        Some(priority) => expression::evaluate(tx, context.key, priority)?.integer()?,
         None => 0,
     };
     let mut headers = Cow::from(&task.headers);
@@ -31,6 +31,21 @@ pub fn new_job(tx: &Transaction<'_>, context: &Context, task: &JobTask) -> Resul
         headers.to_mut().push((LINKED_RESOURCES.to_owned(), links));
     }
     Ok(Job { priority, ..job(context, &job_type, retries, &headers) })
+}
+
+/// Evaluates the type and the retries of a task's or a listener's job.
+pub fn type_and_retries(
+    tx: &Transaction<'_>,
+    context: &Context,
+    job_type: &Expression,
+    retries: &Expression,
+) -> Result<(String, i32), Failure> {
+    let evaluated = expression::evaluate(tx, context.key, job_type)?;
+    let job_type = evaluated.string()?;
+    if job_type.is_empty() {
+        return Err(evaluated.unexpected("a not-empty string", "an empty string"));
+    }
+    Ok((job_type.to_owned(), expression::evaluate(tx, context.key, retries)?.truncated()?))
 }
 
 /// Builds the job of a job-based user task, without a key.

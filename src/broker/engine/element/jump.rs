@@ -12,31 +12,40 @@ use crate::variables::scope;
 use beegate_bpmn::{ElementIndex, ElementKind, Process};
 use beegate_model::Key;
 
-/// The reason why an element cannot be activated in a multi-instance sub-process.
-pub const NO_MULTI_INSTANCE: &str =
-    "The activation of elements inside a multi-instance subprocess is not supported";
+/// The reason why an element cannot be activated directly.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NotActivatable {
+    /// The process has nothing with this id.
+    Unknown,
+    /// It has this type.
+    Type(&'static str),
+    /// It is an event of an event-based gateway.
+    AfterEventGateway,
+}
 
-/// Checks that an element can be activated directly.
+/// The element with this id, if it can be activated directly.
 ///
 /// # Errors
-/// The reason, as a sentence.
-pub fn can_activate(process: &Process, index: ElementIndex) -> Result<(), &'static str> {
+/// The reason why it cannot.
+pub fn activatable(process: &Process, id: &str) -> Result<ElementIndex, NotActivatable> {
+    let Some(index) = process.find(id) else {
+        let is_flow = process.flows.iter().any(|flow| flow.id == id);
+        return Err(if is_flow {
+            NotActivatable::Type("SEQUENCE_FLOW")
+        } else {
+            NotActivatable::Unknown
+        });
+    };
     let element = process.element(index);
     let after_event_gateway = element.incoming.iter().any(|flow| {
         matches!(process.element(process.flow(*flow).source).kind, ElementKind::EventBasedGateway)
     });
     match &element.kind {
-        ElementKind::Process => Err("The process itself cannot be activated"),
-        ElementKind::StartEvent(_) => {
-            Err("The activation of elements with type 'START_EVENT' is not supported")
+        ElementKind::Process | ElementKind::StartEvent(_) | ElementKind::BoundaryEvent(_) => {
+            Err(NotActivatable::Type(element.bpmn_element_type()))
         }
-        ElementKind::BoundaryEvent(_) => {
-            Err("The activation of elements with type 'BOUNDARY_EVENT' is not supported")
-        }
-        _ if after_event_gateway => {
-            Err("The activation of events belonging to an event-based gateway is not supported")
-        }
-        _ => Ok(()),
+        _ if after_event_gateway => Err(NotActivatable::AfterEventGateway),
+        _ => Ok(index),
     }
 }
 
@@ -101,8 +110,8 @@ pub struct Target {
 pub enum Unreachable {
     /// A scope has more than one active instance.
     Ambiguous,
-    /// It would need a new inner instance of a multi-instance sub-process.
-    MultiInstance,
+    /// It would need a new inner instance of this multi-instance sub-process.
+    MultiInstance(ElementIndex),
     /// The ancestor does not enclose it.
     NoAncestor,
 }
@@ -137,8 +146,10 @@ pub fn target_scope(
             (Some(_), Some(_)) => return Err(Unreachable::Ambiguous),
         }
     }
-    if missing.iter().any(|level| matches!(level, Level::Iteration(_))) {
-        return Err(Unreachable::MultiInstance);
+    for level in missing.iter().rev() {
+        if let Level::Iteration(repeated) = level {
+            return Err(Unreachable::MultiInstance(*repeated));
+        }
     }
     Ok(Target { scope, missing })
 }

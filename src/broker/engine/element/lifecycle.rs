@@ -115,15 +115,14 @@ fn start_behaviour(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Fa
             job_task::create(tx, job);
             activated(tx, context);
         }
+        // Tasks that never wait do not subscribe to their boundary events.
         ElementKind::DecisionTask(task) => {
             let variables = decision_task::run(tx, context, task)?;
-            subscriptions::subscribe(tx, context)?;
             activated(tx, context);
             tx.push(Step::CompleteWith { key: context.key, variables });
         }
         ElementKind::ScriptTask(task) => {
             let variables = script::run(tx, context, task)?;
-            subscriptions::subscribe(tx, context)?;
             activated(tx, context);
             tx.push(Step::CompleteWith { key: context.key, variables });
         }
@@ -140,7 +139,9 @@ fn start_behaviour(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Fa
             activated(tx, context);
         }
         ElementKind::Process | ElementKind::SubProcess | ElementKind::EventSubProcess => {
-            subscriptions::subscribe(tx, context)?;
+            if !process::has_start_event_ahead(tx, context) {
+                subscriptions::subscribe(tx, context)?;
+            }
             process::enter(tx, context);
         }
         ElementKind::EndEvent(throw) | ElementKind::IntermediateThrowEvent(throw) => {
@@ -154,12 +155,8 @@ fn start_behaviour(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Fa
             activated(tx, context);
             call_activity::start(tx, context, call, &called, business_id);
         }
-        ElementKind::PassTask(_) => {
-            subscriptions::subscribe(tx, context)?;
-            activated(tx, context);
-            tx.push(Step::Complete { key: context.key });
-        }
-        ElementKind::StartEvent(_)
+        ElementKind::PassTask(_)
+        | ElementKind::StartEvent(_)
         | ElementKind::IntermediateCatchEvent(_)
         | ElementKind::ReceiveTask(_)
         | ElementKind::BoundaryEvent(_)
@@ -245,6 +242,9 @@ fn try_finish(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure
     if ad_hoc::is_ad_hoc(tx.state, scope) {
         // An event sub-process: all other elements run in inner instances.
         return ad_hoc::child_completed(tx, context);
+    }
+    if matches!(context.element().kind, ElementKind::StartEvent(_)) {
+        subscriptions::subscribe_scope(tx, scope)?;
     }
     let flows = gateway::flows_to_take(tx, context)?;
     if flows.len() > 1

@@ -63,19 +63,39 @@ fn resolve(
     let id = expression::string(tx, context.key, id)?;
     let found = tx.state.resources.bound(kind, &id, binding, &context.definition);
     found.map(|resource| resource.key).ok_or_else(|| {
-        let which = match binding {
-            Binding::Latest => String::new(),
-            Binding::Deployment => " in the deployment of the process".to_owned(),
-            Binding::VersionTag(tag) => format!(" and version tag '{tag}'"),
+        let (incident, verb, what) = match kind {
+            ResourceKind::Form => (IncidentKind::FormNotFound, "use", "form"),
+            _ => (IncidentKind::ResourceNotFound, "link", "resource"),
         };
-        let (incident, what) = match kind {
-            ResourceKind::Form => (IncidentKind::FormNotFound, "form"),
-            _ => (IncidentKind::ResourceNotFound, "resource"),
+        let is_form = kind == ResourceKind::Form;
+        let expected = |verb| format!("Expected to {verb} a {what} with id '{id}'");
+        let message = match binding {
+            Binding::Latest => format!(
+                "{}, but no {what} with this id is found. Deploy one, then resolve the incident.",
+                expected(if is_form { "find" } else { verb })
+            ),
+            Binding::Deployment => {
+                let joint = if is_form { "with" } else { "and" };
+                format!("{} {joint} {}", expected(verb), not_in_deployment(context, what))
+            }
+            Binding::VersionTag(tag) => format!("{} {}", expected(verb), not_tagged(tag, what)),
         };
-        let message = format!(
-            "Expected to find a {what} with id '{id}'{which}, but there is none. To resolve the \
-             incident, deploy such a {what}."
-        );
         Failure::new(incident, message)
     })
+}
+
+/// The end of the incident's message if the target of a `deployment` binding is missing.
+pub fn not_in_deployment(context: &Context, what: &str) -> String {
+    format!(
+        "binding type 'deployment', but no such {what} found in the deployment with key {} which \
+         contained the current process. Deploy both together, and migrate the instance.",
+        context.definition.deployment_key
+    )
+}
+
+/// The end of the incident's message if the target of a `versionTag` binding is missing.
+pub fn not_tagged(tag: &str, what: &str) -> String {
+    format!(
+        "and version tag '{tag}', but no such {what} found. Deploy one, then resolve the incident."
+    )
 }

@@ -1,7 +1,7 @@
 //! Execution listeners and task listeners.
 
 use super::context::{Context, Failure};
-use super::{expression, job_task, lifecycle};
+use super::{job_task, lifecycle};
 use crate::execution::transaction::Transaction;
 use crate::state::{Entries, Event, Job, ListenerEvent, Phase, Step};
 use crate::variables::scope;
@@ -24,8 +24,8 @@ pub fn next(
     };
     let done = tx.state.elements.get(context.key).map_or(0, |instance| instance.listeners_done);
     let Some(listener) = listeners.get(done) else { return Ok(false) };
-    let job_type = expression::string(tx, context.key, &listener.job_type)?;
-    let retries = expression::integer(tx, context.key, &listener.retries)?;
+    let (job_type, retries) =
+        job_task::type_and_retries(tx, context, &listener.job_type, &listener.retries)?;
     let headers = headers(job_task::headers_of(element), listener);
     let job = job_task::job(context, &job_type, retries, &headers);
     job_task::create(tx, Job { listener: Some(event), ..job });

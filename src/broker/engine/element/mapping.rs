@@ -103,8 +103,9 @@ fn evaluate(
             continue;
         }
         let Some((name, path)) = target.split_first() else { continue };
-        let value = expression::value_after(tx, scope, &visible, source)
-            .map_err(|failure| Failure { kind: IncidentKind::IoMapping, ..failure })?;
+        let value = expression::evaluate_after(tx, scope, &visible, source)
+            .map_err(|failure| Failure { kind: IncidentKind::IoMapping, ..failure })?
+            .value;
         let stored = || {
             let bytes = scope::lookup(tx.state, scope, &Name(name.as_str().into()))?;
             Value::from_msgpack(&mut Reader::new(&bytes)).ok()

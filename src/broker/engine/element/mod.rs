@@ -8,6 +8,7 @@ mod compensation;
 mod context;
 mod decision_task;
 mod error;
+mod evaluated;
 mod event_sub_process;
 mod expression;
 mod gateway;
@@ -39,7 +40,7 @@ pub use error::{Thrown, catch, find_catcher, uncaught};
 pub use expression::{holds, visible};
 pub use inclusive_join::join;
 pub use jump::{
-    NO_MULTI_INSTANCE, Unreachable, begin as activate_at, can_activate, scopes, subscribe_entered,
+    NotActivatable, Unreachable, activatable, begin as activate_at, scopes, subscribe_entered,
     target_scope,
 };
 pub use lifecycle::{
@@ -60,3 +61,4 @@ pub use task_listener::{
     change as change_user_task, check as check_task_result, completed as task_listener_completed,
     has_listener as has_task_listener, retry as retry_user_task,
 };
+pub use time::next_firing;

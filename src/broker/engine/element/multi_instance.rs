@@ -11,7 +11,7 @@ use super::context::{Context, Failure};
 use super::{compensation, expression, lifecycle, subscriptions};
 use crate::execution::overload;
 use crate::execution::transaction::Transaction;
-use crate::state::{ElementInstance, Entries, Event, Name, Part, Phase, Step};
+use crate::state::{ElementInstance, Entries, Event, IncidentKind, Loop, Name, Part, Phase, Step};
 use crate::variables::scope;
 use beegate_bpmn::MultiInstance;
 use beegate_feel::Value;
@@ -24,16 +24,8 @@ pub fn prepare(
     context: &Context,
     model: &MultiInstance,
 ) -> Result<(), Failure> {
-    let items: Arc<[Bytes]> = expression::read(
-        tx,
-        context.key,
-        &model.input_collection,
-        "'ARRAY'",
-        |value| match value {
-            Value::List(items) => Some(items.iter().map(expression::bytes).collect()),
-            _ => None,
-        },
-    )?;
+    let collection = expression::evaluate(tx, context.key, &model.input_collection)?;
+    let items: Arc<[Bytes]> = collection.list()?.iter().map(expression::bytes).collect();
     subscriptions::subscribe(tx, context)?;
     let key = context.key;
     tx.emit(Event::ElementActivated { key });
@@ -116,7 +108,8 @@ pub fn completed(
         return Ok(());
     };
     if let Some(output) = &model.output {
-        let value = expression::value_after(tx, context.key, &[], &output.element)?;
+        let value = expression::evaluate(tx, context.key, &output.element)?.value;
+        check_collection(tx, body, &output.collection, index)?;
         let value = expression::bytes(&value);
         scope::collect_output(tx, body, index, value);
     }
@@ -133,6 +126,28 @@ pub fn completed(
     }
     lifecycle::check_scope(tx, body);
     Ok(())
+}
+
+/// Fails if something replaced the output collection by a value that has no item at `index`.
+fn check_collection(
+    tx: &Transaction<'_>,
+    body: Key,
+    name: &str,
+    index: usize,
+) -> Result<(), Failure> {
+    let size = tx.state.loops.get(body).map_or(0, Loop::output_len);
+    let problem = match scope::overwritten_output(tx.state, body) {
+        Some(found) => format!("because the type of the output collection is: {found}"),
+        None if index >= size => {
+            format!("at position {} because the size of the collection is: {size}", index + 1)
+        }
+        None => return Ok(()),
+    };
+    let message = format!(
+        "Unable to update an item in output collection '{name}' {problem}. Something else sets a \
+         variable of this name."
+    );
+    Err(Failure::new(IncidentKind::ExtractValue, message))
 }
 
 /// Whether the completion condition is true, counting the completing instance.
@@ -156,7 +171,7 @@ fn is_completion_condition_met(
         number("numberOfCompletedInstances", completed),
         number("numberOfTerminatedInstances", begun.saturating_sub(active + completed)),
     ];
-    expression::boolean_after(tx, context.key, &counts, condition)
+    expression::evaluate_after(tx, context.key, &counts, condition)?.boolean()
 }
 
 /// Propagates the output collection to the activity's scope.

@@ -91,6 +91,18 @@ fn create(tx: &mut Transaction<'_>, instance: ElementInstance, variables: Entrie
     lifecycle::begin(tx, Box::new(instance), Vec::new(), variables)
 }
 
+/// Whether an activating scope begins at a start event, and not at the elements of start
+/// instructions.
+pub fn has_start_event_ahead(tx: &Transaction<'_>, context: &Context) -> bool {
+    let is_start = |element: &ElementIndex| {
+        matches!(context.definition.process.element(*element).kind, ElementKind::StartEvent(_))
+    };
+    match tx.state.elements.get(context.key).map(|instance| &instance.entry) {
+        Some(Entry::Elements(elements)) => elements.iter().any(is_start),
+        _ => true,
+    }
+}
+
 /// Activates a scope and starts its content.
 pub fn enter(tx: &mut Transaction<'_>, context: &Context) {
     let Some(instance) = tx.state.elements.get(context.key) else { return };

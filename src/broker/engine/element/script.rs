@@ -8,7 +8,7 @@ use beegate_bpmn::Script;
 
 /// Evaluates the script and returns its result variable.
 pub fn run(tx: &Transaction<'_>, context: &Context, script: &Script) -> Result<Entries, Failure> {
-    let value = expression::value_after(tx, context.key, &[], &script.expression)?;
+    let value = expression::evaluate(tx, context.key, &script.expression)?.value;
     let name = Name(script.result_variable.as_str().into());
     Ok(vec![(name, expression::bytes(&value))])
 }

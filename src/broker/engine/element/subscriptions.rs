@@ -6,8 +6,8 @@ use super::context::{Context, Failure};
 use super::expression;
 use super::time::{self, Firing};
 use crate::state::{
-    Address, ConditionWait, Event, MessageWait, Part, RemoteCommand, Repetition, SubscribeCommand,
-    SubscriptionId, Timer,
+    Address, ConditionWait, Event, MessageWait, Part, RemoteCommand, Repetition, State,
+    SubscribeCommand, SubscriptionId, Timer,
 };
 use crate::trigger::condition;
 
@@ -91,6 +91,26 @@ pub fn subscribe(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Fail
     Ok(())
 }
 
+/// Subscribes a scope to its events when its start event completes. The event's variables and
+/// output mappings exist by then, and a failure is an incident of the start event.
+pub fn subscribe_scope(tx: &mut Transaction<'_>, scope: Key) -> Result<(), Failure> {
+    let Some(context) = tx.state.elements.get(scope).map(Context::of) else { return Ok(()) };
+    // The start event finishes again after it was held, and earlier releases subscribed earlier.
+    let waits = evaluate(tx, &context, |event| !is_subscribed(tx.state, &context, event))?;
+    wait(tx, &context, waits);
+    Ok(())
+}
+
+fn is_subscribed(state: &State, context: &Context, event: ElementIndex) -> bool {
+    let owner = context.key;
+    let timers = state.timers.of_owner(owner).into_iter();
+    let conditions = state.conditions.of_owner(context.process_instance, owner);
+    timers.filter_map(|key| state.timers.get(key)).any(|timer| timer.event == event)
+        || state.waits.of_element_instance(owner).iter().any(|wait| wait.event == event)
+        || state.signals.of_owner(owner).iter().any(|wait| wait.event == event)
+        || conditions.iter().any(|wait| wait.event == event)
+}
+
 /// Evaluates the events of an element that `which` selects.
 pub fn evaluate(
     tx: &Transaction<'_>,
@@ -165,7 +185,7 @@ fn evaluate_message(
 ) -> Result<Wait, Failure> {
     let name = expression::string(tx, context.key, &message.name)?;
     let correlation_key = match &message.correlation_key {
-        Some(key) => expression::correlation_key(tx, outside(context, event), key)?,
+        Some(key) => expression::evaluate(tx, outside(context, event), key)?.correlation_key()?,
         None => String::new(),
     };
     Ok(Wait::Message { event, name, correlation_key, interrupting })

@@ -3,7 +3,7 @@
 
 use super::context::{Context, Failure};
 use super::listener as execution_listener;
-use super::{expression, job_task, lifecycle, user_task};
+use super::{job_task, lifecycle, user_task};
 use crate::api::Response;
 use crate::api::cluster_wide::TaskListener;
 use crate::execution::incident;
@@ -77,9 +77,7 @@ fn call(
     change: &UserTaskChange,
     listener: &Listener,
 ) -> Result<(), Failure> {
-    let evaluated = expression::string(tx, context.key, &listener.job_type).and_then(|job_type| {
-        Ok((job_type, expression::integer(tx, context.key, &listener.retries)?))
-    });
+    let evaluated = job_task::type_and_retries(tx, context, &listener.job_type, &listener.retries);
     if evaluated.is_err() {
         store(tx, task.clone(), UserTaskChange { listeners_done: 0, ..change.clone() });
     }

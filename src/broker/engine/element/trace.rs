@@ -2,11 +2,12 @@
 
 use std::cell::RefCell;
 
+use super::context::Failure;
 use super::expression;
 use crate::execution::transaction::Transaction;
 use crate::records::explanation::{Read, Trace};
-use beegate_feel::{Budget, Expression, FeelError, Scope, Value, Warning};
-use beegate_model::Key;
+use beegate_feel::{Expression, FeelError, Scope, Value, Warning};
+use beegate_model::{Key, Release};
 
 /// Maximum number of variables in a trace.
 const MAX_READS: usize = 32;
@@ -31,23 +32,35 @@ impl<S: Scope> Scope for Watched<S> {
     fn random(&self) -> u64 {
         self.scope.random()
     }
+
+    fn release(&self) -> Option<Release> {
+        self.scope.release()
+    }
 }
 
 /// Evaluates a condition in a scope. Returns whether it is true, and the trace.
-pub fn condition(tx: &Transaction<'_>, scope: Key, condition: &Expression) -> (bool, Trace) {
+pub fn condition(
+    tx: &Transaction<'_>,
+    scope: Key,
+    condition: &Expression,
+) -> (Result<bool, Failure>, Trace) {
     let watched = Watched { scope: expression::visible(tx, scope), reads: RefCell::default() };
-    let mut budget = Budget::default();
-    let evaluated = condition.evaluate_within(&watched, tx.now, &mut budget);
-    tx.spend(budget.used());
+    let evaluated = expression::evaluate_in(tx, &watched, condition);
     let reads = watched.reads.into_inner();
     match evaluated {
-        Ok(found) => {
-            let warnings = found.warnings.iter().map(Warning::to_string).collect();
-            let result = Ok(expression::bytes(&found.value));
-            (found.value.as_bool() == Some(true), Trace { result, reads, warnings })
+        Ok(evaluated) => {
+            let warnings = evaluated.warnings.iter().map(Warning::to_string).collect();
+            let result = Ok(expression::bytes(&evaluated.value));
+            let is_true = match evaluated.boolean() {
+                // As in a recording of 8.6.0.
+                Err(_) if tx.config.release == Some(Release::V8_6) => Ok(false),
+                is_true => is_true,
+            };
+            (is_true, Trace { result, reads, warnings })
         }
-        Err(error) => {
-            (false, Trace { result: Err(condition.failure(&error)), reads, warnings: Vec::new() })
+        Err(failure) => {
+            let result = Err(failure.message.clone());
+            (Err(failure), Trace { result, reads, warnings: Vec::new() })
         }
     }
 }

@@ -6,7 +6,7 @@ use super::{expression, linked, task_listener};
 use crate::execution::transaction::Transaction;
 use crate::state::{Event, IncidentKind, UserTask as OpenTask, UserTaskChange};
 use beegate_bpmn::{Element, Form, TaskEvent, UserTask};
-use beegate_feel::{Expression, Value, iso_date_time, parse_due_date};
+use beegate_feel::{Expression, Value, iso_date_time};
 use beegate_model::Key;
 
 /// The job type of job-based user tasks.
@@ -38,7 +38,7 @@ pub fn details(
     task: &UserTask,
 ) -> Result<Details, Failure> {
     let text = |expression: &Option<Expression>| match expression {
-        Some(expression) => optional_string(tx, context, expression),
+        Some(expression) => expression::string(tx, context.key, expression),
         None => Ok(String::new()),
     };
     Ok(Details {
@@ -48,7 +48,10 @@ pub fn details(
         due_date: date(tx, context, task.due_date.as_ref())?,
         follow_up_date: date(tx, context, task.follow_up_date.as_ref())?,
         form_key: match &task.form {
-            Some(Form::Key(key)) => optional_string(tx, context, key)?,
+            Some(Form::Key(key)) => {
+                let key = expression::evaluate(tx, context.key, key)?;
+                if matches!(key.value, Value::Null) { "" } else { key.string()? }.to_owned()
+            }
             Some(Form::Linked { id, binding }) => {
                 linked::form(tx, context, id, binding)?.to_string()
             }
@@ -126,17 +129,6 @@ fn quote(text: &str) -> String {
     out
 }
 
-fn optional_string(
-    tx: &Transaction<'_>,
-    context: &Context,
-    expression: &Expression,
-) -> Result<String, Failure> {
-    expression::read(tx, context.key, expression, "'STRING'", |value| match value {
-        Value::Null => Some(String::new()),
-        other => other.as_str().map(str::to_owned),
-    })
-}
-
 /// Evaluates to a list of strings. A static value is comma-separated.
 fn names(
     tx: &Transaction<'_>,
@@ -148,11 +140,7 @@ fn names(
         let names = text.split(',').map(str::trim).filter(|name| !name.is_empty());
         return Ok(names.map(str::to_owned).collect());
     }
-    expression::read(tx, context.key, expression, "'ARRAY'", |value| match value {
-        Value::Null => Some(Vec::new()),
-        Value::List(items) => items.iter().map(|item| item.as_str().map(str::to_owned)).collect(),
-        _ => None,
-    })
+    expression::evaluate(tx, context.key, expression)?.strings()
 }
 
 fn date(
@@ -161,16 +149,15 @@ fn date(
     expression: Option<&Expression>,
 ) -> Result<String, Failure> {
     let Some(expression) = expression else { return Ok(String::new()) };
-    let expected = "one of '[DATE_TIME, STRING]'";
-    expression::read(tx, context.key, expression, expected, |value| match value {
-        Value::Null => Some(String::new()),
-        Value::String(text) if text.trim().is_empty() => Some(String::new()),
-        // FEEL's `@Europe/Berlin` is not ISO 8601, so clients could not read it.
-        Value::String(text) if !text.contains('@') => {
-            parse_due_date(value).ok().map(|_| text.to_string())
-        }
-        other => iso_date_time(other),
-    })
+    let date = expression::evaluate(tx, context.key, expression)?;
+    let is_blank = expression.static_text().is_some_and(|text| text.trim().is_empty());
+    if is_blank || matches!(date.value, Value::Null) || date.value.as_str() == Some("") {
+        return Ok(String::new());
+    }
+    date.instant("one of '[NULL, DATE_TIME, STRING]'")?;
+    // FEEL's `@Europe/Berlin` is not ISO 8601, so clients could not read it.
+    let text = date.value.as_str().filter(|text| !text.contains('@')).map(str::to_owned);
+    text.or_else(|| iso_date_time(&date.value)).ok_or_else(|| date.invalid("date-time"))
 }
 
 /// Builds a native user task, without a key.
@@ -181,7 +168,7 @@ pub fn new_task(
 ) -> Result<OpenTask, Failure> {
     let details = details(tx, context, task)?;
     let external_form = match &task.form {
-        Some(Form::External(reference)) => optional_string(tx, context, reference)?,
+        Some(Form::External(reference)) => expression::string(tx, context.key, reference)?,
         _ => String::new(),
     };
     let form = match &task.form {
@@ -221,12 +208,7 @@ pub fn create(tx: &mut Transaction<'_>, task: OpenTask) {
 fn priority(tx: &Transaction<'_>, context: &Context, task: &UserTask) -> Result<i32, Failure> {
     const DEFAULT: i32 = 50;
     let Some(expression) = &task.priority else { return Ok(DEFAULT) };
-    let priority =
-        expression::read(tx, context.key, expression, "'NUMBER'", |value| match value {
-            Value::Null => Some(DEFAULT),
-            Value::String(text) => text.trim().parse().ok(),
-            other => other.as_number()?.as_i64().and_then(|number| i32::try_from(number).ok()),
-        })?;
+    let priority = expression::evaluate(tx, context.key, expression)?.integer()?;
     if (0..=100).contains(&priority) {
         return Ok(priority);
     }

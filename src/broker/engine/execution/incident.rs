@@ -20,6 +20,13 @@ pub fn raise(
     tx.emit(Event::IncidentCreated { incident: Box::new(incident) });
 }
 
+/// Raises an incident that concerns a process instance as a whole, unless it has one.
+pub fn raise_once(tx: &mut Transaction<'_>, process_instance: Key, message: String) {
+    if tx.state.incidents.of_element_instance(process_instance).is_empty() {
+        raise(tx, process_instance, IncidentKind::Unknown, message, None);
+    }
+}
+
 /// Removes the incidents of a terminating element instance.
 pub fn discard(tx: &mut Transaction<'_>, element_instance: Key) {
     for key in tx.state.incidents.of_element_instance(element_instance) {

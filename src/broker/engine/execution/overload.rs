@@ -4,7 +4,7 @@
 use crate::api::Response;
 use crate::execution::incident;
 use crate::execution::transaction::Transaction;
-use crate::state::{Event, IncidentKind, Phase, Step, Timer};
+use crate::state::{Event, Phase, Step, Timer};
 use beegate_model::{CommandKind, ErrorCode, Key, Millis};
 
 /// How long a repeating timer pauses at the limit.
@@ -43,13 +43,7 @@ pub fn reason(tx: &Transaction<'_>, process_instance: Key) -> Option<String> {
 /// is resolved.
 pub fn hold(tx: &mut Transaction<'_>, element: Key, process_instance: Key, message: String) {
     tx.emit(Event::ElementHeld { key: element, process_instance });
-    raise_once(tx, process_instance, message);
-}
-
-fn raise_once(tx: &mut Transaction<'_>, process_instance: Key, message: String) {
-    if tx.state.incidents.of_element_instance(process_instance).is_empty() {
-        incident::raise(tx, process_instance, IncidentKind::Unknown, message, None);
-    }
+    incident::raise_once(tx, process_instance, message);
 }
 
 /// Continues the held elements of a process instance.
@@ -95,6 +89,6 @@ pub fn pauses(tx: &mut Transaction<'_>, timer: &Timer) -> bool {
     let key = tx.new_key();
     tx.emit(Event::TimerCreated { timer: Timer { key, due: tx.now + PAUSE, ..timer.clone() } });
     let message = format!("a repeating timer pauses: there are {limit} {what}, which is the limit");
-    raise_once(tx, process_instance, message);
+    incident::raise_once(tx, process_instance, message);
     true
 }

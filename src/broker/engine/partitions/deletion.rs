@@ -1,4 +1,8 @@
-//! Deletion of process definitions. It is rejected while any partition runs an instance.
+//! Deletion of process definitions.
+//!
+//! From 8.8 on, a definition drains: it starts nothing new, and its running instances keep it until
+//! they end. Earlier releases reject the deletion while any partition runs an instance, and so does
+//! a broker without a chosen release.
 
 use std::collections::BTreeSet;
 
@@ -10,13 +14,17 @@ use crate::execution::transaction::Transaction;
 use crate::state::{Deletion, Event, RemoteCommand};
 use crate::trigger::start_event;
 use beegate_model::intent::resource_deletion;
-use beegate_model::{Key, PartitionId, RejectionType, ValueType};
+use beegate_model::{Key, PartitionId, RejectionType, Release, ValueType};
 
-/// Queries all partitions for running instances. The request is completed when all have reported.
+/// Deletes a definition at once, or after all partitions have reported that they do not run it.
 pub fn begin(tx: &mut Transaction<'_>, definition: Key, request: RequestId, value: Bytes) {
     let key = tx.new_key();
     let partitions: BTreeSet<_> = (1..=tx.config.partitions).map(PartitionId).collect();
     let deletion = Deletion { key, definition, request, value, awaited: partitions.clone() };
+    if tx.config.release.is_some_and(|release| release >= Release::V8_8) {
+        tx.emit(Event::KeyUsed { key });
+        return finish(tx, deletion);
+    }
     tx.emit(Event::DeletionBegun { deletion: Box::new(deletion) });
     for partition in partitions {
         tx.send(partition, RemoteCommand::QueryRunning { deletion: key, definition });

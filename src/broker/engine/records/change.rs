@@ -105,7 +105,8 @@ pub enum Awaited {
 pub enum Change {
     /// A process was deployed.
     ProcessDeployed(Arc<Definition>),
-    /// A process was deleted.
+    /// A process was deleted. If it has running instances on this partition, the record is repeated
+    /// after the last one.
     ProcessDeleted(Key),
     /// A DMN resource or a form was deployed.
     ResourceDeployed(Arc<Resource>),

@@ -74,6 +74,7 @@ pub fn apply(state: &mut State, at: Millis, event: Event, records: &mut Vec<Reco
         Event::InstanceMigrated { process_instance, .. } => Some(*process_instance),
         _ => None,
     };
+    let left = left_definition(state, &event);
     state.apply(event);
     if let Some(change) = collection.and_then(|(key, is_new)| collection_set(state, key, is_new)) {
         push(change);
@@ -81,6 +82,22 @@ pub fn apply(state: &mut State, at: Millis, event: Event, records: &mut Vec<Reco
     for key in migrated.iter().flat_map(|key| state.elements.of_process_instance(*key)) {
         migration(state, key, &mut push);
     }
+    if let Some(key) = left.filter(|key| state.elements.instances_of(*key).is_none()) {
+        push(Change::ProcessDeleted(key));
+    }
+}
+
+/// The deleted definition that an event takes a process instance from.
+fn left_definition(state: &State, event: &Event) -> Option<Key> {
+    let (Event::ElementCompleted { key }
+    | Event::ElementTerminated { key }
+    | Event::InstanceMigrated { process_instance: key, .. }) = event
+    else {
+        return None;
+    };
+    let definition =
+        state.elements.get(*key).filter(|instance| instance.scope.is_none())?.definition.key;
+    state.definitions.of_any_tenant(definition).is_none().then_some(definition)
 }
 
 /// The records of a migrated element instance and of what belongs to it.

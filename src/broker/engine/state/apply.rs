@@ -42,7 +42,14 @@ impl State {
             Event::ResourceDeleted { key } => self.resources.remove(key),
             Event::DefinitionDeleted { key } => self.definitions.remove(key),
             Event::VariablesSet { scope, mut entries } => {
-                entries.retain(|(name, value)| !self.loops.replace_output(scope, name, value));
+                entries.retain(|(name, value)| {
+                    let is_collection = self.loops.replace_output(scope, name, value);
+                    if is_collection {
+                        // A value that was not a list has been hiding the collection.
+                        self.variables.remove(scope, name);
+                    }
+                    !is_collection
+                });
                 self.variables.set(scope, &entries);
             }
             Event::ResultAwaited { process_instance, request, fetch_variables } => {

@@ -20,7 +20,7 @@ use super::loops::Loop;
 use super::messages::{Message, Subscription};
 use super::partition::State;
 use super::requests::Awaiting;
-use super::resources::Resource;
+use super::resources::{Resource, VersionedId};
 use super::signals::SignalWait;
 use super::starts::{StartLock, StartSubscription};
 use super::step::Step;
@@ -89,6 +89,8 @@ pub enum Entity {
     Channel(PartitionId, Channel),
     /// A postponed step.
     Step(Step),
+    /// The highest deleted version of a form or a script.
+    DeletedVersion(VersionedId, i32),
 }
 
 impl State {
@@ -107,16 +109,19 @@ impl State {
     }
 
     fn deployed(&self) -> impl Iterator<Item = Entity> + '_ {
-        let in_use = self.elements.definitions();
-        let deleted = in_use.filter(|it| self.definitions.of_any_tenant(it.key).is_none());
         let numbers = self.definitions.numbers();
-        deleted
+        self.draining()
             .map(|it| Entity::DeletedDefinition(it.clone()))
             .chain(self.definitions.iter().cloned().map(Entity::Definition))
             .chain(numbers.map(|(tenant, id, highest)| {
                 Entity::VersionNumber(tenant.clone(), id.clone(), highest)
             }))
             .chain(self.resources.iter().cloned().map(Entity::Resource))
+            .chain(
+                self.resources
+                    .deleted_versions()
+                    .map(|(id, version)| Entity::DeletedVersion(id.clone(), version)),
+            )
             .chain(self.deletions.values().cloned().map(Entity::Deletion))
     }
 
@@ -170,6 +175,7 @@ impl State {
             }
             Entity::Deletion(deletion) => drop(self.deletions.insert(deletion.key, deletion)),
             Entity::Resource(resource) => self.resources.insert(resource),
+            Entity::DeletedVersion(id, version) => self.resources.reserve_version(id, version),
             Entity::Element(instance) => self.elements.restore(instance),
             Entity::Loop(body, it) => self.loops.restore(body, it),
             Entity::Variables(scope, entries) => self.variables.set(scope, &entries),

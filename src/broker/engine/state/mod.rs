@@ -43,6 +43,7 @@ pub use entity::Entity;
 pub use event::{Event, EventBatch};
 pub use incidents::{Incident, IncidentKind};
 pub use jobs::{Job, JobState, ListenerEvent};
+pub use loops::Loop;
 pub use messages::{Address, Message, Subscription, SubscriptionId};
 pub use migration::MigrationPlan;
 pub use partition::{Owner, State};

@@ -1,11 +1,12 @@
 //! The state of a partition: all its stores.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use super::channels::Channels;
 use super::compensations::Compensations;
 use super::conditions::Conditions;
-use super::definitions::Definitions;
+use super::definitions::{Definition, Definitions};
 use super::deletion::Deletion;
 use super::elements::{Elements, Labels, Phase};
 use super::incidents::Incidents;
@@ -85,6 +86,12 @@ impl State {
     pub fn has_local(&self, scope: Key, name: &Name) -> bool {
         self.variables.get(scope, name).is_some()
             || self.loops.get(scope).and_then(|found| found.output_name()) == Some(name)
+    }
+
+    /// The deleted definitions that still have running instances on this partition.
+    pub fn draining(&self) -> impl Iterator<Item = &Arc<Definition>> {
+        let in_use = self.elements.definitions();
+        in_use.filter(|definition| self.definitions.of_any_tenant(definition.key).is_none())
     }
 
     /// The state of a partition that was never used.

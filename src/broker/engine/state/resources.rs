@@ -103,6 +103,9 @@ impl DeployedDecision {
 /// Versions by number; the newest is the last one.
 type Versions<T> = BTreeMap<(Arc<str>, String), BTreeMap<i32, T>>;
 
+/// The kind, tenant and id that the versions of a resource share.
+pub type VersionedId = (ResourceKind, Arc<str>, String);
+
 /// All resources of a partition.
 #[derive(Clone, Debug, Default)]
 pub struct Resources {
@@ -112,12 +115,14 @@ pub struct Resources {
     scripts: Versions<Key>,
     decisions: BTreeMap<Key, DeployedDecision>,
     decision_versions: Versions<Key>,
+    /// The highest deleted version of each form and script.
+    deleted: BTreeMap<VersionedId, i32>,
 }
 
 /// The other fields are derived from the resources.
 impl PartialEq for Resources {
     fn eq(&self, other: &Self) -> bool {
-        self.by_key == other.by_key
+        self.by_key == other.by_key && self.deleted == other.deleted
     }
 }
 
@@ -160,10 +165,24 @@ impl Resources {
         graphs.filter_map(|(_, versions)| self.by_key.get(versions.last_key_value()?.1))
     }
 
-    /// The next version number. The number of a deleted version is reused, as in Zeebe.
+    /// The next version number. As in Zeebe, a graph reuses that of a deleted version. Forms and
+    /// scripts do not, but begin at 1 again once all their versions are deleted.
     #[must_use]
     pub fn next_version(&self, kind: ResourceKind, tenant: &str, id: &str) -> i32 {
-        latest(self.versions(kind), tenant, id).map_or(0, |(version, _)| version) + 1
+        let Some((latest, _)) = latest(self.versions(kind), tenant, id) else { return 1 };
+        let deleted = self.deleted.get(&(kind, tenant.into(), id.to_owned()));
+        deleted.map_or(latest, |deleted| latest.max(*deleted)) + 1
+    }
+
+    /// The highest deleted version of each form and script.
+    pub fn deleted_versions(&self) -> impl Iterator<Item = (&VersionedId, i32)> {
+        self.deleted.iter().map(|(id, version)| (id, *version))
+    }
+
+    /// Records a deleted version.
+    pub fn reserve_version(&mut self, id: VersionedId, version: i32) {
+        let highest = self.deleted.entry(id).or_default();
+        *highest = version.max(*highest);
     }
 
     /// The number the next version of a decision gets.
@@ -239,6 +258,10 @@ impl Resources {
             ResourceKind::Generic => &mut self.scripts,
         };
         remove(versions, &resource.tenant, &resource.id, resource.version);
+        if resource.kind != ResourceKind::Decisions {
+            let id = (resource.kind, resource.tenant.clone(), resource.id.clone());
+            self.reserve_version(id, resource.version);
+        }
         for (key, version) in &resource.decisions {
             if let Some(decision) = self.decisions.remove(key) {
                 let id = &decision.decision().id;

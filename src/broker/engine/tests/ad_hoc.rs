@@ -68,7 +68,7 @@ fn an_unknown_element_raises_an_incident() {
     cluster.deploy(&model("", "", true));
     let instance = cluster.create(1, "p", json!({"begin": ["e"]}));
     let (incident, _, message) = cluster.incidents(1).remove(0);
-    assert!(message.contains("no element with id 'e'"), "{message}");
+    assert!(message.contains("No BPMN elements found with ids: 'e'"), "{message}");
     cluster.set_variables(instance, json!({"begin": ["c"]}), false);
     cluster.resolve(incident);
     let (job, _) = cluster.take(1, "c");

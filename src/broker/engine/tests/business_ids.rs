@@ -79,7 +79,7 @@ fn a_running_instance_gets_one_business_id() {
         assert_eq!(name_of(&cluster, instance).as_deref(), Some("b-1"));
     }
     let other = assign(&mut cluster, instance, "b-2");
-    assert!(rejected(&other).1.ends_with("but it has the business id 'b-1'"));
+    assert!(rejected(&other).1.ends_with("but it already has a business id assigned"));
     assert_eq!(rejected(&assign(&mut cluster, Key(1), "b")).0, RejectionType::NotFound);
     cluster.cancel(instance);
 

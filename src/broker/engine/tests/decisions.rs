@@ -125,9 +125,9 @@ fn broken_resources_are_refused_all_at_once() {
     assert_eq!(kind, RejectionType::InvalidArgument);
     for part in [
         "\n'a.dmn': Failed to parse DMN: ",
-        "\n'b.form': Expected the form id to be present and not blank",
-        "\nDuplicated form id in resources 'c.form' and 'd.form'",
-        "'e.rpa': Expected the resource id to be present and not blank",
+        "\n'b.form': Expected the form id to be present, but none given",
+        "a duplicated id 'f' in the resources 'c.form' and 'd.form'",
+        "'e.rpa': Expected the resource id to be present, but none given",
     ] {
         assert!(reason.contains(part), "{reason}");
     }

@@ -133,7 +133,8 @@ fn deployment_rejections_match_the_recordings() {
     check(
         &[("x.txt", "hello")],
         "Expected to deploy new resources, but encountered the following errors:\n\n'x.txt': \
-         unknown resource type",
+         unknown resource type\nCamunda 8.10 accepts this deployment. Choose it with `--camunda \
+         8.10`, or with `broker.camunda_version`.",
     );
     check(
         &[("", &simple)],

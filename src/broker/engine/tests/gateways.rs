@@ -1,5 +1,6 @@
 //! Choosing, forking, joining.
 
+use beegate_model::Release;
 use serde_json::json;
 
 use super::harness::Cluster;
@@ -29,15 +30,22 @@ fn an_exclusive_gateway_takes_the_flow_whose_condition_holds() {
 }
 
 #[test]
-fn a_non_boolean_condition_is_false() {
+fn conditions_know_only_the_functions_of_the_chosen_release() {
+    let model = branching().replace("amount &gt; 100", "from json(&quot;true&quot;)");
+    for (release, incidents) in [(Release::V8_8, 1), (Release::V8_9, 0)] {
+        let mut cluster = Cluster::configured(1, |config| config.release = Some(release));
+        cluster.deploy(&model);
+        cluster.create(1, "p", json!({}));
+        assert_eq!(cluster.incidents(1).len(), incidents, "{release}");
+    }
+}
+
+#[test]
+fn a_non_boolean_condition_raises_an_incident_without_a_chosen_release() {
     let mut cluster = Cluster::new(1);
     cluster.deploy(&branching());
-    for variables in [json!({}), json!({"amount": "much"})] {
-        cluster.create(1, "p", variables);
-        let (job, _) = cluster.take(1, "low");
-        cluster.complete(job, json!({}));
-    }
-    assert!(cluster.incidents(1).is_empty());
+    cluster.create(1, "p", json!({"amount": "much"}));
+    assert_eq!(cluster.incidents(1)[0].1, "EXTRACT_VALUE_ERROR");
 }
 
 #[test]

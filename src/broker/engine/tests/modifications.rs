@@ -267,7 +267,7 @@ fn tokens_move_within_their_inner_instance() {
     }
     assert_eq!(cluster.active(instance), ["z"]);
     let new_iteration = modify(&mut cluster, instance, vec![begin("b")], &[]);
-    assert!(rejected(&new_iteration).1.contains("inside a multi-instance subprocess"));
+    assert!(rejected(&new_iteration).1.contains("activation of multi-instance element"));
 }
 
 #[test]

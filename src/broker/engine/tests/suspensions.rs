@@ -94,7 +94,7 @@ fn suspending_or_resuming_twice_is_rejected() {
     cluster.suspend(instance);
     let again = cluster.suspend(instance);
     assert_eq!(rejected(&again).0, RejectionType::InvalidState);
-    assert!(rejected(&again).1.ends_with("but it is suspended already"));
+    assert!(rejected(&again).1.ends_with("but it is already suspended"));
     cluster.cancel(instance);
     cluster.check_empty();
     assert_eq!(rejected(&cluster.suspend(instance)).0, RejectionType::NotFound);

@@ -207,7 +207,7 @@ fn a_failed_expression_repeats_all_listeners_and_a_failed_job_only_itself() {
 
 #[test]
 fn dates_with_a_zone_name_are_iso_8601() {
-    let schedule = r#"<zeebe:taskSchedule followUpDate="2030-07-01T17:00:00@Europe/Berlin"
+    let schedule = r#"<zeebe:taskSchedule followUpDate="2030-07-01T17:00:00+02:00[Europe/Berlin]"
         dueDate="=date and time(&quot;2030-01-01T17:00:00@Europe/Berlin&quot;)"/>"#;
     let (mut cluster, ..) = started(schedule, &[("creating", "creating")]);
     let (_, record) = cluster.take(1, "creating");

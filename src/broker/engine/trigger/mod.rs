@@ -9,7 +9,7 @@ pub mod start_event;
 use self::signal::is_permitted;
 use crate::element;
 use crate::execution::transaction::Transaction;
-use crate::execution::{overload, suspension};
+use crate::execution::{incident, overload, suspension};
 use crate::state::{
     BroadcastCommand, ConditionWait, Entries, Event, Phase, Repetition, Timer, entries,
 };
@@ -29,7 +29,11 @@ pub fn timer(tx: &mut Transaction<'_>, key: Key) {
 
 fn repeat(tx: &mut Transaction<'_>, timer: &Timer) {
     let Some(Repetition { every, left }) = timer.repetition else { return };
-    let Some(due) = every.after(timer.due) else { return };
+    let (due, failure) = element::next_firing(tx, timer, every);
+    if let Some((failure, owner)) = failure.zip(tx.state.elements.get(timer.owner)) {
+        incident::raise_once(tx, owner.process_instance, failure.message);
+    }
+    let Some(due) = due else { return };
     let repetition = match left {
         None => timer.repetition,
         Some(1) => None,

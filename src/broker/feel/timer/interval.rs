@@ -47,7 +47,10 @@ impl Interval {
     /// # Errors
     /// If the string is not such a duration.
     pub fn parse(text: &str) -> Result<Interval, IntervalError> {
-        temporal::parse_parts(text)
+        // Like the JVM, this accepts a plus sign and lower-case units, but no lower-case `T`.
+        let normal = text.strip_prefix('+').unwrap_or(text).to_ascii_uppercase();
+        temporal::parse_parts(&normal)
+            .filter(|_| !text.contains('t'))
             .map(|parts| Interval { months: parts.months, exact: parts.exact })
             .ok_or_else(|| IntervalError::NotADuration(text.to_owned()))
     }
@@ -80,7 +83,7 @@ impl Interval {
 }
 
 /// A repeating interval.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cycle {
     /// The number of repetitions. `None` means unlimited.
     pub repetitions: Option<u32>,
@@ -88,6 +91,10 @@ pub struct Cycle {
     pub start: Option<Millis>,
     /// The time between two repetitions.
     pub interval: Interval,
+    /// The part of the interval that is written as weeks and days.
+    days: i64,
+    /// The zone of the start.
+    zone: Option<Zone>,
 }
 
 impl Cycle {
@@ -104,15 +111,48 @@ impl Cycle {
             count => Some(count.parse().map_err(|_| error())?),
         };
         // A time zone name may contain a slash too.
-        let (start, interval) = match rest.rsplit_once('/') {
-            None => (None, rest),
-            Some(("", interval)) => (None, interval),
+        let (start, interval) = rest.rsplit_once('/').unwrap_or(("", rest));
+        let (start, zone) = match start {
+            "" => (None, None),
             // Only the ISO 8601 form is allowed here, not FEEL's `@zone`.
-            Some((start, _)) if start.contains('@') => return Err(error()),
-            Some((start, interval)) => (Some(parse_date(start)?), interval),
+            start if start.contains('@') => return Err(error()),
+            start => {
+                let zone = temporal::parse_date_time(start).and_then(|(_, zone)| zone);
+                (Some(parse_date(start)?), zone)
+            }
         };
-        Ok(Cycle { repetitions, start, interval: Interval::parse(interval)? })
+        let calendar = interval.split_once('T').map_or(interval, |(calendar, _)| calendar);
+        let days = Interval::parse(calendar).map_or(0, |part| part.exact.as_hours() / 24);
+        Ok(Cycle { repetitions, start, interval: Interval::parse(interval)?, days, zone })
     }
+
+    /// Whether it has a start without an offset from UTC.
+    #[must_use]
+    pub fn lacks_offset(&self) -> bool {
+        self.start.is_some() && self.zone.is_none()
+    }
+
+    /// The repetition after `last`, or `None` if it is out of range. Months and days count in the
+    /// zone of the start, so `P1D` keeps the local time when summer time begins and `PT24H` does not.
+    #[must_use]
+    pub fn after(&self, last: Millis) -> Option<Millis> {
+        let zone = self.zone.clone().unwrap_or(Zone::UTC);
+        let region = zone.name().and_then(|name| TimeZone::get(name).ok());
+        let zone = region.unwrap_or_else(|| TimeZone::fixed(zone.offset()));
+        let last = Timestamp::from_millisecond(last.0).ok()?.to_zoned(zone);
+        let calendar = Span::new().try_months(self.interval.months).ok()?;
+        let days = Span::new().try_days(self.days).ok()?;
+        let time = self.interval.exact.checked_sub(SignedDuration::from_hours(self.days * 24))?;
+        let next =
+            last.checked_add(calendar).ok()?.checked_add(days).ok()?.checked_add(time).ok()?;
+        Some(Millis(next.timestamp().as_millisecond()))
+    }
+}
+
+/// Whether a text is a date, or a date and time, that lacks the offset of ISO 8601 (`Z`, `+02:00`).
+#[must_use]
+pub fn lacks_offset(text: &str) -> bool {
+    temporal::parse_date_time(text).is_some_and(|(_, zone)| zone.is_none() || text.contains('@'))
 }
 
 fn parse_date(text: &str) -> Result<Millis, IntervalError> {

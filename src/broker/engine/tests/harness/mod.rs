@@ -6,5 +6,5 @@ mod records;
 
 pub use cluster::{Cluster, Network, START};
 pub use records::{
-    creation, deployment, document, done, json, partition_of, rejected, with_property,
+    creation, deployment, document, done, json, partition_of, rejected, with_property, write,
 };

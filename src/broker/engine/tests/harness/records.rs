@@ -59,7 +59,7 @@ pub fn document(value: serde_json::Value) -> Document {
     Document::from_msgpack(out.finish()).expect("an object")
 }
 
-fn write(value: &serde_json::Value, out: &mut Writer) {
+pub fn write(value: &serde_json::Value, out: &mut Writer) {
     use serde_json::Value;
     match value {
         Value::Null => out.nil(),

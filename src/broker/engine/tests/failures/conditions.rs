@@ -1,0 +1,199 @@
+//! Executes `incidents.txt` and `rejections.txt`. The former describes their format.
+
+use std::collections::BTreeMap;
+
+use beegate_model::{CommandKind, Key, Release};
+use beegate_wire::msgpack::Writer;
+use beegate_wire::record::{DeploymentRecord, Record};
+use bytes::Bytes;
+use serde_json::{Value as Json, json};
+
+use super::notation::{Block, blocks, check_all, file, matches};
+use crate::Response;
+use crate::tests::harness::{Cluster, deployment, document, write};
+
+/// The state of one row.
+struct Run {
+    cluster: Cluster,
+    /// The values of `$job` and the like. They outlive what they name.
+    keys: BTreeMap<String, Key>,
+    /// The response to the latest step; `None` while it is pending.
+    response: Option<Response>,
+}
+
+impl Run {
+    fn new(release: Release) -> Self {
+        let cluster = Cluster::configured(1, |config| {
+            config.release = Some(release);
+            config.max_call_depth = 3;
+            config.max_record_bytes = 8_000;
+        });
+        let missing = cluster.engines[0].state.keys.key(1_000_000);
+        Self { cluster, keys: [("missing".to_owned(), missing)].into(), response: None }
+    }
+
+    fn step(&mut self, step: &str) {
+        let step = self.substitute(step);
+        let (verb, rest) = step.split_once(' ').unwrap_or((&step, ""));
+        let (first, json) = rest.split_once(' ').unwrap_or((rest, "{}"));
+        let parse = |text| serde_json::from_str::<Json>(text).expect("JSON");
+        let instance = self.keys.get("instance").copied().unwrap_or(Key::NONE);
+        match verb {
+            "deploy" => self.deploy(rest),
+            "run" => {
+                self.deploy(first);
+                let creation = json!({"bpmnProcessId": "p", "variables": parse(json)});
+                self.send(CommandKind::CreateProcessInstance, Key::NONE, encode(&creation));
+            }
+            "modify" => {
+                let mut record = parse(rest);
+                record["processInstanceKey"] = instance.0.into();
+                self.send(CommandKind::ModifyProcessInstance, instance, encode(&record));
+            }
+            "migrate" => {
+                let pairs = rest.split(' ').filter_map(|pair| pair.split_once('>'));
+                let mapping = |(from, to)| json!({"sourceElementId": from, "targetElementId": to});
+                let record = json!({
+                    "processInstanceKey": instance.0,
+                    "targetProcessDefinitionKey": self.keys["definition"].0,
+                    "mappingInstructions": pairs.map(mapping).collect::<Json>(),
+                });
+                self.send(CommandKind::MigrateProcessInstance, instance, encode(&record));
+            }
+            "wait" => self.cluster.advance(first.parse().expect("milliseconds")),
+            name => {
+                let kind = CommandKind::ALL.iter().find(|kind| format!("{kind:?}") == name);
+                let key = first.parse().map_or(Key::NONE, Key);
+                self.send(*kind.expect("a command"), key, encode(&parse(json)));
+            }
+        }
+        self.note_keys();
+    }
+
+    fn send(&mut self, kind: CommandKind, key: Key, record: Bytes) {
+        if let Some(refusal @ (Response::Rejection { .. } | Response::Error { .. })) =
+            &self.response
+        {
+            panic!("a step before the last failed: {refusal:?}");
+        }
+        let request = self.cluster.send(1, kind, key, record);
+        self.response = self.cluster.replies.remove(&request);
+    }
+
+    fn deploy(&mut self, references: &str) {
+        let files: Vec<_> = references.split_whitespace().map(file).collect();
+        let files: Vec<_> = files.iter().map(|(name, content)| (&**name, &**content)).collect();
+        self.send(CommandKind::Deploy, Key::NONE, deployment(&files).to_bytes());
+        let Some(Response::Event { value, .. }) = &self.response else { return };
+        let record = DeploymentRecord::from_bytes(value).expect("a deployment");
+        let process = record.processes_metadata.first().map(|it| it.process_definition_key);
+        let graph = record.decision_requirements_metadata.first();
+        let graph = graph.map(|metadata| metadata.decision_requirements_key);
+        let form = record.form_metadata.first().map(|metadata| metadata.form_key);
+        self.keys.extend(process.map(|key| ("definition".to_owned(), Key(key))));
+        self.keys.extend(graph.or(form).map(|key| ("resource".to_owned(), Key(key))));
+    }
+
+    /// Names the newest job, task, incident and instance of each element.
+    fn note_keys(&mut self) {
+        let state = &self.cluster.engines[0].state;
+        for instance in state.elements.iter() {
+            let name = match (instance.scope, instance.caller) {
+                (None, None) => "instance",
+                (None, Some(_)) => "child",
+                _ => &instance.definition.process.element(instance.element).id,
+            };
+            self.keys.insert(name.to_owned(), instance.key);
+        }
+        let newest = [
+            ("job", state.jobs.iter().map(|job| job.key).max()),
+            ("task", state.user_tasks.iter().map(|task| task.key).max()),
+            ("incident", state.incidents.iter().map(|incident| incident.key).max()),
+        ];
+        self.keys.extend(newest.into_iter().filter_map(|(name, key)| Some((name.into(), key?))));
+    }
+
+    fn substitute(&self, text: &str) -> String {
+        let mut parts = text.split('$');
+        let mut result = parts.next().unwrap_or_default().to_owned();
+        for part in parts {
+            let end = part.find(|c: char| !c.is_ascii_alphanumeric()).unwrap_or(part.len());
+            let (name, rest) = part.split_at(end);
+            let value = match name {
+                "long" => "x".repeat(3_000),
+                _ => self.keys.get(name).unwrap_or_else(|| panic!("no ${name}")).to_string(),
+            };
+            result += &value;
+            result += rest;
+        }
+        result
+    }
+
+    /// The rejection of the last step, or else the open incidents.
+    fn outcome(&self) -> String {
+        match &self.response {
+            Some(Response::Rejection { rejection, reason, .. }) => {
+                return format!("{}: {reason}", rejection.name());
+            }
+            Some(Response::Error { message, .. }) => return format!("error: {message}"),
+            _ => {}
+        }
+        let state = &self.cluster.engines[0].state;
+        let incidents: Vec<_> = state.incidents.iter().collect();
+        match incidents[..] {
+            [] => "accepted".to_owned(),
+            [incident] => {
+                let instance = state.elements.get(incident.element_instance).expect("its element");
+                let element = &instance.definition.process.element(instance.element).id;
+                format!("{} at {element}: {}", incident.kind.name(), incident.message)
+            }
+            _ => format!("several incidents: {incidents:?}"),
+        }
+    }
+}
+
+/// Encodes a record. Its `variables` are a document inside a binary value.
+fn encode(record: &Json) -> Bytes {
+    let mut out = Writer::default();
+    let properties = record.as_object().expect("an object");
+    out.map(properties.len());
+    for (name, value) in properties {
+        out.str(name);
+        if name == "variables" {
+            out.bin(document(value.clone()).as_msgpack());
+        } else {
+            write(value, &mut out);
+        }
+    }
+    out.finish()
+}
+
+/// Executes a row with its first release and with its last.
+fn check(row: &Block) {
+    let (origin, _) = row.heading.split_once(": ").expect("a condition");
+    let (releases, basis) = origin.split_once(' ').expect("a basis");
+    assert!(["source", "recording", "docs", "inferred"].contains(&basis), "{basis}");
+    let (first, last) = releases.split_once('-').unwrap_or((releases, "8.10"));
+    let mut lines = row.lines.iter().filter(|line| !line.starts_with("Camunda: "));
+    let expected = lines.next_back().and_then(|line| line.strip_prefix("=> ")).expect("an outcome");
+    for release in [last, first] {
+        let mut run = Run::new(Release::of(release));
+        lines.clone().for_each(|step| run.step(step));
+        let outcome = run.outcome();
+        assert!(matches(&run.substitute(expected), &outcome), "{release} gives {outcome:?}");
+    }
+}
+
+fn check_table(table: &'static str) {
+    check_all(blocks(table).into_iter().map(|row| (row.heading.to_owned(), row)), check);
+}
+
+#[test]
+fn incidents_are_those_of_camunda() {
+    check_table(include_str!("incidents.txt"));
+}
+
+#[test]
+fn rejections_are_those_of_camunda() {
+    check_table(include_str!("rejections.txt"));
+}

@@ -1,0 +1,9 @@
+//! Where Camunda fails, as tables that the tests execute.
+//!
+//! `incidents.txt` and `rejections.txt` list the conditions, with the models in `models.txt`.
+//! `expressions.txt` lists the places where an expression is evaluated.
+
+mod conditions;
+mod expressions;
+mod notation;
+mod scenarios;
