@@ -96,6 +96,8 @@ impl Embedded {
         let for_time = self.broker.controls();
         let for_purge = self.broker.controls();
         let for_health = self.broker.controls();
+        let for_schedule = self.broker.controls();
+        let next_due = self.broker.next_due();
         TestBroker {
             time: Box::new(move |change| {
                 let controls = for_time.clone();
@@ -113,6 +115,8 @@ impl Embedded {
                 let controls = for_purge.clone();
                 Box::pin(async move { controls.purge().await })
             }),
+            schedule: Box::new(move || (for_schedule.now(), next_due())),
+            streams: Box::new(self.broker.job_streams()),
             problem: Box::new(move || {
                 let reason = for_health.problem()?;
                 Some(BrokerProblem { reason, is_outage: for_health.refuses_all() })

@@ -8,9 +8,9 @@ use tokio_util::sync::CancellationToken;
 use crate::controls::Controls;
 use crate::data::DataDirectory;
 use crate::error::BrokerError;
-use crate::partition::LeadError;
+use crate::partition::{LeadError, Partition};
 use crate::server::Components;
-use beegate_model::PartitionHealth;
+use beegate_model::{Millis, PartitionHealth};
 use beegate_wire::address::Address;
 
 /// A running broker. Dropping it stops the broker.
@@ -84,6 +84,26 @@ impl BrokerHandle {
     ) -> impl Fn() -> futures::stream::BoxStream<'static, String> + Send + Sync + 'static {
         let sinks = Arc::clone(&self.components.sinks);
         move || Box::pin(sinks.subscribers.lines())
+    }
+
+    /// Returns a function that says when the engines next have work without a new input. While
+    /// they are at work, that time is not in the future.
+    pub fn next_due(&self) -> impl Fn() -> Option<Millis> + Send + Sync + 'static {
+        let node = Arc::clone(&self.components.context.node);
+        // Twice, because a message can move to a partition that was just read.
+        move || {
+            node.partitions
+                .iter()
+                .chain(node.partitions.iter())
+                .filter_map(Partition::next_due)
+                .min()
+        }
+    }
+
+    /// Returns a function that lists the job streams as `/actuator/jobstreams/remote` does.
+    pub fn job_streams(&self) -> impl Fn() -> Vec<serde_json::Value> + Send + Sync + 'static {
+        let jobs = Arc::clone(&self.components.jobs);
+        move || jobs.describe_streams()
     }
 
     /// Whether its thread is running. A broker without a thread always counts as running.

@@ -1,4 +1,5 @@
-//! `/actuator/jobstreams`: the job streams of clients, in the JVM gateway's form (monitoring §5.6).
+//! `/actuator/jobstreams`: the job streams of clients, in the JVM gateway's form (monitoring §5.6),
+//! and those of the embedded broker.
 
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde_json::{Value, json};
 
 use super::responses::path;
+use super::testing::TestBroker;
 use beegate_actors::gateway::{Gateway, ListedStream, StreamsStatus};
 use beegate_runtime::clock::iso_duration;
 
@@ -16,13 +18,18 @@ const JSON: &str = "application/json";
 const CLIENTS_MAX: usize = 100;
 
 /// The response, or `None` for any other path.
-pub(super) fn respond(request: &HttpRequest, gateway: &Gateway) -> Option<HttpResponse> {
+pub(super) fn respond(
+    request: &HttpRequest,
+    gateway: &Gateway,
+    broker: Option<&TestBroker>,
+) -> Option<HttpResponse> {
     let kind = path(request)?.strip_prefix(PATH)?;
+    // Remote streams exist only on brokers.
+    let remote = || broker.map(|broker| (broker.streams)()).unwrap_or_default();
     let body = match kind {
-        "" => json!({ "remote": [], "client": clients(gateway) }),
+        "" => json!({ "remote": remote(), "client": clients(gateway) }),
         "/client" => clients(gateway).into(),
-        // Remote streams exist only on brokers.
-        "/remote" => json!([]),
+        "/remote" => remote().into(),
         other => {
             let other = other.strip_prefix('/').filter(|other| !other.contains('/'))?;
             let error =

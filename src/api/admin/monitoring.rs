@@ -129,7 +129,7 @@ async fn handle(
     };
     let broker = testing::of(monitoring.broker.as_ref(), &request, &monitoring.proxies);
     if let Some(broker) = broker
-        && let Some(response) = testing::purge(&request, broker).await
+        && let Some(response) = testing::handle(&request, broker).await
     {
         return response;
     }
@@ -190,12 +190,19 @@ impl Monitoring {
                     health.overall(facts).with(problem).to_response()
                 })
             }
+            // A broker's health. A gateway alone has no such group.
+            "/actuator/health/status" if let Some(broker) = &self.broker => {
+                let problem = (broker.problem)();
+                self.probe(request, |health, facts| health.ready(facts).with(problem).to_response())
+            }
             "/ready" => self.probe(request, |health, facts| health.ready(facts).to_response()),
             "/joined" => self.probe(request, |health, facts| health.joined(facts).to_response()),
             "/startup" => self.group(request, "startup"),
             "/live" => self.group(request, "liveness"),
             other => {
-                if let Some(streams) = job_streams::respond(request, &self.gateway) {
+                if let Some(streams) =
+                    job_streams::respond(request, &self.gateway, self.broker.as_ref())
+                {
                     return Some(streams);
                 }
                 if let Some(properties) = configprops::respond(request, &self.live) {

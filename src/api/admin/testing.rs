@@ -1,21 +1,25 @@
 //! Control of the embedded broker for process tests, as Camunda Process Test uses it: moving the
-//! clock (`/actuator/clock`) and purging all data (`/actuator/cluster/purge`). Only clients
-//! on this machine may use it.
+//! clock (`/actuator/clock`) and purging all data (`/actuator/cluster/purge`). `beegate test` also
+//! waits for the engines (`/actuator/idle`). Only clients on this machine may use it.
 
 use std::fmt;
 use std::future::Future;
 use std::net::IpAddr;
 use std::pin::Pin;
+use std::time::{Duration, Instant};
 
 use actix_web::http::Method;
 use actix_web::http::header::HeaderValue;
 use actix_web::{HttpRequest, HttpResponse};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::responses::{ACTUATOR, path};
 use crate::http::Miss;
 use crate::proxies::Proxies;
 use beegate_model::Millis;
+
+/// How long a request waits for the engines: as long as an assertion of Camunda Process Test.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An operation on the broker's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +52,10 @@ pub struct TestBroker {
     pub time: Box<dyn Fn(Time) -> Pending<Millis> + Send + Sync>,
     /// Deletes all its data and returns the change id.
     pub purge: Box<dyn Fn() -> Pending<i64> + Send + Sync>,
+    /// Its time, and when its engines next have work without a new input.
+    pub schedule: Box<dyn Fn() -> (Millis, Option<Millis>) + Send + Sync>,
+    /// Lists its job streams, as a JVM broker does.
+    pub streams: Box<dyn Fn() -> Vec<Value> + Send + Sync>,
     /// Why it refuses commands or searches at the moment, if it does.
     pub problem: Box<dyn Fn() -> Option<BrokerProblem> + Send + Sync>,
 }
@@ -83,17 +91,39 @@ pub(super) fn not_stored(reason: &str) -> HttpResponse {
     HttpResponse::ServiceUnavailable().content_type(ACTUATOR).body(body.to_string())
 }
 
-/// Handles a purge request; `None` for any other path.
-pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> Option<HttpResponse> {
-    if path(request) != Some("/actuator/cluster/purge") {
-        return None;
+/// Handles a request to purge or to wait; `None` for any other path.
+pub(super) async fn handle(request: &HttpRequest, broker: &TestBroker) -> Option<HttpResponse> {
+    let only = |method| Miss::Method { allowed: vec![method] }.response(request);
+    Some(match (path(request)?, request.method()) {
+        ("/actuator/cluster/purge", &Method::POST) => purge(broker).await,
+        ("/actuator/cluster/purge", _) => only(Method::POST),
+        ("/actuator/idle", &Method::GET) => {
+            let body = idleness(broker, IDLE_TIMEOUT).await;
+            HttpResponse::Ok().content_type(ACTUATOR).body(body.to_string())
+        }
+        ("/actuator/idle", _) => only(Method::GET),
+        _ => return None,
+    })
+}
+
+/// Waits until the engines have done all that they can at the current time.
+async fn idleness(broker: &TestBroker, timeout: Duration) -> Value {
+    let started = Instant::now();
+    loop {
+        let (now, due) = (broker.schedule)();
+        let is_idle = due.is_none_or(|due| due > now);
+        if is_idle || started.elapsed() >= timeout {
+            let due = due.filter(|_| is_idle).map(|due| due.0);
+            return json!({ "idle": is_idle, "nextDueMilli": due });
+        }
+        tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    if *request.method() != Method::POST {
-        return Some(Miss::Method { allowed: vec![Method::POST] }.response(request));
-    }
+}
+
+async fn purge(broker: &TestBroker) -> HttpResponse {
     let id = match (broker.purge)().await {
         Ok(id) => id,
-        Err(reason) => return Some(not_stored(&reason)),
+        Err(reason) => return not_stored(&reason),
     };
     let body = json!({
         "changeId": id,
@@ -101,23 +131,42 @@ pub(super) async fn purge(request: &HttpRequest, broker: &TestBroker) -> Option<
         "plannedChanges": [],
         "expectedTopology": [],
     });
-    Some(HttpResponse::Accepted().content_type(ACTUATOR).body(body.to_string()))
+    HttpResponse::Accepted().content_type(ACTUATOR).body(body.to_string())
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
     use actix_web::test::TestRequest;
 
     use super::*;
     use beegate_config::{Config, ProxyProtocol};
 
-    #[test]
-    fn only_clients_on_this_machine_control_the_broker() {
-        let broker = TestBroker {
+    /// A broker at time 5, whose engines are busy for this many checks.
+    fn broker(busy_checks: usize) -> TestBroker {
+        let checks = AtomicUsize::new(0);
+        let due = move || if checks.fetch_add(1, Ordering::Relaxed) < busy_checks { 5 } else { 6 };
+        TestBroker {
             time: Box::new(|_| Box::pin(async { Ok(Millis(0)) })),
             purge: Box::new(|| Box::pin(async { Ok(1) })),
+            schedule: Box::new(move || (Millis(5), Some(Millis(due())))),
+            streams: Box::new(Vec::new),
             problem: Box::new(|| None),
-        };
+        }
+    }
+
+    #[tokio::test]
+    async fn the_wait_ends_when_nothing_is_due_or_at_its_timeout() {
+        let idle = idleness(&broker(3), Duration::MAX).await;
+        assert_eq!(idle, json!({"idle": true, "nextDueMilli": 6}));
+        let busy = idleness(&broker(usize::MAX), Duration::from_millis(3)).await;
+        assert_eq!(busy, json!({"idle": false, "nextDueMilli": null}));
+    }
+
+    #[test]
+    fn only_clients_on_this_machine_control_the_broker() {
+        let broker = broker(0);
         let controls = |trusted: &[&str], peer: &str, header: Option<(&str, &str)>| {
             let mut config = Config::defaults();
             config.proxies.trusted = trusted.iter().map(|&it| it.to_owned()).collect();

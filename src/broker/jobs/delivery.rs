@@ -88,6 +88,12 @@ impl Jobs {
         self.streams().registrations()
     }
 
+    /// All job streams, in the JSON of a JVM broker.
+    #[must_use]
+    pub fn describe_streams(&self) -> Vec<serde_json::Value> {
+        self.streams().describe()
+    }
+
     /// All job streams, as the engines see them.
     #[must_use]
     pub fn list_streams(&self) -> Vec<JobStream> {

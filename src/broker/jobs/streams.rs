@@ -4,12 +4,15 @@
 //! *consumer* of it, identified by the gateway and its stream id (cluster-protocol §8).
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
+use serde_json::{Value, json};
 use uuid::Uuid;
 
 use beegate_engine::{Access, JobStream, StreamId};
 use beegate_model::{BrokerCaller, MemberId, StreamErrorCode, Subject, Tenants};
+use beegate_runtime::clock::iso_duration;
 use beegate_wire::DecodeError;
 use beegate_wire::record::{AuthInfo, CheckedJobStreamMetadata, JobTenants, Leasing, Record};
 use beegate_wire::sbe::stream::{AddStreamRequest, StreamError};
@@ -141,6 +144,27 @@ impl Streams {
     #[must_use]
     pub fn consumers(&self, id: StreamId) -> Vec<Consumer> {
         self.logical.get(&id).map(|logical| logical.consumers.clone()).unwrap_or_default()
+    }
+
+    /// The logical streams with their consumers, in the JSON of a JVM broker.
+    #[must_use]
+    pub fn describe(&self) -> Vec<Value> {
+        let consumer = |consumer: &Consumer| json!({"id": consumer.id.to_string(), "receiver": consumer.member.to_string()});
+        let describe = |logical: &Logical| {
+            let stream = &logical.registered.stream;
+            let timeout = Duration::from_millis(stream.timeout_ms.max(0).unsigned_abs());
+            json!({
+                "jobType": stream.job_type,
+                "metadata": {
+                    "worker": stream.worker,
+                    "timeout": iso_duration(timeout),
+                    "fetchVariables": stream.fetch_variables,
+                    "tenantIds": stream.tenants,
+                },
+                "consumers": Value::from_iter(logical.consumers.iter().map(consumer)),
+            })
+        };
+        self.logical.values().map(describe).collect()
     }
 
     /// Number of registrations.

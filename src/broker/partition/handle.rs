@@ -1,6 +1,6 @@
 //! The handle of a partition: admits inputs to its queue and exposes its status.
 
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering, fence};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{mpsc, oneshot};
@@ -13,7 +13,7 @@ use crate::limits::Limits;
 use crate::reply;
 use beegate_engine::{ClusterWide, CommandInput, EngineStats, JobStream, PartitionMessage};
 use beegate_model::intent::{deployment, job, process_instance};
-use beegate_model::{BrokerId, ErrorCode, Key, PartitionHealth, PartitionId, ValueType};
+use beegate_model::{BrokerId, ErrorCode, Key, Millis, PartitionHealth, PartitionId, ValueType};
 use beegate_net::Responder;
 
 /// A received command that has no request id yet.
@@ -57,6 +57,8 @@ pub(super) struct Shared {
     pub(super) queued_bytes: AtomicUsize,
     pub(super) queued_messages: AtomicUsize,
     pub(super) dead: AtomicBool,
+    /// When it has work even without an input, in milliseconds; `i64::MAX` if never.
+    pub(super) due: AtomicI64,
     /// Why its log cannot be written at the moment.
     pub(super) write_failure: Mutex<Option<String>>,
     /// The term in which this broker leads it; 0 when it does not.
@@ -145,6 +147,16 @@ impl Partition {
     #[must_use]
     pub fn queued_commands(&self) -> usize {
         self.shared.queued_commands.load(Ordering::Relaxed)
+    }
+
+    /// When it next has work without a new input. The earliest time of all while it is at work.
+    #[must_use]
+    pub fn next_due(&self) -> Option<Millis> {
+        let messages = self.shared.queued_messages.load(Ordering::Relaxed);
+        let is_busy = self.queued_commands() + messages > 0;
+        fence(Ordering::Acquire);
+        let due = if is_busy { i64::MIN } else { self.shared.due.load(Ordering::Acquire) };
+        (due != i64::MAX).then_some(Millis(due))
     }
 
     /// The maximum number of queued commands.

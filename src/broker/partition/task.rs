@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{Ordering, fence};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -126,6 +126,7 @@ impl<P: Processor> PartitionTask<P> {
         };
         // The recovered state is visible before the first input.
         task.publish_stats();
+        task.publish_due();
         task
     }
 
@@ -153,6 +154,9 @@ impl<P: Processor> PartitionTask<P> {
                 Some(()) = self.writes.recv() => self.batch_written(),
                 () = sleep([wake, stats_due, recheck].into_iter().flatten().min()) => {}
             }
+            // Before the inputs leave the queue's counts, so that it never seems idle in between.
+            self.shared.due.store(i64::MIN, Ordering::Relaxed);
+            fence(Ordering::Release);
             self.check_health();
             let ticks = self.due().is_some_and(|due| due <= self.env.clock.now());
             if ticks || !batch.is_empty() {
@@ -167,6 +171,7 @@ impl<P: Processor> PartitionTask<P> {
             if let Some(barrier) = self.purge.take() {
                 self.purge_state(&barrier).await;
             }
+            self.publish_due();
             if stats_due.is_some_and(|due| due <= Instant::now()) {
                 self.publish_stats();
                 stats_due = None;
@@ -178,6 +183,12 @@ impl<P: Processor> PartitionTask<P> {
     /// When the next tick is due. Timers wait while their events would have nowhere to go.
     fn due(&self) -> Option<Millis> {
         self.leader.as_ref().filter(|_| self.refusal.is_none())?.processor.next_due()
+    }
+
+    fn publish_due(&self) {
+        let due = self.due().map_or(i64::MAX, |due| due.0);
+        let is_written = self.unwritten.is_empty();
+        self.shared.due.store(if is_written { due } else { i64::MIN }, Ordering::Release);
     }
 
     fn log(&self) -> Option<&LogWriter> {
