@@ -37,6 +37,7 @@ cargo xtask <command>
                             installs it with micromamba unless BEEGATE_OPENSEARCH names its folder
   interop --recorded        replay the 8.6.0 recordings against the shipped binary and its
                             embedded broker
+  interop --restarts        restart brokers and gateways under the Java and TypeScript clients
   interop --rolling HOST:PORT[,...]
                             run only the rolling restart, in front of running brokers
   interop --cluster [--brokers 3] [--partitions 3] [--ports 28500]

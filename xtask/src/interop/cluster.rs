@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 
 use super::libraries::Libraries;
 use super::tours::{Target, Tours, url};
-use super::{fleet, proxies, rolling, xds};
+use super::{fleet, proxies, restarts, rolling, xds};
 use crate::cache;
 use crate::cluster::{Cluster, Shape};
 use crate::gateway::{self, Backend, Gateway};
@@ -18,7 +18,7 @@ const JOIN_LIMIT: Duration = Duration::from_secs(2);
 const MEMBER: &str = "beegate-interop";
 
 /// Starts a cluster, runs the tours through a gateway, checks the brokers' membership logs, and
-/// then restarts gateways.
+/// then restarts gateways and brokers.
 pub fn run(options: &[&str]) -> Result<()> {
     let (tours, libraries) = (Tours::prepare()?, Libraries::prepare()?);
     let binary = gateway::build()?;
@@ -38,10 +38,11 @@ pub fn run(options: &[&str]) -> Result<()> {
     check_membership(&cluster)?;
     libraries.run(&target)?;
     xds::run(&binary, &points)?;
-    let restarts = [rolling::run, proxies::run, fleet::run];
-    xtask::concurrently(restarts, |suite| suite(&tours, &binary, &points))?;
+    let suites = [rolling::run, proxies::run, fleet::run];
+    xtask::concurrently(suites, |suite| suite(&tours, &binary, &points))?;
     let took = gateway.stop()?;
     println!("stopped within {:.1} s of SIGTERM", took.as_secs_f64());
+    restarts::run(&binary, &cluster)?;
     cluster.stop()
 }
 

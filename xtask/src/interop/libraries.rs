@@ -167,6 +167,13 @@ fn java() -> Result<Option<Java>> {
     Ok(Some(Java { home, tours: tours.into(), others: Vec::new() }))
 }
 
+/// The command that runs a class with the newest Java client, or `None` without Java or Maven.
+pub(super) fn newest_java(class: &str) -> Result<Option<Command>> {
+    let Some(Java { home, tours, .. }) = java()? else { return Ok(None) };
+    let (_, folder) = tours.last().context("no Java client")?;
+    Ok(Some(program(&home, folder, class)))
+}
+
 /// Builds a Java program and returns the command that runs it, or `None` without Java or Maven.
 pub(crate) fn java_program(sources: &str, name: &str, class: &str) -> Result<Option<Command>> {
     let Some(home) = java_and_maven()? else { return Ok(None) };

@@ -12,6 +12,7 @@ mod opensearch;
 mod process_test;
 mod proxies;
 mod recorded;
+mod restarts;
 mod rolling;
 pub mod tours;
 mod traces;
@@ -34,13 +35,14 @@ pub fn run(arguments: &[&str]) -> Result<()> {
         ["--proxies"] => proxies::alone(),
         ["--opensearch"] => opensearch::alone(),
         ["--recorded"] => recorded::alone(),
+        ["--restarts", options @ ..] => restarts::alone(options),
         ["--rolling", brokers] => rolling::alone(brokers),
         ["--xds"] => xds_alone(),
         ["--cluster", options @ ..] => cluster::run(options),
         ["--fleet", brokers @ ..] => fleet::alone(brokers),
         other => {
             bail!(
-                "`interop` needs --embedded, --cluster, --examples, --newest, --opensearch, --proxies, --recorded, --rolling HOST:PORT, --xds or \
+                "`interop` needs --embedded, --cluster, --examples, --newest, --opensearch, --proxies, --recorded, --restarts, --rolling HOST:PORT, --xds or \
                  --fleet, not {other:?}"
             )
         }

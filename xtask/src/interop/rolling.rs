@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use super::load::Load;
 use super::tours::Tours;
 use crate::cache;
-use crate::gateway::{self, Backend, Gateway, get};
+use crate::gateway::{self, Backend, Gateway, Ports, get};
 
 /// The interval of the load balancer's readiness probe.
 const PROBE_INTERVAL: Duration = Duration::from_millis(250);
@@ -20,8 +20,8 @@ const SETTINGS: &[&str] = &["drain.delay=1s", "drain.timeout=20s"];
 /// Load before, between and after restarts.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// The load balancer's backends: gRPC and monitoring ports.
-type Backends = Arc<Mutex<Vec<(u16, u16)>>>;
+/// The load balancer's backends.
+pub(super) type Backends = Arc<Mutex<Vec<Ports>>>;
 
 /// Runs only this suite, against the running brokers at these internal addresses.
 pub fn alone(brokers: &str) -> Result<()> {
@@ -36,9 +36,9 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
         Gateway::start(binary, Backend::Cluster(brokers), SETTINGS, log)
     };
     let mut gateways = vec![start("0".to_owned())?, start("1".to_owned())?];
-    let known = |gateways: &[Gateway]| gateways.iter().map(|g| (g.grpc, g.monitoring)).collect();
+    let known = |gateways: &[Gateway]| gateways.iter().map(Gateway::ports).collect();
     let backends: Backends = Arc::new(Mutex::new(known(&gateways)));
-    let port = balance(Arc::clone(&backends))?;
+    let port = balance(Arc::clone(&backends), |ports| ports.grpc)?;
     let load = Load::start(&mut tours.script("rolling.py"), port)?;
     std::thread::sleep(PAUSE);
     for round in 2..6 {
@@ -53,12 +53,13 @@ pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
     gateways.into_iter().try_for_each(|gateway| gateway.stop().map(drop))
 }
 
-fn lock(backends: &Backends) -> std::sync::MutexGuard<'_, Vec<(u16, u16)>> {
+pub(super) fn lock(backends: &Backends) -> std::sync::MutexGuard<'_, Vec<Ports>> {
     backends.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Forwards new connections round robin to ready gateways, and returns the listening port.
-fn balance(backends: Backends) -> Result<u16> {
+/// Forwards new connections round robin to a port of the ready gateways, and returns the listening
+/// port.
+pub(super) fn balance(backends: Backends, port_of: fn(&Ports) -> u16) -> Result<u16> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).context("a port for the balancer")?;
     let port = listener.local_addr()?.port();
     let ready = Arc::new(Mutex::new(lock(&backends).clone()));
@@ -67,18 +68,19 @@ fn balance(backends: Backends) -> Result<u16> {
         loop {
             let known = lock(&backends).clone();
             let up = |monitoring| get(monitoring, "/ready").is_ok_and(|status| status == 200);
-            let up: Vec<_> = known.into_iter().filter(|(_, monitoring)| up(*monitoring)).collect();
+            let up: Vec<_> = known.into_iter().filter(|ports| up(ports.monitoring)).collect();
             *lock(&seen) = up;
             std::thread::sleep(PROBE_INTERVAL);
         }
     });
     std::thread::spawn(move || {
         for (turn, client) in listener.incoming().flatten().enumerate() {
-            let ready = lock(&ready);
-            let Some((grpc, _)) = ready.get(turn % ready.len().max(1)) else { continue };
-            // If the gateway is down, the client loses the connection, as with any load balancer.
-            let Ok(server) = TcpStream::connect(("127.0.0.1", *grpc)) else { continue };
-            drop(ready);
+            let ready = lock(&ready).clone();
+            // Like nginx and HAProxy, it tries the next gateway if one refuses the connection.
+            let candidates = ready.iter().cycle().skip(turn % ready.len().max(1)).take(ready.len());
+            let mut servers =
+                candidates.flat_map(|ports| TcpStream::connect(("127.0.0.1", port_of(ports))));
+            let Some(server) = servers.next() else { continue };
             if let Err(error) = join(client, server) {
                 eprintln!("balancer: {error}");
             }

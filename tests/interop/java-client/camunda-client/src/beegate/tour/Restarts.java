@@ -1,0 +1,140 @@
+package beegate.tour;
+
+import com.fasterxml.jackson.databind.ObjectMapper;
+import io.camunda.client.CamundaClient;
+import io.camunda.client.api.response.ActivateJobsResponse;
+import java.io.IOException;
+import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
+import org.apache.hc.client5.http.async.AsyncExecChainHandler;
+
+/**
+ * Load for `cargo xtask interop --restarts`, over gRPC and REST with the retries off. It runs until
+ * standard input closes, and appends a line for each call to the file BEEGATE_TOUR_CALLS.
+ */
+public final class Restarts {
+  private static final int CREATORS = 2;
+  private static final int WORKERS = 2;
+  private static final long PAUSE_MS = 100;
+  /** Longer than the suite runs, so a lost job never reappears. */
+  private static final Duration LOCK = Duration.ofMinutes(30);
+
+  private static final ObjectMapper JSON = new ObjectMapper();
+  private static final Path CALLS = Path.of(System.getenv("BEEGATE_TOUR_CALLS"));
+
+  /** The client has no setting for the retries of its HTTP library. */
+  private static final AsyncExecChainHandler NO_RETRY =
+      (request, entity, scope, chain, callback) -> {
+        if (scope.execCount.get() > 1) {
+          throw new IOException("the first attempt failed, and the HTTP library tried again");
+        }
+        chain.proceed(request, entity, scope, callback);
+      };
+
+  private final String name;
+  private final CamundaClient client;
+  private final AtomicInteger orders = new AtomicInteger();
+
+  private Restarts(boolean rest) {
+    name = rest ? "java-rest" : "java-grpc";
+    client =
+        CamundaClient.newClientBuilder()
+            .grpcAddress(URI.create("http://" + System.getenv("BEEGATE_TOUR_GRPC")))
+            .restAddress(URI.create(System.getenv("BEEGATE_TOUR_REST")))
+            .preferRestOverGrpc(rest)
+            .useDefaultRetryPolicy(false)
+            .withChainHandlers(NO_RETRY)
+            .defaultRequestTimeout(Duration.ofSeconds(60))
+            .defaultRequestTimeoutOffset(Duration.ofSeconds(60))
+            .build();
+  }
+
+  public static void main(String[] arguments) throws IOException {
+    for (var load : List.of(new Restarts(false), new Restarts(true))) {
+      // A cold JVM can take longer to connect than a poll may last.
+      load.client.newTopologyRequest().send().join();
+      repeat(CREATORS, load::create);
+      repeat(WORKERS, load::work);
+    }
+    System.out.println("load begins");
+    System.in.readAllBytes();
+    System.exit(0);
+  }
+
+  private static void repeat(int threads, Callable<Void> step) {
+    Runnable loop =
+        () -> {
+          try {
+            while (true) {
+              step.call();
+            }
+          } catch (Exception error) {
+            error.printStackTrace();
+            System.exit(1);
+          }
+        };
+    for (int index = 0; index < threads; index++) {
+      new Thread(loop).start();
+    }
+  }
+
+  private Void create() throws IOException, InterruptedException {
+    var order = name + "-" + orders.getAndIncrement();
+    var creation =
+        client
+            .newCreateInstanceCommand()
+            .bpmnProcessId("two-tasks")
+            .latestVersion()
+            .variables(Map.of("client", name, "order", order));
+    call("create", Map.of("order", order), () -> creation.send().join());
+    var message = client.newPublishMessageCommand().messageName("unheard").correlationKey(order);
+    call("publish", Map.of(), () -> message.timeToLive(Duration.ZERO).send().join());
+    Thread.sleep(PAUSE_MS);
+    return null;
+  }
+
+  private Void work() throws IOException, InterruptedException {
+    var poll =
+        client
+            .newActivateJobsCommand()
+            .jobType(name)
+            .maxJobsToActivate(5)
+            .timeout(LOCK)
+            .requestTimeout(Duration.ofSeconds(1));
+    var activated = call("activate", Map.of(), () -> poll.send().join());
+    if (activated.isEmpty()) {
+      Thread.sleep(PAUSE_MS);
+    }
+    for (var job : activated.map(ActivateJobsResponse::getJobs).orElse(List.of())) {
+      var details = Map.of("order", job.getVariable("order"), "task", job.getElementId());
+      call("complete", details, () -> client.newCompleteCommand(job).send().join());
+    }
+    return null;
+  }
+
+  /** Makes a call and records it. Returns its result, if it succeeded and has one. */
+  private <T> Optional<T> call(String operation, Map<String, Object> details, Supplier<T> send)
+      throws IOException {
+    var line = new HashMap<>(details);
+    line.putAll(Map.of("client", name, "operation", operation, "began", System.currentTimeMillis()));
+    try {
+      return Optional.ofNullable(send.get());
+    } catch (RuntimeException error) {
+      line.put("error", error.toString());
+      return Optional.empty();
+    } finally {
+      line.put("ended", System.currentTimeMillis());
+      Files.writeString(CALLS, JSON.writeValueAsString(line) + "\n", StandardOpenOption.APPEND);
+    }
+  }
+}

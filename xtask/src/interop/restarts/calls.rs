@@ -1,0 +1,103 @@
+//! The calls that the clients record, and what must be true of them.
+//!
+//! An *order* is one creation: its instance has two tasks, so the second task's job proves that the
+//! first completion took effect. Times are milliseconds since the Unix epoch.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use serde::Deserialize;
+
+/// The last task of the process.
+const LAST_TASK: &str = "second";
+
+/// One line of the clients' log.
+#[derive(Debug, Deserialize)]
+pub struct Call {
+    client: String,
+    operation: String,
+    order: Option<String>,
+    task: Option<String>,
+    began: u64,
+    ended: u64,
+    error: Option<String>,
+}
+
+/// The calls that have ended so far.
+pub struct Calls(Vec<Call>);
+
+impl Calls {
+    /// Reads the log, whose last line may still be incomplete.
+    pub fn read(path: &Path) -> Result<Self> {
+        let text = std::fs::read_to_string(path)?;
+        let lines = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+        let call = |line| serde_json::from_str(line).with_context(|| format!("in {line}"));
+        Ok(Self(lines.map(call).collect::<Result<_>>()?))
+    }
+
+    /// The number of clients that have finished an order which they created since then.
+    pub fn clients_working_since(&self, time: u64) -> usize {
+        let finished = self.finished();
+        let created = self.creations(time..u64::MAX);
+        let clients = created.filter(|(order, _)| finished.contains(order));
+        clients.map(|(_, call)| &call.client).collect::<BTreeSet<_>>().len()
+    }
+
+    /// The orders that were created in this period and are not finished.
+    pub fn unfinished(&self, period: Range<u64>) -> Vec<&str> {
+        let finished = self.finished();
+        let orders = self.creations(period).map(|(order, _)| order);
+        orders.filter(|order| !finished.contains(order)).collect()
+    }
+
+    /// Prints the calls that ended in a period, and checks that only those failed that were in
+    /// flight during one of `kills`.
+    pub fn check_failures(
+        &self,
+        name: &str,
+        period: Range<u64>,
+        kills: &[Range<u64>],
+    ) -> Result<()> {
+        let calls: Vec<&Call> = self.0.iter().filter(|call| period.contains(&call.ended)).collect();
+        let failed: Vec<&Call> =
+            calls.iter().copied().filter(|call| call.error.is_some()).collect();
+        let commands = calls.iter().filter(|call| call.operation != "activate");
+        let slowest = commands.map(|call| call.ended.saturating_sub(call.began)).max();
+        let slowest = slowest.context("no command was sent")?;
+        println!("{name}: {} of {} calls failed, slowest {slowest} ms", failed.len(), calls.len());
+        let was_in_flight = |call: &&Call| {
+            kills.iter().any(|kill| call.began < kill.end && kill.start <= call.ended)
+        };
+        let unexcused: Vec<&Call> = failed.into_iter().filter(|c| !was_in_flight(c)).collect();
+        let examples = &unexcused[..unexcused.len().min(10)];
+        ensure!(examples.is_empty(), "{name}: {} calls failed: {examples:#?}", unexcused.len());
+        Ok(())
+    }
+
+    /// Checks that no worker got a task of an order twice, as it would if an instance or a job had
+    /// been doubled.
+    pub fn check_nothing_doubled(&self) -> Result<()> {
+        let mut seen = BTreeMap::new();
+        for call in self.0.iter().filter(|call| call.operation == "complete") {
+            let earlier = seen.insert((&call.order, &call.task), call);
+            ensure!(earlier.is_none(), "a task ran twice: {earlier:?} and {call:?}");
+        }
+        println!("{} instances finished, and no task ran twice", self.finished().len());
+        Ok(())
+    }
+
+    /// The successful creations that ended in this period, by order.
+    fn creations(&self, period: Range<u64>) -> impl Iterator<Item = (&str, &Call)> {
+        let created = move |call: &&Call| {
+            call.operation == "create" && call.error.is_none() && period.contains(&call.ended)
+        };
+        self.0.iter().filter(created).filter_map(|call| Some((call.order.as_deref()?, call)))
+    }
+
+    fn finished(&self) -> BTreeSet<&str> {
+        let last = |call: &&Call| call.task.as_deref() == Some(LAST_TASK) && call.error.is_none();
+        self.0.iter().filter(last).filter_map(|call| call.order.as_deref()).collect()
+    }
+}
