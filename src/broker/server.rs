@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
+use std::time::Duration;
 
 use rand::RngExt as _;
 use tokio::sync::mpsc;
@@ -44,6 +45,8 @@ use beegate_wire::swim::{Properties, Version};
 
 /// Capacity of the membership event queue.
 const EVENTS_MAX: usize = 256;
+/// How long a stopping member of a cluster keeps its connections, to respond to accepted commands.
+const DRAIN: Duration = Duration::from_secs(1);
 /// The prefixes of subjects. Gateways add the partition group for brokers of 8.10.
 const GROUPS: [&str; 2] = ["", "default-"];
 
@@ -246,6 +249,7 @@ impl<P: Processor> Server<P> {
             serving: ServeOptions {
                 connections: limits.connections,
                 in_flight_bytes: 2 * limits.frame_bytes,
+                drain: if config.cluster_size > 1 { DRAIN } else { Duration::ZERO },
                 ..ServeOptions::default()
             },
         })
