@@ -213,11 +213,18 @@ impl Dispatcher {
         if self.parts.shared.retry_policy() == RetryPolicy::Jvm {
             return self.refuse(ticket, error);
         }
+        let partition = |number| PartitionId(u16::try_from(number).unwrap_or_default());
+        let existing = 1..=i64::from(self.parts.shared.view().partitions_count);
         match error {
             GatewayError::AllPartitionsFailed { .. } => self.after_all(ticket, context),
             GatewayError::PartitionInactive(number) => {
-                ticket.route_to(PartitionId(u16::try_from(number).unwrap_or_default()));
+                ticket.route_to(partition(number));
                 self.after(ticket, error, context);
+            }
+            // A gateway that has just started may not have heard from its brokers yet.
+            GatewayError::PartitionNotFound(number) if existing.contains(&number) => {
+                ticket.route_to(partition(number));
+                self.after(ticket, leader::no_leader(partition(number)), context);
             }
             _ => self.refuse(ticket, error),
         }

@@ -81,6 +81,20 @@ async fn every_kind_of_command_waits_for_a_leader_but_a_job_activation() {
 }
 
 #[tokio::test]
+async fn a_partition_that_exists_but_was_not_seen_yet_is_waited_for() {
+    let broker = FakeBroker::start(&[1, 2]).await;
+    let partial = ClusterView { partitions_count: 2, ..view(1, &[Some(&broker.address)]) };
+    let (gateway, shutdown) = gateway(patient(), partial);
+    let session = session(&gateway);
+    assert_eq!(execute(&session, keyed(3, 1)).await, Err(GatewayError::PartitionNotFound(3)));
+    let waiting = call(&session, keyed(2, 1));
+    reaches(&gateway, "beegate_held_commands", "2", 1).await;
+    gateway.publish(view(2, &[Some(&broker.address), Some(&broker.address)]));
+    assert_eq!(waiting.await.unwrap().unwrap().partition.0, 2);
+    shutdown.stop(TEST_TIMEOUT).await;
+}
+
+#[tokio::test]
 async fn the_wait_ends_with_the_setting_or_the_commands_own_timeout() {
     let (short, long) = (Duration::from_millis(50), Duration::from_secs(3600));
     for (leader_wait, timeout) in [(short, long), (long, short), (Duration::ZERO, long)] {
