@@ -162,6 +162,14 @@ impl DataDirectory {
     }
 
     fn remove_files(&self) -> io::Result<()> {
+        // These are not data: a directory with nothing else counts as empty.
+        for entry in fs::read_dir(&self.path)? {
+            let entry = entry?;
+            let name = entry.file_name().to_string_lossy().into_owned();
+            if name.starts_with("partition-") && name.ends_with(".crashes") {
+                fs::remove_file(entry.path())?;
+            }
+        }
         data_files(&self.path)?.into_iter().try_for_each(fs::remove_file)
     }
 }

@@ -26,6 +26,7 @@ use super::partition::{
     Processor,
 };
 use super::recovery::{Recovery, recover};
+use super::search::rebuild;
 use super::time::Time;
 use beegate_config as config;
 use beegate_gossip::Event;
@@ -165,6 +166,7 @@ impl Components {
 pub struct Server<P> {
     sockets: Sockets,
     components: Components,
+    engines: Engines<P>,
     tasks: Vec<PartitionTask<P>>,
     candidate: Candidate,
     membership: MembershipOptions,
@@ -244,6 +246,7 @@ impl<P: Processor> Server<P> {
             },
             sockets,
             components,
+            engines: Arc::clone(engines),
             tasks,
             candidate,
             serving: ServeOptions {
@@ -279,6 +282,10 @@ impl<P: Processor> Server<P> {
         task::spawn(member::follow(Arc::clone(&context.node), jobs, reactions));
         let batches = batches::run(Arc::clone(&context));
         task::spawn(stop.clone().run_until_cancelled_owned(batches));
+        if let Some(search) = context.search.clone() {
+            let rebuilds = rebuild::run(search, context.node.partitions.clone(), self.engines);
+            task::spawn(stop.clone().run_until_cancelled_owned(rebuilds));
+        }
         let messenger = context.node.messenger.clone();
         let internal_endpoint = messenger.endpoint().clone();
         task::spawn(self.candidate.run(self.membership, messenger, self.sockets.udp, events));

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::call::{Backend, Call};
 use super::handlers::searches;
 use super::permissions::Rule;
-use super::request::{ApiRequest, ApiResponse, ApiResult};
+use super::request::{ApiError, ApiRequest, ApiResponse, ApiResult};
 use super::route::{self, Handler, Plan};
 use super::table::ROUTES;
 use crate::search::Search;
@@ -54,7 +54,13 @@ async fn read<T: Send + 'static>(
     call: Call,
     handler: impl FnOnce(&Connection, &Call) -> ApiResult<T> + Send + 'static,
 ) -> ApiResult<T> {
-    search.read(readers, move |database| restricted(database, rule, &call, handler)).await?
+    let query = move |database: &_| restricted(database, rule, &call, handler);
+    match search.read(readers, query).await? {
+        Err(ApiError::Database(error)) => {
+            Err(search.notice_damage(&error).map_or(ApiError::Database(error), ApiError::from))
+        }
+        result => result,
+    }
 }
 
 /// Runs a handler with only the rows visible that `rule` lets the caller see.

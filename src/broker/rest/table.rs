@@ -60,7 +60,7 @@ pub static ROUTES: &[Route] = &[
     Route::post("user-tasks/{userTaskKey}/variables/search",
         READ_TASK.on(&USER_TASKS), Query(searches::task_variables), Custom(describe::task_variables)),
     Route::post("user-tasks/{userTaskKey}/effective-variables/search",
-        READ_TASK.on(&USER_TASKS), Query(searches::task_variables), Custom(describe::task_variables)),
+        READ_TASK.on(&USER_TASKS), Query(searches::effective_variables), Custom(describe::task_variables)),
 
     // Decisions.
     Route::search("decision-definitions/search", READ_DECISION, &DECISION_DEFINITIONS),

@@ -44,21 +44,22 @@ impl Database {
     /// # Errors
     /// The file cannot be used.
     pub fn open(path: &Path) -> Result<Self, StoreError> {
-        let database = match Self::connect(path, "NORMAL") {
+        match Self::connect(path, "NORMAL") {
             Err(StoreError::Database { source, .. }) if is_damage(&source) => {
-                let aside = path.with_extension("db.damaged");
-                log::warn!(
-                    "event=search_damaged file={} moved_to={} cause=\"{source}\"",
-                    path.display(),
-                    aside.display()
-                );
-                move_aside(path, &aside)
-                    .map_err(|source| StoreError::Io { path: path.to_owned(), source })?;
-                Self::connect(path, "NORMAL")
+                log::warn!("event=search_damaged file={} cause=\"{source}\"", path.display());
+                Self::replace(path)
             }
-            other => other,
-        };
-        Ok(Self { path: Some(path.to_owned()), ..database? })
+            database => Ok(Self { path: Some(path.to_owned()), ..database? }),
+        }
+    }
+
+    /// Moves a damaged file aside, and creates an empty one. No connection to it may be open.
+    ///
+    /// # Errors
+    /// The directory cannot be written.
+    pub(super) fn replace(path: &Path) -> Result<Self, StoreError> {
+        move_aside(path).map_err(|source| StoreError::Io { path: path.to_owned(), source })?;
+        Ok(Self { path: Some(path.to_owned()), ..Self::connect(path, "NORMAL")? })
     }
 
     /// Creates a database that ends with the process: in `parent`, or else in memory.
@@ -128,17 +129,19 @@ fn reader(path: &Path) -> rusqlite::Result<Connection> {
     Ok(database)
 }
 
-/// Whether an error means that the file's content is damaged.
-fn is_damage(error: &rusqlite::Error) -> bool {
-    matches!(error.sqlite_error_code(), Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase))
+/// Whether an error means that the file's content is damaged. Only valid text is ever written.
+pub fn is_damage(error: &rusqlite::Error) -> bool {
+    let code = error.sqlite_error_code();
+    matches!(code, Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase))
+        || matches!(error, rusqlite::Error::Utf8Error(..))
 }
 
-fn move_aside(path: &Path, aside: &Path) -> io::Result<()> {
-    for extension in ["db-wal", "db-shm"] {
-        match fs::remove_file(path.with_extension(extension)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
-    }
-    fs::rename(path, aside)
+fn move_aside(path: &Path) -> io::Result<()> {
+    let unless_missing = |result: io::Result<()>| match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        result => result,
+    };
+    unless_missing(fs::remove_file(path.with_extension("db-wal")))?;
+    unless_missing(fs::remove_file(path.with_extension("db-shm")))?;
+    unless_missing(fs::rename(path, path.with_extension("db.damaged")))
 }

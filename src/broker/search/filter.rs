@@ -6,33 +6,97 @@ use serde_json::{Map, Value as Json, json};
 use super::columns::{Kind, Table, Visibility};
 use super::constants::{ELEMENT_STATE, TASK_EVENT};
 use super::incidents;
+use super::phrases::{Like, error_message};
 use super::query::{Condition, Invalid, property};
+use super::tables::PROCESS_INSTANCES;
 
 /// The operators that compare numbers, with their SQL.
 const SIGNS: [(&str, &str); 5] =
     [("$eq", "="), ("$gt", ">"), ("$gte", ">="), ("$lt", "<"), ("$lte", "<=")];
 
-/// The condition for a filter.
+/// The properties of a process instance filter that describe one of its elements.
+const OF_ELEMENT: [&str; 3] = ["elementId", "elementInstanceState", "hasElementInstanceIncident"];
+/// Joins the incidents `i` that a process instance has at the moment.
+const ACTIVE_INCIDENTS: &str = "i.processInstanceKey = t.processInstanceKey AND i.state = 'ACTIVE'";
+/// The property that selects the latest version of each definition.
+pub const LATEST: &str = "isLatestVersion";
+
+/// The properties of a request's filter.
+type Filter = Map<String, Json>;
+
+/// The condition for a filter. A property that is null counts as absent.
 ///
 /// # Errors
 /// It has an unknown property, or a value of the wrong type.
-pub fn condition(table: &Table, filter: &Map<String, Json>) -> Result<Condition, Invalid> {
+pub fn condition(table: &Table, filter: &Filter) -> Result<Condition, Invalid> {
+    let mut parts = vec![own(table, filter)?, alternatives(filter, |it| condition(table, it))?];
+    if table.name == PROCESS_INSTANCES.name && OF_ELEMENT.iter().any(|name| is_set(filter, name)) {
+        parts.push(of_same_instance("element-instances", of_element(filter)?));
+    }
+    let matching = Condition::and(parts);
+    match (version_id(table), filter.get(LATEST).unwrap_or(&Json::Null)) {
+        (None, _) | (_, Json::Null | Json::Bool(false)) => Ok(matching),
+        (Some(id), Json::Bool(true)) => Ok(latest(table, id, matching)),
+        (_, other) => Err(format!("filter.{LATEST}: the value {other} has the wrong type")),
+    }
+}
+
+/// The condition on element instances for a filter of process instances. Here, its element
+/// properties select elements, and not all elements of the instances that have such a one.
+///
+/// # Errors
+/// As for [`condition`].
+pub fn elements(filter: &Filter) -> Result<Condition, Invalid> {
+    let mut parts = vec![of_element(filter)?, alternatives(filter, elements)?];
+    if filter.keys().any(|name| name != "$or" && !OF_ELEMENT.contains(&name.as_str())) {
+        parts.push(of_same_instance(PROCESS_INSTANCES.name, own(&PROCESS_INSTANCES, filter)?));
+    }
+    Ok(Condition::and(parts))
+}
+
+fn is_set(filter: &Filter, name: &str) -> bool {
+    filter.get(name).is_some_and(|value| !value.is_null())
+}
+
+/// The condition for the properties that stand by themselves.
+fn own(table: &Table, filter: &Filter) -> Result<Condition, Invalid> {
+    if is_set(filter, "batchOperationId") && is_set(filter, "batchOperationKey") {
+        return Err("Only one of [batchOperationId, batchOperationKey] is allowed".to_owned());
+    }
+    let is_separate = |name: &str| {
+        name == "$or"
+            || name == LATEST && version_id(table).is_some()
+            || table.name == PROCESS_INSTANCES.name && OF_ELEMENT.contains(&name)
+    };
     let mut parts = Vec::new();
     for (name, requested) in filter {
-        let part = match (name.as_str(), requested) {
-            ("$or", Json::Array(groups)) if groups.is_empty() => continue,
-            ("$or", Json::Array(groups)) => {
-                let group = |group: &Json| {
-                    condition(table, group.as_object().ok_or("`$or` requires a list of filters")?)
-                };
-                Ok(Condition::or(groups.iter().map(group).collect::<Result<Vec<_>, _>>()?))
-            }
-            _ => one(table, name, requested),
-        };
-        parts.push(part.map_err(|invalid| format!("filter.{name}: {invalid}"))?);
+        if !requested.is_null() && !is_separate(name) {
+            let part = one(table, name, requested);
+            parts.push(part.map_err(|invalid| format!("filter.{name}: {invalid}"))?);
+        }
     }
-    parts.extend(of_one_element(table, filter)?);
     Ok(Condition::and(parts))
+}
+
+/// The condition for the groups of `$or`, if there are any.
+fn alternatives(
+    filter: &Filter,
+    condition: impl Fn(&Filter) -> Result<Condition, Invalid>,
+) -> Result<Condition, Invalid> {
+    const EXPECTED: &str = "`$or` requires a list of filters";
+    let groups = match filter.get("$or") {
+        Some(Json::Array(groups)) if !groups.is_empty() => groups,
+        None | Some(Json::Null | Json::Array(_)) => return Ok(Condition::and([])),
+        Some(_) => return Err(EXPECTED.to_owned()),
+    };
+    let group = |group: &Json| condition(group.as_object().ok_or(EXPECTED)?);
+    Ok(Condition::or(groups.iter().map(group).collect::<Result<Vec<_>, _>>()?))
+}
+
+/// The condition that a row of `table` in the same process instance matches.
+fn of_same_instance(table: &str, Condition { sql, values }: Condition) -> Condition {
+    let instances = format!("SELECT t.processInstanceKey FROM \"{table}\" t WHERE {sql}");
+    Condition::new(format!("t.processInstanceKey IN ({instances})"), values)
 }
 
 /// A required field of a filter.
@@ -53,30 +117,34 @@ fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid
     match (table.name, name) {
         ("global-task-listeners", "eventTypes") => return event_types(requested),
         ("cluster-variables", "metadata") => return metadata(requested),
+        ("variables" | "cluster-variables", "value") => {
+            return variable_value("t.value", requested);
+        }
+        ("incidents", "errorMessage") => {
+            return error_message("t.errorMessage", requested, Like::Word);
+        }
         _ => {}
     }
     if let Some(column) = table.column(name).filter(|it| it.visibility != Visibility::Private) {
         return property(&column.sql(), column.kind, requested);
     }
     match (table.name, name) {
-        ("process-instances", "variables") => variables("t.processInstanceKey", requested),
-        ("user-tasks", "processInstanceVariables") => variables("t.processInstanceKey", requested),
-        ("user-tasks", "localVariables") => variables("t.elementInstanceKey", requested),
+        ("process-instances", "variables") | ("user-tasks", "processInstanceVariables") => {
+            variables("v.processInstanceKey = t.processInstanceKey", requested)
+        }
+        ("user-tasks", "localVariables") => {
+            variables("v.scopeKey = t.elementInstanceKey", requested)
+        }
         ("user-tasks", "candidateGroup") => listed("t.candidateGroups", Kind::Text, requested),
         ("user-tasks", "candidateUser") => listed("t.candidateUsers", Kind::Text, requested),
-        (
-            "process-instances",
-            "elementId" | "elementInstanceState" | "hasElementInstanceIncident",
-        ) => {
-            Ok(Condition::new("1", [])) // See `of_one_element`.
-        }
         ("process-instances", "errorMessage") => {
-            let message = error_message(requested)?;
-            let joined = "i.processInstanceKey = t.processInstanceKey";
-            Ok(related("incidents i", joined, requested, message))
+            let message = error_message("i.errorMessage", requested, Like::WordOrWhole)?;
+            Ok(related("incidents i", ACTIVE_INCIDENTS, requested, message))
         }
         ("process-instances", "hasRetriesLeft") => {
-            let left = property("j.hasFailedWithRetriesLeft", Kind::Flag, requested)?;
+            // A job's own flag stays set after it has recovered.
+            let is_retrying = "(j.state = 'FAILED' AND j.retries > 0)";
+            let left = property(is_retrying, Kind::Flag, requested)?;
             Ok(exists("jobs j", "j.processInstanceKey = t.processInstanceKey", left))
         }
         ("process-instances", "batchOperationId" | "batchOperationKey") => {
@@ -86,13 +154,7 @@ fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid
         }
         ("process-instances", "incidentErrorHashCode") => {
             let hash = property("error_hash(i.errorMessage)", Kind::Number, requested)?;
-            Ok(exists("incidents i", "i.processInstanceKey = t.processInstanceKey", hash))
-        }
-        ("process-definitions", "isLatestVersion") => {
-            latest(table, "processDefinitionId", requested)
-        }
-        ("decision-definitions", "isLatestVersion") => {
-            latest(table, "decisionDefinitionId", requested)
+            Ok(related("incidents i", ACTIVE_INCIDENTS, requested, hash))
         }
         ("authorizations", "resourceIds") => {
             property("t.resourceId", Kind::Text, &json!({"$in": requested}))
@@ -117,48 +179,56 @@ fn related(table: &str, joined: &str, requested: &Json, condition: Condition) ->
     exists(table, joined, condition)
 }
 
-/// The element properties of a process instance filter, which must all match the same element.
-fn of_one_element(table: &Table, filter: &Map<String, Json>) -> Result<Option<Condition>, Invalid> {
-    if table.name != "process-instances" {
-        return Ok(None);
-    }
+/// The condition on an element instance for the element properties of a process instance filter.
+fn of_element(filter: &Filter) -> Result<Condition, Invalid> {
     let incident = format!("({})", incidents::OF_ELEMENT);
-    let names = [
-        ("elementId", "t.elementId", Kind::Text),
-        ("elementInstanceState", "t.state", Kind::Constant(ELEMENT_STATE)),
-        ("hasElementInstanceIncident", &incident, Kind::Flag),
+    let columns = [
+        ("t.elementId", Kind::Text),
+        ("t.state", Kind::Constant(ELEMENT_STATE)),
+        (&incident, Kind::Flag),
     ];
-    let requested = names.into_iter().filter_map(|(name, sql, kind)| {
-        Some(
-            property(sql, kind, filter.get(name)?)
-                .map_err(|invalid| format!("filter.{name}: {invalid}")),
-        )
-    });
-    let requested = requested.collect::<Result<Vec<_>, _>>()?;
-    if requested.is_empty() {
-        return Ok(None);
+    let mut parts = Vec::new();
+    for (name, (sql, kind)) in OF_ELEMENT.into_iter().zip(columns) {
+        if is_set(filter, name) {
+            let part = property(sql, kind, &filter[name]);
+            parts.push(part.map_err(|invalid| format!("filter.{name}: {invalid}"))?);
+        }
     }
-    // In the inner query, `t` is the element.
-    let Condition { sql, values } = Condition::and(requested);
-    let sql = format!(
-        "t.processInstanceKey IN (SELECT t.processInstanceKey FROM \"element-instances\" t WHERE {sql})"
-    );
-    Ok(Some(Condition::new(sql, values)))
+    Ok(Condition::and(parts))
 }
 
-/// The condition that a scope has variables with these JSON values.
-fn variables(scope: &str, requested: &Json) -> Result<Condition, Invalid> {
+/// The condition that there are variables `v` with these JSON values among those that are `joined`.
+fn variables(joined: &str, requested: &Json) -> Result<Condition, Invalid> {
     let one = |variable: &Json| {
         let name =
             variable.get("name").and_then(Json::as_str).ok_or("a variable requires a name")?;
         let value = variable.get("value").ok_or("a variable requires a value")?;
-        let mut condition = property("v.value", Kind::Text, value)?;
-        condition.sql = format!("v.name = ? AND ({})", condition.sql);
-        condition.values.insert(0, Value::Text(name.to_owned()));
-        Ok(exists("variables v", &format!("v.scopeKey = {scope}"), condition))
+        let named = Condition::new("v.name = ?", [Value::Text(name.to_owned())]);
+        Ok(exists(
+            "variables v",
+            joined,
+            Condition::and([named, variable_value("v.value", value)?]),
+        ))
     };
     let all = requested.as_array().ok_or("variables must be a list")?;
     Ok(Condition::and(all.iter().map(one).collect::<Result<Vec<_>, Invalid>>()?))
+}
+
+/// The condition on the JSON text of a variable. An integer also equals its form with `.0`.
+fn variable_value(sql: &str, requested: &Json) -> Result<Condition, Invalid> {
+    let integer = format!(
+        "iif({sql} = CAST({sql} AS INTEGER) || '.0', rtrim(rtrim({sql}, '0'), '.'), {sql})"
+    );
+    let one = |name: &str, operand: &Json| {
+        let test = |sql| property(sql, Kind::Text, &json!({name: operand}));
+        let has_fraction = |value: &Json| value.as_str().is_some_and(|text| text.ends_with(".0"));
+        let is_literal = has_fraction(operand)
+            || operand.as_array().is_some_and(|all| all.iter().any(has_fraction));
+        test(if is_literal || name == "$like" { sql } else { &integer })
+    };
+    let Json::Object(operators) = requested else { return one("$eq", requested) };
+    let all = operators.iter().map(|(name, operand)| one(name, operand));
+    Ok(Condition::and(all.collect::<Result<Vec<_>, _>>()?))
 }
 
 /// The condition that a listener has an event type for each of these filters.
@@ -234,38 +304,22 @@ fn listed(list: &str, kind: Kind, requested: &Json) -> Result<Condition, Invalid
     Ok(Condition::and(operators.iter().map(one).collect::<Result<Vec<_>, _>>()?))
 }
 
-/// The condition on the message of incident `i`. As with Elasticsearch, a value matches a message
-/// that contains its words in sequence.
-fn error_message(requested: &Json) -> Result<Condition, Invalid> {
-    let phrase = |text: &Json| {
-        let text = text.as_str().ok_or_else(|| format!("the value {text} has the wrong type"))?;
-        Ok(Condition::new("has_phrase(i.errorMessage, ?)", [Value::Text(text.to_owned())]))
-    };
-    let one = |(name, operand): (&String, &Json)| {
-        let found = match (name.as_str(), operand) {
-            ("$eq" | "$neq", _) => phrase(operand)?,
-            ("$in" | "$notIn", Json::Array(items)) if !items.is_empty() => {
-                Condition::or(items.iter().map(phrase).collect::<Result<Vec<_>, Invalid>>()?)
-            }
-            _ => return property("i.errorMessage", Kind::Text, &json!({name: operand})),
-        };
-        let not = if matches!(name.as_str(), "$neq" | "$notIn") { "NOT " } else { "" };
-        Ok(Condition::new(format!("{not}({})", found.sql), found.values))
-    };
-    match requested {
-        Json::Object(all) => {
-            Ok(Condition::and(all.iter().map(one).collect::<Result<Vec<_>, _>>()?))
-        }
-        Json::Null => property("i.errorMessage", Kind::Text, requested),
-        text => phrase(text),
+/// The column that the versions of a definition share.
+fn version_id(table: &Table) -> Option<&'static str> {
+    match table.name {
+        "process-definitions" => Some("processDefinitionId"),
+        "decision-definitions" => Some("decisionDefinitionId"),
+        _ => None,
     }
 }
 
-fn latest(table: &Table, id: &str, requested: &Json) -> Result<Condition, Invalid> {
+/// The condition that a definition has the highest version of those that match.
+fn latest(table: &Table, id: &str, Condition { sql, values }: Condition) -> Condition {
+    // With `max`, SQLite takes the other columns from the row that has the maximum.
+    let Table { name, key, .. } = table;
     let newest = format!(
-        "t.version = (SELECT max(o.version) FROM \"{}\" o WHERE o.{id} = t.{id} AND \
-         o.tenantId = t.tenantId)",
-        table.name
+        "SELECT t.{key} AS key, max(t.version) FROM \"{name}\" t WHERE {sql} \
+         GROUP BY t.{id}, t.tenantId"
     );
-    property(&format!("({newest})"), Kind::Flag, requested)
+    Condition::new(format!("t.{key} IN (SELECT key FROM ({newest}))"), values)
 }

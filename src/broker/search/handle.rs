@@ -8,7 +8,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::database::Database;
 use super::readers::{FOR_LOOKUPS, Readers};
-use super::writer::{ENOUGH, Retention, Shared, Task, Write, Writer};
+use super::writer::{DAMAGED, ENOUGH, Retention, Shared, Task, Write, Writer};
 use super::{mirror, schema};
 use crate::backlog::Backlog;
 use crate::metadata::{Directory, Metadata};
@@ -23,7 +23,7 @@ use beegate_model::PartitionId;
 #[derive(Debug)]
 pub struct Search {
     queue: mpsc::Sender<Task>,
-    shared: Arc<Shared>,
+    pub(super) shared: Arc<Shared>,
     /// The connections for lookups of single rows.
     pub lookups: Readers,
     /// The connections for all other queries.
@@ -46,7 +46,7 @@ impl Search {
         database: Database,
         retention: Retention,
         metadata: Arc<Metadata>,
-        (replays, mut entries): (Vec<Replay>, Vec<Entry>),
+        (replays, entries): (Vec<Replay>, Vec<Entry>),
     ) -> Result<Self, StoreError> {
         let obsolete = mirror::obsolete(&entries, replays.iter().flat_map(|it| &it.records));
         let writes = catch_up(&database, replays)?;
@@ -54,9 +54,8 @@ impl Search {
         let searches = Readers::new(readers.split_off(FOR_LOOKUPS), turns.clone());
         let lookups = Readers::new(readers, turns.clone());
         let (queue, work) = mpsc::channel();
-        let shared = Arc::new(Shared::default());
-        let wal = path.as_ref().map(|path| path.with_extension("db-wal"));
-        let writer = Writer::new(writer, wal, Arc::clone(&shared), retention);
+        let shared = Arc::new(Shared::new(path.clone()));
+        let writer = Writer::new(writer, Arc::clone(&shared), retention);
         let thread = std::thread::Builder::new()
             .name("search".to_owned())
             .spawn(move || writer.run(&work, turns.as_deref()))
@@ -66,8 +65,7 @@ impl Search {
         metadata.mirror_to(Box::new(move |entries| {
             mirrored.send(Task::Write(Write::Entries(entries))).unwrap_or_default();
         }));
-        entries.retain(|entry| !Directory::holds(entry));
-        entries.extend(metadata.current().to_entries());
+        let entries = all_entries(entries, &metadata);
         let search = Self {
             queue,
             shared,
@@ -79,7 +77,7 @@ impl Search {
             obsolete,
             thread: Some(thread),
         };
-        writes.into_iter().chain([Write::AllEntries(entries)]).for_each(|it| search.write(it));
+        writes.into_iter().chain([entries]).for_each(|it| search.write(it));
         Ok(search)
     }
 
@@ -106,7 +104,14 @@ impl Search {
     /// Why the database cannot be written at the moment, if that is so.
     #[must_use]
     pub fn failure(&self) -> Option<String> {
-        self.shared.failure().clone()
+        let is_damaged = *self.shared.is_damaged.borrow();
+        is_damaged.then(|| DAMAGED.to_owned()).or_else(|| self.shared.failure().clone())
+    }
+
+    /// Starts a rebuild if the error of a query shows that the file is damaged, and returns that as
+    /// the reason for the client.
+    pub fn notice_damage(&self, error: &rusqlite::Error) -> Option<Unavailable> {
+        self.shared.notice_damage(error).then(|| Unavailable::Search(DAMAGED.to_owned()))
     }
 
     /// Queues the records of a partition.
@@ -165,6 +170,13 @@ impl Search {
     fn wake_writer(&self) {
         self.thread.iter().for_each(|writer| writer.thread().unpark());
     }
+}
+
+/// The change that mirrors the entries of a log, and the current metadata.
+pub(super) fn all_entries(mut entries: Vec<Entry>, metadata: &Metadata) -> Write {
+    entries.retain(|entry| !Directory::holds(entry));
+    entries.extend(metadata.current().to_entries());
+    Write::AllEntries(entries)
 }
 
 /// The changes that bring a database up to date. If it needs events that a snapshot has replaced,

@@ -42,25 +42,35 @@ pub fn task_form(database: &Connection, task: i64) -> QueryResult<Option<i64>> {
     value(database, "SELECT formKey FROM \"user-tasks\" WHERE userTaskKey = ?", task)
 }
 
-/// The variables visible to a user task: for each name, the one in the nearest scope.
-pub fn visible_to(task: i64) -> Condition {
-    let scopes = "WITH RECURSIVE scopes (key, distance) AS (\
-        SELECT elementInstanceKey, 0 FROM \"user-tasks\" WHERE userTaskKey = ? UNION ALL \
-        SELECT e.elementInstanceScopeKey, distance + 1 FROM \"element-instances\" e \
-        JOIN scopes ON e.elementInstanceKey = key)";
-    let nearest = "SELECT v.variableKey FROM variables v JOIN scopes ON v.scopeKey = key \
-        WHERE v.name = t.name ORDER BY distance LIMIT 1";
-    Condition::new(format!("t.variableKey = ({scopes} {nearest})"), [Value::Integer(task)])
+/// The table `scopes`: the element instance of the user task `?`, and all scopes around it.
+const SCOPES: &str = "WITH RECURSIVE scopes (key, distance) AS (\
+    SELECT elementInstanceKey, 0 FROM \"user-tasks\" WHERE userTaskKey = ? UNION ALL \
+    SELECT e.elementInstanceScopeKey, distance + 1 FROM \"element-instances\" e \
+    JOIN scopes ON e.elementInstanceKey = key)";
+
+/// The variables in the scopes of a user task, including those that a nearer one hides.
+pub fn in_scopes_of(task: i64) -> Condition {
+    Condition::new(
+        format!("t.scopeKey IN ({SCOPES} SELECT key FROM scopes)"),
+        [Value::Integer(task)],
+    )
 }
 
-/// The call hierarchy of a process instance, outermost first.
+/// The variables visible to a user task: for each name, the one in the nearest scope.
+pub fn visible_to(task: i64) -> Condition {
+    let nearest = "SELECT variableKey FROM (SELECT v.variableKey, min(distance) FROM scopes \
+        CROSS JOIN variables v ON v.scopeKey = key GROUP BY v.name)";
+    Condition::new(format!("t.variableKey IN ({SCOPES} {nearest})"), [Value::Integer(task)])
+}
+
+/// The call hierarchy of a process instance, outermost first. It is empty without a caller.
 pub fn callers(database: &Connection, instance: i64) -> QueryResult<Json> {
     let sql = "WITH RECURSIVE callers (key, distance) AS (SELECT ?, 0 UNION ALL \
         SELECT p.parentProcessInstanceKey, distance + 1 FROM \"process-instances\" p \
         JOIN callers ON p.processInstanceKey = key WHERE p.parentProcessInstanceKey IS NOT NULL) \
         SELECT p.processInstanceKey, p.processDefinitionKey, coalesce(p.processDefinitionName, \
         p.processDefinitionId) FROM callers JOIN \"process-instances\" p ON p.processInstanceKey = key \
-        ORDER BY distance DESC";
+        WHERE (SELECT count(*) FROM callers) > 1 ORDER BY distance DESC";
     let mut select = database.prepare_cached(sql)?;
     let rows = select.query_map(params![instance], |row| {
         Ok(json!({

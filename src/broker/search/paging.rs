@@ -5,7 +5,7 @@ use rusqlite::{Connection, params_from_iter};
 use serde_json::{Map, Value as Json, json};
 
 use super::columns::{Kind, Table, Visibility};
-use super::filter::condition;
+use super::filter::{LATEST, condition};
 use super::limits;
 use super::query::{Condition, Order, QueryResult, SearchRequest, cursor};
 use super::tables::{CLUSTER_VARIABLES, VARIABLES};
@@ -73,6 +73,11 @@ pub fn search(
     let Rows { table, from, within } = rows;
     let filter = request.filter.take().unwrap_or_default();
     let requested = Condition::and([within, condition(table, &filter)?]);
+    // A cluster finds the latest versions by an aggregation, which it can only page forward.
+    let is_aggregated = filter.get(LATEST) == Some(&Json::Bool(true));
+    if is_aggregated {
+        request.page_only_forward();
+    }
     let order = request.order(table)?;
     let sql = format!("SELECT count(*) FROM {} t WHERE {}", from.sql, requested.sql);
     let mut count = database.prepare_cached(&sql)?;
@@ -86,7 +91,7 @@ pub fn search(
         "page": {
             "totalItems": total,
             "hasMoreTotalItems": false,
-            "startCursor": end(rows.first()),
+            "startCursor": end(rows.first().filter(|_| !is_aggregated)),
             "endCursor": end(rows.last()),
         },
         "items": rows.into_iter().map(|(item, _)| item).collect::<Vec<_>>(),

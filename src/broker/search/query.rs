@@ -203,6 +203,13 @@ pub struct Order {
 }
 
 impl SearchRequest {
+    /// Ignores `page.from` and `page.before`.
+    pub fn page_only_forward(&mut self) {
+        if let Some(page) = &mut self.page {
+            (page.from, page.before) = (None, None);
+        }
+    }
+
     /// The requested order for this table.
     ///
     /// # Errors
@@ -261,13 +268,16 @@ impl Order {
         self.columns.iter().map(|(sql, _)| sql.as_str())
     }
 
-    /// The `ORDER BY` clause.
+    /// The `ORDER BY` clause. As in Elasticsearch, missing values come last in both directions.
     #[must_use]
     pub fn sql(&self) -> String {
-        let one = |(sql, descending): &(String, bool)| {
-            format!("{sql} {}", if descending ^ self.is_backwards() { "DESC" } else { "ASC" })
+        let nulls = if self.is_backwards() { "NULLS FIRST" } else { "NULLS LAST" };
+        let one = |(at, (sql, descending)): (usize, &(String, bool))| {
+            let direction = if descending ^ self.is_backwards() { "DESC" } else { "ASC" };
+            // The last column is the key, which every row has.
+            format!("{sql} {direction} {}", if at + 1 < self.columns.len() { nulls } else { "" })
         };
-        self.columns.iter().map(one).collect::<Vec<_>>().join(", ")
+        self.columns.iter().enumerate().map(one).collect::<Vec<_>>().join(", ")
     }
 
     /// The condition that an item comes after the cursor.
@@ -288,12 +298,13 @@ impl Order {
             let mut parts: Vec<_> = same
                 .map(|((sql, _), value)| Condition::new(format!("{sql} IS ?"), [value.clone()]))
                 .collect();
-            // Nulls come first in ascending order.
-            parts.push(match (descending ^ self.is_backwards(), value) {
-                (false, Value::Null) => Condition::new(format!("{sql} IS NOT NULL"), []),
-                (true, Value::Null) => Condition::new("0", []),
-                (false, _) => Condition::new(format!("{sql} > ?"), [value.clone()]),
-                (true, _) => Condition::new(format!("{sql} < ? OR {sql} IS NULL"), [value.clone()]),
+            let sign = if descending ^ self.is_backwards() { "<" } else { ">" };
+            let beyond = |or| Condition::new(format!("{sql} {sign} ?{or}"), [value.clone()]);
+            parts.push(match (self.is_backwards(), value) {
+                (false, Value::Null) => Condition::new("0", []),
+                (true, Value::Null) => Condition::new(format!("{sql} IS NOT NULL"), []),
+                (false, _) if last + 1 < values.len() => beyond(format!(" OR {sql} IS NULL")),
+                _ => beyond(String::new()),
             });
             alternatives.push(Condition::and(parts));
         }

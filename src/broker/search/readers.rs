@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rusqlite::Connection;
-use tokio::sync::{OwnedRwLockReadGuard, OwnedSemaphorePermit, RwLock, Semaphore};
+use tokio::sync::{OwnedRwLockReadGuard, OwnedSemaphorePermit, RwLock, Semaphore, SemaphorePermit};
 use tokio_util::sync::CancellationToken;
 
 /// The connections that are reserved for lookups, so that costly searches cannot delay those.
@@ -31,6 +31,7 @@ pub fn is_abandoned() -> bool {
 #[derive(Debug)]
 pub struct Readers {
     idle: Arc<Mutex<Vec<Connection>>>,
+    size: u32,
     permits: Arc<Semaphore>,
     turns: Option<Arc<RwLock<()>>>,
 }
@@ -51,7 +52,8 @@ impl Readers {
     /// Creates a pool. With `turns`, a connection is used only while that lock is held.
     pub fn new(connections: Vec<Connection>, turns: Option<Arc<RwLock<()>>>) -> Self {
         let permits = Arc::new(Semaphore::new(connections.len()));
-        Self { idle: Arc::new(Mutex::new(connections)), permits, turns }
+        let size = connections.len() as u32;
+        Self { idle: Arc::new(Mutex::new(connections)), size, permits, turns }
     }
 
     /// Waits for a connection; `None` once the pool is closed.
@@ -63,6 +65,19 @@ impl Readers {
         };
         let database = Some(lock(&self.idle).pop()?);
         Some(Reader { database, idle: Arc::clone(&self.idle), _permit: permit, _turn: turn })
+    }
+
+    /// Waits for the running queries, and closes all connections. New queries wait until the permit
+    /// is dropped, and fail unless [`Self::refill`] was called before.
+    pub async fn drain(&self) -> Option<SemaphorePermit<'_>> {
+        let permit = self.permits.acquire_many(self.size).await.ok()?;
+        lock(&self.idle).clear();
+        Some(permit)
+    }
+
+    /// Replaces the connections that [`Self::drain`] closed.
+    pub fn refill(&self, connections: Vec<Connection>) {
+        *lock(&self.idle) = connections;
     }
 
     /// Closes the idle connections.

@@ -39,10 +39,16 @@ fn date(text: &str) -> Option<Millis> {
     at.ok().or_else(|| parse_due_date(&Value::string(text)).ok())
 }
 
-/// Whether the record ends a process instance.
+/// Whether the record adds to the history that is pruned by count: it ends a process instance, is
+/// the evaluation of a client, or fails a job.
 #[must_use]
-pub fn ends_instance(record: &Record) -> bool {
-    matches!(&record.change, Change::ElementEnded { element_ref, .. } if element_ref.scope.is_none())
+pub fn adds_history(record: &Record) -> bool {
+    match &record.change {
+        Change::ElementEnded { element_ref, .. } => element_ref.scope.is_none(),
+        Change::DecisionEvaluated { record, .. } => record.process_instance_key < 0,
+        Change::Job { step, .. } => matches!(step, JobStep::Failed | JobStep::ErrorThrown),
+        _ => false,
+    }
 }
 
 /// The process instance in which the record ends an element, if it does.
@@ -267,16 +273,19 @@ fn job_changed(
         .set("errorMessage", some(&it.error_message))
         .set("deadline", job.deadline)
         .set("lastUpdateTime", at)
-        .set("endTime", ended.then_some(at))
-        .set("hasFailedWithRetriesLeft", step == JobStep::Failed && job.retries > 0);
+        .set("endTime", ended.then_some(at));
     if let Some(state) = state {
         row = row.set("state", state);
     }
     if matches!(step, JobStep::Failed | JobStep::ErrorThrown) {
+        row = row.set("hasFailedWithRetriesLeft", job.retries > 0);
         job_failed(database, at, job, &it)?;
     }
     if step == JobStep::Created {
-        row = row.set("creationTime", at).set("customHeaders", json(&it.custom_headers.0));
+        row = row
+            .set("creationTime", at)
+            .set("customHeaders", json(&it.custom_headers.0))
+            .set("hasFailedWithRetriesLeft", false);
     }
     rows.put(row);
     Ok(())

@@ -1,6 +1,6 @@
 //! Retention: prunes the oldest finished data to bound the size of the search database.
 
-use rusqlite::{Connection, OptionalExtension as _, params};
+use rusqlite::{Connection, OptionalExtension as _, Row, params};
 
 use super::tables::{ALL, AUXILIARY, of_instances};
 use beegate_model::Key;
@@ -46,16 +46,43 @@ pub fn size_in_bytes(database: &Connection) -> rusqlite::Result<usize> {
     Ok(usize::try_from(pages * pragma("PRAGMA page_size")?).unwrap_or_default())
 }
 
-/// Repeatedly deletes the older half of the finished process instances, until the tables fit into
-/// `bytes` or none is left.
+/// Deletes all but the newest `retained` decision instances that clients evaluated.
+pub fn prune_evaluations(database: &Connection, retained: usize) -> Written {
+    let sql = "DELETE FROM \"decision-instances\" WHERE processInstanceKey = -1 AND \
+        decisionEvaluationKey IN (SELECT decisionEvaluationKey FROM \"decision-instances\" \
+        WHERE processInstanceKey = -1 ORDER BY rowid DESC LIMIT -1 OFFSET ?)";
+    database.prepare_cached(sql)?.execute([retained as i64]).map(drop)
+}
+
+/// Deletes all but the newest `retained` failures of jobs, since a job may fail without end.
+pub fn prune_failures(database: &Connection, retained: usize) -> Written {
+    let sql = "DELETE FROM \"job-failures\" WHERE (jobKey, date) IN (SELECT jobKey, date \
+        FROM \"job-failures\" ORDER BY date DESC LIMIT -1 OFFSET ?)";
+    database.prepare_cached(sql)?.execute([retained as i64]).map(drop)
+}
+
+/// Repeatedly deletes the older half of the history, until the tables fit into `bytes` or none is
+/// left. Finished instances, evaluations of clients and failures of jobs go in the order of time.
 pub fn prune_to_size(database: &Connection, bytes: usize) -> Written {
+    const HISTORY: &str = "WITH history (date, kind) AS MATERIALIZED (\
+        SELECT date, 0 FROM \"job-failures\" UNION ALL \
+        SELECT evaluationDate, 1 FROM \"decision-instances\" WHERE processInstanceKey = -1 \
+        UNION ALL SELECT endDate, 2 FROM \"process-instances\" WHERE endDate IS NOT NULL) \
+        SELECT (SELECT count(*) FROM history), count(*) FILTER (WHERE kind = 0), \
+        count(*) FILTER (WHERE kind = 1), count(*) FILTER (WHERE kind = 2) FROM (SELECT kind \
+        FROM history ORDER BY date DESC, kind DESC LIMIT (SELECT count(*) / 2 FROM history))";
     while size_in_bytes(database)? > bytes {
-        let sql = "SELECT count(*) FROM \"process-instances\" WHERE endDate IS NOT NULL";
-        let finished: i64 = database.prepare_cached(sql)?.query_row([], |row| row.get(0))?;
-        if finished == 0 {
+        let count = |row: &Row<'_>, at| row.get(at).map(|count: u32| count as usize);
+        let [all, failures, evaluations, instances] =
+            database.prepare_cached(HISTORY)?.query_row([], |row| {
+                Ok([count(row, 0)?, count(row, 1)?, count(row, 2)?, count(row, 3)?])
+            })?;
+        if all == 0 {
             break;
         }
-        prune_finished(database, (finished / 2).unsigned_abs() as usize)?;
+        prune_failures(database, failures)?;
+        prune_evaluations(database, evaluations)?;
+        prune_finished(database, instances)?;
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use std::path::Path;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, params};
 
-use super::{columns, like, records, tables};
+use super::{columns, like, phrases, records, tables};
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
@@ -36,15 +36,6 @@ fn error_hash(message: &str) -> i32 {
         .fold(0, |hash: i32, unit| hash.wrapping_mul(31).wrapping_add(unit.into()))
 }
 
-/// Whether a text contains the words of a phrase in sequence, ignoring case and punctuation.
-fn has_phrase(text: &str, phrase: &str) -> bool {
-    let words = |text: &str| {
-        let words = text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
-        format!(" {} ", words.collect::<Vec<_>>().join(" ").to_lowercase())
-    };
-    words(text).contains(&words(phrase))
-}
-
 /// Sets up a connection for queries.
 pub fn configure(database: &Connection) -> rusqlite::Result<()> {
     database.set_prepared_statement_cache_capacity(256);
@@ -52,9 +43,12 @@ pub fn configure(database: &Connection) -> rusqlite::Result<()> {
         Ok(arguments.get_raw(0).as_str().map_or(0, error_hash))
     })?;
     database.create_scalar_function("is_like", 2, PURE, like::is_like)?;
+    database.create_scalar_function("word_list", 1, PURE, |arguments| {
+        Ok(phrases::word_list(arguments.get_raw(0).as_str().unwrap_or_default()))
+    })?;
     database.create_scalar_function("has_phrase", 2, PURE, |arguments| {
         let text = |index| arguments.get_raw(index).as_str().unwrap_or_default();
-        Ok(has_phrase(text(0), text(1)))
+        Ok(phrases::has_phrase(text(0), text(1)))
     })
 }
 

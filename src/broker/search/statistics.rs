@@ -5,7 +5,7 @@ use rusqlite::{Connection, params_from_iter};
 use serde_json::{Map, Value as Json, json};
 
 use super::columns::{Column, Table, derived, flag, key, number, text};
-use super::filter::{condition, required};
+use super::filter::{self, condition, required};
 use super::incidents::OF_ELEMENT;
 use super::paging::Rows;
 use super::query::{Condition, Invalid, QueryResult};
@@ -166,29 +166,34 @@ pub fn elements_of(
     definition: i64,
     filter: &Map<String, Json>,
 ) -> QueryResult<Json> {
-    let mut within = vec![Condition::new("processDefinitionKey = ?", [Value::Integer(definition)])];
-    if !filter.is_empty() {
-        let mut requested = condition(&PROCESS_INSTANCES, filter)?;
-        requested.sql = format!(
-            "processInstanceKey IN (SELECT t.processInstanceKey FROM \"process-instances\" t WHERE {})",
-            requested.sql
-        );
-        within.push(requested);
-    }
-    elements(database, &Condition::and(within))
+    let own = Condition::new("t.processDefinitionKey = ?", [Value::Integer(definition)]);
+    let within = Condition::and([own, filter::elements(filter)?]);
+    count_by_element(database, "DISTINCT processInstanceKey", &within)
 }
 
-/// The number of instances of each element per state. Those with an incident do not count as
-/// active, and the body of a multi-instance activity does not count at all.
+/// The number of instances of each element of a process instance, per state. The body of a
+/// multi-instance activity does not count.
 ///
 /// # Errors
 /// A database error.
-pub fn elements(database: &Connection, within: &Condition) -> QueryResult<Json> {
+pub fn elements(database: &Connection, instance: i64) -> QueryResult<Json> {
+    let own = "t.processInstanceKey = ? AND t.type <> 'MULTI_INSTANCE_BODY'";
+    count_by_element(database, "*", &Condition::new(own, [Value::Integer(instance)]))
+}
+
+/// Counts `what` for each element and state. Instances with an incident do not count as active.
+fn count_by_element(database: &Connection, what: &str, within: &Condition) -> QueryResult<Json> {
     let Condition { sql, values } = within;
+    let states = [
+        "state = 'ACTIVE' AND NOT blocked",
+        "state = 'TERMINATED'",
+        "blocked",
+        "state = 'COMPLETED'",
+    ];
+    let counts = states.map(|state| format!("count({what}) FILTER (WHERE {state})")).join(", ");
     let sql = format!(
-        "SELECT elementId, sum(state = 'ACTIVE') - sum(blocked), sum(state = 'TERMINATED'), \
-         sum(blocked), sum(state = 'COMPLETED') FROM (SELECT elementId, state, ({OF_ELEMENT}) AS \
-         blocked FROM \"element-instances\" t WHERE type <> 'MULTI_INSTANCE_BODY' AND {sql}) \
+        "SELECT elementId, {counts} FROM (SELECT elementId, processInstanceKey, state, \
+         ({OF_ELEMENT}) AS blocked FROM \"element-instances\" t WHERE {sql}) \
          GROUP BY elementId ORDER BY elementId"
     );
     let mut select = database.prepare_cached(&sql)?;
@@ -214,7 +219,8 @@ pub fn usage(
     let sql = "SELECT tenant, sum(kind = 1), sum(kind = 2), count(DISTINCT assignee) FROM (\
         SELECT tenantId AS tenant, 1 AS kind, NULL AS assignee, startDate AS date \
         FROM \"process-instances\" WHERE parentProcessInstanceKey IS NULL UNION ALL \
-        SELECT DISTINCT tenantId, 2, NULL, evaluationDate FROM \"decision-instances\" UNION ALL \
+        SELECT tenantId, 2, NULL, evaluationDate FROM \"decision-instances\" \
+        GROUP BY decisionEvaluationKey UNION ALL \
         SELECT tenantId, 3, assignee, creationDate FROM \"user-tasks\" WHERE assignee IS NOT NULL) \
         WHERE date BETWEEN ?1 AND ?2 AND (?3 IS NULL OR tenant = ?3) GROUP BY tenant";
     let mut select = database.prepare_cached(sql)?;

@@ -554,7 +554,8 @@ pub const AUXILIARY: [(&str, &str); 4] = [
         "CREATE TABLE IF NOT EXISTS \"job-failures\" (jobKey INTEGER, date INTEGER, type TEXT, worker TEXT,
              errorCode TEXT, errorMessage TEXT, processInstanceKey INTEGER,
              PRIMARY KEY (jobKey, date)) STRICT, WITHOUT ROWID;
-         CREATE INDEX IF NOT EXISTS \"job-failures by instance\" ON \"job-failures\" (processInstanceKey);",
+         CREATE INDEX IF NOT EXISTS \"job-failures by instance\" ON \"job-failures\" (processInstanceKey);
+         CREATE INDEX IF NOT EXISTS \"job-failures by date\" ON \"job-failures\" (date);",
     ),
 ];
 

@@ -11,8 +11,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::{Duration, Instant};
 
 use rusqlite::{Connection, ErrorCode, params};
-use tokio::sync::{RwLock, oneshot};
+use tokio::sync::{RwLock, oneshot, watch};
 
+use super::database::{Database, is_damage};
 use super::{mirror, records, retention};
 use crate::backlog::Backlog;
 use crate::partition::entry::Entry;
@@ -27,16 +28,19 @@ pub const ENOUGH: usize = BATCH / 2;
 const COMMIT_DELAY: Duration = Duration::from_millis(100);
 /// Delay between attempts to commit.
 const PAUSE: Duration = Duration::from_millis(200);
-/// Number of finished process instances between two retention checks.
+/// Number of additions to the history between two retention checks.
 const CHECK_AFTER: usize = 500;
+
+/// The failure from when damage is noticed until the file is replaced.
+pub const DAMAGED: &str = "search.db is damaged, and is being rebuilt";
 
 /// Limits on the finished data that stays searchable.
 #[derive(Clone, Copy, Debug)]
 pub struct Retention {
-    /// Maximum number of finished process instances, and of batch operation items.
+    /// Maximum number of each: finished process instances, decisions that clients evaluated,
+    /// failures of jobs, and batch operation items.
     pub finished: usize,
-    /// Maximum size of the tables in bytes. Above it, the oldest process instances are pruned
-    /// early.
+    /// Maximum size of the tables in bytes. Above it, the oldest history is pruned early.
     pub bytes: usize,
 }
 
@@ -72,6 +76,8 @@ pub enum Task {
     Commit(oneshot::Sender<Result<(), String>>),
     /// Reports when the earlier changes would survive a crash of the machine.
     Sync(oneshot::Sender<()>),
+    /// Replaces a damaged file, and returns the connections for queries.
+    Rebuild(Vec<Write>, oneshot::Sender<Result<Vec<Connection>, String>>),
     /// Commits and exits.
     Stop,
 }
@@ -82,9 +88,27 @@ pub struct Shared {
     /// Records that are queued or not committed yet.
     pub backlog: Backlog,
     failure: Mutex<Option<String>>,
+    /// The file in the data directory. Only that can be rebuilt.
+    pub path: Option<PathBuf>,
+    /// Whether the file waits to be rebuilt.
+    pub is_damaged: watch::Sender<bool>,
 }
 
 impl Shared {
+    /// The state of a database in this file, or of a temporary one.
+    pub fn new(path: Option<PathBuf>) -> Self {
+        Self { path, ..Self::default() }
+    }
+
+    /// Asks for a rebuild if an error shows that the file is damaged. Returns whether it does.
+    pub fn notice_damage(&self, error: &rusqlite::Error) -> bool {
+        let Some(path) = self.path.as_ref().filter(|_| is_damage(error)) else { return false };
+        if !self.is_damaged.send_replace(true) {
+            log::error!("event=search_damaged file={} cause=\"{error}\"", path.display());
+        }
+        true
+    }
+
     /// Why commits fail at the moment, if they do.
     pub fn failure(&self) -> MutexGuard<'_, Option<String>> {
         self.failure.lock().unwrap_or_else(PoisonError::into_inner)
@@ -94,8 +118,6 @@ impl Shared {
 /// The state of the writer thread.
 pub struct Writer {
     database: Connection,
-    /// The WAL of a database in the data directory.
-    wal: Option<PathBuf>,
     shared: Arc<Shared>,
     retention: Retention,
     /// The changes that are not committed, oldest first.
@@ -103,30 +125,27 @@ pub struct Writer {
     commits: Vec<oneshot::Sender<Result<(), String>>>,
     syncs: Vec<oneshot::Sender<()>>,
     is_stopping: bool,
-    /// Process instances that ended since the last retention check.
-    ended: usize,
+    /// The position up to which the last rebuild covers each partition, until a later record comes.
+    rebuilt: BTreeMap<PartitionId, u64>,
+    /// Additions to the history since the last retention check.
+    added: usize,
     /// The process instance of each element that ended since the last retention check.
     elements: Vec<Key>,
 }
 
 impl Writer {
     /// Creates a writer.
-    pub fn new(
-        database: Connection,
-        wal: Option<PathBuf>,
-        shared: Arc<Shared>,
-        retention: Retention,
-    ) -> Self {
+    pub fn new(database: Connection, shared: Arc<Shared>, retention: Retention) -> Self {
         Self {
             database,
-            wal,
             shared,
             retention,
             pending: Vec::new(),
             commits: Vec::new(),
             syncs: Vec::new(),
             is_stopping: false,
-            ended: 0,
+            rebuilt: BTreeMap::new(),
+            added: 0,
             elements: Vec::new(),
         }
     }
@@ -137,6 +156,10 @@ impl Writer {
         while !self.is_stopping {
             self.gather(queue);
             let _turn = turns.map(RwLock::blocking_write);
+            if *self.shared.is_damaged.borrow() {
+                self.refuse(DAMAGED);
+                continue;
+            }
             match self.commit_all() {
                 Ok(()) => self.succeeded(),
                 Err(error) => self.failed(&error),
@@ -164,11 +187,50 @@ impl Writer {
 
     fn accept(&mut self, task: Task) {
         match task {
-            Task::Write(write) => self.pending.push(write),
+            Task::Write(write) => self.enqueue(write),
+            // The caller may have gone away.
+            Task::Rebuild(writes, done) => drop(done.send(self.rebuild(writes))),
             Task::Commit(done) => self.commits.push(done),
             Task::Sync(done) => self.syncs.push(done),
             Task::Stop => self.is_stopping = true,
         }
+    }
+
+    /// Adds a change, without the records that a rebuild has already read from the log.
+    fn enqueue(&mut self, mut write: Write) {
+        if let Write::Records(partition, records) = &mut write
+            && let Some(&position) = self.rebuilt.get(partition)
+        {
+            let known = records.partition_point(|record| record.position <= position);
+            self.shared.backlog.remove(&records[..known]);
+            records.drain(..known);
+            if !records.is_empty() {
+                self.rebuilt.remove(partition);
+            }
+        }
+        self.pending.push(write);
+    }
+
+    /// Continues in a new file. `writes` fill it, and have the position of each log.
+    fn rebuild(&mut self, writes: Vec<Write>) -> Result<Vec<Connection>, String> {
+        let path = self.shared.path.as_ref().ok_or("it has no file")?;
+        self.database = Connection::open_in_memory().map_err(|error| error.to_string())?;
+        let database = Database::replace(path).map_err(|error| error.to_string())?;
+        self.database = database.writer;
+        for write in &writes {
+            self.shared.backlog.add(write.records());
+            if let Write::Position(partition, position) = write {
+                self.rebuilt.insert(*partition, *position);
+            }
+        }
+        for write in std::mem::replace(&mut self.pending, writes) {
+            // The logs include the other changes.
+            if matches!(write, Write::Records(..)) {
+                self.enqueue(write);
+            }
+        }
+        self.shared.is_damaged.send_replace(false);
+        Ok(database.readers)
     }
 
     /// Commits the pending changes in batches.
@@ -195,7 +257,7 @@ impl Writer {
         }
         write_positions(&self.database, batch)?;
         for record in batch.iter().flat_map(Write::records) {
-            self.ended += usize::from(records::ends_instance(record));
+            self.added += usize::from(records::adds_history(record));
             self.elements.extend(records::ends_element_in(record));
         }
         self.prune()?;
@@ -214,7 +276,8 @@ impl Writer {
         if self.syncs.is_empty() {
             return;
         }
-        match self.wal.iter().try_for_each(|wal| File::open(wal)?.sync_all()) {
+        let wal = self.shared.path.as_ref().map(|path| path.with_extension("db-wal"));
+        match wal.iter().try_for_each(|wal| File::open(wal)?.sync_all()) {
             Ok(()) => self.syncs.drain(..).for_each(|done| done.send(()).unwrap_or_default()),
             Err(error) => log::error!("event=search_not_flushed cause=\"{error}\""),
         }
@@ -227,14 +290,21 @@ impl Writer {
         {
             log::error!("event=search_not_rolled_back cause=\"{error}\"");
         }
+        if self.shared.notice_damage(error) {
+            return self.refuse(DAMAGED);
+        }
         let cause = describe(error);
         if self.shared.failure().replace(cause.clone()).is_none() {
             let records = self.shared.backlog.records();
             log::error!("event=search_not_written records={records} cause=\"{error}\"");
         }
-        let reason = format!("the search database cannot be written: {cause}");
+        self.refuse(&format!("the search database cannot be written: {cause}"));
+    }
+
+    /// Fails the queries that wait for a commit, and pauses before the next attempt.
+    fn refuse(&mut self, reason: &str) {
         // Callers may have gone away.
-        self.commits.drain(..).for_each(|done| done.send(Err(reason.clone())).unwrap_or_default());
+        self.commits.drain(..).for_each(|done| drop(done.send(Err(reason.to_owned()))));
         if !self.is_stopping {
             std::thread::sleep(PAUSE);
         }
@@ -248,8 +318,10 @@ impl Writer {
             instances.dedup();
             retention::prune_elements(&self.database, &instances, finished)?;
         }
-        if self.ended >= CHECK_AFTER {
-            self.ended = 0;
+        if self.added >= CHECK_AFTER {
+            self.added = 0;
+            retention::prune_failures(&self.database, finished)?;
+            retention::prune_evaluations(&self.database, finished)?;
             retention::prune_finished(&self.database, finished)?;
         }
         retention::prune_to_size(&self.database, bytes)
@@ -264,9 +336,7 @@ pub fn describe(error: &rusqlite::Error) -> String {
         Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => {
             "another program has locked it"
         }
-        Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) => {
-            "it is damaged; stop the broker and remove search.db to rebuild it"
-        }
+        _ if is_damage(error) => "it is damaged",
         Some(ErrorCode::OutOfMemory) => "out of memory",
         _ => "an internal error, which the broker has logged",
     }

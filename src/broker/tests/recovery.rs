@@ -108,6 +108,42 @@ async fn a_missing_or_damaged_search_database_is_rebuilt_with_the_metadata() {
 }
 
 #[tokio::test]
+async fn a_damaged_row_is_noticed_by_a_search_and_rebuilt_while_commands_continue() {
+    let dir = tempfile::tempdir().unwrap();
+    let broker = broker_in(dir.path()).unwrap();
+    populate(&broker).await;
+    let before = everything(&broker).await;
+    let changes = found(&broker, "variable-changes", json!({})).await.len();
+    broker.stop();
+    let damage = "UPDATE jobs SET type = CAST(x'fffe' AS TEXT)";
+    Connection::open(dir.path().join("search.db")).unwrap().execute(damage, []).unwrap();
+    let broker = broker_in(dir.path()).unwrap();
+    let failure = || broker.observe()["search"]["failure"].clone();
+
+    // The rebuild waits for this, so that a command can arrive in between.
+    let metadata = broker.components.context.metadata.begin().await.unwrap();
+    for path in ["jobs/search", "roles/search"] {
+        let response = request(&broker, path, json!({})).await;
+        let ApiResponse::Problem(503, _, detail) = response else { panic!("{response:?}") };
+        assert!(detail.contains("search.db is damaged"), "{detail}");
+    }
+    assert_eq!(failure(), "search.db is damaged, and is being rebuilt");
+    create(&broker, 1, "meanwhile").await;
+    drop(metadata);
+    eventually("it is rebuilt", || failure().is_null()).await;
+
+    create(&broker, 2, "afterwards").await;
+    let after = everything(&broker).await;
+    for (before, after) in before.iter().zip(&after) {
+        assert!(before.iter().all(|item| after.contains(item)), "{before:?} {after:?}");
+    }
+    assert_eq!(after[1].len(), before[1].len() + 2, "the deleted instance stays deleted");
+    assert_eq!(found(&broker, "variable-changes", json!({})).await.len(), changes + 2);
+    assert!(dir.path().join("search.db.damaged").exists());
+    broker.stop();
+}
+
+#[tokio::test]
 async fn a_search_database_that_is_older_than_a_snapshot_is_rebuilt() {
     let dir = tempfile::tempdir().unwrap();
     let limits = Limits { log_bytes: 1, ..Limits::default() };

@@ -73,8 +73,13 @@ pub fn wait_states(database: &Connection, call: &Call) -> ApiResult {
     rows(database, call, waits::rows())
 }
 
-/// Searches the variables that a user task sees.
+/// Searches the variables in all scopes of a user task.
 pub fn task_variables(database: &Connection, call: &Call) -> ApiResult {
+    rows(database, call, Rows::of(&VARIABLES, lookups::in_scopes_of(call.key()?)))
+}
+
+/// Searches the variables that a user task sees.
+pub fn effective_variables(database: &Connection, call: &Call) -> ApiResult {
     rows(database, call, Rows::of(&VARIABLES, lookups::visible_to(call.key()?)))
 }
 

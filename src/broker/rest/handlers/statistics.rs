@@ -1,14 +1,13 @@
 //! Statistics of processes, incidents, jobs and usage.
 
 use rusqlite::Connection;
-use rusqlite::types::Value;
 use serde_json::{Map, Value as Json};
 
 use crate::rest::call::Call;
 use crate::rest::request::{ApiResponse, ApiResult};
 use crate::search::job_statistics::{self, Grouping, window};
 use crate::search::paging::{self, Rows};
-use crate::search::query::{Condition, Invalid};
+use crate::search::query::Invalid;
 use crate::search::{filter, statistics, waits};
 
 /// Searches computed rows. `rows` removes the fields that it applies from the filter, and the others
@@ -60,8 +59,7 @@ pub fn definition_elements(database: &Connection, call: &Call) -> ApiResult {
 
 /// The instances of each element in a process instance.
 pub fn instance_elements(database: &Connection, call: &Call) -> ApiResult {
-    let own = Condition::new("processInstanceKey = ?", [Value::Integer(call.key()?)]);
-    Ok(ApiResponse::Json(statistics::elements(database, &own)?))
+    Ok(ApiResponse::Json(statistics::elements(database, call.key()?)?))
 }
 
 /// The waiting instances of each element in a process instance.

@@ -39,7 +39,7 @@ pub fn incidents(operation: &mut Operation<'_>) {
 
 /// The variables of a user task.
 pub fn task_variables(operation: &mut Operation<'_>) {
-    operation.search("Search the variables that a user task sees.", &VARIABLES);
+    operation.search("Search the variables of a user task and its scopes.", &VARIABLES);
 }
 
 /// Wait states.

@@ -12,7 +12,7 @@ use beegate_wire::record::{
 };
 
 /// A process whose start event is followed by `element`, which has the id `<id>-step`.
-fn model(id: &str, element: &str) -> String {
+pub fn model(id: &str, element: &str) -> String {
     format!(
         r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" id="d" targetNamespace="n"
         xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="{id}" isExecutable="true">
@@ -21,20 +21,20 @@ fn model(id: &str, element: &str) -> String {
     )
 }
 
-fn call(id: &str, called: &str) -> String {
+pub fn call(id: &str, called: &str) -> String {
     format!(
         r#"<callActivity id="{id}"><extensionElements><zeebe:calledElement processId="{called}"/>
         </extensionElements></callActivity>"#
     )
 }
 
-fn key(item: &Json, name: &str) -> Key {
+pub fn key(item: &Json, name: &str) -> Key {
     Key(item[name].as_str().unwrap().parse().unwrap())
 }
 
 impl Fixture {
     /// Starts an instance with the tag `vip` and the variable `order`.
-    fn start_tagged(&mut self, process: &str, order: &str) {
+    pub fn start_tagged(&mut self, process: &str, order: &str) {
         let record = ProcessInstanceCreationRecord {
             bpmn_process_id: process.to_owned(),
             variables: document("order", order),
@@ -45,7 +45,7 @@ impl Fixture {
         self.command(CommandKind::CreateProcessInstance, Key::NONE, value);
     }
 
-    async fn matching(&self, collection: &str, filter: Json) -> Vec<Json> {
+    pub async fn matching(&self, collection: &str, filter: Json) -> Vec<Json> {
         self.items(&format!("{collection}/search"), json!({"filter": filter})).await
     }
 }

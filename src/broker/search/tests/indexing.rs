@@ -40,7 +40,7 @@ fn index(database: Connection, retained: usize, inputs: Vec<Vec<Record>>) -> Arc
         sender.send(Task::Write(Write::Records(ONE, records))).unwrap();
     }
     sender.send(Task::Stop).unwrap();
-    Writer::new(database, None, Arc::clone(&shared), keep(retained)).run(&queue, None);
+    Writer::new(database, Arc::clone(&shared), keep(retained)).run(&queue, None);
     assert_eq!(shared.backlog.records(), 0, "{:?}", shared.failure());
     work
 }

@@ -3,8 +3,11 @@
 mod batches;
 mod combinations;
 mod costs;
+mod fields;
+mod history;
 pub mod index;
 mod indexing;
+mod meanings;
 mod permissions;
 mod rebuilds;
 mod requests;

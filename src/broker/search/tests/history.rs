@@ -1,0 +1,62 @@
+//! Bounds on the history that no finished instance takes with it.
+
+use super::*;
+use beegate_wire::record::DecisionEvaluationRecord;
+
+const ECHO: &str = r#"<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" id="g"
+    name="G" namespace="n"><decision id="echo" name="Echo"><literalExpression><text>x</text>
+    </literalExpression></decision></definitions>"#;
+
+impl Fixture {
+    fn evaluation(&mut self, value: &str) -> Vec<beegate_engine::Record> {
+        let record = DecisionEvaluationRecord {
+            decision_id: "echo".to_owned(),
+            variables: document("x", value),
+            ..DecisionEvaluationRecord::default()
+        };
+        self.execute(CommandKind::EvaluateDecision, Key::NONE, record.to_bytes())
+    }
+}
+
+#[tokio::test]
+async fn only_the_newest_evaluations_and_job_failures_stay() {
+    let mut fixture = Fixture::new(10);
+    fixture.deploy_file(DEFAULT_TENANT, "echo.dmn", ECHO);
+    fixture.create("o-1");
+    let job = fixture.items("jobs/search", json!({})).await.remove(0);
+    let job = combinations::key(&job, "jobKey");
+    let mut records = Vec::new();
+    for number in 0..300 {
+        records.extend(fixture.evaluation(&number.to_string()));
+        let failure = JobRecord { retries: 1, ..JobRecord::default() };
+        records.extend(fixture.execute(CommandKind::FailJob, job, failure.to_bytes()));
+    }
+    fixture.search.publish(ONE, records);
+    let kept = fixture
+        .items("decision-instances/search", json!({"sort": [{"field": "evaluationDate"}]}))
+        .await;
+    assert_eq!((kept.len(), &kept[9]["result"]), (10, &json!("\"299\"")));
+    let statistics = fixture.items("jobs/statistics/by-types", json!({})).await;
+    assert_eq!(statistics[0]["failed"]["count"], 10);
+}
+
+#[tokio::test]
+async fn old_evaluations_make_room_for_an_instance_that_has_just_ended() {
+    let mut fixture = Fixture::new(1_000);
+    fixture.search = Search::open(None, Retention { finished: 1_000, bytes: 2 << 20 }).unwrap();
+    fixture.deploy_file(DEFAULT_TENANT, "echo.dmn", ECHO);
+    fixture.create("o-1");
+    let instance = fixture.items("process-instances/search", json!({})).await.remove(0);
+    let large = "x".repeat(100_000);
+    let mut records: Vec<_> = (0..50).flat_map(|_| fixture.evaluation(&large)).collect();
+    let (key, record) =
+        (combinations::key(&instance, "processInstanceKey"), ProcessInstanceRecord::default());
+    records.extend(fixture.execute(CommandKind::CancelProcessInstance, key, record.to_bytes()));
+    fixture.search.publish(ONE, records);
+    let kept = fixture.items("decision-instances/search", json!({})).await.len();
+    assert!((1..21).contains(&kept), "{kept} are left");
+    assert_eq!(
+        fixture.items("process-instances/search", json!({})).await[0]["state"],
+        "TERMINATED"
+    );
+}
