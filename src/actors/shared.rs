@@ -29,8 +29,8 @@ use beegate_routing::{QueueTime, RetryPolicy};
 use beegate_runtime::clock::Clock;
 
 /// Receives the jobs of an activation whose poll was abandoned, so that they are returned to their
-/// broker instead of staying locked until their timeout.
-pub type LateJobs = Box<dyn Fn(PartitionId, Reply) + Send + Sync>;
+/// broker instead of staying locked until their timeout. The time is when it was sent.
+pub type LateJobs = Box<dyn Fn(PartitionId, Reply, Millis) + Send + Sync>;
 
 /// A new cluster view was published.
 #[derive(Clone, Copy, Debug)]
@@ -382,9 +382,9 @@ impl Shared {
         }
     }
 
-    pub(super) fn late_jobs(&self, partition: PartitionId, reply: Reply) {
+    pub(super) fn late_jobs(&self, partition: PartitionId, reply: Reply, sent: Millis) {
         match self.inner.late_jobs.get() {
-            Some(hook) => hook(partition, reply),
+            Some(hook) => hook(partition, reply, sent),
             None => log::warn!("event=late_jobs_dropped partition={partition}"),
         }
     }

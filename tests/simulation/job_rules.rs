@@ -48,7 +48,7 @@ impl Gateway {
         let (mut polls, now) = (LongPolls::new(settings), Millis(now + skew));
         let rules = JobRules::new(true, now);
         polls.set_partitions((1..=3).map(PartitionId).collect(), now, &mut Vec::new());
-        polls.set_gate(Arc::new(rules.gate(DEFAULT_GROUP, now)), now, &mut Vec::new());
+        polls.set_gate(Arc::new(rules.gate(DEFAULT_GROUP)), now, &mut Vec::new());
         Self { rules, polls, skew, workers: BTreeMap::new() }
     }
 }
@@ -133,7 +133,7 @@ impl Fleet {
             let gateway = &mut self.gateways[index];
             gateway.rules.set_peers(&peers, true, now);
             if gateway.rules.refresh(now).is_some() {
-                let gate = Arc::new(gateway.rules.gate(DEFAULT_GROUP, now));
+                let gate = Arc::new(gateway.rules.gate(DEFAULT_GROUP));
                 gateway.polls.set_gate(gate, now, &mut out);
             }
             for (to, message) in gateway.rules.requests(now) {
@@ -166,7 +166,10 @@ impl Fleet {
                 let own = || self.workers[worker].tenants[0].to_owned();
                 let tenant = narrowed.map_or_else(own, |tenants| tenants[0].clone());
                 for _ in 0..count {
-                    polls.permit(activation).into_iter().for_each(|it| it.charge(&tenant));
+                    polls
+                        .permit(activation)
+                        .into_iter()
+                        .for_each(|permit| drop(permit.charge(&tenant, now)));
                     self.jobs.push((self.now, tenant.clone()));
                 }
                 let response = PartitionResponse::Jobs { count, truncated: false };

@@ -11,8 +11,7 @@ pub use crate::admission::permits::RequestBytes;
 pub use crate::client::SessionInfo;
 pub use crate::fleet::{FleetHandle, Listeners};
 pub use crate::jobs::delivery::{
-    ActivatedJob, Delivered, JobDelivery, OnDelivered, OnTaken, OnUnconfirmed, Recall, Returned,
-    Unconfirmed,
+    ActivatedJob, Delivered, JobDelivery, OnDelivered, OnTaken, Returned,
 };
 pub use crate::jobs::polling::PollStatus;
 pub use crate::jobs::queue::EndReason;

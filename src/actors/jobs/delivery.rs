@@ -1,11 +1,13 @@
 //! Activated jobs in transit to a client, and the outcome of their delivery.
 //!
 //! Frontends receive a [`JobDelivery`] and report its outcome. Invariant: each delivery is settled
-//! exactly once, at the latest on drop, and undelivered jobs return to the broker.
+//! exactly once, at the latest on drop, and a delivered job is never returned (ADR 0008).
 
 use std::fmt;
+use std::time::Duration;
 
 use beegate_model::{Key, Millis};
+use beegate_runtime::clock::Clock;
 use beegate_wire::record::JobRecord;
 
 /// An activated job.
@@ -56,48 +58,12 @@ pub enum Delivered {
 pub type OnTaken = Box<dyn FnOnce(usize) + Send>;
 /// Called once, with the outcome of a delivery.
 pub type OnDelivered = Box<dyn FnOnce(Delivered) + Send>;
-/// Called if delivered jobs turn out to be unread or possibly unread, with the indices of the jobs
-/// that were already returned.
-pub type OnUnconfirmed = Box<dyn FnOnce(Unconfirmed, &[usize]) + Send>;
-
-/// What is known about delivered jobs whose connection closed right afterwards.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unconfirmed {
-    /// The client's OS discarded them unread.
-    Unread,
-    /// It cannot be determined.
-    Unknown,
-}
-
-/// Returns jobs after they were delivered. Dropping it means that the client has them.
-pub struct Recall {
-    on_unconfirmed: OnUnconfirmed,
-    returned: Vec<usize>,
-}
-
-impl fmt::Debug for Recall {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Recall").finish_non_exhaustive()
-    }
-}
-
-impl Recall {
-    /// The client did not read them.
-    pub fn unread(self) {
-        (self.on_unconfirmed)(Unconfirmed::Unread, &self.returned);
-    }
-
-    /// The client is gone, and may or may not have read them.
-    pub fn unknown(self) {
-        (self.on_unconfirmed)(Unconfirmed::Unknown, &self.returned);
-    }
-}
 
 /// Jobs in transit to a client. Dropping it returns them to the broker.
 ///
 /// The frontend reports two events. *Taken*: it holds the jobs and they count towards the poll, so
 /// the next partition may be queried; a frontend that sends all jobs in one response reports this
-/// first. *Delivered*: the client's connection accepted them, which implies taken.
+/// first. *Delivered*: their last byte was handed to the connection, which implies taken.
 pub struct JobDelivery {
     /// The jobs.
     pub jobs: Vec<ActivatedJob>,
@@ -105,7 +71,7 @@ pub struct JobDelivery {
     count: usize,
     on_taken: Option<OnTaken>,
     on_delivered: Option<OnDelivered>,
-    on_unconfirmed: Option<OnUnconfirmed>,
+    deadline: Option<(Millis, Clock)>,
 }
 
 impl fmt::Debug for JobDelivery {
@@ -119,7 +85,7 @@ impl JobDelivery {
     #[must_use]
     pub fn new(jobs: Vec<ActivatedJob>, on_delivered: OnDelivered) -> Self {
         let count = jobs.len();
-        Self { jobs, count, on_taken: None, on_delivered: Some(on_delivered), on_unconfirmed: None }
+        Self { jobs, count, on_taken: None, on_delivered: Some(on_delivered), deadline: None }
     }
 
     /// Adds a callback for when the jobs are taken.
@@ -129,18 +95,18 @@ impl JobDelivery {
         self
     }
 
-    /// Adds a callback that can return jobs after they were delivered.
+    /// Sets the time on `clock` after which the jobs must not reach the client.
     #[must_use]
-    pub fn with_on_unconfirmed(mut self, on_unconfirmed: OnUnconfirmed) -> Self {
-        self.on_unconfirmed = Some(on_unconfirmed);
+    pub fn until(mut self, deadline: Millis, clock: Clock) -> Self {
+        self.deadline = Some((deadline, clock));
         self
     }
 
-    /// For a frontend that may later learn that its client did not read the jobs. Covers all but
-    /// the `returned` ones. Returns `Some` at most once.
-    pub fn recall(&mut self, returned: &[Returned]) -> Option<Recall> {
-        let on_unconfirmed = self.on_unconfirmed.take()?;
-        Some(Recall { on_unconfirmed, returned: returned.iter().map(|one| one.index).collect() })
+    /// For how long the jobs may still be sent. At zero their locks are about to end, and the
+    /// frontend must drop them.
+    #[must_use]
+    pub fn time_left(&self) -> Duration {
+        self.deadline.map_or(Duration::MAX, |(deadline, clock)| clock.until(deadline))
     }
 
     /// Reports that the frontend holds all jobs and will deliver them, so the poll continues.

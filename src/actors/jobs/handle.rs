@@ -128,7 +128,7 @@ impl Jobs {
         thread: usize,
         queue: DeliveryQueue,
     ) -> JobActor {
-        JobActor::Polling(self.activation.activate(poll, Some(thread), queue).clone())
+        JobActor::Polling(self.activation.activate(poll, thread, queue).clone())
     }
 
     /// Opens a job stream for which up to `window` jobs may be queued.

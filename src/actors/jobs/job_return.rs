@@ -1,9 +1,14 @@
 //! Returns undelivered jobs to their broker, so that they do not stay locked until their timeout.
+//!
+//! A return is a failure with unchanged retries, and a broker accepts that from anybody. So it is
+//! sent only while the lock is certainly still ours (ADR 0008).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
 
-use crate::jobs::delivery::{ActivatedJob, OnUnconfirmed, Unconfirmed};
+use crate::jobs::delivery::{ActivatedJob, Delivered, Returned};
+use crate::jobs::lock::JobLock;
 use crate::submitter::Submitter;
 use crate::ticket::ReplyTo;
 use beegate_metrics::{Exposition, Kind, Local, Source};
@@ -18,8 +23,6 @@ pub const NOT_SENT: &str = "Failed to send activated jobs to client";
 pub enum ReturnReason {
     /// The client left before they were sent, or no poll was left to take them.
     NotSent,
-    /// The client's OS discarded them unread.
-    Unread,
     /// They arrived after the activation was abandoned.
     Late,
     /// They did not fit into this message, but fit into another.
@@ -29,13 +32,11 @@ pub enum ReturnReason {
 }
 
 impl ReturnReason {
-    const ALL: [Self; 5] =
-        [Self::NotSent, Self::Unread, Self::Late, Self::NoCapacity, Self::TooLarge];
+    const ALL: [Self; 4] = [Self::NotSent, Self::Late, Self::NoCapacity, Self::TooLarge];
 
     fn label(self) -> &'static str {
         match self {
             Self::NotSent => "not-sent",
-            Self::Unread => "unread",
             Self::Late => "late",
             Self::NoCapacity => "no-room",
             Self::TooLarge => "too-large",
@@ -52,36 +53,19 @@ pub struct JobReturn {
     lease_token: String,
     /// The retry backoff.
     pause: Millis,
+    lock: JobLock,
 }
 
 impl JobReturn {
-    fn new(key: Key, job: &JobRecord) -> Self {
+    /// For this job, which has this lock.
+    #[must_use]
+    pub fn new(job: &ActivatedJob, lock: JobLock) -> Self {
+        Self::of(job.key, &job.record, lock)
+    }
+
+    fn of(key: Key, job: &JobRecord, lock: JobLock) -> Self {
         let lease_token = job.job_lease_token.clone();
-        Self { key, retries: job.retries, lease_token, pause: Millis(0) }
-    }
-
-    /// The job.
-    #[must_use]
-    pub fn key(&self) -> Key {
-        self.key
-    }
-
-    /// Sets the retry backoff.
-    #[must_use]
-    pub fn after(self, pause: Millis) -> Self {
-        Self { pause, ..self }
-    }
-
-    /// Deducts one retry. With none left, the broker raises an incident.
-    #[must_use]
-    pub fn charged(self) -> Self {
-        Self { retries: (self.retries - 1).max(0), ..self }
-    }
-}
-
-impl From<&ActivatedJob> for JobReturn {
-    fn from(job: &ActivatedJob) -> Self {
-        Self::new(job.key, &job.record)
+        Self { key, retries: job.retries, lease_token, pause: Millis(0), lock }
     }
 }
 
@@ -98,7 +82,7 @@ struct Inner {
 #[derive(Debug, Default)]
 struct Counts {
     returned: [AtomicU64; ReturnReason::ALL.len()],
-    maybe_lost: AtomicU64,
+    left_locked: AtomicU64,
 }
 
 impl Source for Counts {
@@ -110,10 +94,12 @@ impl Source for Counts {
         for (why, count) in ReturnReason::ALL.iter().zip(&self.returned) {
             out.sample(RETURNED, &[("reason", why.label())], count.load(Relaxed));
         }
-        let help = "Jobs sent to a client that closed its connection within a second without a \
-                    sign that it had read them.";
+        // A released series. Delivered jobs are never returned.
+        out.sample(RETURNED, &[("reason", "unread")], 0_u64);
+        let help = "Undelivered jobs that were left to their timeout, because a return could have \
+                    broken another worker's lock.";
         out.family(MAYBE_LOST, Kind::Counter, help);
-        out.sample(MAYBE_LOST, &[], self.maybe_lost.load(Relaxed));
+        out.sample(MAYBE_LOST, &[], self.left_locked.load(Relaxed));
     }
 }
 
@@ -142,35 +128,50 @@ impl JobReturner {
         self.0.counts.returned.iter().map(|count| count.load(Relaxed)).sum()
     }
 
-    /// Returns jobs with `reason` as their error message. The number of these commands is bounded
-    /// by the jobs that were activated.
+    /// Returns jobs with `reason` as their error message, except those whose locks end too soon.
+    /// The number of these commands is bounded by the jobs that were activated.
     pub fn jobs(
         &self,
         why: ReturnReason,
         returns: impl IntoIterator<Item = JobReturn>,
         reason: &str,
     ) {
+        let Inner { submitter, counts } = &**self.0;
+        let shared = submitter.shared();
         for job in returns {
-            if let Some(count) = self.0.counts.returned.get(why as usize) {
+            let now = shared.clock().now();
+            let time_left = match why {
+                ReturnReason::NotSent | ReturnReason::Late => job.lock.time_to_return(now),
+                ReturnReason::NoCapacity | ReturnReason::TooLarge => job.lock.time_to_reject(now),
+            };
+            let Some(time_left) = time_left else {
+                counts.left_locked.fetch_add(1, Relaxed);
+                continue;
+            };
+            if let Some(count) = counts.returned.get(why as usize) {
                 count.fetch_add(1, Relaxed);
             }
             let key = job.key;
-            self.0.submitter.shared().workers().returned(key);
+            shared.workers().returned(key);
             let report = move |response| {
                 if let Err(error) = response {
                     log::warn!("event=job_not_given_back key={key} cause=\"{error}\"");
                 }
             };
-            self.0.submitter.submit(command(job, reason), ReplyTo::Callback(Box::new(report)));
+            let time_left = Duration::from_millis(time_left.0.unsigned_abs());
+            let timeout = Some(time_left.min(shared.config().cluster.request_timeout));
+            let command = Command { timeout, ..command(job, reason) };
+            submitter.submit(command, ReplyTo::Callback(Box::new(report)));
         }
     }
 
-    /// Returns the jobs of an abandoned activation.
-    pub fn reply(&self, partition: PartitionId, reply: &Reply) {
+    /// Returns the jobs of an abandoned activation that was sent at `sent`.
+    pub fn reply(&self, partition: PartitionId, reply: &Reply, sent: Millis) {
         match JobBatchRecord::from_bytes(&reply.value) {
             Ok(batch) => {
+                let lock = JobLock { since: sent, timeout: Millis(batch.timeout) };
                 let jobs = batch.job_keys.iter().zip(&batch.jobs);
-                let returns = jobs.map(|(key, job)| JobReturn::new(Key(*key), job));
+                let returns = jobs.map(|(key, job)| JobReturn::of(Key(*key), job, lock));
                 self.jobs(ReturnReason::Late, returns, NOT_SENT);
             }
             Err(error) => {
@@ -179,21 +180,32 @@ impl JobReturner {
         }
     }
 
-    /// A callback that returns delivered jobs that turn out to be unread.
-    #[must_use]
-    pub fn on_unconfirmed(&self, returns: Arc<[JobReturn]>) -> OnUnconfirmed {
-        let this = self.clone();
-        Box::new(move |unconfirmed, returned| {
-            let delivered = returns.iter().enumerate();
-            let delivered = delivered.filter(|(index, _)| !returned.contains(index));
-            let delivered = delivered.map(|(_, job)| job.clone());
-            match unconfirmed {
-                Unconfirmed::Unread => this.jobs(ReturnReason::Unread, delivered, NOT_SENT),
-                Unconfirmed::Unknown => {
-                    this.0.counts.maybe_lost.fetch_add(delivered.count() as u64, Relaxed);
-                }
+    /// Returns those jobs of a delivery that were not delivered. The result is the number of the
+    /// others.
+    pub fn settle(&self, jobs: &[JobReturn], delivered: Delivered) -> usize {
+        let (returned, reason) = match delivered {
+            Delivered::All => return jobs.len(),
+            Delivered::Except { returned, reason } => (returned, reason),
+            Delivered::Nothing => {
+                self.jobs(ReturnReason::NotSent, jobs.iter().cloned(), NOT_SENT);
+                return 0;
             }
-        })
+        };
+        for Returned { index, pause, fault } in &returned {
+            let Some(job) = jobs.get(*index) else { continue };
+            let job = JobReturn { pause: *pause, ..job.clone() };
+            // The JVM gateway uses one message and deducts no retry (gateway-behaviour §8.1).
+            let compatibility = self.0.submitter.shared().config().compatibility;
+            match fault.as_ref().filter(|_| !compatibility.exact) {
+                // With no retry left, the broker raises an incident.
+                Some(fault) => {
+                    let job = JobReturn { retries: (job.retries - 1).max(0), ..job };
+                    self.jobs(ReturnReason::TooLarge, [job], fault);
+                }
+                None => self.jobs(ReturnReason::NoCapacity, [job], &reason),
+            }
+        }
+        jobs.len().saturating_sub(returned.len())
     }
 }
 
@@ -227,7 +239,8 @@ mod tests {
     fn a_leased_job_is_returned_with_its_token() {
         let record = JobRecord { retries: 3, ..JobRecord::default() };
         let sent = |record: &JobRecord| {
-            let command = command(JobReturn::new(Key(7), record), NOT_SENT);
+            let lock = JobLock { since: Millis(0), timeout: Millis(60_000) };
+            let command = command(JobReturn::of(Key(7), record, lock), NOT_SENT);
             JobRecord::from_bytes(&command.value).expect("a job")
         };
         let leased = JobRecord { job_lease_token: "token".to_owned(), ..record.clone() };

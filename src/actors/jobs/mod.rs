@@ -3,6 +3,7 @@
 pub(crate) mod delivery;
 mod handle;
 pub mod job_return;
+pub mod lock;
 pub mod polling;
 pub mod queue;
 pub mod streams;

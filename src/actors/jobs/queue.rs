@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 
 use super::delivery::JobDelivery;
 use beegate_error::GatewayError;
@@ -59,7 +59,7 @@ impl DeliveryQueue {
 
     /// Queues a delivery. If the call was cancelled or `capacity` deliveries are queued, the
     /// delivery is dropped, which returns its jobs.
-    pub fn push(&self, delivery: JobDelivery, capacity: usize) {
+    fn push(&self, delivery: JobDelivery, capacity: usize) {
         let _rejected = self.update(|inner| {
             if inner.cancelled || inner.deliveries.len() >= capacity {
                 return Some(delivery);
@@ -69,8 +69,18 @@ impl DeliveryQueue {
         });
     }
 
-    /// Takes the next delivery or the error; `None` once the call has ended.
+    /// Takes the next delivery or the error; `None` once the call has ended. Stale deliveries are
+    /// dropped.
     pub fn poll_next(&self, cx: &Context<'_>) -> Poll<Option<Result<JobDelivery, GatewayError>>> {
+        loop {
+            let next = ready!(self.poll_any(cx));
+            if !next.as_ref().is_some_and(is_stale) {
+                return Poll::Ready(next);
+            }
+        }
+    }
+
+    fn poll_any(&self, cx: &Context<'_>) -> Poll<Option<Result<JobDelivery, GatewayError>>> {
         let mut inner = self.lock();
         let next = inner.pop();
         if next.is_none() && !inner.finished && !inner.cancelled {
@@ -82,7 +92,7 @@ impl DeliveryQueue {
 
     /// Takes the next delivery or the error, if one is ready.
     pub fn try_next(&self) -> Option<Result<JobDelivery, GatewayError>> {
-        self.lock().pop()
+        std::iter::from_fn(|| self.lock().pop()).find(|next| !is_stale(next))
     }
 
     /// Ends the call and returns its queued jobs to the brokers. The first reason counts.
@@ -118,6 +128,10 @@ impl DeliveryQueue {
     }
 }
 
+fn is_stale(next: &Result<JobDelivery, GatewayError>) -> bool {
+    next.as_ref().is_ok_and(|delivery| delivery.time_left().is_zero())
+}
+
 impl Inner {
     fn pop(&mut self) -> Option<Result<JobDelivery, GatewayError>> {
         self.deliveries.pop_front().map(Ok).or_else(|| self.error.take().map(|error| Err(*error)))
@@ -144,10 +158,6 @@ impl JobCaller {
     /// which returns its jobs.
     pub fn send(&self, delivery: JobDelivery) {
         self.queue.push(delivery, self.capacity);
-    }
-
-    pub(super) fn queue(&self) -> &DeliveryQueue {
-        &self.queue
     }
 
     /// How many deliveries the queue holds.
@@ -214,6 +224,27 @@ mod tests {
         caller.fail(GatewayError::ShuttingDown);
         assert!(queue.try_next().unwrap().is_ok());
         assert!(matches!(queue.try_next(), Some(Err(GatewayError::ShuttingDown))));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_delivery_whose_lock_is_about_to_end_is_dropped() {
+        let queue = DeliveryQueue::default();
+        let caller = JobCaller::new(queue.clone(), 3, "test");
+        let (report, outcomes) = mpsc::channel();
+        let clock = beegate_runtime::clock::Clock::system();
+        for lasts in [1_000, 3_000, 1_000] {
+            let report = report.clone();
+            let on_delivered = Box::new(move |outcome| report.send((lasts, outcome)).unwrap());
+            let deadline = clock.now() + beegate_model::Millis(lasts);
+            caller.send(JobDelivery::new(Vec::new(), on_delivered).until(deadline, clock));
+        }
+        tokio::time::advance(std::time::Duration::from_secs(2)).await;
+        let next = std::future::poll_fn(|context| queue.poll_next(context)).await;
+        next.unwrap().unwrap().delivered();
+        assert!(queue.try_next().is_none());
+        let dropped = (1_000, Delivered::Nothing);
+        let expected = [dropped.clone(), (3_000, Delivered::All), dropped];
+        assert_eq!(outcomes.try_iter().collect::<Vec<_>>(), expected);
     }
 
     #[test]

@@ -52,8 +52,8 @@ impl Request {
     }
 }
 
-/// What remains of an abandoned request.
-pub(super) type Note = CommandKind;
+/// What remains of an abandoned request: its kind, and when it was started.
+pub(super) type Note = (CommandKind, Millis);
 
 /// Shared by the actor and the channel's reader and writer.
 pub(super) struct Mux {
@@ -77,7 +77,7 @@ pub(super) struct Mux {
 
 /// An unsent request leaves no note, because it cannot get a late reply.
 pub(super) fn note(request: &Request) -> Option<Note> {
-    request.written.map(|_| request.ticket.command().kind)
+    request.written.map(|_| (request.ticket.command().kind, request.started_at))
 }
 
 impl Mux {
@@ -98,6 +98,11 @@ impl Mux {
             let Some(request) = table.get_mut(id) else { continue };
             if request.ticket.is_abandoned() {
                 drop(table.cancel(id));
+                continue;
+            }
+            // After a freeze this runs before the timer that fails it. A late return of a job could
+            // break another worker's lock.
+            if request.ticket.deadline() < now {
                 continue;
             }
             let queue = &mut *self.queue.borrow_mut();
@@ -164,13 +169,13 @@ impl Mux {
                 self.confirm(&response);
                 self.settle(request, response);
             }
-            Completion::Orphan(kind) => {
+            Completion::Orphan((kind, started_at)) => {
                 gauges.late.fetch_add(1, Relaxed);
                 self.health.responded_late(now);
                 if kind == CommandKind::ActivateJobs {
                     let response = interpret(kind, &self.subject, &self.target, status, payload);
                     if let Ok(reply) = response {
-                        self.partition.shared.late_jobs(self.partition.id, reply);
+                        self.partition.shared.late_jobs(self.partition.id, reply, started_at);
                     }
                 }
             }

@@ -49,6 +49,7 @@ impl Partition {
         response: CommandResult,
     ) {
         let kind = ticket.command().kind;
+        let sent = attempt.as_ref().map(|attempt| attempt.started_at);
         if let Some(Attempt { target, started_at: began, written }) = attempt {
             let now = instant();
             ticket.note_attempt(target.broker, written, now);
@@ -71,8 +72,9 @@ impl Partition {
         }
         if let Some(Ok(reply)) = ticket.respond(response)
             && kind == CommandKind::ActivateJobs
+            && let Some(sent) = sent
         {
-            self.shared.late_jobs(self.id, reply);
+            self.shared.late_jobs(self.id, reply, sent);
         }
     }
 

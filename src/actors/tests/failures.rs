@@ -278,26 +278,36 @@ async fn jobs_of_an_abandoned_activation_are_returned() {
         timeout: Some(Duration::from_millis(timeout)),
         ..keyed(1, 1)
     };
-    // One times out, the other's client leaves. Both reach the broker before they are abandoned.
+    // Two time out, the third's client leaves. All reach the broker before they are abandoned.
     let started = |timeout| {
         let session = session.clone();
         tokio::spawn(async move { session.execute(poll(timeout)).await })
     };
-    let call = started(500);
-    let late = harness::soon(arrived.recv()).await.unwrap();
-    let error = call.await.unwrap().unwrap_err();
-    assert!(matches!(error, GatewayError::Timeout { .. }), "{error}");
+    let mut timed_out = async || {
+        let call = started(500);
+        let activation = harness::soon(arrived.recv()).await.unwrap();
+        let error = call.await.unwrap().unwrap_err();
+        assert!(matches!(error, GatewayError::Timeout { .. }), "{error}");
+        activation
+    };
+    let too_late = timed_out().await;
+    let late = timed_out().await;
     let call = started(60_000);
     let unwanted = harness::soon(arrived.recv()).await.unwrap();
     call.abort();
     let _aborted = call.await;
-    for (activation, counter) in [(late, 1), (unwanted, 2)] {
+    for (activation, counter) in [(too_late, 0), (late, 1), (unwanted, 2)] {
         let batch = JobBatchRecord {
             job_keys: vec![Key::new(PartitionId(1), counter).0],
             jobs: vec![JobRecord { retries: 3, ..Default::default() }],
+            timeout: if counter == 0 { 10_400 } else { 600_000 },
             ..Default::default()
         };
         activation.respond(batch.to_bytes());
+        // The lock of this one ends before a return is certain to arrive.
+        if counter == 0 {
+            continue;
+        }
         let returned = harness::soon(arrived.recv()).await.unwrap();
         assert_eq!(returned.request.key, batch.job_keys[0]);
         assert_eq!(ValueType::from_wire(returned.request.value_type), ValueType::Job);

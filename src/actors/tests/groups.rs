@@ -232,6 +232,11 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
     assert!(!delivery.jobs.is_empty());
     delivery.delivered();
 
+    fixture.other.on_command(|arrived| {
+        let empty = arrived.request.value.clone();
+        arrived.respond(empty);
+    });
+
     // Streams are registered per group, but all jobs are pushed under one subject.
     let wanted = StreamJobs {
         extra_properties: Vec::new(),

@@ -77,7 +77,11 @@ async fn fixture_with(config: Config) -> Fixture {
     });
     let (commands, returned_keys) = tokio::sync::mpsc::unbounded_channel();
     handlers.on("command-api-1", move |message: Inbound, _: Responder| {
-        commands.send(ExecuteCommandRequest::decode(&message.payload).unwrap().key).unwrap();
+        let key = ExecuteCommandRequest::decode(&message.payload).unwrap().key;
+        // The streams' polls get no response.
+        if key != Key::NONE.0 {
+            commands.send(key).unwrap();
+        }
     });
     let (broker, stop_broker) = serve(handlers).await;
     let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker)]));
@@ -107,7 +111,7 @@ impl Fixture {
             extra_properties: Vec::new(),
             job_type: job_type.to_owned(),
             worker: worker.to_owned(),
-            timeout_ms: 1000,
+            timeout_ms: 600_000,
             fetch_variables: vec![],
             tenant_ids: vec!["<default>".to_owned()],
             authorization: Default::default(),
@@ -115,7 +119,10 @@ impl Fixture {
     }
 
     async fn push(&self, id: uuid::Uuid, key: i64) -> Bytes {
-        let push = JobPush { key, record: JobRecord { retries: 3, ..Default::default() } };
+        self.send(id, JobPush { key, record: JobRecord { retries: 3, ..Default::default() } }).await
+    }
+
+    async fn send(&self, id: uuid::Uuid, push: JobPush) -> Bytes {
         let request = PushStreamRequest { id, payload: push.to_bytes() };
         let pushed = self.messenger.request(
             &self.gateway_address,
@@ -144,44 +151,41 @@ async fn equal_clients_share_a_stream_that_brokers_know_while_it_has_clients() {
 }
 
 #[tokio::test]
-async fn a_push_is_accepted_when_the_client_took_the_job() {
+async fn a_push_is_accepted_if_a_client_has_space_and_returned_if_that_one_drops_it() {
+    let mut fixture = fixture().await;
+    let mut deliveries = fixture.open("w");
+    eventually("added", || fixture.added.lock().unwrap().len() == 1).await;
+    let id = fixture.added.lock().unwrap()[0].id;
+    let [delivered, dropped, unread, refused] = [7, 8, 9, 10].map(|n| Key::new(PartitionId(1), n));
+    assert!(PushStreamResponse::decode(&fixture.push(id, delivered.0).await).is_ok());
+    let delivery = deliveries.next().await.unwrap().unwrap();
+    assert_eq!(delivery.jobs[0].key, delivered);
+    delivery.delivered();
+
+    assert!(PushStreamResponse::decode(&fixture.push(id, dropped.0).await).is_ok());
+    drop(deliveries.next().await.unwrap().unwrap());
+    let returned = tokio::time::timeout(TEST_TIMEOUT, fixture.returned_keys.recv()).await;
+    assert_eq!(returned, Ok(Some(dropped.0)));
+
+    // A client that does not read fills its buffer. The next push is rejected with a detail per
+    // client, and the brokers stop pushing.
+    assert!(PushStreamResponse::decode(&fixture.push(id, unread.0).await).is_ok());
+    let error = StreamError::decode(&fixture.push(id, refused.0).await).unwrap();
+    assert_eq!((error.code, error.details.len()), (StreamErrorCode::Exhausted, 1));
+    eventually("removed", || fixture.removed.lock().unwrap().len() == 1).await;
+}
+
+#[tokio::test]
+async fn a_push_that_its_broker_has_given_up_on_is_not_delivered() {
     let fixture = fixture().await;
     let mut deliveries = fixture.open("w");
     eventually("added", || fixture.added.lock().unwrap().len() == 1).await;
     let id = fixture.added.lock().unwrap()[0].id;
-    let pushed = fixture.push(id, 7);
-    let taken = async {
-        let delivery = deliveries.next().await.unwrap().unwrap();
-        assert_eq!(delivery.jobs[0].key, Key(7));
-        delivery.delivered();
-    };
-    let (reply, ()) = tokio::join!(pushed, taken);
-    assert!(PushStreamResponse::decode(&reply).is_ok());
-
-    // If the client drops the job, the broker keeps it.
-    let pushed = fixture.push(id, 8);
-    let lost = async { drop(deliveries.next().await.unwrap().unwrap()) };
-    let (reply, ()) = tokio::join!(pushed, lost);
-    assert_eq!(StreamError::decode(&reply).unwrap().code, StreamErrorCode::Exhausted);
-
-    // A client that does not read fills its window; the next push is rejected with a detail per
-    // client.
-    let held = fixture.push(id, 9);
-    let refused = async {
-        loop {
-            let reply = fixture.push(id, 10).await;
-            if let Ok(error) = StreamError::decode(&reply) {
-                break error;
-            }
-        }
-    };
-    let reads_late = async {
-        let error = refused.await;
-        assert_eq!((error.code, error.details.len()), (StreamErrorCode::Exhausted, 1));
-        deliveries.next().await.unwrap().unwrap().delivered();
-    };
-    let (reply, ()) = tokio::join!(held, reads_late);
-    assert!(PushStreamResponse::decode(&reply).is_ok());
+    let deadline = fixture.gateway.now().0 + 600_000 - 6_000;
+    let late = JobPush { key: 7, record: JobRecord { deadline, ..Default::default() } };
+    let error = StreamError::decode(&fixture.send(id, late).await).unwrap();
+    assert_eq!(error.message, "the push arrived too late");
+    assert!(deliveries.try_next().is_none());
 }
 
 #[tokio::test]

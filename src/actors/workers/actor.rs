@@ -5,6 +5,7 @@ use std::sync::Arc;
 use actix::{Actor, Context, Handler, Supervised};
 
 use super::peers::Peers;
+use super::recorder::Settled;
 use crate::runtime::alarm::Alarm;
 use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::runtime::policy::WORKERS;
@@ -15,8 +16,12 @@ use beegate_runtime::task;
 
 /// The kind of this actor.
 const KIND: &str = "workers";
-/// How long observations accumulate before they are collected.
-const COLLECT_AFTER: Millis = Millis(1_000);
+/// How long observations accumulate before they are collected. Streams get more jobs only then.
+const COLLECT_AFTER: Millis = Millis(100);
+/// The same under a limit on jobs in progress, whose slots are unused in the meantime.
+const COLLECT_SOON: Millis = Millis(5);
+/// The minimum interval between two sweeps of the ledger.
+const SWEEP_INTERVAL: Millis = Millis(1_000);
 
 /// What needs the actor's attention.
 #[derive(Clone, Copy, Debug)]
@@ -30,6 +35,9 @@ pub(super) struct WorkersActor {
     shared: Shared,
     peers: Peers,
     collect_at: Option<Millis>,
+    collect_after: Millis,
+    sweep_at: Millis,
+    exchange_at: Option<Millis>,
     alarm: Alarm,
 }
 
@@ -41,17 +49,25 @@ pub(super) fn start(shared: &Shared, peers: &Peers) -> Mailbox<WorkersActor> {
         shared,
         peers,
         collect_at: None,
+        collect_after: COLLECT_AFTER,
+        sweep_at: Millis(0),
+        exchange_at: Some(Millis(0)),
         alarm: Alarm::default(),
     })
 }
 
 impl WorkersActor {
+    /// Does what is due, and sets the timer.
     fn advance(&mut self, context: &mut Context<Self>) {
         let clock = self.shared.clock();
-        if self.collect_at.is_some_and(|at| at <= clock.now()) {
-            self.collect();
+        let now = clock.now();
+        if self.collect_at.is_some_and(|at| at <= now) {
+            self.collect(now);
         }
-        if let Some(due) = self.exchange_rules().into_iter().chain(self.collect_at).min() {
+        if self.exchange_at.is_some_and(|at| at <= now) {
+            self.exchange_at = self.exchange_rules();
+        }
+        if let Some(due) = self.exchange_at.into_iter().chain(self.collect_at).min() {
             self.alarm.set_by(due, clock, context, |this, context| {
                 this.alarm.fired();
                 this.advance(context);
@@ -59,26 +75,30 @@ impl WorkersActor {
         }
     }
 
-    fn collect(&mut self) {
-        let (results, next) = self.shared.workers().collect(|ledger, now| {
-            let next = ledger.next_deadline().map(|at| at.max(now + COLLECT_AFTER));
-            (ledger.take_results_to_forward(), next)
-        });
-        self.collect_at = next;
-        if !results.is_empty() {
+    fn collect(&mut self, now: Millis) {
+        let sweeps = now >= self.sweep_at;
+        if sweeps {
+            self.sweep_at = now + SWEEP_INTERVAL;
+        }
+        let Settled { results, progress, next_timeout } = self.shared.workers().settle(sweeps);
+        self.collect_at = next_timeout;
+        if !results.is_empty() || !progress.is_empty() {
             let peers = self.peers.clone();
-            task::spawn_local(async move { peers.forward(results).await });
+            task::spawn_local(async move { peers.forward(results, progress).await });
         }
     }
 
     /// Sends the requests that are due, and returns when the next ones are.
-    fn exchange_rules(&self) -> Option<Millis> {
+    fn exchange_rules(&mut self) -> Option<Millis> {
         let mut members = self.peers.others();
         members.retain(|member| member.authenticated);
         let names = members.iter().map(|one| (one.announcement.member_id.as_str(), one.suspect));
         let (names, has_brokers) =
             (names.collect::<Vec<_>>(), !self.shared.view().brokers.is_empty());
         let requests = self.shared.job_rules().update(|rules, now| {
+            let has_slots = rules.active().any(|rule| rule.concurrent.is_some());
+            self.collect_after = if has_slots { COLLECT_SOON } else { COLLECT_AFTER };
+            rules.set_name(self.peers.own_name().unwrap_or_default());
             rules.set_peers(&names, has_brokers, now);
             rules.requests(now)
         });
@@ -106,6 +126,7 @@ impl Actor for WorkersActor {
 impl Supervised for WorkersActor {
     fn restarting(&mut self, _: &mut Self::Context) {
         self.alarm = Alarm::default();
+        self.exchange_at = Some(Millis(0));
         self.collect_at = Some(self.shared.clock().now() + COLLECT_AFTER);
     }
 }
@@ -114,9 +135,12 @@ impl Handler<Mail<Changed>> for WorkersActor {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<Changed>, context: &mut Self::Context) {
-        if let Changed::Observations = mail.open() {
-            let at = self.shared.clock().now() + COLLECT_AFTER;
-            self.collect_at = Some(self.collect_at.map_or(at, |earlier| earlier.min(at)));
+        match mail.open() {
+            Changed::Observations => {
+                let at = self.shared.clock().now() + self.collect_after;
+                self.collect_at = Some(self.collect_at.map_or(at, |earlier| earlier.min(at)));
+            }
+            Changed::Rules => self.exchange_at = Some(Millis(0)),
         }
         self.advance(context);
     }

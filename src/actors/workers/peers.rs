@@ -19,12 +19,13 @@ use beegate_fleet::FleetMember;
 use beegate_model::Millis;
 use beegate_net::{Handlers, Message, Messenger, RequestError, Responder};
 use beegate_routing::job_rules::Exchange;
-use beegate_routing::workers::{JobResult, Report};
+use beegate_routing::workers::{JobResult, JobTypeId, Report};
 use beegate_wire::Address;
 
 const RULES: &str = "beegate-job-rules";
 const REPORT: &str = "beegate-workers";
 const RESULTS: &str = "beegate-job-results";
+const PROGRESS: &str = "beegate-job-progress";
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why another gateway gave no usable response.
@@ -164,16 +165,23 @@ impl Peers {
         Ok((report, url))
     }
 
-    /// Sends the results of jobs that another gateway may have activated.
-    pub(super) async fn forward(&self, results: Vec<JobResult>) {
-        let message = encode(&(self.shared.clock().now(), results));
-        let send = async |member: FleetMember| {
-            if let Err(error) = self.request::<()>(&member, RESULTS, message.clone()).await {
-                let id = member.announcement.member_id;
+    /// Sends the results of jobs that another gateway may have activated, and the job types that
+    /// make progress here.
+    pub(super) async fn forward(&self, results: Vec<JobResult>, progress: Vec<JobTypeId>) {
+        let now = self.shared.clock().now();
+        let results = (!results.is_empty()).then(|| (RESULTS, encode(&(now, results))));
+        let progress = (!progress.is_empty()).then(|| (PROGRESS, encode(&progress)));
+        let members = self.others();
+        let send = async |member: &FleetMember, (subject, message): (&str, Bytes)| {
+            if let Err(error) = self.request::<()>(member, subject, message).await {
+                let id = &member.announcement.member_id;
                 log::debug!("event=job_results_not_forwarded id={id} cause=\"{error}\"");
             }
         };
-        join_all(self.others().into_iter().map(send)).await;
+        let messages = || results.clone().into_iter().chain(progress.clone());
+        let sends =
+            members.iter().flat_map(|member| messages().map(|message| send(member, message)));
+        join_all(sends).await;
     }
 
     /// Registers the handlers. `rules_received` is called after each request about rules.
@@ -194,6 +202,9 @@ impl Peers {
         });
         self.serve(handlers, RESULTS, |this, (sent_at, results): (Millis, Vec<JobResult>)| {
             this.shared.workers().forwarded(results, sent_at);
+        });
+        self.serve(handlers, PROGRESS, |this, job_types: Vec<JobTypeId>| {
+            this.shared.workers().progress_reported(job_types);
         });
     }
 

@@ -1,7 +1,7 @@
 //! Records polls, streams, activations and results on the thread that sees them.
 //!
 //! Each thread appends to its own observations. Another thread takes their lock only to collect
-//! them, about once per second (ADR 0014).
+//! them, up to ten times per second (ADR 0014).
 
 use std::fmt;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
@@ -18,7 +18,8 @@ use beegate_metrics::PerThread;
 use beegate_model::{Command, CommandKind, DispatchInfo, Key, Millis, RejectionType, Reply};
 use beegate_request_log::{JobSpan, RequestLog, Trace};
 use beegate_routing::workers::{
-    ClientRef, JobResult, Ledger, Observations, Outcome, Presence, TracedJob, WorkerRef,
+    ClientRef, JobResult, JobTypeId, Ledger, NewJob, Observations, Outcome, Presence, Progress,
+    TracedJob, Watch, WorkerRef,
 };
 use beegate_runtime::clock::Clock;
 use beegate_wire::DecodeError;
@@ -29,12 +30,24 @@ use beegate_wire::record::{JobRecord, Record as _};
 pub(crate) struct Recorder {
     threads: PerThread<Mutex<Observations>>,
     ledger: Mutex<Ledger>,
+    /// Apart from the ledger, whose lock is held for too long for the job stream actors.
+    progress: Mutex<Progress>,
     retention: AtomicI64,
     /// Notifies the actor that there is something to collect.
     wake: OnceLock<Box<dyn Fn() + Send + Sync>>,
     trace_variable: Option<String>,
     request_log: Arc<RequestLog>,
     clock: Clock,
+}
+
+/// What a collection leaves for the actor to do.
+pub(super) struct Settled {
+    /// The results that other gateways need.
+    pub(super) results: Vec<JobResult>,
+    /// The job types whose progress they should learn of.
+    pub(super) progress: Vec<JobTypeId>,
+    /// When the next job may time out.
+    pub(super) next_timeout: Option<Millis>,
 }
 
 impl fmt::Debug for Recorder {
@@ -84,6 +97,7 @@ impl Recorder {
         Self {
             threads: PerThread::default(),
             ledger: Mutex::new(Ledger::new(!config.fleet.cluster_id.is_empty())),
+            progress: Mutex::default(),
             retention: Millis::from(config.workers.retention).0.into(),
             wake: OnceLock::new(),
             trace_variable: (!variable.is_empty()).then(|| variable.clone()),
@@ -129,11 +143,20 @@ impl Recorder {
         self.record(|observations| observations.announced(physical_tenant, job_type, now));
     }
 
-    /// Records jobs before they are handed to their worker.
-    pub(crate) fn activated(&self, worker: WorkerRef<'_>, jobs: &[ActivatedJob], timeout_ms: i64) {
+    /// Records jobs before they are handed to their worker, each with what counts it.
+    pub(crate) fn activated<'a>(
+        &self,
+        worker: WorkerRef<'_>,
+        jobs: impl ExactSizeIterator<Item = (&'a ActivatedJob, Option<Box<Watch>>)>,
+        timeout: Millis,
+    ) {
         let now = self.clock.now();
-        let jobs = jobs.iter().map(|job| (job.key, self.trace_activation(worker, job, now)));
-        self.record(|observations| observations.activated(worker, jobs, Millis(timeout_ms), now));
+        let jobs = jobs.map(|(job, watch)| NewJob {
+            key: job.key,
+            traceparent: self.trace_activation(worker, job, now),
+            watch,
+        });
+        self.record(|observations| observations.activated(worker, jobs, timeout, now));
     }
 
     /// Exports the activation of a job whose trace is sampled, and returns its context.
@@ -194,17 +217,49 @@ impl Recorder {
         self.record(|observations| results.for_each(|result| observations.forwarded(result)));
     }
 
+    /// Whether a worker of the fleet has lately taken and completed a job of this type.
+    pub(crate) fn has_progress(&self, physical_tenant: &str, job_type: &str) -> bool {
+        lock(&self.progress).has(JobTypeId::new(physical_tenant, job_type), self.clock.now())
+    }
+
+    /// Records the progress that another gateway has reported.
+    pub(super) fn progress_reported(&self, job_types: Vec<JobTypeId>) {
+        let now = self.clock.now();
+        let mut progress = lock(&self.progress);
+        job_types.into_iter().for_each(|job_type| progress.reported(job_type, now));
+    }
+
     /// Brings the ledger up to date and passes it to `read`, with the current time.
     pub(super) fn collect<T>(&self, read: impl FnOnce(&mut Ledger, Millis) -> T) -> T {
+        let (mut ledger, now) = self.update(true);
+        read(&mut ledger, now)
+    }
+
+    /// Settles the jobs that have ended, and with `sweeps` updates the rest of the ledger too.
+    pub(super) fn settle(&self, sweeps: bool) -> Settled {
+        let (mut ledger, now) = self.update(sweeps);
+        let mut progress = lock(&self.progress);
+        let job_types = ledger.take_progress().into_iter();
+        Settled {
+            progress: job_types.filter(|job_type| progress.made(*job_type, now)).collect(),
+            results: ledger.take_results_to_forward(),
+            next_timeout: ledger.next_deadline(),
+        }
+    }
+
+    fn update(&self, sweeps: bool) -> (MutexGuard<'_, Ledger>, Millis) {
         let mut ledger = lock(&self.ledger);
         let now = self.clock.now();
         let mut observed: Vec<_> =
-            self.threads.iter().map(|one| lock(one).take_results()).collect();
-        observed.extend(self.threads.iter().map(|one| lock(one).take_rest()));
-        for job in ledger.collect(observed, Millis(self.retention.load(Relaxed)), now) {
+            self.threads.iter().map(|thread| lock(thread).take_results()).collect();
+        observed.extend(self.threads.iter().map(|thread| lock(thread).take_rest()));
+        for job in ledger.collect(observed, now) {
             self.trace_result(job);
         }
-        read(&mut ledger, now)
+        if sweeps {
+            ledger.sweep(Millis(self.retention.load(Relaxed)), now);
+        }
+        (ledger, now)
     }
 
     fn trace_result(&self, TracedJob { traceparent, job_type, worker, result }: TracedJob) {

@@ -94,7 +94,7 @@ impl Rules {
         let result = change(&mut state.rules, now);
         if let Some(changes) = state.rules.refresh(now) {
             for (group, listener) in &state.listeners {
-                listener(GateChanged(Arc::new(state.rules.gate(group, now))));
+                listener(GateChanged(Arc::new(state.rules.gate(group))));
             }
             changes.iter().for_each(|change| self.log(change, state.rules.wall_offset()));
         }
@@ -103,7 +103,7 @@ impl Rules {
 
     /// The current gate of a physical tenant.
     pub(crate) fn gate(&self, group: &str) -> Arc<Gate> {
-        Arc::new(self.lock().rules.gate(group, self.clock.now()))
+        Arc::new(self.lock().rules.gate(group))
     }
 
     /// Calls `listener` with the current gate of a physical tenant and with each new one. It must
@@ -114,7 +114,7 @@ impl Rules {
         listener: impl Fn(GateChanged) + Send + Sync + 'static,
     ) {
         let mut state = self.lock();
-        listener(GateChanged(Arc::new(state.rules.gate(group, self.clock.now()))));
+        listener(GateChanged(Arc::new(state.rules.gate(group))));
         state.listeners.push((Arc::clone(group), Box::new(listener)));
     }
 

@@ -69,15 +69,9 @@ pub struct Drive {
     pub abort: CancellationToken,
 }
 
-/// Serves the connection until it closes.
+/// Serves the connection until it must close. HTTP/2 has its own task, so calls do not poll any of
+/// this.
 pub async fn serve(drive: Drive, calls: Rc<Connection>) {
-    let (socket, peer) = (Rc::clone(&drive.socket), drive.peer);
-    run(drive, calls).await;
-    socket.closed(peer).await;
-}
-
-/// Runs until the connection must close. HTTP/2 has its own task, so calls do not poll any of this.
-async fn run(drive: Drive, calls: Rc<Connection>) {
     let Drive { socket, io, peer, control, activity, watch, ended, shutdown, abort } = drive;
     let on_abuse = {
         let ended = Arc::clone(&ended);

@@ -55,17 +55,17 @@ impl Handshake {
         early: Bytes,
         peer: SocketAddr,
     ) -> Option<(ClientIo, Option<Principal>)> {
-        let Some((acceptor, surface)) = &self.acceptor else {
-            return Some((ClientIo::plain(Rc::clone(socket), early), None));
-        };
         let io = SocketIo::new(Rc::clone(socket), early);
+        let Some((acceptor, surface)) = &self.acceptor else {
+            return Some((ClientIo::Plain(io), None));
+        };
         let accepting =
             acceptor.accept_with(io, |connection| connection.set_buffer_limit(Some(SEND_BUFFER)));
         let error = match tokio::time::timeout(HANDSHAKE_TIMEOUT, accepting).await {
             Ok(Ok(stream)) => {
                 let certificates = stream.get_ref().1.peer_certificates();
                 let principal = certificates.and_then(<[_]>::first).map(tls::principal);
-                return Some((ClientIo::secure(Rc::clone(socket), stream), principal));
+                return Some((ClientIo::Tls(Box::new(stream)), principal));
             }
             Ok(Err(error)) => Some(error),
             Err(_elapsed) => None,

@@ -1,7 +1,8 @@
 //! Sends the jobs of a poll or stream, and reports which were delivered (ADR 0008).
 //!
-//! No more jobs are taken until the previous ones have been flushed. A client that does not read
-//! therefore holds one burst, which returns to the brokers when its call ends.
+//! A job is delivered when the last byte of its message is handed to HTTP/2. No more jobs are taken
+//! until the previous ones have been flushed, so a client that does not read holds only what fits
+//! into its flow-control window.
 
 use std::pin::pin;
 use std::rc::Rc;
@@ -26,6 +27,8 @@ const BURST: usize = 32 * 1024;
 /// The retry backoff of a job that fits into no message. Without one, as in the JVM gateway, the
 /// waiting poll would activate it again at once.
 const OVERSIZED_PAUSE: Millis = Millis(10_000);
+
+const NOT_READ: &str = "the response was not read before the timeout of its jobs was nearly over";
 
 /// The rpc that requested the jobs.
 #[derive(Clone, Copy)]
@@ -54,6 +57,12 @@ struct Outgoing {
     reason: String,
 }
 
+impl Outgoing {
+    fn delivered(self) {
+        self.delivery.delivered_except(self.returned, self.reason);
+    }
+}
+
 impl Jobs {
     /// Sends jobs until the call ends.
     pub async fn send(&mut self, response: &mut Response) -> Result<(), Stop> {
@@ -76,35 +85,46 @@ impl Jobs {
         }
     }
 
-    /// Sends a delivery together with those that are ready after it.
+    /// Sends a delivery together with those that are ready after it. All but the last fit into the
+    /// client's window, so only the last can remain incomplete.
     async fn send_burst(
         &mut self,
         first: Result<JobDelivery, GatewayError>,
         response: &mut Response,
     ) -> Result<(), Stop> {
-        let (mut messages, mut outgoing, mut outcome) = (Vec::new(), Vec::new(), Ok(()));
-        let mut next = Some(first);
+        let first = first.map_err(|error| status(&error, self.compatibility))?;
+        let window = response.window(BURST).await?;
+        let is_stale = first.time_left().is_zero();
+        let mut next = if is_stale { self.deliveries.try_next() } else { Some(Ok(first)) };
+        let mut messages = Vec::new();
+        let mut last = None;
+        let mut outcome = Ok(());
         while let Some(delivery) = next {
             let complete = messages.len();
             match delivery.and_then(|delivery| self.write(delivery, &mut messages)) {
-                Ok(written) => outgoing.push(written),
+                Ok(written) => last.replace(written).into_iter().for_each(Outgoing::delivered),
                 Err(error) => {
                     messages.truncate(complete);
                     outcome = Err(status(&error, self.compatibility).into());
                     break;
                 }
             }
-            next = if messages.len() < BURST { self.deliveries.try_next() } else { None };
+            next = if messages.len() < window { self.deliveries.try_next() } else { None };
         }
-        if !messages.is_empty() {
-            response.send(messages.into()).await?;
-            response.flush(&self.socket).await?;
-        }
-        for Outgoing { mut delivery, returned, reason } in outgoing {
-            if let Some(recall) = delivery.recall(&returned) {
-                self.socket.left(recall);
+        let is_empty = messages.is_empty();
+        let is_cut = messages.len() > window;
+        let sending = response.send(messages.into());
+        match (self.form, &last) {
+            // A stream finishes its one job instead, because it cannot skip a message.
+            (Form::Poll, Some(last)) if is_cut => {
+                let sent = tokio::time::timeout(last.delivery.time_left(), sending).await;
+                sent.map_err(|_| Status::unavailable(NOT_READ))??;
             }
-            delivery.delivered_except(returned, reason);
+            _ => sending.await?,
+        }
+        last.into_iter().for_each(Outgoing::delivered);
+        if !is_empty {
+            response.flush(&self.socket).await?;
         }
         outcome
     }
@@ -162,8 +182,8 @@ impl Jobs {
         Ok((returned, reason))
     }
 
-    /// Encodes one message per job. A job that is too large or cannot be converted to JSON is
-    /// returned. A pushed one is left to polls; one that was polled for the stream loses a retry.
+    /// Encodes one message per job. A job that is too large or cannot be converted to JSON loses
+    /// a retry.
     fn write_pushed(&self, jobs: &[ActivatedJob], out: &mut Vec<u8>) -> (Vec<Returned>, String) {
         let (mut returned, mut reason) = (Vec::new(), String::new());
         for (index, job) in jobs.iter().enumerate() {

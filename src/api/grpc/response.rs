@@ -136,6 +136,12 @@ impl Response {
         }
     }
 
+    /// Waits until the client's flow-control window is open, and reserves up to `most` bytes of it
+    /// for the next [`Self::send`]. Returns how many.
+    pub async fn window(&mut self, most: usize) -> Result<usize, Stop> {
+        window(self.begin()?, most).await
+    }
+
     /// Sends complete messages, subject to flow control.
     pub async fn send(&mut self, mut messages: Bytes) -> Result<(), Stop> {
         if self.gzip {
@@ -146,12 +152,11 @@ impl Response {
             counted.sent(framing::messages(&messages).count() as u64);
         }
         let body = self.begin()?;
+        if messages.is_empty() {
+            body.reserve_capacity(0);
+        }
         while !messages.is_empty() {
-            body.reserve_capacity(messages.len().min(SEND_BUFFER));
-            let mut window = body.capacity();
-            while window == 0 {
-                window = poll_fn(|cx| body.poll_capacity(cx)).await.ok_or(Stop::Gone)??;
-            }
+            let window = window(body, messages.len()).await?;
             body.send_data(messages.split_to(window.min(messages.len())), false)?;
         }
         Ok(())
@@ -225,4 +230,13 @@ impl Response {
         body.send_data(text, true)?;
         Ok(Code::Internal)
     }
+}
+
+async fn window(body: &mut SendStream<Bytes>, most: usize) -> Result<usize, Stop> {
+    body.reserve_capacity(most.min(SEND_BUFFER));
+    let mut window = body.capacity();
+    while window == 0 {
+        window = poll_fn(|cx| body.poll_capacity(cx)).await.ok_or(Stop::Gone)??;
+    }
+    Ok(window)
 }

@@ -1,22 +1,13 @@
 //! The socket below a client's HTTP/2 connection, with tracking of what was sent.
 //!
-//! HTTP/2 reports that a frame was queued, not that it was sent. This layer adds two facts: when
-//! the OS has accepted everything that HTTP/2 may send ([`ClientSocket::flushed`]), and how the
-//! connection closed. Jobs that the client's OS discarded unread are returned even though our OS
-//! had accepted them ([`ClientSocket::closed`]).
-//!
-//! Bytes count as unread if the connection is reset within `CONFIRMED_WITHIN` and the client sent
-//! nothing after them. An OS resets a connection that is closed with unread data or receives data
-//! after closing; a client that read everything closes without a reset.
+//! HTTP/2 reports that a frame was queued, not that it was sent. This layer knows when the OS has
+//! accepted everything that HTTP/2 may send ([`ClientSocket::flushed`]).
 
 use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
 use std::io;
-use std::net::SocketAddr;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker, ready};
-use std::time::Duration;
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
@@ -24,15 +15,6 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tokio_rustls::server::TlsStream;
 
-use beegate_actors::gateway::Recall;
-
-/// How long delivered jobs are tracked without a sign of receipt.
-const CONFIRMED_WITHIN: Duration = Duration::from_secs(1);
-/// How long a closed connection is kept to see whether its last bytes cause a reset.
-const RESET_WAIT: Duration = Duration::from_millis(250);
-const RESET_POLL: Duration = Duration::from_millis(5);
-/// How many deliveries are tracked per connection. The oldest is evicted first.
-const UNCONFIRMED_MAX: usize = 256;
 /// Buffered bytes are sent at this size, even if more may follow.
 const CORK_MAX: usize = 48 * 1024;
 
@@ -46,30 +28,20 @@ thread_local! {
 #[derive(Debug)]
 pub struct ClientSocket {
     tcp: TcpStream,
-    /// When HTTP/2 last read something.
+    /// When something was last read.
     last_read: Cell<Instant>,
-    reset: Cell<bool>,
     corked: Cell<bool>,
     /// Bytes that the OS has not accepted yet.
     unsent: RefCell<BytesMut>,
     /// Whether a write has blocked since the socket was corked.
     blocked: Cell<bool>,
     flushes: RefCell<Flushes>,
-    /// Jobs sent since the last read.
-    unconfirmed: RefCell<VecDeque<Unconfirmed>>,
 }
 
 #[derive(Debug, Default)]
 struct Flushes {
     count: u64,
     waiting: Vec<Waker>,
-}
-
-/// Jobs that the client may not have read.
-#[derive(Debug)]
-struct Unconfirmed {
-    at: Instant,
-    recall: Recall,
 }
 
 /// A flush to wait for.
@@ -83,12 +55,10 @@ impl ClientSocket {
         Rc::new(Self {
             tcp,
             last_read: Cell::new(Instant::now()),
-            reset: Cell::new(false),
             corked: Cell::new(false),
             unsent: RefCell::default(),
             blocked: Cell::new(false),
             flushes: RefCell::default(),
-            unconfirmed: RefCell::default(),
         })
     }
 
@@ -152,10 +122,7 @@ impl ClientSocket {
                         return Poll::Pending;
                     }
                 }
-                Err(e) => {
-                    self.note(&e);
-                    return Poll::Ready(Err(e));
-                }
+                Err(e) => return Poll::Ready(Err(e)),
             }
         }
         Poll::Ready(Ok(()))
@@ -179,70 +146,12 @@ impl ClientSocket {
         Poll::Pending
     }
 
-    /// Tracks jobs that were sent, until there is a sign that they were read.
-    pub fn left(&self, recall: Recall) {
-        let mut unconfirmed = self.unconfirmed.borrow_mut();
-        let at = Instant::now();
-        while unconfirmed.len() == UNCONFIRMED_MAX
-            || unconfirmed.front().is_some_and(|oldest| !oldest.is_open(at))
-        {
-            unconfirmed.pop_front();
-        }
-        unconfirmed.push_back(Unconfirmed { at, recall });
-    }
-
-    /// After the connection has closed, returns the jobs that were certainly not read. Takes at
-    /// most `RESET_WAIT`.
-    pub async fn closed(&self, peer: SocketAddr) {
-        let (now, mut unconfirmed) = (Instant::now(), self.unconfirmed.take());
-        unconfirmed.retain(|delivery| delivery.is_open(now));
-        if unconfirmed.is_empty() {
-            return;
-        }
-        let end = now + RESET_WAIT;
-        while !self.was_reset() && Instant::now() < end {
-            tokio::time::sleep(RESET_POLL).await;
-        }
-        let unread = self.was_reset();
-        log::debug!(
-            "event=jobs_unconfirmed peer={peer} deliveries={} reset={unread}",
-            unconfirmed.len()
-        );
-        for delivery in unconfirmed {
-            if unread {
-                delivery.recall.unread();
-            } else {
-                delivery.recall.unknown();
-            }
-        }
-    }
-
     /// Clears readiness after a short read, which saves the system call that would return
     /// `WouldBlock`. Must be called right after the read and on the socket's runtime thread, or an
     /// event could be lost.
     fn drained(&self) {
         let nothing = || Err::<(), _>(io::ErrorKind::WouldBlock.into());
         let _nothing = self.tcp.try_io(Interest::READABLE, nothing);
-    }
-
-    fn was_reset(&self) -> bool {
-        if let Ok(Some(error)) = self.tcp.take_error() {
-            self.note(&error);
-        }
-        self.reset.get()
-    }
-
-    fn note(&self, error: &io::Error) {
-        use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset};
-        if matches!(error.kind(), BrokenPipe | ConnectionAborted | ConnectionReset) {
-            self.reset.set(true);
-        }
-    }
-}
-
-impl Unconfirmed {
-    fn is_open(&self, now: Instant) -> bool {
-        now.duration_since(self.at) < CONFIRMED_WITHIN
     }
 }
 
@@ -278,16 +187,14 @@ impl AsyncRead for SocketIo {
             ready!(socket.tcp.poll_read_ready(cx))?;
             match socket.tcp.try_read_buf(buffer) {
                 Ok(_) => {
+                    socket.last_read.set(Instant::now());
                     if buffer.remaining() > 0 {
                         socket.drained();
                     }
                     return Poll::Ready(Ok(()));
                 }
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => {}
-                Err(e) => {
-                    socket.note(&e);
-                    return Poll::Ready(Err(e));
-                }
+                Err(e) => return Poll::Ready(Err(e)),
             }
         }
     }
@@ -322,39 +229,19 @@ impl AsyncWrite for SocketIo {
         if self.socket.corked.get() { Poll::Ready(Ok(())) } else { self.socket.poll_send(cx) }
     }
 
-    /// Leaves the socket open, so that [`ClientSocket::closed`] can still see a reset. It closes on
-    /// drop, right afterwards.
+    /// The socket closes on drop, right afterwards.
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.socket.poll_send(cx)
     }
 }
 
-/// A client's connection as HTTP/2 sees it. Reads are tracked here and not at the socket, because a
-/// TLS close alert is no sign that the client read anything.
+/// A client's connection as HTTP/2 sees it.
 #[derive(Debug)]
-pub struct ClientIo {
-    socket: Rc<ClientSocket>,
-    stream: Stream,
-}
-
-#[derive(Debug)]
-enum Stream {
+pub enum ClientIo {
+    /// Without TLS.
     Plain(SocketIo),
+    /// After a completed TLS handshake.
     Tls(Box<TlsStream<SocketIo>>),
-}
-
-impl ClientIo {
-    /// A connection without TLS.
-    #[must_use]
-    pub fn plain(socket: Rc<ClientSocket>, early: Bytes) -> Self {
-        Self { stream: Stream::Plain(SocketIo::new(Rc::clone(&socket), early)), socket }
-    }
-
-    /// A connection that has completed its TLS handshake.
-    #[must_use]
-    pub fn secure(socket: Rc<ClientSocket>, stream: TlsStream<SocketIo>) -> Self {
-        Self { stream: Stream::Tls(Box::new(stream)), socket }
-    }
 }
 
 impl AsyncRead for ClientIo {
@@ -363,16 +250,10 @@ impl AsyncRead for ClientIo {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let before = buffer.filled().len();
-        let read = match &mut self.stream {
-            Stream::Plain(io) => Pin::new(io).poll_read(cx, buffer),
-            Stream::Tls(io) => Pin::new(io).poll_read(cx, buffer),
-        };
-        if buffer.filled().len() > before {
-            self.socket.last_read.set(Instant::now());
-            self.socket.unconfirmed.borrow_mut().clear();
+        match &mut *self {
+            Self::Plain(io) => Pin::new(io).poll_read(cx, buffer),
+            Self::Tls(io) => Pin::new(io).poll_read(cx, buffer),
         }
-        read
     }
 }
 
@@ -382,9 +263,9 @@ impl AsyncWrite for ClientIo {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        match &mut self.stream {
-            Stream::Plain(io) => Pin::new(io).poll_write(cx, bytes),
-            Stream::Tls(io) => Pin::new(io).poll_write(cx, bytes),
+        match &mut *self {
+            Self::Plain(io) => Pin::new(io).poll_write(cx, bytes),
+            Self::Tls(io) => Pin::new(io).poll_write(cx, bytes),
         }
     }
 
@@ -393,9 +274,9 @@ impl AsyncWrite for ClientIo {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        match &mut self.stream {
-            Stream::Plain(io) => Pin::new(io).poll_write_vectored(cx, slices),
-            Stream::Tls(io) => Pin::new(io).poll_write_vectored(cx, slices),
+        match &mut *self {
+            Self::Plain(io) => Pin::new(io).poll_write_vectored(cx, slices),
+            Self::Tls(io) => Pin::new(io).poll_write_vectored(cx, slices),
         }
     }
 
@@ -404,16 +285,16 @@ impl AsyncWrite for ClientIo {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.stream {
-            Stream::Plain(io) => Pin::new(io).poll_flush(cx),
-            Stream::Tls(io) => Pin::new(io).poll_flush(cx),
+        match &mut *self {
+            Self::Plain(io) => Pin::new(io).poll_flush(cx),
+            Self::Tls(io) => Pin::new(io).poll_flush(cx),
         }
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match &mut self.stream {
-            Stream::Plain(io) => Pin::new(io).poll_shutdown(cx),
-            Stream::Tls(io) => Pin::new(io).poll_shutdown(cx),
+        match &mut *self {
+            Self::Plain(io) => Pin::new(io).poll_shutdown(cx),
+            Self::Tls(io) => Pin::new(io).poll_shutdown(cx),
         }
     }
 }

@@ -5,14 +5,15 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::book::{Book, RULES_MAX, TooManyRules, Write};
+use super::book::{Book, TooManyRules, Write};
 use super::bucket::Bucket;
+use super::claims::{Announcement, Claims};
 use super::conflict::Conflict;
-use super::gate::{Gate, Restriction};
+use super::gate::{Bound, Gate, Restriction};
 use super::rule::{Rule, RuleKind, Scope};
 use beegate_model::Millis;
 
-/// How often a gateway asks for tokens.
+/// How often a gateway asks for tokens, and announces its claims on slots.
 const TOKEN_INTERVAL: Millis = Millis(250);
 /// How often it compares its rules with each peer, and the addition per peer in a large fleet.
 const SYNC_INTERVAL: Millis = Millis(1_000);
@@ -21,8 +22,6 @@ const SYNC_INTERVAL_PER_PEER: i64 = 20;
 const DISCOVERY: Millis = Millis(1_000);
 /// It waits this long for peers that do not respond.
 const LOAD_TIMEOUT: Millis = Millis(5_000);
-/// How long after a rule has ended streams of its job type still poll for the backlog.
-const BACKLOG: Millis = Millis(3_600_000);
 /// A smaller change of the wall clock is not a step, but the delay between reading two clocks.
 const STEP_MIN: Millis = Millis(500);
 /// How often the wall clock is checked for a step while a configured rule has an end.
@@ -49,6 +48,8 @@ pub struct Exchange {
     sent_at: Option<Millis>,
     /// The tokens that a request asks for, or that a response gives.
     tokens: Vec<(Scope, f64)>,
+    /// The sender's claims on the limits on jobs in progress. Older releases omit them.
+    claims: Option<Announcement>,
 }
 
 #[derive(Debug, Default)]
@@ -91,10 +92,9 @@ pub struct JobRules {
     next_tokens: Millis,
     active: BTreeMap<(Scope, RuleKind), Rule>,
     buckets: BTreeMap<Scope, Arc<Bucket>>,
-    /// When a rule last ended, by physical tenant and job type.
-    ended: BTreeMap<(String, String), Millis>,
-    /// The value of `loaded` and the latest end of a rule when the gates were last derived.
-    published: (bool, Option<Millis>),
+    claims: Claims,
+    /// The value of `loaded` when the gates were last derived.
+    was_loaded: bool,
 }
 
 impl JobRules {
@@ -103,7 +103,13 @@ impl JobRules {
     #[must_use]
     pub fn new(shares: bool, now: Millis) -> Self {
         // A restarted gateway must not repeat a revision.
-        Self { revision: now.0.saturating_mul(1_000), loaded: !shares, ..Self::default() }
+        let revision = now.0.saturating_mul(1_000);
+        Self { revision, loaded: !shares, claims: Claims::new(revision), ..Self::default() }
+    }
+
+    /// Sets this gateway's name in the fleet.
+    pub fn set_name(&mut self, name: String) {
+        self.claims.name = name;
     }
 
     /// Whether the fleet's rules are known.
@@ -172,7 +178,10 @@ impl JobRules {
 
     /// Sets the other gateways, each with whether gossip suspects that it has failed.
     pub fn set_peers(&mut self, peers: &[(&str, bool)], has_brokers: bool, now: Millis) {
-        self.peers.retain(|name, _| peers.iter().any(|(peer, _)| peer == name));
+        let has_left = |name: &String, _: &mut Peer| peers.iter().all(|(peer, _)| peer != name);
+        for (name, _) in self.peers.extract_if(.., has_left) {
+            self.claims.left(&name, now);
+        }
         for (name, suspect) in peers {
             self.peers.entry((*name).to_owned()).or_default().suspect = *suspect;
         }
@@ -201,7 +210,11 @@ impl JobRules {
         }
         let deficits = self.buckets.iter().map(|(scope, one)| (scope.clone(), one.deficit(now)));
         let tokens: Vec<_> = deficits.filter(|(_, tokens)| *tokens > 0.0).collect();
-        let due = sync || !self.loaded || !tokens.is_empty();
+        if self.loaded {
+            let sharing = self.peers.iter().filter(|(_, peer)| !peer.unsupported);
+            self.claims.advance(sharing.map(|(name, _)| name.clone()).collect(), now);
+        }
+        let due = sync || !self.loaded || !tokens.is_empty() || !self.claims.is_empty();
         let request = |name: &String| (name.clone(), self.exchange(name, tokens.clone(), now));
         self.peers.keys().filter(|_| due).map(request).collect()
     }
@@ -219,12 +232,14 @@ impl JobRules {
             (given > 0.0).then_some((scope, given))
         };
         let tokens = request.tokens.drain(..).filter_map(give).collect();
+        let claims = request.claims.take().map(|claims| self.claims.respond(peer, claims, now));
         self.merge(peer, request, now);
-        self.exchange(peer, tokens, now)
+        Exchange { claims, ..self.exchange(peer, tokens, now) }
     }
 
     /// Handles a peer's response.
-    pub fn responded(&mut self, peer: &str, response: Exchange, now: Millis) {
+    pub fn responded(&mut self, peer: &str, mut response: Exchange, now: Millis) {
+        self.claims.responded(peer, response.claims.take(), now);
         for (scope, tokens) in &response.tokens {
             if let Some(bucket) = self.buckets.get(scope) {
                 bucket.receive(*tokens, now);
@@ -251,6 +266,7 @@ impl JobRules {
             concurrency: if is_current { RuleSet::default() } else { rules(true) },
             sent_at: Some(now + self.wall_offset),
             tokens,
+            claims: Some(self.claims.announcement()),
         }
     }
 
@@ -278,7 +294,8 @@ impl JobRules {
         let expiries = self.active().filter_map(|rule| rule.expires_at);
         let has_peers = !self.peers.is_empty();
         let sync = has_peers.then_some(self.next_sync);
-        let tokens = (has_peers && !self.buckets.is_empty()).then_some(self.next_tokens);
+        let has_rounds = (has_peers && !self.buckets.is_empty()) || !self.claims.is_empty();
+        let tokens = has_rounds.then_some(self.next_tokens);
         let loading = (!self.loaded).then_some(now + TOKEN_INTERVAL);
         let has_end = self.configured.iter().any(|rule| rule.expires_at.is_some());
         let step = has_end.then_some(now + STEP_INTERVAL);
@@ -297,20 +314,21 @@ impl JobRules {
         let mut changes: Vec<_> = started.map(|(_, it)| RuleChange::Started(it.clone())).collect();
         for (key, rule) in before {
             if !self.active.contains_key(&key) {
-                self.ended.insert((key.0.physical_tenant, key.0.job_type), now);
                 let end =
                     if rule.is_expired(now) { RuleChange::Expired } else { RuleChange::Removed };
                 changes.push(end(rule));
             }
         }
-        self.ended.retain(|_, at| now < *at + BACKLOG);
-        while self.ended.len() > RULES_MAX {
-            self.ended.pop_first();
-        }
         self.update_buckets(now);
-        let last_end = self.book.writes().filter_map(|write| write.ended(now)).max();
-        let published = std::mem::replace(&mut self.published, (self.loaded, last_end));
-        (published != self.published || !changes.is_empty()).then_some(changes)
+        let limits = self.active.values().filter_map(|rule| Some((&rule.scope, rule.concurrent?)));
+        self.claims.set_limits(limits);
+        let was_loaded = std::mem::replace(&mut self.was_loaded, self.loaded);
+        let has_changed = was_loaded != self.loaded || !changes.is_empty();
+        if has_changed {
+            // A new limit on jobs in progress admits nothing before its first round.
+            self.next_tokens = now;
+        }
+        has_changed.then_some(changes)
     }
 
     /// A rule from the admin port takes precedence; among configurations the lowest limit wins.
@@ -344,26 +362,20 @@ impl JobRules {
 
     /// The gate of a physical tenant.
     #[must_use]
-    pub fn gate(&self, physical_tenant: &str, now: Millis) -> Gate {
+    pub fn gate(&self, physical_tenant: &str) -> Gate {
         let mut gate = Gate { closed: !self.loaded, ..Gate::default() };
-        for (scope, kind) in self.active.keys().filter(|(_, kind)| *kind != RuleKind::Concurrency) {
+        for (scope, kind) in self.active.keys() {
             let is_paused = self.active.contains_key(&(scope.clone(), RuleKind::Pause));
-            let is_shadowed = *kind == RuleKind::Limit && is_paused;
-            if scope.physical_tenant == physical_tenant && !is_shadowed {
-                let bucket = self.buckets.get(scope).filter(|_| !is_paused).cloned();
-                let restriction = Restriction { tenant: scope.tenant.clone(), bucket };
+            let bound = match kind {
+                RuleKind::Pause => Some(Bound::Pause),
+                _ if is_paused => None,
+                RuleKind::Limit => self.buckets.get(scope).cloned().map(Bound::Rate),
+                RuleKind::Concurrency => self.claims.pool(scope).cloned().map(Bound::InProgress),
+            };
+            if let Some(bound) = bound.filter(|_| scope.physical_tenant == physical_tenant) {
+                let restriction = Restriction { tenant: scope.tenant.clone(), bound };
                 gate.types.entry(scope.job_type.clone()).or_default().push(restriction);
             }
-        }
-        // The book also knows of rules that ended before this gateway started.
-        let written = self.book.writes().filter_map(|write| {
-            let scope = &write.rule.scope;
-            Some((&scope.physical_tenant, &scope.job_type, write.ended(now)?))
-        });
-        let seen = self.ended.iter().map(|((group, job_type), at)| (group, job_type, *at));
-        for (_, job_type, at) in written.chain(seen).filter(|end| end.0 == physical_tenant) {
-            let until = gate.backlogs.entry(job_type.clone()).or_default();
-            *until = (at + BACKLOG).max(*until);
         }
         gate
     }

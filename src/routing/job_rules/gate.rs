@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::bucket::{Bucket, WAIT_MIN};
+use super::slots::{Pool, Slots};
 use beegate_model::{DEFAULT_TENANT, Millis};
 
 /// Stands for the tenants of a request if only the brokers know them.
@@ -14,8 +15,38 @@ const NEVER: Millis = Millis(i64::MAX);
 #[derive(Clone, Debug)]
 pub(super) struct Restriction {
     pub(super) tenant: Option<String>,
-    /// `None` for a pause.
-    pub(super) bucket: Option<Arc<Bucket>>,
+    pub(super) bound: Bound,
+}
+
+/// What bounds the jobs under a rule.
+#[derive(Clone, Debug)]
+pub(super) enum Bound {
+    Pause,
+    Rate(Arc<Bucket>),
+    InProgress(Arc<Pool>),
+}
+
+impl Bound {
+    /// The number of jobs that may be activated now, or else when to ask again.
+    fn available(&self, now: Millis) -> Result<i32, Millis> {
+        match self {
+            Self::Pause => Err(NEVER),
+            Self::Rate(bucket) => bucket.available(now),
+            Self::InProgress(pool) => pool.available(now),
+        }
+    }
+
+    /// Sets aside up to `jobs` jobs for a request, and returns how many.
+    fn take(&self, jobs: i32, now: Millis) -> i32 {
+        match self {
+            Self::Pause => 0,
+            Self::Rate(bucket) => {
+                bucket.take(jobs);
+                jobs
+            }
+            Self::InProgress(pool) => pool.reserve(jobs, now),
+        }
+    }
 }
 
 impl Restriction {
@@ -23,6 +54,10 @@ impl Restriction {
     /// tenants are unknown, that has to be assumed.
     fn covers_all(&self, tenants: &[String]) -> bool {
         self.tenant.is_none() || tenants.iter().any(|tenant| tenant == UNKNOWN_TENANTS)
+    }
+
+    fn is_of(&self, tenant: &str) -> bool {
+        self.tenant.as_deref() == Some(tenant)
     }
 
     fn applies_to(&self, tenants: &[String]) -> bool {
@@ -41,8 +76,6 @@ pub struct Gate {
     /// Whether all job types wait, because the fleet's rules are not known yet.
     pub(super) closed: bool,
     pub(super) types: BTreeMap<String, Vec<Restriction>>,
-    /// Job types whose rule has ended, and until when they may have a backlog from it.
-    pub(super) backlogs: BTreeMap<String, Millis>,
 }
 
 /// The decision about an activation request.
@@ -56,7 +89,8 @@ pub enum Admission {
     Wait(Millis),
 }
 
-/// The bounds of one activation request. Dropping it returns the tokens that were not used.
+/// The bounds of one activation request. Dropping it returns the tokens and slots that were not
+/// used.
 #[derive(Debug)]
 pub struct Permit {
     /// The maximum number of jobs.
@@ -71,27 +105,51 @@ pub struct Permit {
 
 #[derive(Debug)]
 struct Charge {
-    tenant: Option<String>,
-    bucket: Arc<Bucket>,
+    restriction: Restriction,
+    taken: i32,
     used: i32,
-    /// Set if this bucket bounds the request.
+    /// Set if this restriction bounds the request.
     rest_until: Option<Millis>,
 }
 
 impl Permit {
-    /// Records that a job of this tenant was activated.
-    pub fn charge(&mut self, tenant: &str) {
-        self.activated += 1;
-        for charge in &mut self.charges {
-            charge.used += i32::from(charge.tenant.as_ref().is_none_or(|own| own == tenant));
+    /// Records the job timeout of the request, which is how long its jobs may hold their slots.
+    pub fn note_timeout(&self, timeout: Millis) {
+        for charge in &self.charges {
+            if let Bound::InProgress(pool) = &charge.restriction.bound {
+                pool.note_timeout(timeout);
+            }
         }
+    }
+
+    /// Records that a job of this tenant was activated. It holds the returned slots while it is in
+    /// progress.
+    pub fn charge(&mut self, tenant: &str, now: Millis) -> Slots {
+        self.activated += 1;
+        let mut slots = Slots::default();
+        for Charge { restriction, used, .. } in &mut self.charges {
+            if restriction.tenant.as_ref().is_none_or(|own| own == tenant) {
+                *used += 1;
+                if let Bound::InProgress(pool) = &restriction.bound {
+                    slots.add(pool, now);
+                }
+            }
+        }
+        slots
     }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        for Charge { bucket, used, rest_until, .. } in &self.charges {
-            bucket.settle(self.jobs, *used, rest_until.filter(|_| self.activated >= self.jobs));
+        let is_used_up = self.activated >= self.jobs;
+        for Charge { restriction, taken, used, rest_until } in &self.charges {
+            match &restriction.bound {
+                Bound::Pause => {}
+                Bound::Rate(bucket) => {
+                    bucket.settle(*taken, *used, rest_until.filter(|_| is_used_up))
+                }
+                Bound::InProgress(pool) => pool.release(taken - used),
+            }
         }
     }
 }
@@ -102,12 +160,6 @@ impl Gate {
     pub fn restricts(&self, job_type: &str, tenants: &[String]) -> bool {
         let mut restrictions = self.types.get(job_type).into_iter().flatten();
         self.closed || restrictions.any(|restriction| restriction.applies_to(tenants))
-    }
-
-    /// Whether jobs of this type may have accumulated under a rule that ended recently.
-    #[must_use]
-    pub fn may_have_backlog(&self, job_type: &str, now: Millis) -> bool {
-        self.backlogs.get(job_type).is_some_and(|until| now < *until)
     }
 
     /// Checks a request for up to `wanted` jobs.
@@ -121,9 +173,8 @@ impl Gate {
         };
         let (mut excluded, mut complete_at, mut open) = (Vec::new(), NEVER, Vec::new());
         for restriction in restrictions.iter().filter(|one| one.applies_to(tenants)) {
-            let bucket = restriction.bucket.as_ref().ok_or(NEVER);
-            match bucket.and_then(|bucket| Ok((bucket, bucket.available(now)?))) {
-                Ok((bucket, jobs)) => open.push((&restriction.tenant, bucket, jobs)),
+            match restriction.bound.available(now) {
+                Ok(jobs) => open.push((restriction, jobs)),
                 Err(at) if restriction.covers_all(tenants) => return Admission::Wait(at),
                 Err(at) => {
                     excluded.extend(&restriction.tenant);
@@ -136,14 +187,17 @@ impl Gate {
         if tenants.as_ref().is_some_and(Vec::is_empty) {
             return Admission::Wait(complete_at);
         }
+        // A tenant may be within one of its rules and be left out by another.
+        open.retain(|(restriction, _)| !excluded.iter().any(|tenant| restriction.is_of(tenant)));
         // A broker decides how many jobs each tenant gets, so any of them may get all.
-        let jobs = open.iter().fold(wanted, |jobs, (.., available)| jobs.min(*available));
-        let charges = open.into_iter().map(|(tenant, bucket, available)| {
-            bucket.take(jobs);
+        let mut jobs = open.iter().fold(wanted, |jobs, (_, available)| jobs.min(*available));
+        let charges = open.into_iter().map(|(restriction, available)| {
+            jobs = restriction.bound.take(jobs, now);
             let rest_until = (available == jobs).then_some(now + WAIT_MIN);
-            Charge { tenant: tenant.clone(), bucket: Arc::clone(bucket), used: 0, rest_until }
+            Charge { restriction: restriction.clone(), taken: jobs, used: 0, rest_until }
         });
         let charges = charges.collect();
-        Admission::Permit(Box::new(Permit { jobs, tenants, complete_at, activated: 0, charges }))
+        let permit = Box::new(Permit { jobs, tenants, complete_at, activated: 0, charges });
+        if jobs > 0 { Admission::Permit(permit) } else { Admission::Wait(now + WAIT_MIN) }
     }
 }

@@ -14,13 +14,18 @@
 //! A limit is a token bucket on each gateway that fills with an equal share of the rate. A gateway
 //! that needs more takes the spare tokens of the others. Tokens are only ever moved, so a lost
 //! message or a failed gateway lowers the fleet's rate and cannot raise it.
+//!
+//! A limit on jobs in progress is a pool of slots on each gateway, whose size the gateways agree on
+//! in `claims`.
 
 mod book;
 mod bucket;
+mod claims;
 mod conflict;
 mod fleet;
 mod gate;
 mod rule;
+mod slots;
 #[cfg(test)]
 mod tests;
 
@@ -29,3 +34,4 @@ pub use conflict::Conflict;
 pub use fleet::{Exchange, JobRules, RuleChange};
 pub use gate::{Admission, Gate, Permit, UNKNOWN_TENANTS};
 pub use rule::{Rule, RuleKind, Scope, Source};
+pub use slots::Slots;

@@ -27,7 +27,7 @@ fn alone(rules: &[Rule]) -> JobRules {
 
 fn admit(rules: &JobRules, tenants: &[&str], now: i64) -> Admission {
     let tenants: Vec<String> = tenants.iter().map(|tenant| (*tenant).to_owned()).collect();
-    rules.gate(DEFAULT_GROUP, Millis(now)).admit("t", &tenants, 100, Millis(now))
+    rules.gate(DEFAULT_GROUP).admit("t", &tenants, 100, Millis(now))
 }
 
 fn permit(admission: Admission) -> Box<Permit> {
@@ -54,8 +54,8 @@ fn a_pause_covers_its_type_tenant_and_physical_tenant_only() {
     assert_eq!(permit(admit(&rules, &["a", "b", "a"], 0)).tenants, Some(vec!["b".to_owned()]));
     assert!(matches!(admit(&rules, &[UNKNOWN_TENANTS], 0), Admission::Wait(_)));
     let a = ["a".to_owned()];
-    assert!(!rules.gate(DEFAULT_GROUP, Millis(0)).restricts("other", &a));
-    assert!(!rules.gate("billing", Millis(0)).restricts("t", &a));
+    assert!(!rules.gate(DEFAULT_GROUP).restricts("other", &a));
+    assert!(!rules.gate("billing").restricts("t", &a));
     let default = alone(&[rule(Some(DEFAULT_TENANT), None)]);
     assert!(matches!(admit(&default, &[], 0), Admission::Wait(_)));
 }
@@ -67,7 +67,7 @@ fn a_limit_starts_empty_bursts_for_a_second_and_charges_only_activated_jobs() {
     let mut first = permit(admit(&rules, &["a"], 60_000));
     assert_eq!(first.jobs, 10);
     assert!(matches!(admit(&rules, &["b"], 60_000), Admission::Wait(_)));
-    (0..3).for_each(|_| first.charge("a"));
+    (0..3).for_each(|_| drop(first.charge("a", Millis(0))));
     drop(first);
     assert_eq!(permit(admit(&rules, &["b"], 60_000)).jobs, 7);
 }
@@ -77,7 +77,7 @@ fn a_tenant_without_tokens_does_not_hold_up_the_others() {
     let rules = alone(&[rule(Some("a"), Some(1.0))]);
     let mut both = permit(admit(&rules, &["a", "b"], 1_000));
     assert_eq!((both.jobs, &both.tenants), (1, &None));
-    both.charge("a");
+    both.charge("a", Millis(0));
     drop(both);
     let rest = permit(admit(&rules, &["a", "b"], 1_500));
     assert_eq!((rest.jobs, rest.complete_at), (100, Millis(2_000)));
@@ -93,9 +93,6 @@ fn a_limit_outlasts_a_pause_that_expires() {
     assert_eq!(rules.refresh(Millis(4_999)), None);
     assert_eq!(rules.refresh(Millis(5_000)), Some(vec![RuleChange::Expired(pause)]));
     assert_eq!(permit(admit(&rules, &[], 5_000)).jobs, 2);
-    let gate = rules.gate(DEFAULT_GROUP, Millis(5_000));
-    assert!(gate.may_have_backlog("t", Millis(6_000)));
-    assert!(!gate.may_have_backlog("t", Millis(4_000_000)));
 }
 
 #[test]

@@ -1,8 +1,10 @@
 //! Registration of streams with brokers.
 
+use std::collections::BTreeMap;
+
 use uuid::Uuid;
 
-use super::state::{Effect, JobStreams, Registration};
+use super::state::{Effect, JobStreams, Registration, Stream};
 use beegate_model::{MemberId, Millis, StreamJobs};
 
 /// Delay before a failed request is retried (command-api §4.7).
@@ -10,23 +12,64 @@ pub(super) const RETRY: Millis = Millis(1_000);
 /// Interval at which a registration is refreshed.
 const VERIFY: Millis = Millis(30_000);
 
-impl JobStreams {
+/// A stream, as it is listed.
+#[derive(Clone, Copy, Debug)]
+pub struct StreamInfo<'a> {
+    /// Its id.
+    pub id: Uuid,
+    /// Its parameters.
+    pub params: &'a StreamJobs,
+    /// Its number of clients.
+    pub clients: usize,
+    /// The number of brokers that it is registered at.
+    pub brokers: usize,
+    /// Whether it gets its jobs only from polls, because of a rule or a backlog.
+    pub polled: bool,
+}
+
+impl<J> Stream<J> {
+    /// Adds the stream at the brokers that are ready, or removes it, as it now requires. A request
+    /// in flight must finish first, so that the next one cannot overtake it.
+    pub(super) fn update_registrations(
+        &mut self,
+        stream: Uuid,
+        brokers: &BTreeMap<MemberId, bool>,
+        out: &mut Vec<Effect<J>>,
+    ) {
+        let wants_pushes = self.wants_pushes();
+        for (broker, _) in brokers.iter().filter(|(_, ready)| **ready) {
+            match self.brokers.get(broker) {
+                None | Some(Registration::RemoveAt(_)) if wants_pushes => {
+                    self.brokers.insert(broker.clone(), Registration::Adding);
+                    out.push(Effect::Add { stream, broker: broker.clone() });
+                }
+                Some(Registration::AddAt(_)) if !wants_pushes => {
+                    self.brokers.insert(broker.clone(), Registration::Removing);
+                    out.push(Effect::Remove { stream, broker: broker.clone() });
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+impl<J> JobStreams<J> {
     /// A broker joined. Streams left there by an earlier gateway with this member id are removed
     /// first.
-    pub fn broker_joined(&mut self, broker: MemberId, out: &mut Vec<Effect>) {
+    pub fn broker_joined(&mut self, broker: MemberId, out: &mut Vec<Effect<J>>) {
         if self.brokers.insert(broker.clone(), false).is_none() {
             out.push(Effect::RemoveAll { broker });
         }
     }
 
     /// A broker joined that has no streams of an earlier gateway.
-    pub fn clean_broker_joined(&mut self, broker: &MemberId, out: &mut Vec<Effect>) {
+    pub fn clean_broker_joined(&mut self, broker: &MemberId, out: &mut Vec<Effect<J>>) {
         self.brokers.insert(broker.clone(), true);
         self.add_all(broker, out);
     }
 
     /// The broker removed the old streams, or does not support that request.
-    pub fn cleaned(&mut self, broker: &MemberId, out: &mut Vec<Effect>) {
+    pub fn cleaned(&mut self, broker: &MemberId, out: &mut Vec<Effect<J>>) {
         let Some(ready) = self.brokers.get_mut(broker) else { return };
         if !std::mem::replace(ready, true) {
             self.add_all(broker, out);
@@ -34,15 +77,15 @@ impl JobStreams {
     }
 
     /// The broker restarted and requests all streams again.
-    pub fn recreate(&mut self, broker: &MemberId, out: &mut Vec<Effect>) {
+    pub fn recreate(&mut self, broker: &MemberId, out: &mut Vec<Effect<J>>) {
         if self.brokers.get(broker) == Some(&true) {
             self.drop_registrations(broker);
             self.add_all(broker, out);
         }
     }
 
-    fn add_all(&mut self, broker: &MemberId, out: &mut Vec<Effect>) {
-        for (id, stream) in self.streams.iter_mut().filter(|(_, s)| s.clients > 0) {
+    fn add_all(&mut self, broker: &MemberId, out: &mut Vec<Effect<J>>) {
+        for (id, stream) in self.streams.iter_mut().filter(|(_, stream)| stream.wants_pushes()) {
             stream.brokers.insert(broker.clone(), Registration::Adding);
             out.push(Effect::Add { stream: *id, broker: broker.clone() });
         }
@@ -68,14 +111,15 @@ impl JobStreams {
         broker: &MemberId,
         success: bool,
         now: Millis,
-        out: &mut Vec<Effect>,
+        out: &mut Vec<Effect<J>>,
     ) {
         let Some(entry) = self.streams.get_mut(&stream) else { return };
+        let wants_pushes = entry.wants_pushes();
         let Some(registration) = entry.brokers.get_mut(broker) else { return };
         if *registration != Registration::Adding {
             return;
         }
-        if entry.clients == 0 {
+        if !wants_pushes {
             // Even a failed add may have reached the broker.
             *registration = Registration::Removing;
             out.push(Effect::Remove { stream, broker: broker.clone() });
@@ -87,12 +131,22 @@ impl JobStreams {
     }
 
     /// The outcome of a remove. `done` is also true if the broker rejected it permanently.
-    pub fn removed(&mut self, stream: Uuid, broker: &MemberId, done: bool, now: Millis) {
+    pub fn removed(
+        &mut self,
+        stream: Uuid,
+        broker: &MemberId,
+        done: bool,
+        now: Millis,
+        out: &mut Vec<Effect<J>>,
+    ) {
         let Some(entry) = self.streams.get_mut(&stream) else { return };
         if entry.brokers.get(broker) != Some(&Registration::Removing) {
             return;
         }
-        if done {
+        if entry.wants_pushes() {
+            entry.brokers.insert(broker.clone(), Registration::Adding);
+            out.push(Effect::Add { stream, broker: broker.clone() });
+        } else if done {
             entry.brokers.remove(broker);
             self.drop_if_done(stream);
         } else {
@@ -102,7 +156,7 @@ impl JobStreams {
     }
 
     /// Retries failed requests, and refreshes registrations that brokers may have lost.
-    pub(super) fn retry_due(&mut self, now: Millis, out: &mut Vec<Effect>) {
+    pub(super) fn retry_due(&mut self, now: Millis, out: &mut Vec<Effect<J>>) {
         while self.retries.first().is_some_and(|(at, ..)| *at <= now) {
             let Some((at, stream, broker)) = self.retries.pop_first() else { return };
             let entry = self.streams.get_mut(&stream);
@@ -119,12 +173,17 @@ impl JobStreams {
         }
     }
 
-    /// Each stream with its parameters, its number of clients and its number of registrations.
-    pub fn registrations(&self) -> impl Iterator<Item = (Uuid, &StreamJobs, usize, usize)> {
-        self.streams.iter().filter(|(_, s)| s.clients > 0).map(|(id, stream)| {
+    /// The streams that have clients.
+    pub fn list(&self) -> impl Iterator<Item = StreamInfo<'_>> {
+        self.streams.iter().filter(|(_, stream)| stream.clients > 0).map(|(id, stream)| {
             let registered = stream.brokers.values();
-            let registered = registered.filter(|r| matches!(r, Registration::AddAt(_))).count();
-            (*id, &stream.shape, stream.clients, registered)
+            StreamInfo {
+                id: *id,
+                params: &stream.shape,
+                clients: stream.clients,
+                brokers: registered.filter(|state| matches!(state, Registration::AddAt(_))).count(),
+                polled: !stream.wants_pushes(),
+            }
         })
     }
 

@@ -1,45 +1,72 @@
-//! Job streams: their registration with brokers, and the choice of a client for each pushed job.
+//! Job streams: where their jobs come from, and which client gets each.
+//!
+//! ```text
+//! pushes ─┐                         ┌─▶ client ─▶ results ─┐
+//!         ├─▶ stream ─▶ assignment ─┤                      ├─▶ its window ─▶ room for a poll
+//! polls ──┘                         └─▶ client ─▶ results ─┘
+//! ```
 //!
 //! This is a sans-IO state machine. Clients with the same type, worker, timeout, variables and
-//! tenants share one stream and its id. The stream is registered with every broker while it has
-//! clients, and is removed when the last one leaves (cluster-protocol §8.3). Invariants:
+//! tenants share one stream and its id (cluster-protocol §8.3). Invariants:
 //!
-//! - At each broker, a stream is being added, is added, or is waiting for a retry. Registrations
-//!   are refreshed periodically, because a broker can lose them silently.
-//! - A pushed job goes to one client. It is accepted when the client's transport takes it, or just
-//!   before the broker would time out. From then on the gateway must deliver or yield it.
-//! - Each client has a window of jobs in flight, so one that does not read holds no more than that.
-//!   While all windows are full, jobs are queued until the broker would time out. They are rejected
-//!   at once if no client has taken a job for that long.
+//! - A stream is registered with every broker while it has clients, and neither a rule nor a
+//!   backlog. Registrations are refreshed periodically, because a broker can lose them silently.
+//! - A stream whose clients have room has one poll.
+//! - Each job that is offered leaves once: it is sent to one client, or it is refused.
+//! - A client gets a job only if it has space in its buffer and in its window of jobs in progress.
+//!   Otherwise the job waits briefly, and is refused before its broker would time out.
 
-mod backlog;
+mod assignment;
 mod brokers;
+mod pace;
+mod push_delay;
+mod source;
 mod state;
-mod windows;
+mod waiting_bytes;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
 use uuid::Uuid;
 
-pub use state::{ClientId, Effect, JobStreams, PushId, Routed, Window};
+pub use brokers::StreamInfo;
+pub use push_delay::PushDelays;
+pub use state::{Buffer, ClientId, Effect, JobStreams};
 
 use beegate_model::{Millis, StreamJobs};
-use state::{Client, Registration, Stream};
+use pace::Pace;
+use state::{Client, Poll, Source, Stream};
+use waiting_bytes::WaitingBytes;
 
-impl JobStreams {
-    /// A registry with ids above `id`, so that they differ from those of its predecessor.
-    #[must_use]
-    pub fn with_ids_from(id: u64) -> Self {
-        Self { next_id: id, ..Self::default() }
-    }
+/// A client that opens a stream.
+#[derive(Debug)]
+pub struct NewClient {
+    /// Its parameters.
+    pub params: StreamJobs,
+    /// The id to use if they make a new stream.
+    pub fresh_id: Uuid,
+    /// How much may be buffered for it.
+    pub buffer: Buffer,
+    /// Whether a job rule covers it.
+    pub is_covered: bool,
+}
 
-    /// Shares the byte limit for queued jobs with other registries.
+impl<J> JobStreams<J> {
+    /// A registry with ids above `id`, so that they differ from those of its predecessor. Registries
+    /// with the same `waiting_bytes` share the limit for queued jobs.
     #[must_use]
-    pub fn sharing(mut self, waiting_bytes: Arc<AtomicUsize>) -> Self {
-        self.backlog.total = waiting_bytes;
-        self
+    pub fn new(id: u64, waiting_bytes: Arc<AtomicUsize>) -> Self {
+        Self {
+            streams: BTreeMap::new(),
+            by_params: HashMap::new(),
+            clients: BTreeMap::new(),
+            brokers: BTreeMap::new(),
+            retries: BTreeSet::new(),
+            next_review: None,
+            waiting_bytes: WaitingBytes { held: 0, total: waiting_bytes },
+            next_id: id,
+        }
     }
 
     /// Streams with clients.
@@ -54,13 +81,7 @@ impl JobStreams {
         self.by_params.is_empty()
     }
 
-    /// Clients of all streams.
-    #[must_use]
-    pub fn clients(&self) -> usize {
-        self.clients.len()
-    }
-
-    /// The stream's parameters, for registering it with a broker.
+    /// The stream's parameters, for a registration or a poll.
     #[must_use]
     pub fn params(&self, stream: Uuid) -> Option<&StreamJobs> {
         self.streams.get(&stream).map(|stream| &stream.shape)
@@ -71,64 +92,59 @@ impl JobStreams {
         self.next_id
     }
 
-    /// An id for a client that is not part of any stream.
-    pub fn unregistered_client(&mut self) -> ClientId {
-        ClientId(self.next())
-    }
-
-    /// Adds a client to the stream with these parameters. `fresh` is the id to use for a new
-    /// stream.
-    pub fn open(
-        &mut self,
-        shape: StreamJobs,
-        fresh: Uuid,
-        window: Window,
-        now: Millis,
-        out: &mut Vec<Effect>,
-    ) -> ClientId {
-        let client = ClientId(self.next());
-        let id = *self.by_params.entry(shape.clone()).or_insert(fresh);
-        let stream = self.streams.entry(id).or_insert_with(|| {
-            let ready = self.brokers.iter().filter(|(_, ready)| **ready);
-            let brokers: BTreeMap<_, _> =
-                ready.map(|(broker, _)| (broker.clone(), Registration::Adding)).collect();
-            let adds = brokers.keys().cloned();
-            out.extend(adds.map(|broker| Effect::Add { stream: id, broker }));
-            let (turns, waiting) = (BTreeMap::new(), VecDeque::new());
-            Stream { shape, clients: 0, turns, waiting, last_progress: now, brokers }
+    /// Adds a client to the stream with its parameters.
+    pub fn open(&mut self, new: NewClient, now: Millis, out: &mut Vec<Effect<J>>) -> ClientId {
+        let NewClient { params, fresh_id, buffer, is_covered } = new;
+        let turn = self.next();
+        let client_id = ClientId(turn);
+        let id = *self.by_params.entry(params.clone()).or_insert(fresh_id);
+        let mut client = Client {
+            stream: id,
+            capacity: buffer,
+            buffered: Buffer::default(),
+            pace: Pace::new(Millis(params.timeout_ms), now),
+            rank: None,
+            turn,
+        };
+        let stream = self.streams.entry(id).or_insert_with(|| Stream {
+            shape: params,
+            clients: 0,
+            ready: BTreeMap::new(),
+            waiting: VecDeque::new(),
+            source: if is_covered { Source::Rule } else { Source::Pushes },
+            poll: Poll::NotBefore(now),
+            job_bytes: 0,
+            brokers: BTreeMap::new(),
         });
         stream.clients += 1;
-        self.clients.insert(client, Client::new(id, window));
-        self.fill(client, now, out);
-        client
+        stream.update_registrations(id, &self.brokers, out);
+        client.rerank(client_id, &mut stream.ready);
+        self.clients.insert(client_id, client);
+        self.fill(id, now, out);
+        client_id
     }
 
     /// Removes a client. The stream is removed with its last client.
-    pub fn close(&mut self, client: ClientId, out: &mut Vec<Effect>) {
-        let Some(gone) = self.clients.remove(&client) else { return };
-        let Some(stream) = self.streams.get_mut(&gone.stream) else { return };
+    pub fn close(&mut self, client: ClientId, out: &mut Vec<Effect<J>>) {
+        let Some(Client { stream: id, rank, .. }) = self.clients.remove(&client) else { return };
+        let Some(stream) = self.streams.get_mut(&id) else { return };
         stream.clients -= 1;
-        if let Some(turn) = gone.turn {
-            stream.turns.remove(&turn);
+        if let Some(rank) = rank {
+            stream.ready.remove(&rank);
         }
         if stream.clients > 0 {
             return;
         }
         self.by_params.remove(&stream.shape);
-        for (broker, registration) in &mut stream.brokers {
-            // A pending add must finish first, so that the remove cannot overtake it.
-            if let Registration::AddAt(_) = registration {
-                *registration = Registration::Removing;
-                out.push(Effect::Remove { stream: gone.stream, broker: broker.clone() });
-            }
-        }
-        self.refuse_waiting(gone.stream, out);
-        self.drop_if_done(gone.stream);
+        stream.update_registrations(id, &self.brokers, out);
+        self.cancel_poll(id, out);
+        self.refuse_waiting(id, out);
+        self.drop_if_done(id);
     }
 
     fn drop_if_done(&mut self, id: Uuid) {
-        let done = |s: &Stream| s.clients == 0 && s.brokers.is_empty();
-        if self.streams.get(&id).is_some_and(done) {
+        let is_done = |stream: &Stream<J>| stream.clients == 0 && stream.brokers.is_empty();
+        if self.streams.get(&id).is_some_and(is_done) {
             self.streams.remove(&id);
         }
     }
@@ -136,14 +152,21 @@ impl JobStreams {
     /// When [`JobStreams::handle_timeout`] is due next.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
-        let response = self.deadlines.front().map(|(at, _)| *at);
         let retry = self.retries.first().map(|(at, ..)| *at);
-        response.into_iter().chain(retry).min()
+        self.next_review.into_iter().chain(retry).min()
     }
 
-    /// Processes the timers that are due.
-    pub fn handle_timeout(&mut self, now: Millis, out: &mut Vec<Effect>) {
-        self.respond_to_pushes(now, out);
+    /// Processes the timers that are due. `has_progress` is whether any worker of the fleet is
+    /// completing jobs of a type.
+    pub fn handle_timeout(
+        &mut self,
+        has_progress: impl Fn(&str) -> bool,
+        now: Millis,
+        out: &mut Vec<Effect<J>>,
+    ) {
+        if self.next_review.is_some_and(|at| at <= now) {
+            self.review(has_progress, now, out);
+        }
         self.retry_due(now, out);
     }
 }

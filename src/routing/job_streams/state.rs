@@ -4,23 +4,17 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use uuid::Uuid;
 
-use super::backlog::Backlog;
+use super::pace::Pace;
+use super::waiting_bytes::WaitingBytes;
 use beegate_model::{MemberId, Millis, StreamJobs};
-
-/// A client that has taken none of its jobs for this long gets more only as a last resort.
-pub(super) const STALLED_AFTER: Millis = Millis(250);
 
 /// A client of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClientId(pub u64);
 
-/// A pushed job in flight.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PushId(pub u64);
-
-/// An action for the caller to perform.
+/// An action for the caller to perform. `J` is the caller's type for a job.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Effect {
+pub enum Effect<J> {
     /// Request that the broker remove all streams of this member id, then call
     /// [`JobStreams::cleaned`].
     RemoveAll {
@@ -41,69 +35,109 @@ pub enum Effect {
         /// The broker.
         broker: MemberId,
     },
-    /// Acknowledge the pushed job to the broker.
-    Accept {
-        /// The push.
-        push: PushId,
+    /// Start a long poll with the stream's parameters. Pass its jobs to [`JobStreams::polled`], and
+    /// report its end with [`JobStreams::poll_ended`].
+    Poll {
+        /// The stream.
+        stream: Uuid,
+        /// The maximum number of jobs.
+        max_jobs: usize,
     },
-    /// Send a queued job to this client, then call [`JobStreams::settled`].
+    /// End the stream's poll early.
+    CancelPoll {
+        /// The stream.
+        stream: Uuid,
+    },
+    /// Send the job to this client. Call [`JobStreams::settled`] when it has left the client's
+    /// buffer, and [`JobStreams::ended`] when it is no longer in progress.
     Send {
-        /// The push.
-        push: PushId,
+        /// The job.
+        job: J,
         /// The client.
         client: ClientId,
+        /// The client's jobs in progress, including this one.
+        load: usize,
     },
-    /// Reject the push, because no client took the job in time.
+    /// Leave the job to its broker, because no client takes it.
     Refuse {
-        /// The push.
-        push: PushId,
+        /// The job.
+        job: J,
         /// The stream's number of clients.
         clients: usize,
     },
 }
 
-/// The routing decision for a pushed job.
+/// Where a stream's new jobs come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Routed {
-    /// To this client; report with [`JobStreams::settled`].
-    To(ClientId, PushId),
-    /// It is queued. An [`Effect::Send`] or an [`Effect::Refuse`] follows.
-    Waits(PushId),
-    /// The stream is unknown.
-    Unknown,
-    /// The windows of all clients, this many, are full.
-    Blocked(usize),
+pub(super) enum Source {
+    /// Brokers push them.
+    Pushes,
+    /// They are polled in turn with the backlog. Holds the last time at which there were more jobs
+    /// than its clients could take.
+    Backlog(Millis),
+    /// They are polled, because a rule covers the stream.
+    Rule,
 }
+
+/// The poll of a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Poll {
+    /// There is none. The next may start at this time.
+    NotBefore(Millis),
+    /// One is open.
+    Open { since: Millis, asked: usize, received: usize },
+    /// It was cancelled, and has not ended yet.
+    Cancelled,
+}
+
+/// A job that waits for a client.
+#[derive(Debug)]
+pub(super) struct Waiting<J> {
+    pub(super) job: J,
+    pub(super) bytes: usize,
+    pub(super) until: Millis,
+}
+
+/// A client's place among those that take a job: its jobs in progress, and its turn.
+pub(super) type Rank = (usize, u64);
 
 /// A stream, shared by all clients with the same parameters.
 #[derive(Debug)]
-pub(super) struct Stream {
+pub(super) struct Stream<J> {
     pub(super) shape: StreamJobs,
     /// Zero while the stream is being removed.
     pub(super) clients: usize,
-    /// Clients with spare capacity, in round-robin order.
-    pub(super) turns: BTreeMap<u64, ClientId>,
+    /// The clients that take a job, the least busy first.
+    pub(super) ready: BTreeMap<Rank, ClientId>,
     /// Jobs that wait for a client, oldest first.
-    pub(super) waiting: VecDeque<PushId>,
-    /// The last time a client took a job, or was assigned one while it had none.
-    pub(super) last_progress: Millis,
+    pub(super) waiting: VecDeque<Waiting<J>>,
+    pub(super) source: Source,
+    pub(super) poll: Poll,
+    /// The size of its latest job.
+    pub(super) job_bytes: usize,
     pub(super) brokers: BTreeMap<MemberId, Registration>,
 }
 
-/// The registry of all job streams.
-#[derive(Debug, Default)]
-pub struct JobStreams {
-    pub(super) streams: BTreeMap<Uuid, Stream>,
+impl<J> Stream<J> {
+    /// Whether it should be registered at the brokers.
+    pub(super) fn wants_pushes(&self) -> bool {
+        self.clients > 0 && self.source == Source::Pushes
+    }
+}
+
+/// The registry of all job streams. `J` is the caller's type for a job.
+#[derive(Debug)]
+pub struct JobStreams<J> {
+    pub(super) streams: BTreeMap<Uuid, Stream<J>>,
     pub(super) by_params: HashMap<StreamJobs, Uuid>,
     pub(super) clients: BTreeMap<ClientId, Client>,
     /// Known brokers, and whether each is ready for registrations.
     pub(super) brokers: BTreeMap<MemberId, bool>,
     /// Scheduled retries and refreshes. Some may be obsolete.
     pub(super) retries: BTreeSet<(Millis, Uuid, MemberId)>,
-    pub(super) pushes: BTreeMap<PushId, Push>,
-    /// Response deadlines of pushes, oldest first. Some may be obsolete.
-    pub(super) deadlines: VecDeque<(Millis, PushId)>,
-    pub(super) backlog: Backlog,
+    /// `None` while all streams are idle.
+    pub(super) next_review: Option<Millis>,
+    pub(super) waiting_bytes: WaitingBytes,
     pub(super) next_id: u64,
 }
 
@@ -122,48 +156,45 @@ pub(super) enum Registration {
 
 /// Limits on the jobs sent to a client that its connection has not taken yet. A single job may
 /// exceed them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Window {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Buffer {
     /// Maximum number of jobs.
     pub jobs: usize,
     /// Maximum total size of the jobs, as the brokers encode them.
     pub bytes: usize,
 }
 
-/// A client and its jobs in flight.
+/// A client and its jobs.
 #[derive(Debug)]
 pub(super) struct Client {
     pub(super) stream: Uuid,
-    window: Window,
-    /// Its key in [`Stream::turns`], if it has spare capacity.
-    pub(super) turn: Option<u64>,
-    pub(super) jobs: usize,
-    pub(super) bytes: usize,
-    /// The last time it took a job, or was assigned one while it had none.
-    pub(super) last_progress: Millis,
+    pub(super) capacity: Buffer,
+    pub(super) buffered: Buffer,
+    pub(super) pace: Pace,
+    /// Its key in [`Stream::ready`], if it takes a job.
+    pub(super) rank: Option<Rank>,
+    /// Orders equally busy clients: the one that got a job least recently comes first.
+    pub(super) turn: u64,
 }
 
 impl Client {
-    pub(super) fn new(stream: Uuid, window: Window) -> Self {
-        Self { stream, window, turn: None, jobs: 0, bytes: 0, last_progress: Millis(0) }
+    pub(super) fn takes_job(&self) -> bool {
+        let Buffer { jobs, bytes } = self.buffered;
+        let has_space = jobs == 0 || (jobs < self.capacity.jobs && bytes < self.capacity.bytes);
+        has_space && self.pace.takes_job()
     }
 
-    pub(super) fn has_capacity(&self) -> bool {
-        self.jobs == 0 || (self.jobs < self.window.jobs && self.bytes < self.window.bytes)
+    /// Updates its place among the stream's `ready` clients.
+    pub(super) fn rerank(&mut self, id: ClientId, ready: &mut BTreeMap<Rank, ClientId>) {
+        let rank = self.takes_job().then_some((self.pace.in_progress(), self.turn));
+        if rank == self.rank {
+            return;
+        }
+        if let Some(old) = std::mem::replace(&mut self.rank, rank) {
+            ready.remove(&old);
+        }
+        if let Some(rank) = rank {
+            ready.insert(rank, id);
+        }
     }
-
-    /// Whether it is likely to take the next job soon.
-    pub(super) fn reads(&self, now: Millis) -> bool {
-        self.jobs == 0 || now < self.last_progress + STALLED_AFTER
-    }
-}
-
-/// A job that a broker pushed.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Push {
-    pub(super) stream: Uuid,
-    /// `None` while the job is queued.
-    pub(super) client: Option<ClientId>,
-    pub(super) bytes: usize,
-    pub(super) accepted: bool,
 }

@@ -1,24 +1,29 @@
 //! Tests of the registry's invariants.
 
-use super::backlog::WAITING_BYTES;
+use super::assignment::WAIT_MAX;
 use super::brokers::RETRY;
-use super::windows::PUSH_RESPONSE_TIMEOUT;
+use super::pace::INITIAL_WINDOW;
+use super::source::{CALM, POLL_PAUSE, REVIEW};
+use super::waiting_bytes::WAITING_BYTES;
 use super::*;
+use crate::workers::JobEnd;
 use beegate_model::MemberId;
+
+const TIMEOUT: Millis = Millis(60_000);
+const BUFFER: Buffer = Buffer { jobs: 3, bytes: 1_000 };
+const PROMPT: JobEnd = JobEnd::Finished { took: Millis(10), allowed: TIMEOUT };
 
 fn shape(worker: &str) -> StreamJobs {
     StreamJobs {
         extra_properties: Vec::new(),
         job_type: "t".into(),
         worker: worker.into(),
-        timeout_ms: 1000,
+        timeout_ms: TIMEOUT.0,
         fetch_variables: vec![],
         tenant_ids: vec!["<default>".into()],
         authorization: Default::default(),
     }
 }
-
-const WINDOW: Window = Window { jobs: 3, bytes: 1_000 };
 
 fn broker(id: &str) -> MemberId {
     MemberId::new(id)
@@ -28,267 +33,333 @@ fn id(n: u128) -> Uuid {
     Uuid::from_u128(n)
 }
 
-fn effects(run: impl FnOnce(&mut Vec<Effect>)) -> Vec<Effect> {
-    let mut out = Vec::new();
-    run(&mut out);
-    out
-}
-
-/// A registry that knows broker 0, ready for streams.
-fn with_broker() -> JobStreams {
-    let mut streams = JobStreams::default();
-    let cleaning = effects(|out| streams.broker_joined(broker("0"), out));
-    assert_eq!(cleaning, [Effect::RemoveAll { broker: broker("0") }]);
-    assert_eq!(effects(|out| streams.cleaned(&broker("0"), out)), []);
-    streams
-}
-
-fn add(stream: u128, at: &str) -> Effect {
+fn add(stream: u128, at: &str) -> Effect<u32> {
     Effect::Add { stream: id(stream), broker: broker(at) }
 }
 
-fn remove(stream: u128, at: &str) -> Effect {
+fn remove(stream: u128, at: &str) -> Effect<u32> {
     Effect::Remove { stream: id(stream), broker: broker(at) }
 }
 
+fn poll(stream: u128, max_jobs: usize) -> Effect<u32> {
+    Effect::Poll { stream: id(stream), max_jobs }
+}
+
+fn cancel(stream: u128) -> Effect<u32> {
+    Effect::CancelPoll { stream: id(stream) }
+}
+
+/// A registry that knows broker 0, and the effects that it has had.
+struct Rig {
+    streams: JobStreams<u32>,
+    out: Vec<Effect<u32>>,
+    now: Millis,
+    /// The clients whose connections take each job at once.
+    readers: Vec<ClientId>,
+    has_progress: bool,
+    jobs: u32,
+}
+
+impl Rig {
+    fn new() -> Self {
+        Self::sharing(Arc::default())
+    }
+
+    fn sharing(waiting_bytes: Arc<AtomicUsize>) -> Self {
+        let mut streams = JobStreams::new(0, waiting_bytes);
+        let mut out = Vec::new();
+        streams.broker_joined(broker("0"), &mut out);
+        streams.cleaned(&broker("0"), &mut out);
+        assert_eq!(std::mem::take(&mut out), [Effect::RemoveAll { broker: broker("0") }]);
+        Self { streams, out, now: Millis(0), readers: Vec::new(), has_progress: false, jobs: 0 }
+    }
+
+    fn effects(&mut self) -> Vec<Effect<u32>> {
+        std::mem::take(&mut self.out)
+    }
+
+    fn open(&mut self, worker: &str, fresh: u128) -> ClientId {
+        let new = NewClient {
+            params: shape(worker),
+            fresh_id: id(fresh),
+            buffer: BUFFER,
+            is_covered: false,
+        };
+        self.streams.open(new, self.now, &mut self.out)
+    }
+
+    /// Opens a client of stream 1, and registers that.
+    fn join(&mut self, reads: bool) -> ClientId {
+        let client = self.open("w", 1);
+        self.added(1, true);
+        self.out.retain(|effect| matches!(effect, Effect::Send { .. }));
+        self.readers.extend(reads.then_some(client));
+        client
+    }
+
+    fn added(&mut self, stream: u128, success: bool) {
+        self.streams.added(id(stream), &broker("0"), success, self.now, &mut self.out);
+    }
+
+    fn removed(&mut self, stream: u128) {
+        self.streams.removed(id(stream), &broker("0"), true, self.now, &mut self.out);
+    }
+
+    /// Lets the readers take the jobs of the effects from `index` on.
+    fn read(&mut self, mut index: usize) {
+        while let Some(effect) = self.out.get(index) {
+            if let Effect::Send { client, .. } = *effect
+                && self.readers.contains(&client)
+            {
+                self.streams.settled(client, 10, self.now, &mut self.out);
+            }
+            index += 1;
+        }
+    }
+
+    fn offer(&mut self, count: usize, is_polled: bool) {
+        let offer = if is_polled { JobStreams::polled } else { JobStreams::offer };
+        for _ in 0..count {
+            let index = self.out.len();
+            self.jobs += 1;
+            offer(&mut self.streams, id(1), self.jobs, 10, self.now, &mut self.out);
+            self.read(index);
+        }
+    }
+
+    fn push(&mut self, count: usize) {
+        self.offer(count, false);
+    }
+
+    /// Ends the poll of stream 1 with this many jobs.
+    fn polled(&mut self, count: usize) {
+        self.offer(count, true);
+        self.streams.poll_ended(id(1), self.now, &mut self.out);
+    }
+
+    fn finish(&mut self, client: ClientId, count: usize) {
+        for _ in 0..count {
+            let index = self.out.len();
+            self.streams.ended(client, PROMPT, 1, self.now, &mut self.out);
+            self.read(index);
+        }
+    }
+
+    fn wait(&mut self, time: Millis) {
+        let end = self.now + time;
+        while let Some(due) = self.streams.next_deadline().filter(|due| *due <= end) {
+            let index = self.out.len();
+            self.now = due;
+            self.streams.handle_timeout(|_| self.has_progress, due, &mut self.out);
+            self.read(index);
+        }
+        self.now = end;
+    }
+
+    fn sent_to(&self, to: ClientId) -> usize {
+        let is_sent = |effect: &&_| matches!(effect, Effect::Send { client, .. } if *client == to);
+        self.out.iter().filter(is_sent).count()
+    }
+
+    fn refused(&self) -> usize {
+        self.out.iter().filter(|effect| matches!(effect, Effect::Refuse { .. })).count()
+    }
+
+    /// Takes the effects that concern no single job.
+    fn requests(&mut self) -> Vec<Effect<u32>> {
+        let is_job = |effect: &_| matches!(effect, Effect::Send { .. } | Effect::Refuse { .. });
+        self.effects().into_iter().filter(|effect| !is_job(effect)).collect()
+    }
+}
+
 #[test]
-fn equal_clients_share_a_registration_that_ends_with_the_last_of_them() {
-    let mut streams = with_broker();
-    let mut out = Vec::new();
-    let first = streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut out);
-    assert_eq!(std::mem::take(&mut out), [add(1, "0")]);
-    let second = streams.open(shape("w"), id(2), WINDOW, Millis(0), &mut out);
-    let other = streams.open(shape("x"), id(3), WINDOW, Millis(0), &mut out);
-    assert_eq!(std::mem::take(&mut out), [add(3, "0")]);
-    streams.added(id(1), &broker("0"), true, Millis(0), &mut out);
-    streams.close(first, &mut out);
-    assert_eq!(out, []);
-    streams.close(second, &mut out);
-    assert_eq!(std::mem::take(&mut out), [remove(1, "0")]);
-    assert_eq!(streams.push(id(1), 10, Millis(0)), Routed::Unknown);
+fn equal_clients_share_a_registration_and_a_poll_that_end_with_the_last_of_them() {
+    let mut rig = Rig::new();
+    let first = rig.open("w", 1);
+    assert_eq!(rig.effects(), [add(1, "0"), poll(1, INITIAL_WINDOW)]);
+    let second = rig.open("w", 2);
+    let other = rig.open("x", 3);
+    assert_eq!(rig.effects(), [add(3, "0"), poll(3, INITIAL_WINDOW)]);
+    rig.added(1, true);
+    rig.streams.close(first, &mut rig.out);
+    assert_eq!(rig.effects(), []);
+    rig.streams.close(second, &mut rig.out);
+    assert_eq!(rig.effects(), [remove(1, "0"), cancel(1)]);
+    assert_eq!(rig.streams.push_target(id(1)), None);
     // The other stream's add is in flight, so its remove waits.
-    streams.close(other, &mut out);
-    assert_eq!(out, []);
-    streams.added(id(3), &broker("0"), false, Millis(0), &mut out);
-    assert_eq!(out, [remove(3, "0")]);
-    streams.removed(id(3), &broker("0"), true, Millis(0));
-    streams.removed(id(1), &broker("0"), true, Millis(0));
-    assert_eq!((streams.streams.len(), streams.len()), (0, 0));
+    rig.streams.close(other, &mut rig.out);
+    assert_eq!(rig.effects(), [cancel(3)]);
+    rig.added(3, false);
+    assert_eq!(rig.effects(), [remove(3, "0")]);
+    rig.removed(3);
+    rig.removed(1);
+    assert_eq!((rig.streams.streams.len(), rig.streams.len()), (0, 0));
 }
 
 #[test]
 fn a_failed_add_is_repeated_and_a_good_one_verified() {
-    let mut streams = with_broker();
-    let mut out = Vec::new();
-    streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut out);
-    out.clear();
-    streams.added(id(1), &broker("0"), false, Millis(0), &mut out);
-    assert_eq!(streams.next_deadline(), Some(RETRY));
-    assert_eq!(effects(|out| streams.handle_timeout(RETRY, out)), [add(1, "0")]);
-    streams.added(id(1), &broker("0"), true, Millis(2_000), &mut out);
-    assert_eq!(streams.next_deadline(), Some(Millis(32_000)));
-    assert_eq!(effects(|out| streams.handle_timeout(Millis(32_000), out)), [add(1, "0")]);
+    let mut rig = Rig::new();
+    rig.open("w", 1);
+    rig.effects();
+    rig.added(1, false);
+    rig.wait(RETRY);
+    assert_eq!(rig.effects(), [add(1, "0")]);
+    rig.added(1, true);
+    assert_eq!(rig.streams.next_deadline(), Some(RETRY + Millis(30_000)), "no timer while idle");
+    rig.wait(Millis(30_000));
+    assert_eq!(rig.effects(), [add(1, "0")]);
 }
 
 #[test]
 fn streams_are_registered_with_new_and_restarted_brokers() {
-    let mut streams = with_broker();
-    let mut out = Vec::new();
-    streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut out);
-    streams.added(id(1), &broker("0"), true, Millis(0), &mut out);
-    out.clear();
-    streams.broker_joined(broker("1"), &mut out);
-    assert_eq!(std::mem::take(&mut out), [Effect::RemoveAll { broker: broker("1") }]);
-    assert_eq!(effects(|out| streams.recreate(&broker("1"), out)), [], "not ready yet");
-    assert_eq!(effects(|out| streams.cleaned(&broker("1"), out)), [add(1, "1")]);
-    assert_eq!(effects(|out| streams.recreate(&broker("0"), out)), [add(1, "0")]);
-    streams.broker_left(&broker("1"));
-    assert_eq!(effects(|out| streams.recreate(&broker("1"), out)), []);
+    let mut rig = Rig::new();
+    rig.join(true);
+    rig.streams.broker_joined(broker("1"), &mut rig.out);
+    rig.streams.recreate(&broker("1"), &mut rig.out);
+    assert_eq!(rig.effects(), [Effect::RemoveAll { broker: broker("1") }], "not ready yet");
+    rig.streams.cleaned(&broker("1"), &mut rig.out);
+    rig.streams.recreate(&broker("0"), &mut rig.out);
+    assert_eq!(rig.effects(), [add(1, "1"), add(1, "0")]);
+    rig.streams.broker_left(&broker("1"));
+    rig.streams.recreate(&broker("1"), &mut rig.out);
+    assert_eq!(rig.effects(), []);
 }
 
 #[test]
-fn a_client_that_does_not_read_holds_its_window_and_the_next_one_gets_the_others() {
-    let mut streams = with_broker();
-    let mut out = Vec::new();
-    let slow = streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut out);
-    let mut held = Vec::new();
-    for _ in 0..WINDOW.jobs {
-        let Routed::To(to, push) = streams.push(id(1), 10, Millis(0)) else { panic!("misrouted") };
-        assert_eq!(to, slow);
-        held.push(push);
-    }
-    assert_eq!(streams.push(id(1), 10, PUSH_RESPONSE_TIMEOUT), Routed::Blocked(1));
-    let quick = streams.open(shape("w"), id(2), WINDOW, Millis(300), &mut out);
-    out.clear();
-    for _ in 0..10 {
-        let Routed::To(to, push) = streams.push(id(1), 10, Millis(300)) else {
-            panic!("misrouted")
-        };
-        assert_eq!(to, quick);
-        assert!(streams.settled(push, true, Millis(301), &mut out));
-        assert_eq!(std::mem::take(&mut out), [Effect::Accept { push }]);
-    }
-    // The held jobs are accepted before the broker times out, and are then the gateway's.
-    let accepted = effects(|out| streams.handle_timeout(PUSH_RESPONSE_TIMEOUT, out));
-    let expected: Vec<_> = held.iter().map(|push| Effect::Accept { push: *push }).collect();
-    assert_eq!(accepted, expected);
-    assert!(streams.is_accepted(held[0]));
-    assert!(!streams.settled(held[0], false, Millis(9_000), &mut out));
-    assert_eq!(out, []);
+fn equally_busy_clients_take_turns_and_the_least_busy_comes_first() {
+    let mut rig = Rig::new();
+    let (a, b) = (rig.join(true), rig.join(true));
+    rig.push(4);
+    rig.finish(b, 2);
+    rig.push(3);
+    let turns = [(a, 1), (b, 1), (a, 2), (b, 2), (b, 1), (b, 2), (a, 3)].into_iter().zip(1..);
+    let expected: Vec<_> =
+        turns.map(|((client, load), job)| Effect::Send { job, client, load }).collect();
+    assert_eq!(rig.effects(), expected);
 }
 
 #[test]
-fn clients_take_turns() {
-    let mut streams = with_broker();
-    let mut out = Vec::new();
-    let a = streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut out);
-    let b = streams.open(shape("w"), id(2), WINDOW, Millis(0), &mut out);
-    let mut turns = Vec::new();
-    for _ in 0..4 {
-        let Routed::To(to, push) = streams.push(id(1), 10, Millis(0)) else { panic!("misrouted") };
-        turns.push(to);
-        streams.settled(push, true, Millis(1), &mut out);
-    }
-    assert_eq!(turns, [a, b, a, b]);
+fn a_client_that_does_not_read_holds_its_buffer_and_the_next_one_gets_the_others() {
+    let mut rig = Rig::new();
+    let blocked = rig.join(false);
+    rig.push(10);
+    assert_eq!((rig.sent_to(blocked), rig.refused()), (BUFFER.jobs, 0));
+    let index = rig.out.len();
+    let reader = rig.join(true);
+    rig.read(index);
+    assert_eq!(rig.sent_to(reader), 10 - BUFFER.jobs);
+    assert_eq!(rig.streams.waiting_bytes.held, 0);
 }
 
 #[test]
-fn a_window_counts_bytes_and_takes_one_job_of_any_size() {
-    let mut streams = with_broker();
-    let client = streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut Vec::new());
-    let Routed::To(_, large) = streams.push(id(1), 5_000, Millis(0)) else { panic!("misrouted") };
-    let Routed::Waits(next) = streams.push(id(1), 10, Millis(1)) else { panic!("misrouted") };
-    let out = effects(|out| _ = streams.settled(large, true, Millis(2), out));
-    assert_eq!(out, [Effect::Accept { push: large }, Effect::Send { push: next, client }]);
+fn a_buffer_counts_bytes_and_takes_one_job_of_any_size() {
+    let mut rig = Rig::new();
+    let client = rig.join(false);
+    rig.streams.offer(id(1), 1, 5_000, rig.now, &mut rig.out);
+    rig.streams.offer(id(1), 2, 10, rig.now, &mut rig.out);
+    assert_eq!(rig.effects(), [Effect::Send { job: 1, client, load: 1 }]);
+    rig.streams.settled(client, 5_000, rig.now, &mut rig.out);
+    assert_eq!(rig.effects(), [Effect::Send { job: 2, client, load: 2 }]);
 }
 
 #[test]
-fn jobs_wait_as_long_as_some_client_reads() {
-    let mut streams = with_broker();
-    let mut out = Vec::new();
-    let client = streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut out);
-    let mut sent = VecDeque::new();
-    let mut waits = VecDeque::new();
-    for _ in 0..100 {
-        match streams.push(id(1), 10, Millis(0)) {
-            Routed::To(_, push) => sent.push_back(push),
-            Routed::Waits(push) => waits.push_back(push),
-            other => panic!("{other:?}"),
-        }
-    }
-    assert_eq!((sent.len(), waits.len()), (WINDOW.jobs, 100 - WINDOW.jobs));
-    // The client takes one job every 200 ms, which frees capacity for the next.
-    let mut now = Millis(0);
-    for _ in 0..10 {
-        now = now + Millis(200);
-        out.clear();
-        streams.handle_timeout(now, &mut out);
-        assert_eq!(out, []);
-        let push = sent.pop_front().unwrap();
-        streams.settled(push, true, now, &mut out);
-        let next = waits.pop_front().unwrap();
-        assert_eq!(out, [Effect::Accept { push }, Effect::Send { push: next, client }]);
-        sent.push_back(next);
-    }
-    // The client stops reading, so the queued jobs are rejected before the broker times out.
-    let refused = effects(|out| streams.handle_timeout(PUSH_RESPONSE_TIMEOUT, out));
-    let refused = refused.iter().filter(|effect| matches!(effect, Effect::Refuse { .. })).count();
-    assert_eq!(refused, waits.len());
-    let Routed::Waits(_) = streams.push(id(1), 10, PUSH_RESPONSE_TIMEOUT) else {
-        panic!("it read just now")
-    };
-    let long_after = now + PUSH_RESPONSE_TIMEOUT;
-    assert_eq!(streams.push(id(1), 10, long_after), Routed::Blocked(1));
-    streams.handle_timeout(long_after + PUSH_RESPONSE_TIMEOUT, &mut out);
-    assert_eq!(streams.backlog.held, 0);
+fn a_backlog_is_polled_as_results_arrive_and_then_pushes_resume() {
+    let mut rig = Rig::new();
+    let client = rig.join(true);
+    rig.polled(INITIAL_WINDOW);
+    assert_eq!(rig.requests(), [remove(1, "0")], "new jobs wait their turn; the window is full");
+    rig.removed(1);
+    rig.wait(Millis(900));
+    assert_eq!(rig.effects(), []);
+    rig.finish(client, 3);
+    assert_eq!(rig.requests(), [poll(1, 2)], "each prompt result makes room for two jobs");
+    rig.polled(2);
+    assert_eq!(rig.requests(), [poll(1, 4)]);
+    rig.polled(1);
+    assert_eq!(rig.requests(), [poll(1, 3)]);
+    rig.wait(CALM + REVIEW);
+    assert_eq!(rig.requests(), [add(1, "0")]);
 }
 
 #[test]
-fn a_slow_client_gets_jobs_only_as_a_last_resort() {
-    let mut streams = with_broker();
-    let mut out = Vec::new();
-    let slow = streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut out);
-    let Routed::To(..) = streams.push(id(1), 10, Millis(0)) else { panic!("misrouted") };
-    let quick = streams.open(shape("w"), id(2), WINDOW, Millis(500), &mut out);
-    for _ in 0..WINDOW.jobs {
-        let Routed::To(to, _) = streams.push(id(1), 10, Millis(500)) else { panic!("misrouted") };
-        assert_eq!(to, quick);
-    }
-    let Routed::Waits(push) = streams.push(id(1), 10, Millis(500)) else { panic!("misrouted") };
-    // The fast client has stopped too.
-    let at = Millis(500) + PUSH_RESPONSE_TIMEOUT;
-    let late = effects(|out| streams.handle_timeout(at, out));
-    let [.., sent, accepted] = &late[..] else { panic!("{late:?}") };
-    assert_eq!(*sent, Effect::Send { push, client: slow });
-    assert_eq!(*accepted, Effect::Accept { push });
+fn a_stream_that_finishes_nothing_stops_getting_jobs_while_another_worker_does() {
+    let mut rig = Rig::new();
+    rig.has_progress = true;
+    let client = rig.join(true);
+    rig.push(100);
+    rig.wait(WAIT_MAX + REVIEW);
+    assert_eq!((rig.sent_to(client), rig.refused()), (64, 36));
+    assert_eq!(rig.requests(), [remove(1, "0"), cancel(1)]);
+    rig.removed(1);
+    rig.polled(0);
+    rig.wait(Millis(50_000));
+    assert_eq!(rig.effects(), []);
+    rig.has_progress = false;
+    rig.wait(REVIEW);
+    assert_eq!(rig.effects(), [poll(1, 64)], "now it is the only one");
 }
 
 #[test]
-fn queued_jobs_go_to_a_new_client_or_are_rejected_when_the_last_leaves() {
-    let mut streams = with_broker();
-    let first = streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut Vec::new());
-    let pushes: Vec<_> = (0..8).map(|_| streams.push(id(1), 10, Millis(0))).collect();
-    let mut out = Vec::new();
-    let second = streams.open(shape("w"), id(2), WINDOW, Millis(1), &mut out);
-    assert_eq!(out.len(), WINDOW.jobs, "{out:?}");
-    assert!(out.iter().all(|e| matches!(e, Effect::Send { client, .. } if *client == second)));
-    out.clear();
-    streams.close(first, &mut out);
-    assert_eq!(out, []);
-    streams.close(second, &mut out);
-    let refused = out.iter().filter(|e| matches!(e, Effect::Refuse { clients: 0, .. })).count();
-    assert_eq!(refused, pushes.len() - 2 * WINDOW.jobs);
-    assert_eq!(streams.backlog.held, 0);
+fn the_only_worker_gets_all_pushes_although_it_finishes_nothing() {
+    let mut rig = Rig::new();
+    let client = rig.join(true);
+    rig.push(1_000);
+    rig.wait(WAIT_MAX + REVIEW);
+    rig.push(1_000);
+    assert_eq!((rig.sent_to(client), rig.refused()), (2_000, 0));
+    assert_eq!(rig.requests(), []);
 }
 
 #[test]
-fn queued_jobs_are_bounded_and_settled_before_the_broker_times_out() {
-    let mut streams = with_broker();
-    streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut Vec::new());
-    let Routed::To(_, mut in_flight) = streams.push(id(1), 1_000, Millis(0)) else {
-        panic!("misrouted")
-    };
-    let Routed::Waits(large) = streams.push(id(1), WAITING_BYTES, Millis(0)) else {
-        panic!("misrouted")
-    };
-    assert_eq!(streams.push(id(1), 1, Millis(0)), Routed::Blocked(1));
-    let mut out = Vec::new();
-    streams.settled(in_flight, true, Millis(1), &mut out);
-    assert!(out.contains(&Effect::Send { push: large, client: ClientId(1) }), "{out:?}");
-    // Each job takes a while, so the last ones would be too late.
-    in_flight = large;
-    let late: Vec<_> = (0..30).map(|_| streams.push(id(1), 1_000, Millis(2))).collect();
-    let mut refused = 0;
-    for at in (200..=5_000).step_by(200) {
-        out.clear();
-        streams.settled(in_flight, true, Millis(at), &mut out);
-        streams.handle_timeout(Millis(at), &mut out);
-        for effect in &out {
-            match effect {
-                Effect::Send { push, .. } => in_flight = *push,
-                Effect::Refuse { .. } => {
-                    assert!(at >= PUSH_RESPONSE_TIMEOUT.0);
-                    refused += 1;
-                }
-                _ => {}
-            }
-        }
-    }
-    assert!((5..=15).contains(&refused), "{refused} of {}", late.len());
-    assert_eq!(streams.backlog.held, 0);
+fn a_stream_under_a_rule_is_only_polled() {
+    let mut rig = Rig::new();
+    rig.join(true);
+    rig.streams.apply_rules(|_| true, rig.now, &mut rig.out);
+    rig.wait(Millis(60_000));
+    assert_eq!(rig.effects(), [remove(1, "0")]);
+    assert_eq!(rig.streams.push_target(id(1)), None);
+    // The remove is still in flight, so the add must wait for it.
+    rig.streams.apply_rules(|_| false, rig.now, &mut rig.out);
+    rig.wait(CALM + REVIEW);
+    assert_eq!(rig.effects(), []);
+    rig.removed(1);
+    assert_eq!(rig.effects(), [add(1, "0")]);
+}
+
+#[test]
+fn a_poll_that_fails_is_repeated_after_a_pause() {
+    let mut rig = Rig::new();
+    rig.join(true);
+    rig.polled(0);
+    rig.wait(POLL_PAUSE - Millis(1));
+    assert_eq!(rig.effects(), []);
+    rig.wait(REVIEW);
+    assert_eq!(rig.effects(), [poll(1, INITIAL_WINDOW)]);
+}
+
+#[test]
+fn queued_jobs_are_refused_when_the_last_client_leaves() {
+    let mut rig = Rig::new();
+    let client = rig.join(false);
+    rig.push(8);
+    rig.streams.close(client, &mut rig.out);
+    rig.push(1);
+    assert_eq!((rig.refused(), rig.streams.waiting_bytes.held), (9 - BUFFER.jobs, 0));
 }
 
 #[test]
 fn registries_share_the_limit_for_queued_jobs() {
     let total = Arc::default();
-    let [mut one, mut other] = [(); 2].map(|()| {
-        let mut streams = with_broker().sharing(Arc::clone(&total));
-        streams.open(shape("w"), id(1), WINDOW, Millis(0), &mut Vec::new());
-        assert!(matches!(streams.push(id(1), 1_000, Millis(0)), Routed::To(..)));
-        streams
+    let [mut first, mut second] = [(); 2].map(|()| {
+        let mut rig = Rig::sharing(Arc::clone(&total));
+        rig.join(false);
+        rig.push(BUFFER.jobs);
+        rig
     });
-    assert!(matches!(one.push(id(1), WAITING_BYTES, Millis(0)), Routed::Waits(_)));
-    assert_eq!(other.push(id(1), 1, Millis(0)), Routed::Blocked(1));
-    drop(one);
-    assert!(matches!(other.push(id(1), WAITING_BYTES, Millis(0)), Routed::Waits(_)));
+    first.streams.offer(id(1), 0, WAITING_BYTES, Millis(0), &mut first.out);
+    second.push(1);
+    assert_eq!((first.refused(), second.refused()), (0, 1));
+    drop(first);
+    second.push(1);
+    assert_eq!(second.refused(), 1);
 }

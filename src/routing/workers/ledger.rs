@@ -4,22 +4,28 @@
 //! deadline. A result may pass another gateway, so gateways forward the results of jobs that they
 //! did not activate.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::observations::{Activation, Calls, JOBS_MAX, JobResult, Observations, Outcome, Worker};
+use super::progress::JobTypeId;
 use super::report::{
     Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Mode, Report,
     WorkerReport, is_without_worker,
 };
 use super::table::Table;
+use super::watch::JobEnd;
 use beegate_model::{Key, Millis};
 
 /// Maximum number of workers with their own metric series.
 pub const SERIES_MAX: usize = 200;
 /// In a fleet, a result may take this long to arrive from another gateway.
 const FORWARDING: Millis = Millis(5_000);
+/// The minimum interval between two searches for jobs that have timed out.
+const EXPIRY_INTERVAL: Millis = Millis(250);
+/// The completion of an older job does not show that its worker still takes new ones.
+const RECENT: Millis = Millis(30_000);
 
 #[derive(Debug)]
 struct TypeState {
@@ -78,6 +84,10 @@ pub struct Ledger {
     open: Vec<Arc<Calls>>,
     /// By key and deadline, because a job can be activated again before its result is collected.
     jobs: BTreeMap<(Key, Millis), Activation>,
+    /// No job is searched for timeouts before this time. `None` if there is no job.
+    next_expiry: Option<Millis>,
+    /// The job types of which a recent job was completed.
+    progress: BTreeSet<JobTypeId>,
     /// The jobs of the workers without a series.
     others: JobCounts,
     series: usize,
@@ -92,17 +102,10 @@ impl Ledger {
         Self { in_fleet, ..Self::default() }
     }
 
-    /// Applies observations, and drops what was not seen for `retention`. Returns the traced jobs
-    /// that have ended.
-    pub fn collect(
-        &mut self,
-        mut observed: Vec<Observations>,
-        retention: Millis,
-        now: Millis,
-    ) -> Vec<TracedJob> {
+    /// Applies observations. Returns the traced jobs that have ended.
+    pub fn collect(&mut self, mut observed: Vec<Observations>, now: Millis) -> Vec<TracedJob> {
         let mut traced = Vec::new();
         observed.iter_mut().for_each(|one| self.add_activity(one));
-        self.update_calls(now);
         let mut results: Vec<_> = observed.iter().flat_map(|one| &one.results).collect();
         results.sort_by_key(|(result, _)| result.at);
         for (result, forwarded) in results {
@@ -113,11 +116,19 @@ impl Ledger {
         }
         if observed.iter().any(|one| one.lost_results) {
             // Missing a timeout is better than reporting a false one.
-            self.jobs.clear();
+            self.jobs.retain(|_, job| job.is_limited());
         }
-        self.expire(now, &mut traced);
-        self.trim(now - retention, now);
+        if self.next_expiry.is_some_and(|at| at <= now) {
+            self.expire(now, &mut traced);
+        }
         traced
+    }
+
+    /// Counts the open calls, and drops what was not seen for `retention`. Reports need this first.
+    /// Unlike [`Self::collect`], it visits every row.
+    pub fn sweep(&mut self, retention: Millis, now: Millis) {
+        self.update_calls(now);
+        self.trim(now - retention, now);
     }
 
     fn touch_type(&mut self, id: u64, name: &JobTypeName, at: Millis) -> &mut TypeState {
@@ -153,9 +164,17 @@ impl Ledger {
             state.announced = state.announced.max(Some(*at));
         }
         self.open.extend(std::mem::take(&mut observed.calls).into_values());
-        for job in observed.activations.drain(..).take(JOBS_MAX.saturating_sub(self.jobs.len())) {
-            self.jobs.insert((job.key, job.deadline), job);
+        for job in observed.activations.drain(..) {
+            if self.jobs.len() < JOBS_MAX || job.is_limited() {
+                self.track(job);
+            }
         }
+    }
+
+    fn track(&mut self, job: Activation) {
+        let expiry = job.deadline + self.grace();
+        self.next_expiry = Some(self.next_expiry.map_or(expiry, |at| at.min(expiry)));
+        self.jobs.insert((job.key, job.deadline), job);
     }
 
     fn update_calls(&mut self, now: Millis) {
@@ -177,21 +196,35 @@ impl Ledger {
     /// Applies a result to the activation that was running at its time, if there is one.
     fn settle(&mut self, result: JobResult, traced: &mut Vec<TracedJob>) -> bool {
         let running = (result.key, result.at)..=(result.key, Millis(i64::MAX));
-        let id = self.jobs.range(running).next().map(|(id, _)| *id);
-        let Some(job) = id.and_then(|id| self.jobs.remove(&id)) else { return false };
+        // A job that was returned before it reached a worker may already be with the next one.
+        let is_later =
+            |job: &Activation| result.outcome == Outcome::Returned && job.since > result.at;
+        let id =
+            self.jobs.range(running).next().filter(|(_, job)| !is_later(job)).map(|(id, _)| *id);
+        let Some(mut job) = id.and_then(|id| self.jobs.remove(&id)) else { return false };
+        let took = (result.at - job.since).max(Millis(0));
+        let mut end = JobEnd::Finished { took, allowed: job.deadline - job.since };
         match result.outcome {
             Outcome::Extended(timeout) => {
-                let deadline = result.at + timeout;
-                self.jobs.insert((job.key, deadline), Activation { deadline, ..job });
+                self.track(Activation { since: result.at, deadline: result.at + timeout, ..job });
                 return true;
             }
             Outcome::Returned => {
                 self.count(job.worker, JobCounts { returned: 1, ..JobCounts::default() });
+                end = JobEnd::Other;
             }
             Outcome::TimedOut => {
                 self.count(job.worker, JobCounts { timed_out: 1, ..JobCounts::default() });
+                end = JobEnd::TimedOut;
+            }
+            Outcome::Completed if took < RECENT => {
+                let worker = self.workers.0.get(&job.worker);
+                self.progress.extend(worker.map(|row| JobTypeId(row.value.worker.type_id)));
             }
             _ => {}
+        }
+        if let Some(watch) = &mut job.watch {
+            watch.end(end);
         }
         if let (Some(traceparent), Some(row)) = (job.traceparent, self.workers.0.get(&job.worker)) {
             let worker = &row.value.worker;
@@ -211,6 +244,8 @@ impl Ledger {
         for (key, at) in overdue {
             self.settle(JobResult { key, outcome: Outcome::TimedOut, at, micros: 0 }, traced);
         }
+        let earliest = self.jobs.keys().map(|(_, deadline)| *deadline).min();
+        self.next_expiry = earliest.map(|at| (at + self.grace()).max(now + EXPIRY_INTERVAL));
     }
 
     fn trim(&mut self, cutoff: Millis, now: Millis) {
@@ -224,11 +259,15 @@ impl Ledger {
         self.series = self.workers.0.values().filter(|row| row.value.has_series).count();
     }
 
-    /// When the next traced job times out, which needs a collection even if nothing else happens.
+    /// When the next job may time out, which needs a collection even if nothing else happens.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
-        let traced = self.jobs.values().filter(|job| job.traceparent.is_some());
-        traced.map(|job| job.deadline + self.grace()).min()
+        self.next_expiry
+    }
+
+    /// Removes the job types of which a recently activated job was completed.
+    pub fn take_progress(&mut self) -> BTreeSet<JobTypeId> {
+        std::mem::take(&mut self.progress)
     }
 
     /// Removes the results that other gateways need.

@@ -4,21 +4,25 @@
 //! polls, streams, results ─▶ Observations (one per thread) ─▶ Ledger ─▶ Report ─▶ merged per fleet
 //! ```
 //!
-//! Calls only append to the [`Observations`] of their thread. The [`Ledger`] collects them about
-//! once per second. Names come from clients, so every table here has a limit.
+//! Calls only append to the [`Observations`] of their thread. The [`Ledger`] collects them
+//! several times per second, and reports the end of each job to its [`Watch`]. Names come from clients, so every table here has a limit.
 
 mod ledger;
 mod observations;
+mod progress;
 mod report;
 mod table;
 #[cfg(test)]
 mod tests;
+mod watch;
 
 pub use ledger::{Ledger, SERIES_MAX, Series, TracedJob};
 pub use observations::{
-    ClientRef, JobResult, NAME_MAX, Observations, Outcome, Presence, WorkerRef,
+    ClientRef, JobResult, NAME_MAX, NewJob, Observations, Outcome, Presence, WorkerRef,
 };
+pub use progress::{JobTypeId, Progress};
 pub use report::{
     Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Limits, Mode, Report,
     WorkerReport,
 };
+pub use watch::{JobEnd, Observer, Watch};

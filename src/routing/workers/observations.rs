@@ -10,7 +10,9 @@ use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 
 use serde::{Deserialize, Serialize};
 
+use super::progress::JobTypeId;
 use super::report::{Client, JobCounts, JobTypeName, Mode};
+use super::watch::Watch;
 use beegate_model::{Frontend, Key, Millis};
 
 /// Names are cut off after this many bytes.
@@ -21,7 +23,7 @@ const TENANTS_MAX: usize = 16;
 const NAMES_MAX: usize = 20_000;
 pub(super) const JOBS_MAX: usize = 100_000;
 
-fn id(value: &impl Hash) -> u64 {
+pub(super) fn id(value: &impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::new().hash_one(value)
 }
 
@@ -136,12 +138,34 @@ pub struct JobResult {
     pub micros: u32,
 }
 
+/// A job that is on its way to a worker.
+#[derive(Debug)]
+pub struct NewJob {
+    /// Its key.
+    pub key: Key,
+    /// Its trace context, if it is traced.
+    pub traceparent: Option<Box<str>>,
+    /// What counts it while it is in progress.
+    pub watch: Option<Box<Watch>>,
+}
+
 #[derive(Debug)]
 pub(super) struct Activation {
     pub(super) key: Key,
+    /// When it was activated, or its timeout was last extended.
+    pub(super) since: Millis,
     pub(super) deadline: Millis,
     pub(super) worker: u64,
     pub(super) traceparent: Option<Box<str>>,
+    pub(super) watch: Option<Box<Watch>>,
+}
+
+impl Activation {
+    /// Whether a limit counts it. Such a job is tracked even in a full table, because dropping it
+    /// would free its slot. The limit bounds their number.
+    pub(super) fn is_limited(&self) -> bool {
+        self.watch.as_ref().is_some_and(|watch| watch.is_limited())
+    }
 }
 
 #[derive(Debug)]
@@ -202,7 +226,7 @@ impl Observations {
             let WorkerRef { physical_tenant, job_type, name } = worker;
             let worker = Worker {
                 id: worker_id,
-                type_id: id(&(physical_tenant, job_type)),
+                type_id: JobTypeId::new(physical_tenant, job_type).0,
                 job_type: type_name(physical_tenant, job_type),
                 name: shortened(name),
             };
@@ -235,25 +259,29 @@ impl Observations {
     /// Records a broker's notification that jobs are available.
     pub fn announced(&mut self, physical_tenant: &str, job_type: &str, now: Millis) {
         if self.announced.len() < NAMES_MAX {
-            let known = self.announced.entry(id(&(physical_tenant, job_type)));
+            let known = self.announced.entry(JobTypeId::new(physical_tenant, job_type).0);
             known.or_insert_with(|| (type_name(physical_tenant, job_type), now)).1 = now;
         }
     }
 
-    /// Records jobs that are on their way to a worker, each with its trace context, if any.
+    /// Records jobs that are on their way to a worker.
     pub fn activated(
         &mut self,
         worker: WorkerRef<'_>,
-        jobs: impl ExactSizeIterator<Item = (Key, Option<Box<str>>)>,
+        jobs: impl ExactSizeIterator<Item = NewJob>,
         timeout: Millis,
         now: Millis,
     ) {
         let Some(activity) = self.activity(worker, now) else { return };
         activity.jobs.activated += jobs.len() as u64;
-        let (worker, deadline) = (activity.worker.id, now + timeout);
-        let jobs = jobs.take(JOBS_MAX.saturating_sub(self.activations.len()));
-        let activation = |(key, traceparent)| Activation { key, deadline, worker, traceparent };
-        self.activations.extend(jobs.map(activation));
+        let worker = activity.worker.id;
+        for NewJob { key, traceparent, watch } in jobs {
+            let job =
+                Activation { key, since: now, deadline: now + timeout, worker, traceparent, watch };
+            if self.activations.len() < JOBS_MAX || job.is_limited() {
+                self.activations.push(job);
+            }
+        }
     }
 
     /// Records a result, and counts it for the worker that the broker's reply names.

@@ -28,7 +28,7 @@ impl Gateway {
     }
 
     fn activate(&mut self, name: &str, keys: &[i64], now: i64) {
-        let jobs = keys.iter().map(|key| (Key(*key), None));
+        let jobs = keys.iter().map(|key| NewJob { key: Key(*key), traceparent: None, watch: None });
         self.seen.activated(worker("t", name), jobs, Millis(1_000), Millis(now));
     }
 
@@ -40,7 +40,8 @@ impl Gateway {
     fn report(&mut self, now: i64) -> Report {
         let observed = vec![self.seen.take_results(), self.seen.take_rest()];
         assert!(self.seen.is_empty());
-        self.ledger.collect(observed, HOUR, Millis(now));
+        self.ledger.collect(observed, Millis(now));
+        self.ledger.sweep(HOUR, Millis(now));
         self.ledger.report("g", Millis(now))
     }
 }

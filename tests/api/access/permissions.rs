@@ -183,10 +183,11 @@ async fn a_stream_follows_the_permissions_of_its_worker() {
     let key = ann.grant("USER", "pat", "PROCESS_DEFINITION UPDATE_PROCESS_INSTANCE plain").await;
     assert!(!is_pushed("target").await);
     assert!(is_pushed("plain").await);
-    assert_eq!(
-        soon(stream.message()).await.expect("a job").expect("a job").bpmn_process_id,
-        "plain"
-    );
+    // The job from before the grant arrives too, by the stream's poll.
+    for _ in 0..2 {
+        let job = soon(stream.message()).await.expect("a job").expect("a job");
+        assert_eq!(job.bpmn_process_id, "plain");
+    }
     ann.must(&format!("DELETE /v2/authorizations/{key}"), "").await;
     assert!(!is_pushed("plain").await);
     ann.must("DELETE /v2/users/pat", "").await;

@@ -1,23 +1,21 @@
-//! Clients that disconnect at many offsets of a response with a job.
+//! Clients that disconnect or stop reading while a job is on its way.
 //!
-//! A client owns the job if it read the complete gRPC message or REST response. Otherwise another
-//! client must receive the job within a second, with all its retries. The job's lock outlasts the
-//! test.
+//! A job whose last byte was sent stays locked, because a proxy may have passed it on. One that was
+//! cut off returns to the broker, unless its lock is about to end.
 
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
-use beegate::api::grpc::proto::gateway_client::GatewayClient;
-use harness::TEST_TIMEOUT;
 use harness::raw::frame;
+use harness::{Retry, TEST_TIMEOUT, eventually, soon};
 use prost::Message as _;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tonic::transport::Channel;
+use tonic::Streaming;
 
-use crate::fixture::{Fixture, complete, creation, poll, task_process};
+use super::streams::{SIZE, WINDOW, narrow, open, registered};
+use crate::fixture::{Fixture, creation, poll, take, task_process};
 use crate::http::Request;
 
 /// A connection that polls for a job: preface, SETTINGS, HEADERS, DATA.
@@ -93,35 +91,8 @@ fn rest_job(bytes: &[u8]) -> (Option<i64>, bool) {
 /// Finds the job in a response, and reports whether the response is complete.
 type FindJob = fn(&[u8]) -> (Option<i64>, bool);
 
-/// How a client disconnects.
-#[derive(Clone, Copy, Debug)]
-enum Leave {
-    /// Like an exiting process: with a reset only if there is unread data.
-    Close,
-    /// Always with a reset.
-    Reset,
-}
-
-/// Sends the request, reads at most `count` bytes and disconnects. Returns the bytes read.
-async fn disconnect_after(to: SocketAddr, request: &[u8], count: usize, leave: Leave) -> Vec<u8> {
-    let mut stream = TcpStream::connect(to).await.expect("connects");
-    stream.write_all(request).await.expect("sends");
-    let mut read = vec![0; count];
-    tokio::time::timeout(TEST_TIMEOUT, stream.read_exact(&mut read))
-        .await
-        .expect("in time")
-        .expect("the response");
-    if let Leave::Reset = leave {
-        stream.set_zero_linger().expect("a socket option");
-    }
-    read
-}
-
-/// A disconnect within this time is detected, because bodies with jobs stay open for 100 ms.
-const SEEN_WITHIN: Duration = Duration::from_millis(80);
-
-/// Reads the complete response.
-async fn read_all(to: SocketAddr, request: &[u8], job: FindJob) -> Vec<u8> {
+/// Reads the complete response, and then resets the connection, as proxies do. Returns the job.
+async fn read_and_reset(to: SocketAddr, request: &[u8], job: FindJob) -> i64 {
     let mut stream = TcpStream::connect(to).await.expect("connects");
     stream.write_all(request).await.expect("sends");
     let mut read = Vec::new();
@@ -130,79 +101,93 @@ async fn read_all(to: SocketAddr, request: &[u8], job: FindJob) -> Vec<u8> {
         let more = tokio::time::timeout(TEST_TIMEOUT, more).await.expect("in time").expect("reads");
         assert!(more > 0, "ended early");
     }
-    // A client that has read everything owns the job, however it disconnects.
-    read
+    stream.set_zero_linger().expect("a socket option");
+    job(&read).0.expect("a job")
 }
 
-struct Outcome {
-    delivered: usize,
-    returned: usize,
-    slowest: Duration,
-}
-
-/// Disconnects at every `step`-th byte of the response.
-async fn at_many_offsets(
-    fixture: &Fixture,
-    to: SocketAddr,
-    request: &[u8],
-    job: FindJob,
-    step: usize,
-) -> Outcome {
+async fn create(fixture: &Fixture, count: usize, size: usize) {
     let mut client = fixture.client().await;
-    let mut outcome = Outcome { delivered: 0, returned: 0, slowest: Duration::ZERO };
-    create(&mut client).await;
-    let first = read_all(to, request, job).await;
-    complete(&mut client, job(&first).0.expect("a job")).await.expect("it is the client's");
-    let offsets = (0..first.len()).step_by(step).chain([first.len() - 1, first.len()]);
-    for (index, offset) in offsets.enumerate() {
-        create(&mut client).await;
-        let leave = if index % 2 == 0 { Leave::Close } else { Leave::Reset };
-        let began = Instant::now();
-        let read = disconnect_after(to, request, offset, leave).await;
-        let gone = Instant::now();
-        let left_late = gone - began > SEEN_WITHIN;
-        if let Some(key) = job(&read).0 {
-            outcome.delivered += 1;
-            complete(&mut client, key).await.expect("the client has it");
-            continue;
-        }
-        // The poll ends long before the job timeout, so it only gets a job that was returned.
-        let response = client.activate_jobs(poll("t", 1, 5_000)).await.expect("polls");
-        let message = response.into_inner().message().await.expect("polls");
-        let took = gone.elapsed();
-        let what = format!("after {offset} of {} bytes, {leave:?}", first.len());
-        // On a busy machine the job may count as delivered before the client disconnects.
-        if message.is_none() && left_late {
-            continue;
-        }
-        let returned = message.unwrap_or_else(|| panic!("lost: {what}")).jobs.remove(0);
-        assert_eq!(returned.retries, 3, "{what}");
-        complete(&mut client, returned.key).await.expect("it can be completed");
-        outcome.returned += 1;
-        outcome.slowest = outcome.slowest.max(took);
+    let variables = json!({ "text": "x".repeat(size) }).to_string();
+    for _ in 0..count {
+        client.create_process_instance(creation("p", &variables)).await.expect("creates");
     }
-    outcome
 }
 
-async fn create(client: &mut GatewayClient<Channel>) {
-    let variables = json!({ "text": "x".repeat(200) }).to_string();
-    client.create_process_instance(creation("p", &variables)).await.expect("creates");
+async fn start() -> Fixture {
+    let fixture = Fixture::start(|_| ()).await;
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
+    fixture
+}
+
+fn returned(fixture: &Fixture) -> u64 {
+    let actors = fixture.gateway.actors_of(|kind| kind == "job-activation");
+    actors[0].observed["jobs_given_back"].as_u64().expect("a count")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_job_is_delivered_or_returned_wherever_its_response_is_cut() {
-    let fixture =
-        Fixture::start(|config| config.long_polling.probe_timeout = TEST_TIMEOUT * 10).await;
-    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
-    let frontends = [
-        ("gRPC", fixture.grpc, grpc_poll(), grpc_job as FindJob, 5),
-        ("REST", fixture.rest, rest_poll(), rest_job, 11),
-    ];
-    for (name, address, request, job, step) in frontends {
-        let outcome = at_many_offsets(&fixture, address, &request, job, step).await;
-        let Outcome { delivered, returned, slowest } = outcome;
-        eprintln!("{name}: {delivered} delivered, {returned} returned within {slowest:?}");
-        assert!(delivered > 0 && returned > 10, "{name}: {delivered} {returned}");
+async fn a_job_stays_locked_when_its_connection_is_reset_after_the_last_byte() {
+    let fixture = start().await;
+    for (address, request, job) in
+        [(fixture.grpc, grpc_poll(), grpc_job as FindJob), (fixture.rest, rest_poll(), rest_job)]
+    {
+        create(&fixture, 1, 200).await;
+        read_and_reset(address, &request, job).await;
+        eventually("the connection is closed", || fixture.sessions() == 0).await;
     }
-    fixture.end().await;
+    assert_eq!((returned(&fixture), fixture.count("jobs_activated")), (0, 2));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_job_whose_message_is_cut_off_is_returned_with_its_retries() {
+    let fixture = start().await;
+    create(&fixture, 1, 2 * WINDOW).await;
+    // This client never opens its flow-control window.
+    let mut stream = TcpStream::connect(fixture.grpc).await.expect("connects");
+    stream.write_all(&grpc_poll()).await.expect("sends");
+    stream.read_exact(&mut vec![0; WINDOW]).await.expect("the start of the message");
+    drop(stream);
+    eventually("the job is back", || fixture.count("jobs_activated") == 0).await;
+    let jobs = take(&mut fixture.client().await, "t", 1).await;
+    assert_eq!(jobs.iter().map(|job| job.retries).collect::<Vec<_>>(), [3]);
+}
+
+/// A stream that was not read while its jobs timed out and went to another worker.
+async fn overtaken_stream(fixture: &Fixture) -> Streaming<pb::ActivatedJob> {
+    const JOBS: usize = 10;
+    let request = pb::StreamActivatedJobsRequest { timeout: 1_000, ..open("t") };
+    let stream = narrow(fixture).await.stream_activated_jobs(request).await.expect("opens");
+    registered(fixture, 1).await;
+    create(fixture, JOBS, SIZE).await;
+    let mut other = fixture.client().await;
+    let mut retry = Retry::default();
+    let mut held = 0;
+    while held < JOBS {
+        held += take(&mut other, "t", 100).await.len();
+        retry.pause("the other worker has all jobs").await;
+    }
+    stream.into_inner()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn jobs_that_timed_out_in_the_gateway_are_not_returned() {
+    let fixture = start().await;
+    drop(overtaken_stream(&fixture).await);
+    eventually("all connections are closed", || fixture.sessions() == 0).await;
+    assert_eq!((returned(&fixture), fixture.count("jobs_activated")), (0, 10));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn jobs_that_timed_out_in_the_gateway_are_not_delivered() {
+    let fixture = start().await;
+    let mut stream = overtaken_stream(&fixture).await;
+    // It marks the end of the old jobs. If it times out too, the stream's poll finds it again.
+    create(&fixture, 1, 0).await;
+    let mut old = 0;
+    while soon(stream.message()).await.expect("open").expect("a job").variables.len() > SIZE {
+        old += 1;
+    }
+    assert!(
+        old <= WINDOW / SIZE + 1,
+        "{old}: only those in its window, and the one that was begun"
+    );
 }

@@ -6,6 +6,7 @@ use beegate::api::grpc::proto as pb;
 use harness::eventually;
 use serde_json::{Value, json};
 
+use super::streams::{open, registered};
 use crate::fixture::{Fixture, poll, process, take, task_process};
 use crate::http::Request;
 
@@ -74,6 +75,17 @@ async fn a_job_that_fits_no_message_fails_with_the_reason_and_does_not_loop() {
     take_until(&mut small, &mut client, 2).await;
     assert!(small.iter().all(|job| job.variables.len() < 100));
     eventually("another incident", || fixture.count("incidents") == 2).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pushed_job_that_fits_no_message_fails_too() {
+    let fixture = Fixture::start(|config| config.grpc.max_message_size = 64 * 1024).await;
+    let model = task_process("p", "t").replace(r#"type="t""#, r#"type="t" retries="1""#);
+    fixture.deploy(&model).await.expect("deploys");
+    let _stream = fixture.client().await.stream_activated_jobs(open("t")).await.expect("opens");
+    registered(&fixture, 1).await;
+    create(&fixture, "p", 100_000).await;
+    eventually("an incident", || fixture.count("incidents") == 1).await;
 }
 
 /// Polls until it has this many jobs.

@@ -14,7 +14,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-use super::request::{Call, JOB_TYPE, Load, Request};
+use super::request::{Call, Load, PUSHED_TYPE, Request};
 use super::security::Credentials;
 use super::stub::Stub;
 
@@ -102,7 +102,7 @@ impl Client {
         let received = match &mut self.connection {
             Connection::Grpc(sender) => rpc(sender.clone(), head, body.clone()).await?,
             Connection::Rest(sender) => post(sender, head, body.clone()).await?,
-            Connection::Push(stub) => return stub.push(JOB_TYPE).await,
+            Connection::Push(stub) => return stub.push(PUSHED_TYPE).await,
         };
         ensure!(received >= *min_bytes, "{uri} returned {received} bytes, expected {min_bytes}");
         Ok(())

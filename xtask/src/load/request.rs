@@ -7,8 +7,10 @@ use serde_json::json;
 
 use super::stub::BATCH;
 
-/// The type of all jobs that clients ask for.
-pub const JOB_TYPE: &str = "charge-0";
+/// The type of the jobs that clients poll for.
+const JOB_TYPE: &str = "charge-0";
+/// The type of the jobs that are pushed. It has no backlog, which would be polled instead.
+pub const PUSHED_TYPE: &str = "pushed-0";
 
 /// A kind of call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -140,7 +142,7 @@ impl Request {
             }
             Call::Push => {
                 let stream = pb::StreamActivatedJobsRequest {
-                    r#type,
+                    r#type: PUSHED_TYPE.to_owned(),
                     worker,
                     timeout,
                     ..Default::default()

@@ -29,6 +29,8 @@ use harness::TEST_TIMEOUT;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
+use super::request::PUSHED_TYPE;
+
 /// Number of jobs in the response to a poll.
 pub const BATCH: usize = 32;
 /// The key of every created entity.
@@ -184,10 +186,12 @@ fn reply(responder: Responder, response: Result<Bytes, DecodeError>) {
     }
 }
 
-/// Echoes a command's record as its event, or responds with `batch` to a poll.
+/// Echoes a command's record as its event, or responds with `batch` to a poll that finds jobs.
 fn event(command: &Bytes, batch: &Bytes) -> Result<Bytes, DecodeError> {
     let command = ExecuteCommandRequest::decode(command)?;
     let value_type = ValueType::from_wire(command.value_type);
+    let finds_jobs = value_type == ValueType::JobBatch
+        && JobBatchRecord::from_bytes(&command.value)?.job_type != PUSHED_TYPE;
     Ok(encoded(&ExecuteCommandResponse {
         partition: command.partition,
         key: KEY.0,
@@ -195,7 +199,7 @@ fn event(command: &Bytes, batch: &Bytes) -> Result<Bytes, DecodeError> {
         value_type,
         intent: command.intent + 1,
         rejection_type: RejectionType::NullVal,
-        value: if value_type == ValueType::JobBatch { batch.clone() } else { command.value },
+        value: if finds_jobs { batch.clone() } else { command.value },
         rejection_reason: String::new(),
     }))
 }

@@ -6,14 +6,16 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use actix::{Actor, Context, Handler, Supervised};
 
+use super::activated::{Activated, StreamPoller};
 use super::batch::{command, is_exhausted, poll_params, read, restricted};
 use super::gauges::Gauges;
 use super::wait::wait;
-use crate::jobs::delivery::{ActivatedJob, Delivered, JobDelivery};
-use crate::jobs::job_return::{JobReturn, JobReturner, NOT_SENT, ReturnReason};
+use crate::jobs::job_return::{JobReturner, ReturnReason};
+use crate::jobs::lock::JobLock;
 use crate::jobs::queue::{CallerLeft, JobCaller};
 use crate::jobs::tenants;
 use crate::runtime::alarm::Alarm;
+use crate::runtime::counter::Counted;
 use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::shared::{Retire, Shared, ViewChanged};
 use crate::submitter::Submitter;
@@ -29,7 +31,6 @@ use beegate_routing::long_poll::{
     ActivationId, LongPolls, NewPoll, Output, PartitionResponse, PollId, QueueKey, Settings, Share,
     Wait,
 };
-use beegate_routing::workers::WorkerRef;
 use beegate_runtime::clock::whole_millis;
 use beegate_wire::Address;
 
@@ -41,15 +42,27 @@ const SWEEP: Millis = Millis(1_000);
 /// Id bits per incarnation of the actor, so that responses to an earlier one match nothing.
 const INCARNATION_SHIFT: u32 = 48;
 
-/// A client's poll.
+/// A poll.
 #[derive(Debug)]
 pub struct Activate {
     /// The request.
     pub poll: ActivateJobs,
-    /// The data thread of its client; `None` if it polls on behalf of a job stream.
-    pub thread: Option<usize>,
-    /// Receives the jobs.
+    /// Who polls.
+    pub poller: Poller,
+    /// Cancels the poll, and receives a client's jobs.
     pub caller: JobCaller,
+}
+
+/// Who a poll is for.
+#[derive(Debug)]
+pub enum Poller {
+    /// A client.
+    Client {
+        /// Its data thread.
+        thread: usize,
+    },
+    /// A job stream.
+    Stream(Box<dyn StreamPoller>),
 }
 
 /// A broker's notification that jobs are available at a partition that it leads.
@@ -73,30 +86,8 @@ struct Responded {
     outcome: Result<(Activated, bool), GatewayError>,
 }
 
-/// Jobs between a broker's response and a delivery. Dropping it returns the remaining ones.
-struct Activated {
-    jobs: Vec<ActivatedJob>,
-    /// The reason if they are returned.
-    why: ReturnReason,
-    returner: JobReturner,
-}
-
-impl Activated {
-    /// Removes the next `count` jobs.
-    fn next(&mut self, count: usize) -> Vec<ActivatedJob> {
-        let others = self.jobs.split_off(count.min(self.jobs.len()));
-        std::mem::replace(&mut self.jobs, others)
-    }
-}
-
-impl Drop for Activated {
-    fn drop(&mut self) {
-        self.returner.jobs(self.why, self.jobs.iter().map(JobReturn::from), NOT_SENT);
-    }
-}
-
 /// What the frontend did with a delivery.
-enum Progress {
+pub(super) enum Progress {
     /// It keeps `count` of its `of` jobs.
     Taken { poll: PollId, count: usize, of: usize },
     /// It dropped them, because the client is gone.
@@ -118,9 +109,10 @@ pub(super) struct ActivationParts {
 /// A poll's request and its client.
 struct Open {
     request: ActivateJobs,
-    thread: usize,
     caller: JobCaller,
-    _waits: Waits,
+    poller: Poller,
+    _waits: Option<Waits>,
+    _for_stream: Option<Counted>,
 }
 
 /// Serves the polls of some job types.
@@ -159,9 +151,10 @@ impl JobActivation {
             alarm: Alarm::default(),
             parts,
         };
-        let (mut activations, shared) = (actor.update_partitions(), &actor.parts.shared);
-        let (gate, now) = (shared.job_rules().gate(shared.group()), shared.clock().now());
-        actor.polls.set_gate(gate, now, &mut activations);
+        let mut activations = actor.update_partitions();
+        let shared = &actor.parts.shared;
+        let gate = shared.job_rules().gate(shared.group());
+        actor.polls.set_gate(gate, shared.clock().now(), &mut activations);
         debug_assert!(activations.is_empty(), "nothing is activated without polls");
         actor
     }
@@ -204,28 +197,34 @@ impl JobActivation {
     }
 
     fn arrive(&mut self, activate: Activate) -> Vec<Output> {
-        let Activate { poll: request, thread, caller } = activate;
+        let Activate { poll: request, poller, caller } = activate;
         let mut out = Vec::new();
-        self.parts.gauges.polls.fetch_add(1, Relaxed);
-        if self.parts.gauges.retired.load(Relaxed) {
+        let gauges = &self.parts.gauges;
+        let is_client = matches!(poller, Poller::Client { .. });
+        gauges.polls.fetch_add(u64::from(is_client), Relaxed);
+        if gauges.retired.load(Relaxed) {
             // As if there were no jobs: the worker retries, by then at another gateway.
             caller.complete();
             return out;
         }
-        let config = self.parts.shared.config();
         let ActivateJobs { tenant_ids, extra_properties, authorization, .. } = &request;
         let tenants = tenants::effective(tenant_ids, extra_properties, authorization);
-        let queue = QueueKey::new(&request.job_type, &tenants).for_caller(authorization);
-        let (thread, wait) = match thread {
-            Some(thread) => (thread, wait(&config.long_polling, request.request_timeout_ms)),
-            None => (self.parts.thread, Wait::For(Millis(request.request_timeout_ms))),
+        // Streams have their own queues, so that they take nothing of `limits.polls_per_job_type`.
+        let queue =
+            QueueKey::new(&request.job_type, &tenants).for_caller(&(authorization, is_client));
+        let wait = if is_client {
+            wait(&self.parts.shared.config().long_polling, request.request_timeout_ms)
+        } else {
+            Wait::For(Millis(request.request_timeout_ms))
         };
         let new =
             NewPoll { queue, params: poll_params(&request), max_jobs: request.max_jobs, wait };
         match self.polls.arrive(new, self.now(), &mut out) {
             Ok(id) => {
-                let _waits = self.parts.waiting.enter(&request.job_type);
-                self.open.insert(id, Box::new(Open { request, thread, caller, _waits }));
+                let _waits = is_client.then(|| self.parts.waiting.enter(&request.job_type));
+                let _for_stream = (!is_client).then(|| Counted::count(&gauges.for_streams));
+                let open = Open { request, caller, poller, _waits, _for_stream };
+                self.open.insert(id, Box::new(open));
             }
             Err(full) => caller.fail(GatewayError::Overloaded {
                 limit: "limits.polls_per_job_type",
@@ -253,7 +252,8 @@ impl JobActivation {
             }
         }
         let gauges = &self.parts.gauges;
-        gauges.waiting.store(self.open.len() as u64, Relaxed);
+        let clients = (self.open.len() as u64).saturating_sub(gauges.for_streams.load(Relaxed));
+        gauges.waiting.store(clients, Relaxed);
         gauges.in_flight.store(self.polls.activations_in_flight() as u64, Relaxed);
         self.set_timer(context);
     }
@@ -264,9 +264,14 @@ impl JobActivation {
                 let open = self.open.get(&poll).filter(|open| !open.caller.is_gone());
                 match open {
                     Some(open) => {
-                        let thread = thread.unwrap_or(open.thread);
-                        let tenants =
-                            self.polls.permit(activation).and_then(|it| it.tenants.take());
+                        let thread = thread.unwrap_or(match open.poller {
+                            Poller::Client { thread } => thread,
+                            Poller::Stream(_) => self.parts.thread,
+                        });
+                        let tenants = self.polls.permit(activation).and_then(|permit| {
+                            permit.note_timeout(Millis(open.request.timeout_ms));
+                            permit.tenants.take()
+                        });
                         let restricted = tenants.map(|tenants| restricted(&open.request, tenants));
                         let request = restricted.as_ref().unwrap_or(&open.request);
                         self.activate(activation, poll, request, partition, max_jobs, thread);
@@ -327,9 +332,11 @@ impl JobActivation {
             timeout: None,
         };
         let (mailbox, returner) = (self.parts.mailbox.clone(), self.parts.returner.clone());
+        let lock = JobLock { since: self.now(), timeout: Millis(request.timeout_ms) };
         let responded = move |response: CommandResult| {
             let activated = |(jobs, truncated)| {
-                (Activated { jobs, why: ReturnReason::Late, returner }, truncated)
+                let why = ReturnReason::Late;
+                (Activated { jobs, slots: Vec::new(), lock, why, returner }, truncated)
             };
             let outcome = response.and_then(|reply| read(&reply)).map(activated);
             mailbox.send(Responded { activation, poll, partition, outcome });
@@ -345,11 +352,11 @@ impl JobActivation {
             Ok((mut jobs, truncated)) => {
                 jobs.why = ReturnReason::NotSent;
                 if let Some(permit) = self.polls.permit(activation) {
-                    jobs.jobs.iter().for_each(|job| permit.charge(&job.record.tenant_id));
+                    jobs.charge(permit, now);
                 }
                 let response = PartitionResponse::Jobs { count: jobs.jobs.len(), truncated };
                 let shares = self.polls.responded(activation, response, now, &mut out);
-                self.distribute(jobs, &shares);
+                self.distribute(jobs, &shares, &mut out);
             }
             Err(error @ GatewayError::Rejected { .. }) => {
                 self.polls.responded(activation, PartitionResponse::Rejected, now, &mut out);
@@ -374,10 +381,18 @@ impl JobActivation {
     }
 
     /// Gives each poll its share, in order, and returns the rest.
-    fn distribute(&mut self, mut jobs: Activated, shares: &[Share]) {
-        for Share { poll, count } in shares {
-            if let Some(open) = self.open.get_mut(poll) {
-                deliver(&self.parts, *poll, open, jobs.next(*count));
+    fn distribute(&mut self, mut jobs: Activated, shares: &[Share], out: &mut Vec<Output>) {
+        for &Share { poll, count } in shares {
+            let Some(open) = self.open.get_mut(&poll) else { continue };
+            match &open.poller {
+                Poller::Client { .. } => {
+                    open.caller.send(jobs.for_client(count, (poll, &open.request), &self.parts));
+                    open.caller.may_end_early();
+                }
+                Poller::Stream(stream) => {
+                    stream.deliver(jobs.for_stream(count));
+                    self.polls.taken(poll, count, count, self.now(), out);
+                }
             }
         }
     }
@@ -427,54 +442,6 @@ impl JobActivation {
         // These activations rarely yield jobs, so they are not worth waking another thread.
         self.perform_on(Some(self.parts.thread), out, context);
     }
-}
-
-/// Sends jobs to the client of a poll.
-fn deliver(parts: &Arc<ActivationParts>, poll: PollId, open: &mut Open, jobs: Vec<ActivatedJob>) {
-    let ActivateJobs { job_type, worker: name, timeout_ms, .. } = &open.request;
-    let worker = WorkerRef { physical_tenant: parts.shared.group(), job_type, name };
-    parts.shared.workers().activated(worker, &jobs, *timeout_ms);
-    let returns: Arc<[JobReturn]> = jobs.iter().map(JobReturn::from).collect();
-    let (parts, mailbox) = (parts.clone(), parts.mailbox.clone());
-    let on_unconfirmed = parts.returner.on_unconfirmed(returns.clone());
-    let settle = Box::new(move |delivered| settle(&parts, poll, &returns, delivered));
-    let of = jobs.len();
-    let taken = Box::new(move |count| mailbox.send(Progress::Taken { poll, count, of }));
-    let delivery = JobDelivery::new(jobs, settle).with_on_taken(taken);
-    open.caller.send(delivery.with_on_unconfirmed(on_unconfirmed));
-    open.caller.may_end_early();
-}
-
-/// Handles the outcome of a delivery: returns undelivered jobs, and ends the poll if its client is
-/// gone. Runs on the frontend's thread.
-fn settle(parts: &ActivationParts, poll: PollId, returns: &[JobReturn], delivered: Delivered) {
-    let count = match delivered {
-        Delivered::All => returns.len(),
-        Delivered::Except { returned, reason } => {
-            // The JVM gateway uses one message and deducts no retry (gateway-behaviour §8.1).
-            let exact = parts.shared.config().compatibility.exact;
-            let count = returns.len().saturating_sub(returned.len());
-            for one in returned {
-                let Some(job) = returns.get(one.index).map(|job| job.clone().after(one.pause))
-                else {
-                    continue;
-                };
-                match one.fault.as_ref().filter(|_| !exact) {
-                    Some(fault) => {
-                        parts.returner.jobs(ReturnReason::TooLarge, [job.charged()], fault)
-                    }
-                    None => parts.returner.jobs(ReturnReason::NoCapacity, [job], &reason),
-                }
-            }
-            count
-        }
-        Delivered::Nothing => {
-            parts.returner.jobs(ReturnReason::NotSent, returns.iter().cloned(), NOT_SENT);
-            parts.mailbox.send(Progress::Gone { poll });
-            0
-        }
-    };
-    parts.gauges.delivered_jobs.fetch_add(count as u64, Relaxed);
 }
 
 impl Actor for JobActivation {

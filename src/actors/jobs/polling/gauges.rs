@@ -14,6 +14,8 @@ pub(super) struct Gauges {
     pub incarnations: AtomicU64,
     pub polls: AtomicU64,
     pub waiting: AtomicU64,
+    /// The open polls of job streams, which `polls` and `waiting` leave out.
+    pub for_streams: Arc<AtomicU64>,
     pub in_flight: AtomicU64,
     pub activations: AtomicU64,
     pub delivered_jobs: AtomicU64,

@@ -6,15 +6,17 @@
 //! transit. Each data thread has one actor for its share of the job types. Activations are sent,
 //! and their responses decoded, on the thread of the poll's client.
 //!
-//! Invariant: an activated job is either delivered or returned. The response owns the jobs until
+//! Invariant: an activated job is delivered, returned, or left to its timeout. The response owns the jobs until
 //! they reach the actor, and a delivery from there to the client; dropping either returns them.
 
+mod activated;
 mod actor;
 mod batch;
 mod gauges;
 mod shards;
 mod wait;
 
-pub use actor::{Activate, JobActivation, JobsAvailable, KIND};
+pub use activated::{PolledJob, StreamPoller};
+pub use actor::{Activate, JobActivation, JobsAvailable, KIND, Poller};
 pub use gauges::PollStatus;
 pub use shards::Shards;

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use super::actor::{Activate, ActivationParts, JobActivation, KIND, Reconfigured};
+use super::actor::{Activate, ActivationParts, JobActivation, KIND, Poller, Reconfigured};
 use super::gauges::{Gauges, Totals};
 use crate::jobs::job_return::JobReturner;
 use crate::jobs::queue::{DeliveryQueue, JobCaller};
@@ -32,7 +32,9 @@ impl Shards {
     #[must_use]
     pub fn start(shared: &Shared, submitter: &Submitter, returner: &JobReturner) -> Self {
         let late = returner.clone();
-        shared.on_late_jobs(Box::new(move |partition, reply| late.reply(partition, &reply)));
+        shared.on_late_jobs(Box::new(move |partition, reply, sent| {
+            late.reply(partition, &reply, sent)
+        }));
         shared.measure(returner.metrics());
         let waiting = Arc::new(WaitingPolls::default());
         shared.measure(waiting.clone());
@@ -72,16 +74,16 @@ impl Shards {
         shards
     }
 
-    /// Starts a poll for a client on this data thread, or without one on behalf of a job stream.
-    /// Returns the actor that serves it.
+    /// Starts a poll for a client on this data thread. Returns the actor that serves it.
     pub(crate) fn activate(
         &self,
         poll: ActivateJobs,
-        thread: Option<usize>,
+        thread: usize,
         queue: DeliveryQueue,
     ) -> &Mailbox<JobActivation> {
         let actor = self.of(&poll.job_type);
-        actor.send(Activate { poll, thread, caller: JobCaller::new(queue, POLL_CAPACITY, KIND) });
+        let caller = JobCaller::new(queue, POLL_CAPACITY, KIND);
+        actor.send(Activate { poll, poller: Poller::Client { thread }, caller });
         actor
     }
 

@@ -1,4 +1,4 @@
-//! The job stream actor: opens and closes streams, and routes pushed jobs to clients.
+//! The job stream actor: opens and closes streams, and performs what their registry decides.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,12 +9,12 @@ use bytes::Bytes;
 use rand::RngExt as _;
 use uuid::Uuid;
 
-use super::delivery::{Pushed, delivery};
-use super::feed::Feed;
-use super::messages::{REMOVE, REMOVE_ALL, blocked, encoded, failure, gone};
+use super::delivery::{ClientObserver, Pushed, Report, StreamJob};
+use super::feed::{Feed, Polled, is_covered};
+use super::ids::fresh_id;
+use super::messages::REMOVE_ALL;
 use super::published::Published;
-use crate::jobs::delivery::ActivatedJob;
-use crate::jobs::job_return::{JobReturn, JobReturner, NOT_SENT, ReturnReason};
+use crate::jobs::job_return::JobReturner;
 use crate::jobs::polling;
 use crate::jobs::queue::{CallerLeft, JobCaller};
 use crate::runtime::alarm::Alarm;
@@ -23,15 +23,13 @@ use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::shared::{BrokerEvent, Retire, Shared};
 use crate::workers::rules::GateChanged;
 use beegate_error::GatewayError;
-use beegate_model::{BrokerId, Key, MemberId, Millis, Release, StreamErrorCode, StreamJobs};
-use beegate_net::{Messenger, Responder};
+use beegate_model::{BrokerId, MemberId, Millis, Release, StreamJobs};
+use beegate_net::Messenger;
 use beegate_routing::job_rules::Gate;
-use beegate_routing::job_streams::{ClientId, Effect, JobStreams, PushId, Routed};
-use beegate_routing::workers::WorkerRef;
+use beegate_routing::job_streams::{Buffer, ClientId, Effect, JobStreams, NewClient, PushDelays};
+use beegate_routing::workers::Observer;
 use beegate_runtime::random;
 use beegate_wire::Address;
-use beegate_wire::record::JobPush;
-use beegate_wire::sbe::stream::{PushStreamResponse, RemoveStreamRequest};
 
 /// The kind of this actor.
 pub const KIND: &str = "job-streams";
@@ -82,22 +80,16 @@ pub(super) enum Ended {
     Removed(Uuid, MemberId, bool),
 }
 
-/// The outcome of a pushed job's delivery.
-struct Settled {
-    push: PushId,
-    client: ClientId,
-    taken: bool,
-    returns: JobReturn,
-}
-
 /// A client of a job stream.
 pub(super) struct Client {
-    pub(super) stream: StreamJobs,
+    pub(super) job_type: String,
+    pub(super) worker: String,
     pub(super) caller: JobCaller,
-    /// Whether brokers push jobs to it, which they do unless a rule covers it.
-    pub(super) pushed: bool,
-    pub(super) feed: Option<Feed>,
+    pub(super) observer: Arc<dyn Observer>,
+    _counted: Counted,
 }
+
+pub(super) type Effects = Vec<Effect<Box<StreamJob>>>;
 
 #[derive(Clone)]
 pub(super) struct JobStreamParts {
@@ -127,15 +119,11 @@ pub(super) struct Ending {
 /// Serves the job streams of some job types.
 pub struct JobStreamActor {
     pub(super) parts: JobStreamParts,
-    pub(super) streams: JobStreams,
+    pub(super) streams: JobStreams<Box<StreamJob>>,
     pub(super) clients: BTreeMap<ClientId, Box<Client>>,
     pub(super) gate: Arc<Gate>,
-    /// One guard per client, counting it in `open`.
-    pub(super) counted: Vec<Counted>,
-    /// Jobs that wait for a client. If none becomes free, the push is rejected.
-    pub(super) waiting: BTreeMap<PushId, JobPush>,
-    /// Pushes that have no response yet.
-    pub(super) responders: BTreeMap<PushId, Responder>,
+    feeds: BTreeMap<Uuid, Feed>,
+    pub(super) delays: PushDelays,
     pub(super) brokers: BTreeMap<MemberId, Peer>,
     pub(super) pushed: u64,
     pub(super) accepted: u64,
@@ -164,12 +152,10 @@ impl JobStreamActor {
         let mut actor = Self {
             gate: parts.shared.job_rules().gate(parts.shared.group()),
             parts,
-            streams: JobStreams::with_ids_from(incarnation << INCARNATION_SHIFT)
-                .sharing(waiting_bytes),
+            streams: JobStreams::new(incarnation << INCARNATION_SHIFT, waiting_bytes),
             clients: BTreeMap::new(),
-            counted: Vec::new(),
-            waiting: BTreeMap::new(),
-            responders: BTreeMap::new(),
+            feeds: BTreeMap::new(),
+            delays: PushDelays::default(),
             brokers: BTreeMap::new(),
             pushed: 0,
             accepted: 0,
@@ -202,7 +188,7 @@ impl JobStreamActor {
         self.parts.shared.clock().now()
     }
 
-    fn open(&mut self, open: Open) -> Vec<Effect> {
+    fn open(&mut self, open: Open) -> Effects {
         let limit = self.parts.shared.config().limits.job_streams;
         let Some(counted) = Counted::count_up_to(&self.parts.open, limit as u64) else {
             open.caller.fail(GatewayError::Overloaded {
@@ -211,45 +197,46 @@ impl JobStreamActor {
             });
             return Vec::new();
         };
-        self.counted.push(counted);
+        let Open { stream: params, caller } = open;
+        let JobStreamParts { shared, shard, mailbox, .. } = &self.parts;
+        let job_type = params.job_type.clone();
+        let worker = params.worker.clone();
+        let new = NewClient {
+            fresh_id: fresh_id(shared.group(), *shard),
+            buffer: Buffer { jobs: caller.capacity(), bytes: shared.config().limits.pushed_bytes },
+            is_covered: is_covered(&self.gate, &params),
+            params,
+        };
         let mut out = Vec::new();
-        let Open { stream, caller } = open;
-        self.add_client(Client { stream, caller, pushed: false, feed: None }, &mut out);
+        let id = self.streams.open(new, shared.clock().now(), &mut out);
+        let observer = Arc::new(ClientObserver { client: id, mailbox: mailbox.clone() });
+        let client = Client { job_type, worker, caller, observer, _counted: counted };
+        self.clients.insert(id, Box::new(client));
         out
     }
 
-    fn perform(&mut self, effects: Vec<Effect>) {
+    fn perform(&mut self, effects: Effects) {
         for effect in effects {
             match effect {
                 Effect::RemoveAll { broker } => self.clean(broker),
                 // A stopping gateway accepts no more jobs.
-                Effect::Add { .. } if self.ending.is_some() => {}
+                Effect::Add { .. } | Effect::Poll { .. } if self.ending.is_some() => {}
                 Effect::Add { stream, broker } => self.add(stream, broker),
                 Effect::Remove { stream, broker } => self.remove(stream, broker),
-                Effect::Accept { push } => {
-                    self.accepted += 1;
-                    self.stale = true;
-                    if let Some(responder) = self.responders.remove(&push) {
-                        responder.reply(encoded(&PushStreamResponse));
-                    }
+                Effect::Poll { stream, max_jobs } => {
+                    let Some(params) = self.streams.params(stream) else { continue };
+                    let mailbox = self.parts.mailbox.clone();
+                    let feed = Feed::start(&self.parts.polls, (stream, params), max_jobs, mailbox);
+                    self.feeds.insert(stream, feed);
                 }
-                Effect::Send { push, client } => {
-                    if let Some(job) = self.waiting.remove(&push) {
-                        self.deliver(client, push, job);
-                    }
-                }
-                Effect::Refuse { push, clients } => {
-                    self.waiting.remove(&push);
-                    self.refused += 1;
-                    if let Some(responder) = self.responders.remove(&push) {
-                        responder.reply(blocked(clients));
-                    }
-                }
+                Effect::CancelPoll { stream } => drop(self.feeds.remove(&stream)),
+                Effect::Send { job, client, load } => self.send(*job, client, load),
+                Effect::Refuse { job, clients } => self.refuse(*job, clients),
             }
         }
     }
 
-    fn ended(&mut self, ended: Ended) -> Vec<Effect> {
+    fn ended(&mut self, ended: Ended) -> Effects {
         let now = self.now();
         let mut out = Vec::new();
         match ended {
@@ -261,86 +248,21 @@ impl JobStreamActor {
                 self.streams.added(stream, &broker, success, now, &mut out);
             }
             Ended::Removed(stream, broker, done) => {
-                self.streams.removed(stream, &broker, done, now);
+                self.streams.removed(stream, &broker, done, now, &mut out);
             }
         }
         out
     }
 
-    fn pushed(&mut self, pushed: Pushed) {
-        let Pushed { stream, job, bytes, mut responder } = pushed;
-        self.pushed += 1;
-        self.stale = true;
-        match self.streams.push(stream, bytes, self.now()) {
-            // Held pushes are bounded by the clients' windows and by a byte limit.
-            Routed::To(client, id) => {
-                responder.hold();
-                self.responders.insert(id, responder);
-                self.deliver(client, id, job);
-            }
-            Routed::Waits(id) => {
-                responder.hold();
-                self.responders.insert(id, responder);
-                self.waiting.insert(id, job);
-            }
-            Routed::Unknown => {
-                self.refused += 1;
-                self.unknown += 1;
-                let text = format!("no stream with id {stream}");
-                responder.reply(failure(StreamErrorCode::NotFound, text, 0));
-                self.send_to_all(REMOVE, &encoded(&RemoveStreamRequest { id: stream }));
-            }
-            Routed::Blocked(clients) => {
-                self.refused += 1;
-                responder.reply(blocked(clients));
-            }
-        }
-    }
-
-    fn deliver(&self, client: ClientId, push: PushId, job: JobPush) {
-        let mailbox = self.parts.mailbox.clone();
-        let settle = move |taken, returns| mailbox.send(Settled { push, client, taken, returns });
-        let job = ActivatedJob { key: Key(job.key), record: job.record };
-        let Some(client) = self.clients.get(&client) else {
-            return drop(delivery(job, &self.parts.returner, settle));
-        };
-        let (shared, stream) = (&self.parts.shared, &client.stream);
-        let (job_type, name) = (stream.job_type.as_str(), stream.worker.as_str());
-        let worker = WorkerRef { physical_tenant: shared.group(), job_type, name };
-        shared.workers().activated(worker, std::slice::from_ref(&job), stream.timeout_ms);
-        // The window bounds the pushes; polled deliveries in the queue must not displace them.
-        client.caller.queue().push(delivery(job, &self.parts.returner, settle), usize::MAX);
-    }
-
-    fn settled(&mut self, settled: Settled) -> Vec<Effect> {
-        let Settled { push, client, taken, returns } = settled;
-        let mut out = Vec::new();
-        let broker_waits = self.streams.settled(push, taken, self.now(), &mut out);
-        if !taken {
-            match self.responders.remove(&push).filter(|_| broker_waits) {
-                Some(responder) => {
-                    self.parts.shared.workers().returned(returns.key());
-                    responder.reply(gone());
-                }
-                None => self.parts.returner.jobs(ReturnReason::NotSent, [returns], NOT_SENT),
-            }
-            if self.clients.get(&client).is_some_and(|client| client.caller.is_gone()) {
-                self.close(client, &mut out);
-            }
-        }
-        out
-    }
-
-    fn close(&mut self, client: ClientId, out: &mut Vec<Effect>) {
+    pub(super) fn close(&mut self, client: ClientId, out: &mut Effects) {
         self.clients.remove(&client);
-        self.counted.truncate(self.clients.len());
         self.streams.close(client, out);
+        self.stale = true;
     }
 
     /// Performs `effects`, publishes the status and sets the timer.
-    fn finish(&mut self, effects: Vec<Effect>, context: &mut Context<Self>) {
+    fn finish(&mut self, effects: Effects, context: &mut Context<Self>) {
         self.perform(effects);
-        self.counted.truncate(self.clients.len());
         self.stale = true;
         self.publish_status();
         self.set_timer(context);
@@ -371,13 +293,16 @@ impl JobStreamActor {
             }
         }
         self.warn_about_unregistered(now);
-        self.streams.handle_timeout(now, &mut out);
+        // Clients are closed first, so that no job is assigned to one of them.
         self.end_some(now, &mut out);
+        let shared = &self.parts.shared;
+        let has_progress = |job_type: &str| shared.workers().has_progress(shared.group(), job_type);
+        self.streams.handle_timeout(has_progress, now, &mut out);
         self.finish(out, context);
     }
 
     /// Ends the next batch of streams, if one is due.
-    fn end_some(&mut self, now: Millis, out: &mut Vec<Effect>) {
+    fn end_some(&mut self, now: Millis, out: &mut Effects) {
         let Some(ending) = self.ending.as_mut().filter(|ending| ending.next <= now) else { return };
         let pause = SHUTDOWN_PAUSE.0;
         ending.next = now + Millis(random::rng().random_range(pause / 2..pause * 3 / 2));
@@ -401,17 +326,8 @@ impl Actor for JobStreamActor {
 
 impl Supervised for JobStreamActor {
     /// Ends every stream, and clients reopen them. Brokers learn of the old ones when their pushes
-    /// are rejected. A job in transit to a client is accepted, because its delivery returns it if
-    /// necessary.
+    /// are rejected.
     fn restarting(&mut self, _: &mut Self::Context) {
-        for push in self.waiting.keys() {
-            if let Some(responder) = self.responders.remove(push) {
-                responder.reply(blocked(0));
-            }
-        }
-        for responder in std::mem::take(&mut self.responders).into_values() {
-            responder.reply(encoded(&PushStreamResponse));
-        }
         let brokers = std::mem::take(&mut self.brokers);
         *self = Self::new(self.parts.clone());
         if self.parts.shard > 0 {
@@ -436,17 +352,36 @@ impl Handler<Mail<Pushed>> for JobStreamActor {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<Pushed>, context: &mut Self::Context) {
-        self.pushed(mail.open());
+        let mut out = Vec::new();
+        self.pushed(mail.open(), &mut out);
+        self.perform(out);
         self.set_timer(context);
     }
 }
 
-impl Handler<Mail<Settled>> for JobStreamActor {
+impl Handler<Mail<Polled>> for JobStreamActor {
     type Result = ();
 
-    fn handle(&mut self, mail: Mail<Settled>, context: &mut Self::Context) {
-        let effects = self.settled(mail.open());
-        self.perform(effects);
+    fn handle(&mut self, mail: Mail<Polled>, context: &mut Self::Context) {
+        let mut out = Vec::new();
+        match mail.open() {
+            Polled::Jobs(stream, jobs) => self.polled(stream, jobs, &mut out),
+            Polled::Ended(stream) => {
+                self.feeds.remove(&stream);
+                self.streams.poll_ended(stream, self.now(), &mut out);
+            }
+        }
+        self.finish(out, context);
+    }
+}
+
+impl Handler<Mail<Report>> for JobStreamActor {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<Report>, context: &mut Self::Context) {
+        let mut out = Vec::new();
+        self.reported(mail.open(), &mut out);
+        self.perform(out);
         self.set_timer(context);
     }
 }
@@ -502,9 +437,10 @@ impl Handler<Mail<GateChanged>> for JobStreamActor {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<GateChanged>, context: &mut Self::Context) {
-        let (GateChanged(gate), mut out) = (mail.open(), Vec::new());
+        let GateChanged(gate) = mail.open();
+        let mut out = Vec::new();
+        self.streams.apply_rules(|stream| is_covered(&gate, stream), self.now(), &mut out);
         self.gate = gate;
-        self.apply_gate(&mut out);
         self.finish(out, context);
     }
 }

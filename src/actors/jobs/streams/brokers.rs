@@ -5,11 +5,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use uuid::Uuid;
 
-use super::actor::{Ended, JobStreamActor, Peer, Readiness};
+use super::actor::{Effects, Ended, JobStreamActor, Peer, Readiness};
 use super::messages::{ADD, REMOVE, REMOVE_ALL, encoded};
 use beegate_model::{BrokerId, MemberId, Millis};
 use beegate_net::RequestError;
-use beegate_routing::job_streams::Effect;
 use beegate_routing::versions;
 use beegate_runtime::task;
 use beegate_wire::Address;
@@ -31,7 +30,7 @@ const DISCOVERY_TIMEOUT: Millis = Millis(2_000);
 
 impl JobStreamActor {
     /// Handles a new broker. Until it has discovered us, it rejects our requests and logs them.
-    pub(super) fn broker_added(&mut self, broker: BrokerId) -> Vec<Effect> {
+    pub(super) fn broker_added(&mut self, broker: BrokerId) -> Effects {
         if self.has_discovered_us(broker) {
             return self.join(broker);
         }
@@ -49,7 +48,7 @@ impl JobStreamActor {
     }
 
     /// Joins the brokers that have discovered us since the last check.
-    pub(super) fn join_discovered(&mut self, now: Millis) -> Vec<Effect> {
+    pub(super) fn join_discovered(&mut self, now: Millis) -> Effects {
         if self.undiscovered.is_empty() || now < self.next_check {
             return Vec::new();
         }
@@ -66,7 +65,7 @@ impl JobStreamActor {
         out
     }
 
-    fn join(&mut self, broker: BrokerId) -> Vec<Effect> {
+    fn join(&mut self, broker: BrokerId) -> Effects {
         let view = self.parts.shared.view();
         let peer = view.broker(broker).map(|known| {
             let address = known.internal_address.parse::<Address>()?;
@@ -106,7 +105,7 @@ impl JobStreamActor {
 
     /// Only the first actor removes a broker's old streams, because that removes those of all
     /// actors.
-    pub(super) fn follow(&mut self, Readiness(broker, ready): Readiness) -> Vec<Effect> {
+    pub(super) fn follow(&mut self, Readiness(broker, ready): Readiness) -> Effects {
         let mut out = Vec::new();
         self.brokers.remove(&broker);
         self.streams.broker_left(&broker);

@@ -1,11 +1,29 @@
-//! The delivery of a pushed job to a client.
+//! A job's way from a push or a poll to a client of its stream.
 
+use std::sync::Arc;
+
+use bytes::Bytes;
 use uuid::Uuid;
 
+use super::actor::{Effects, JobStreamActor};
+use super::messages::{REMOVE, blocked, encoded, failure};
 use crate::jobs::delivery::{ActivatedJob, Delivered, JobDelivery};
-use crate::jobs::job_return::{JobReturn, JobReturner};
+use crate::jobs::job_return::{JobReturn, NOT_SENT, ReturnReason};
+use crate::jobs::lock::JobLock;
+use crate::jobs::polling::PolledJob;
+use crate::runtime::mailbox::Mailbox;
+use beegate_model::{Key, Millis, StreamErrorCode};
 use beegate_net::Responder;
+use beegate_routing::job_rules::Slots;
+use beegate_routing::job_streams::ClientId;
+use beegate_routing::workers::{JobEnd, Observer, Watch, WorkerRef};
 use beegate_wire::record::JobPush;
+use beegate_wire::sbe::stream::{PushStreamResponse, RemoveStreamRequest};
+
+/// An older push is not accepted, because the broker waits only 5 s (cluster-protocol §8.5).
+const PUSH_AGE_MAX: Millis = Millis(4_500);
+/// The size of a job without its variables and headers, roughly.
+const JOB_BYTES: usize = 400;
 
 /// A job that a broker pushed.
 #[derive(Debug)]
@@ -17,22 +35,154 @@ pub(super) struct Pushed {
     pub responder: Responder,
 }
 
-/// `settle` is called once, with whether the client's transport accepted the job and with what is
-/// needed to return it.
-pub(super) fn delivery(
+/// A job that has reached its stream.
+#[derive(Debug)]
+pub(super) struct StreamJob {
     job: ActivatedJob,
-    returner: &JobReturner,
-    settle: impl FnOnce(bool, JobReturn) + Send + 'static,
-) -> JobDelivery {
-    let returns = JobReturn::from(&job);
-    let on_unconfirmed = returner.on_unconfirmed([returns.clone()].into());
-    let on_delivered = move |delivered| {
-        let taken = match delivered {
-            Delivered::All => true,
-            Delivered::Except { returned, .. } => returned.is_empty(),
-            Delivered::Nothing => false,
+    lock: JobLock,
+    bytes: usize,
+    slots: Slots,
+    /// `None` for a polled job.
+    push: Option<OpenPush>,
+}
+
+/// A push without a response. Dropping it, as a restart of the actor does, rejects the push.
+#[derive(Debug)]
+struct OpenPush(Option<Responder>);
+
+impl OpenPush {
+    fn reply(mut self, response: Bytes) {
+        self.0.take().into_iter().for_each(|responder| responder.reply(response.clone()));
+    }
+
+    fn is_closed(&self) -> bool {
+        self.0.as_ref().is_none_or(Responder::is_closed)
+    }
+}
+
+impl Drop for OpenPush {
+    fn drop(&mut self) {
+        self.0.take().into_iter().for_each(|responder| responder.reply(blocked(0)));
+    }
+}
+
+/// What became of a job that was sent to a client.
+pub(super) enum Report {
+    /// It has left the client's buffer.
+    Settled { client: ClientId, bytes: usize, is_delivered: bool },
+    /// It is no longer in progress.
+    Ended { client: ClientId, end: JobEnd, load: usize },
+}
+
+/// Tells the actor how the jobs of one client end.
+#[derive(Debug)]
+pub(super) struct ClientObserver {
+    pub client: ClientId,
+    pub mailbox: Mailbox<JobStreamActor>,
+}
+
+impl Observer for ClientObserver {
+    fn ended(&self, end: JobEnd, load: usize) {
+        self.mailbox.send(Report::Ended { client: self.client, end, load });
+    }
+}
+
+impl JobStreamActor {
+    pub(super) fn pushed(&mut self, pushed: Pushed, out: &mut Effects) {
+        let Pushed { stream, job, bytes, mut responder } = pushed;
+        self.pushed += 1;
+        self.stale = true;
+        let Some(params) = self.streams.push_target(stream) else {
+            self.refused += 1;
+            self.unknown += 1;
+            let text = format!("no stream with id {stream}");
+            responder.reply(failure(StreamErrorCode::NotFound, text, 0));
+            return self.send_to_all(REMOVE, &encoded(&RemoveStreamRequest { id: stream }));
         };
-        settle(taken, returns);
-    };
-    JobDelivery::new(vec![job], Box::new(on_delivered)).with_on_unconfirmed(on_unconfirmed)
+        let job = ActivatedJob { key: Key(job.key), record: job.record };
+        let timeout = Millis(params.timeout_ms);
+        let now = self.now();
+        let activated = Millis(job.record.deadline) - timeout;
+        let Some(delay) = self.delays.of(job.key, activated, now) else {
+            self.refused += 1;
+            let text = "the push arrived too late".to_owned();
+            return responder.reply(failure(StreamErrorCode::Exhausted, text, 0));
+        };
+        // Waiting pushes are bounded by a byte limit.
+        responder.hold();
+        let lock = JobLock { since: now - delay, timeout };
+        let push = Some(OpenPush(Some(responder)));
+        let job = Box::new(StreamJob { job, lock, bytes, slots: Slots::default(), push });
+        self.streams.offer(stream, job, bytes, now, out);
+    }
+
+    pub(super) fn polled(&mut self, stream: Uuid, jobs: Vec<PolledJob>, out: &mut Effects) {
+        let now = self.now();
+        for PolledJob { job, lock, slots } in jobs {
+            let activated = Millis(job.record.deadline) - lock.timeout;
+            self.delays.calibrate(job.key, activated, lock.since, now);
+            let variables = job.record.variables.as_msgpack().len();
+            let bytes = JOB_BYTES + variables + job.record.custom_headers.0.len();
+            let job = Box::new(StreamJob { job, lock, bytes, slots, push: None });
+            self.streams.polled(stream, job, bytes, now, out);
+        }
+    }
+
+    /// Hands a job to a client. A push is accepted first: if the gateway dies in between, the job
+    /// stays locked instead of running twice.
+    pub(super) fn send(&mut self, job: StreamJob, id: ClientId, load: usize) {
+        let StreamJob { job, lock, bytes, slots, push } = job;
+        let Some(client) = self.clients.get(&id) else { return };
+        let watch = Watch::new(Some((Arc::clone(&client.observer), load)), slots);
+        let mailbox = self.parts.mailbox.clone();
+        if let Some(push) = push {
+            if push.is_closed() || self.now() > lock.since + PUSH_AGE_MAX {
+                self.refused += 1;
+                return mailbox.send(Report::Settled { client: id, bytes, is_delivered: false });
+            }
+            self.accepted += 1;
+            push.reply(encoded(&PushStreamResponse));
+        }
+        let shared = &self.parts.shared;
+        let worker = WorkerRef {
+            physical_tenant: shared.group(),
+            job_type: &client.job_type,
+            name: &client.worker,
+        };
+        shared.workers().activated(worker, std::iter::once((&job, watch)), lock.timeout);
+        let returner = self.parts.returner.clone();
+        let returns = [JobReturn::new(&job, lock)];
+        let settle = move |delivered: Delivered| {
+            let is_delivered = returner.settle(&returns, delivered) > 0;
+            mailbox.send(Report::Settled { client: id, bytes, is_delivered });
+        };
+        let delivery = JobDelivery::new(vec![job], Box::new(settle));
+        client.caller.send(delivery.until(lock.deliver_by(), shared.clock()));
+    }
+
+    /// Leaves a job to its broker.
+    pub(super) fn refuse(&mut self, job: StreamJob, clients: usize) {
+        if let Some(push) = job.push {
+            self.refused += 1;
+            push.reply(blocked(clients));
+        } else {
+            let returns = [JobReturn::new(&job.job, job.lock)];
+            self.parts.returner.jobs(ReturnReason::NotSent, returns, NOT_SENT);
+        }
+    }
+
+    pub(super) fn reported(&mut self, report: Report, out: &mut Effects) {
+        let now = self.now();
+        match report {
+            Report::Settled { client, bytes, is_delivered } => {
+                let has_left =
+                    || self.clients.get(&client).is_some_and(|open| open.caller.is_gone());
+                if !is_delivered && has_left() {
+                    self.close(client, out);
+                }
+                self.streams.settled(client, bytes, now, out);
+            }
+            Report::Ended { client, end, load } => self.streams.ended(client, end, load, now, out),
+        }
+    }
 }

@@ -23,11 +23,6 @@ pub(super) fn blocked(clients: usize) -> Bytes {
     failure(StreamErrorCode::Exhausted, text, clients)
 }
 
-/// The reply to a push whose client is gone.
-pub(super) fn gone() -> Bytes {
-    failure(StreamErrorCode::Exhausted, "the client went away".to_owned(), 1)
-}
-
 /// An error reply with one detail per client that could not take the job.
 pub(super) fn failure(code: StreamErrorCode, message: String, blocked: usize) -> Bytes {
     let detail = || StreamErrorDetail {

@@ -1,15 +1,14 @@
-//! Job streams: keeps them registered at every broker and delivers pushed jobs to clients.
+//! Job streams: keeps them registered at every broker, polls for their waiting jobs, and delivers
+//! both kinds of jobs to clients.
 //!
-//! Brokers → **job-streams** → frontends. [`JobStreams`](beegate_routing::job_streams::JobStreams)
-//! makes the decisions. The actor sends its requests, and holds the clients' queues and the pushes
-//! that have no response yet.
+//! Brokers, job-activation → **job-streams** → frontends.
+//! [`JobStreams`](beegate_routing::job_streams::JobStreams) makes the decisions. The actor sends
+//! its requests, holds the clients' queues, and learns from the ledger of workers how jobs end.
 //!
-//! Invariant: a push succeeds only once the client's transport has accepted the job, or the job is
-//! in a delivery that returns it if the client goes away.
+//! Invariant: a pushed job reaches a client only after the push was accepted in time.
 
 mod actor;
 mod brokers;
-mod clients;
 mod delivery;
 mod feed;
 mod ids;

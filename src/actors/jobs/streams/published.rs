@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use serde::Serialize;
-use uuid::Uuid;
 
 use crate::runtime::cell::Observe;
-use beegate_model::{MemberId, StreamJobs};
+use beegate_model::MemberId;
+use beegate_routing::job_streams::StreamInfo;
 
 /// How many streams the admin port lists.
 pub(super) const LISTED_MAX: usize = 100;
@@ -18,7 +18,7 @@ pub(super) type Published = Arc<ArcSwap<StreamsStatus>>;
 /// The job streams of one actor, or of all actors of a physical tenant.
 #[derive(Debug, Default, Serialize)]
 pub struct StreamsStatus {
-    /// Streams that are registered at brokers. Equal streams of clients share one.
+    /// Streams with distinct parameters. Equal streams of clients share one.
     pub streams: usize,
     /// Open streams of clients.
     pub clients: usize,
@@ -61,26 +61,25 @@ pub struct ListedStream {
     pub brokers: usize,
     /// The brokers that confirmed the registration.
     pub confirmed_by: Vec<MemberId>,
-    /// Whether its jobs come from polls instead of pushes.
+    /// Whether its jobs come only from polls, because of a rule or a backlog.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub polled: bool,
 }
 
 impl ListedStream {
-    /// A stream with one client, which no broker knows.
-    #[must_use]
-    pub fn new(id: Uuid, stream: &StreamJobs) -> Self {
+    pub(super) fn new(stream: StreamInfo<'_>, confirmed_by: Vec<MemberId>) -> Self {
+        let StreamInfo { id, params, clients, brokers, polled } = stream;
         Self {
             id: id.to_string(),
-            job_type: stream.job_type.clone(),
-            worker: stream.worker.clone(),
-            timeout_ms: stream.timeout_ms,
-            fetch_variables: stream.fetch_variables.clone(),
-            tenants: stream.tenant_ids.clone(),
-            clients: 1,
-            brokers: 0,
-            confirmed_by: Vec::new(),
-            polled: false,
+            job_type: params.job_type.clone(),
+            worker: params.worker.clone(),
+            timeout_ms: params.timeout_ms,
+            fetch_variables: params.fetch_variables.clone(),
+            tenants: params.tenant_ids.clone(),
+            clients,
+            brokers,
+            confirmed_by,
+            polled,
         }
     }
 }

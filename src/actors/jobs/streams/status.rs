@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use uuid::Uuid;
-
 use super::actor::JobStreamActor;
 use super::published::{LISTED_MAX, ListedStream, StreamsStatus};
 use beegate_model::Millis;
+use beegate_routing::job_streams::StreamInfo;
 
 /// A stream that is registered at no broker for this long is logged, and again after each
 /// [`REMINDER`].
@@ -24,17 +23,8 @@ impl JobStreamActor {
         }
         (self.published_at, self.stale) = (now, false);
         self.warn_about_unregistered(now);
-        let registered =
-            self.streams.registrations().map(|(id, stream, clients, brokers)| ListedStream {
-                clients,
-                brokers,
-                confirmed_by: self.streams.confirmed_by(id).cloned().collect(),
-                ..ListedStream::new(id, stream)
-            });
-        let polled = self.clients.iter().filter(|(_, client)| !client.pushed);
-        let polled = polled.map(|(id, client)| {
-            let id = Uuid::from_u64_pair(self.parts.shard as u64, id.0);
-            ListedStream { polled: true, ..ListedStream::new(id, &client.stream) }
+        let listed = self.streams.list().take(LISTED_MAX).map(|stream| {
+            ListedStream::new(stream, self.streams.confirmed_by(stream.id).cloned().collect())
         });
         self.parts.observed.store(Arc::new(StreamsStatus {
             streams: self.streams.len(),
@@ -45,7 +35,7 @@ impl JobStreamActor {
             refused: self.refused,
             refused_unknown: self.unknown,
             bypassed: 0,
-            listed: registered.chain(polled).take(LISTED_MAX).collect(),
+            listed: listed.collect(),
         }));
     }
 
@@ -54,11 +44,11 @@ impl JobStreamActor {
         self.stale.then(|| self.published_at + PUBLISH_INTERVAL)
     }
 
-    /// Warns about streams that get no jobs because they are registered at no broker.
+    /// Warns about streams that get no pushes because they are registered at no broker.
     pub(super) fn warn_about_unregistered(&mut self, now: Millis) {
         let known = std::mem::take(&mut self.unregistered);
-        for (stream, shape, clients, brokers) in self.streams.registrations() {
-            if brokers > 0 || self.ending.is_some() {
+        for StreamInfo { id: stream, params, clients, brokers, polled } in self.streams.list() {
+            if brokers > 0 || polled || self.ending.is_some() {
                 continue;
             }
             let mut due = known.get(&stream).copied().unwrap_or(now + WARN_AFTER);
@@ -66,7 +56,7 @@ impl JobStreamActor {
                 due = now + REMINDER;
                 log::warn!(
                     "event=job_stream_without_brokers stream={stream} type={} clients={clients}",
-                    shape.job_type,
+                    params.job_type,
                 );
             }
             self.unregistered.insert(stream, due);

@@ -292,8 +292,7 @@ where
     let Some(opened) = opened else { return };
     let Admitted { io, client, protocol, control, close_signal } =
         context.admit(opened, thread, permit);
-    // Its own task, so that requests do not poll the futures below and it runs only on its own
-    // wakeups. `jobs_body` treats those as signs of the client.
+    // Its own task, so that requests do not poll the futures below.
     let connection = task::spawn_local(http.call((io, protocol, Some(client))));
     let session = async {
         let drain = context.lifecycle.drains();

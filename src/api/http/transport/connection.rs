@@ -43,8 +43,6 @@ pub(in crate::http) struct Connection {
 #[derive(Debug, Default)]
 pub(in crate::http) struct HalfClose {
     eof: Cell<bool>,
-    /// The number of reads that returned data.
-    reads: Cell<u64>,
     waiting: Notify,
     /// Whether a half-closed client can still receive: only with HTTP/1.1 and without TLS.
     supported: bool,
@@ -58,16 +56,6 @@ impl HalfClose {
     /// `supported` is whether the client can still receive after a half-close.
     pub(in crate::http) fn new(supported: bool) -> Self {
         Self { supported, ..Self::default() }
-    }
-
-    /// Records a read that returned data.
-    pub(in crate::http) fn record_read(&self) {
-        self.reads.set(self.reads.get() + 1);
-    }
-
-    /// The number of reads. It changes when the next request arrives.
-    pub(in crate::http) fn reads(&self) -> u64 {
-        self.reads.get()
     }
 
     /// Records the end of the input.

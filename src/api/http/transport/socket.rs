@@ -59,10 +59,8 @@ impl AsyncRead for ClientIo {
     ) -> Poll<io::Result<()>> {
         let capacity = buffer.remaining();
         ready!(Pin::new(&mut self.io).poll_read(cx, buffer))?;
-        match buffer.remaining() {
-            left if left < capacity => self.half_close.record_read(),
-            0 => {}
-            _ => self.half_close.record_eof(),
+        if capacity > 0 && buffer.remaining() == capacity {
+            self.half_close.record_eof();
         }
         Poll::Ready(Ok(()))
     }

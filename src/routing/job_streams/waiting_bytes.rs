@@ -1,4 +1,4 @@
-//! The byte limit for pushed jobs that wait for a client.
+//! The byte limit for jobs that wait for a client.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -7,14 +7,14 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 pub(super) const WAITING_BYTES: usize = 64 << 20;
 
 /// One registry's share of the limit, released on drop.
-#[derive(Debug, Default)]
-pub(super) struct Backlog {
+#[derive(Debug)]
+pub(super) struct WaitingBytes {
     pub(super) held: usize,
     /// The total of all registries.
     pub(super) total: Arc<AtomicUsize>,
 }
 
-impl Backlog {
+impl WaitingBytes {
     /// Reserves `bytes`. Returns `false` if that would exceed the limit.
     pub(super) fn enter(&mut self, bytes: usize) -> bool {
         let fits = |total: usize| Some(total + bytes).filter(|&sum| sum <= WAITING_BYTES);
@@ -31,7 +31,7 @@ impl Backlog {
     }
 }
 
-impl Drop for Backlog {
+impl Drop for WaitingBytes {
     fn drop(&mut self) {
         self.leave(self.held);
     }

@@ -1,0 +1,75 @@
+//! What the gateway may still do with an activated job, as its lock runs out (ADR 0008).
+
+use beegate_model::Millis;
+
+/// How long a command may take from the gateway's socket to the broker's log.
+const TRANSIT: Millis = Millis(10_000);
+/// A job may be delivered for this long, however short its timeout is.
+const DELIVERY_MIN: Millis = Millis(500);
+
+/// A broker's lock on a job, on the gateway's monotonic clock. The job's own deadline is not used,
+/// because it refers to the broker's clock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct JobLock {
+    /// The earliest time at which the broker can have activated the job.
+    pub since: Millis,
+    /// The job timeout that the worker asked for.
+    pub timeout: Millis,
+}
+
+impl JobLock {
+    /// The last moment at which a worker may get the job. It then has a quarter of its timeout.
+    #[must_use]
+    pub fn deliver_by(self) -> Millis {
+        self.since + Millis(self.timeout.0 / 4 * 3).max(DELIVERY_MIN)
+    }
+
+    /// For how long the gateway may try to return the job; `None` if the command could arrive when
+    /// another worker holds it.
+    #[must_use]
+    pub fn time_to_return(self, now: Millis) -> Option<Millis> {
+        self.time_left(TRANSIT, now)
+    }
+
+    /// Like [`Self::time_to_return`], for a job that does not fit into a message. Leaving it to a
+    /// short timeout would only repeat the activation for ever.
+    #[must_use]
+    pub fn time_to_reject(self, now: Millis) -> Option<Millis> {
+        self.time_left(TRANSIT.min(Millis(self.timeout.0 / 2)), now)
+    }
+
+    fn time_left(self, margin: Millis, now: Millis) -> Option<Millis> {
+        Some(self.since + self.timeout - margin - now).filter(|left| left.0 > 0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lock(timeout: i64) -> JobLock {
+        JobLock { since: Millis(1_000), timeout: Millis(timeout) }
+    }
+
+    #[test]
+    fn a_return_must_reach_the_broker_before_the_lock_ends() {
+        assert_eq!(lock(60_000).time_to_return(Millis(1_000)), Some(Millis(50_000)));
+        assert_eq!(lock(60_000).time_to_return(Millis(50_999)), Some(Millis(1)));
+        assert_eq!(lock(60_000).time_to_return(Millis(51_000)), None);
+        assert_eq!(lock(10_000).time_to_return(Millis(1_000)), None);
+        assert!(lock(i64::MAX).time_to_return(Millis(1_000)).is_some());
+    }
+
+    #[test]
+    fn an_oversized_job_is_rejected_in_the_first_half_of_a_short_timeout() {
+        assert_eq!(lock(4_000).time_to_reject(Millis(1_500)), Some(Millis(1_500)));
+        assert_eq!(lock(4_000).time_to_reject(Millis(3_000)), None);
+        assert_eq!(lock(60_000).time_to_reject(Millis(51_000)), None);
+    }
+
+    #[test]
+    fn a_worker_gets_at_least_a_quarter_of_its_timeout() {
+        assert_eq!(lock(60_000).deliver_by(), Millis(46_000));
+        assert_eq!(lock(1).deliver_by(), Millis(1_500));
+    }
+}

@@ -1,0 +1,102 @@
+//! The jobs of a partition's response, on their way to a client or a stream.
+
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use super::actor::{ActivationParts, Progress};
+use crate::jobs::delivery::{ActivatedJob, Delivered, JobDelivery};
+use crate::jobs::job_return::{JobReturn, JobReturner, NOT_SENT, ReturnReason};
+use crate::jobs::lock::JobLock;
+use beegate_model::{ActivateJobs, Millis};
+use beegate_routing::job_rules::{Permit, Slots};
+use beegate_routing::long_poll::PollId;
+use beegate_routing::workers::{Watch, WorkerRef};
+
+/// A job that was polled for a stream.
+#[derive(Debug)]
+pub struct PolledJob {
+    /// The job.
+    pub job: ActivatedJob,
+    /// Its lock.
+    pub lock: JobLock,
+    /// What it takes of the limits on jobs in progress.
+    pub slots: Slots,
+}
+
+/// Takes over the jobs of a stream's poll. It is dropped when the poll ends.
+pub trait StreamPoller: Debug + Send {
+    /// Must deliver or return each job.
+    fn deliver(&self, jobs: Vec<PolledJob>);
+}
+
+/// Jobs between a broker's response and a delivery. Dropping it returns the remaining ones.
+pub(super) struct Activated {
+    pub(super) jobs: Vec<ActivatedJob>,
+    /// The slots of each job; empty if no rule applies.
+    pub(super) slots: Vec<Slots>,
+    pub(super) lock: JobLock,
+    /// The reason if they are returned.
+    pub(super) why: ReturnReason,
+    pub(super) returner: JobReturner,
+}
+
+fn split_front<T>(items: &mut Vec<T>, count: usize) -> Vec<T> {
+    let rest = items.split_off(count.min(items.len()));
+    std::mem::replace(items, rest)
+}
+
+impl Activated {
+    /// Counts the jobs against the rules that apply to them.
+    pub(super) fn charge(&mut self, permit: &mut Permit, now: Millis) {
+        self.slots =
+            self.jobs.iter().map(|job| permit.charge(&job.record.tenant_id, now)).collect();
+    }
+
+    /// Removes the next `count` jobs, for a stream.
+    pub(super) fn for_stream(&mut self, count: usize) -> Vec<PolledJob> {
+        let mut slots = split_front(&mut self.slots, count).into_iter();
+        let lock = self.lock;
+        let polled = |job| PolledJob { job, lock, slots: slots.next().unwrap_or_default() };
+        split_front(&mut self.jobs, count).into_iter().map(polled).collect()
+    }
+
+    /// Removes the next `count` jobs, for the client of a poll.
+    pub(super) fn for_client(
+        &mut self,
+        count: usize,
+        (poll, request): (PollId, &ActivateJobs),
+        parts: &Arc<ActivationParts>,
+    ) -> JobDelivery {
+        let jobs = split_front(&mut self.jobs, count);
+        let mut slots = split_front(&mut self.slots, count).into_iter();
+        let ActivateJobs { job_type, worker: name, .. } = request;
+        let worker = WorkerRef { physical_tenant: parts.shared.group(), job_type, name };
+        let watched = |job| (job, slots.next().and_then(|slots| Watch::new(None, slots)));
+        parts.shared.workers().activated(worker, jobs.iter().map(watched), self.lock.timeout);
+
+        let returns: Vec<_> = jobs.iter().map(|job| JobReturn::new(job, self.lock)).collect();
+        let owner = Arc::clone(parts);
+        let settle = move |delivered: Delivered| {
+            let is_gone = delivered == Delivered::Nothing;
+            let count = owner.returner.settle(&returns, delivered);
+            owner.gauges.delivered_jobs.fetch_add(count as u64, Relaxed);
+            if is_gone {
+                owner.mailbox.send(Progress::Gone { poll });
+            }
+        };
+        let of = jobs.len();
+        let mailbox = parts.mailbox.clone();
+        let taken = move |count| mailbox.send(Progress::Taken { poll, count, of });
+        JobDelivery::new(jobs, Box::new(settle))
+            .with_on_taken(Box::new(taken))
+            .until(self.lock.deliver_by(), parts.shared.clock())
+    }
+}
+
+impl Drop for Activated {
+    fn drop(&mut self) {
+        let returns = self.jobs.iter().map(|job| JobReturn::new(job, self.lock));
+        self.returner.jobs(self.why, returns, NOT_SENT);
+    }
+}

@@ -1,0 +1,262 @@
+//! Divides each limit on jobs in progress among the gateways of a fleet.
+//!
+//! In each round a gateway first announces how many slots it claims, and then reads the claims of
+//! all others. It uses its own claim only as far as theirs leave room. Of any two gateways, the one
+//! that announced later has seen the other's claim, so the fleet stays within the limit, without a
+//! coordinator or a common clock. A lost message only delays a round.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::rule::Scope;
+use super::slots::Pool;
+use beegate_model::Millis;
+
+/// A round that a peer has not responded to is started again after this time.
+const ROUND_TIMEOUT: Millis = Millis(2_500);
+/// Slots that cannot be divided equally change hands after this time.
+const TURN: Millis = Millis(2_000);
+/// The slots of a gateway that has left stay unused for its job timeout, but no longer than this.
+const RESERVE_MAX: Millis = Millis(60_000);
+
+/// One gateway's position on one limit.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+struct Claim {
+    /// It has no more jobs in progress than this.
+    slots: u32,
+    /// How many it could use.
+    wanted: u32,
+    /// Slots that cannot be divided equally go to the lowest tickets.
+    ticket: u64,
+    /// Its longest job timeout.
+    timeout: Millis,
+    /// The slots that it keeps free for gateways that have left. A newer gateway never saw those.
+    reserved: u32,
+}
+
+/// A gateway's claims, in a request or a response.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Announcement {
+    /// Tells a restarted gateway from its predecessor.
+    incarnation: i64,
+    /// The round of the gateway that sends the request.
+    round: u64,
+    claims: Vec<(Scope, Claim)>,
+}
+
+impl Announcement {
+    fn claim(&self, scope: &Scope) -> Option<Claim> {
+        self.claims.iter().find(|(claimed, _)| claimed == scope).map(|(_, claim)| *claim)
+    }
+}
+
+#[derive(Debug, Default)]
+struct Limit {
+    pool: Arc<Pool>,
+    /// The fleet's limit.
+    max: u32,
+    claim: Claim,
+    /// This gateway's share in the current round.
+    share: u32,
+    /// The sum of the claims in this round's responses.
+    claimed_by_others: u32,
+    /// Since when its share includes a slot that another gateway is waiting for.
+    extra_since: Option<Millis>,
+}
+
+/// The slots of a gateway that has left. Its workers may still be busy with its jobs.
+#[derive(Debug)]
+struct Reserve {
+    slots: u32,
+    until: Millis,
+}
+
+/// By limit, and by the gateway's name and incarnation.
+type Reserves = BTreeMap<(Scope, String, i64), Reserve>;
+
+/// This gateway's side of the rounds.
+#[derive(Debug, Default)]
+pub(super) struct Claims {
+    /// This gateway's name in the fleet.
+    pub(super) name: String,
+    incarnation: i64,
+    round: u64,
+    round_ends: Millis,
+    /// The peers that have not responded in this round.
+    awaited: BTreeSet<String>,
+    limits: BTreeMap<Scope, Limit>,
+    peers: BTreeMap<String, Announcement>,
+    reserves: Reserves,
+}
+
+impl Claims {
+    pub(super) fn new(incarnation: i64) -> Self {
+        Self { incarnation, ..Self::default() }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.limits.is_empty()
+    }
+
+    pub(super) fn pool(&self, scope: &Scope) -> Option<&Arc<Pool>> {
+        self.limits.get(scope).map(|limit| &limit.pool)
+    }
+
+    /// Replaces the limits. One that remains keeps counting its jobs.
+    pub(super) fn set_limits<'a>(&mut self, limits: impl Iterator<Item = (&'a Scope, u32)>) {
+        let mut before = std::mem::take(&mut self.limits);
+        for (scope, max) in limits {
+            let limit = before.remove(scope).unwrap_or_default();
+            limit.pool.lower_to(max);
+            self.limits.insert(scope.clone(), Limit { max, share: limit.share.min(max), ..limit });
+        }
+    }
+
+    /// Keeps the allowances alive, and starts a round with these peers unless one is under way.
+    pub(super) fn advance(&mut self, peers: BTreeSet<String>, now: Millis) {
+        self.reserves.retain(|_, reserve| now < reserve.until);
+        self.limits.values().for_each(|limit| limit.pool.renew(now));
+        if !self.awaited.is_empty() && now < self.round_ends {
+            return;
+        }
+        self.round += 1;
+        self.round_ends = now + ROUND_TIMEOUT;
+        self.awaited = peers;
+        for (scope, limit) in &mut self.limits {
+            let rivals = self.peers.iter();
+            let rivals =
+                rivals.filter_map(|(name, peer)| Some((name.as_str(), peer.claim(scope)?)));
+            let slots = limit.max.saturating_sub(unusable(&self.reserves, &self.peers, scope));
+            limit.announce(&self.name, &rivals.collect::<Vec<_>>(), slots, now);
+        }
+        self.finish_round();
+    }
+
+    fn finish_round(&mut self) {
+        for (scope, limit) in self.limits.iter().filter(|_| self.awaited.is_empty()) {
+            let taken = limit.claimed_by_others.saturating_add(unusable(
+                &self.reserves,
+                &self.peers,
+                scope,
+            ));
+            limit.pool.allow(limit.share.min(limit.max.saturating_sub(taken)));
+        }
+    }
+
+    /// This gateway's claims, for a request in the current round.
+    pub(super) fn announcement(&self) -> Announcement {
+        let claims = self.limits.iter().map(|(scope, limit)| {
+            (scope.clone(), Claim { reserved: reserved(&self.reserves, scope), ..limit.claim })
+        });
+        Announcement { incarnation: self.incarnation, round: self.round, claims: claims.collect() }
+    }
+
+    /// Records the claims in a peer's request, and returns those for the response.
+    pub(super) fn respond(
+        &mut self,
+        peer: &str,
+        request: Announcement,
+        now: Millis,
+    ) -> Announcement {
+        let round = request.round;
+        self.received(peer, request, now);
+        Announcement { round, ..self.announcement() }
+    }
+
+    fn received(&mut self, peer: &str, announcement: Announcement, now: Millis) {
+        let incarnation = announcement.incarnation;
+        if self.peers.get(peer).is_some_and(|known| known.incarnation != incarnation) {
+            self.left(peer, now);
+        }
+        self.reserves.retain(|(_, name, of), _| name != peer || *of != incarnation);
+        self.peers.insert(peer.to_owned(), announcement);
+    }
+
+    /// Records the claims in a peer's response; `None` if its release has no such limits.
+    pub(super) fn responded(&mut self, peer: &str, response: Option<Announcement>, now: Millis) {
+        let response =
+            response.unwrap_or(Announcement { round: self.round, ..Announcement::default() });
+        let is_awaited = response.round == self.round && self.awaited.remove(peer);
+        for (scope, limit) in self.limits.iter_mut().filter(|_| is_awaited) {
+            let slots = response.claim(scope).map_or(0, |claim| claim.slots);
+            limit.claimed_by_others = limit.claimed_by_others.saturating_add(slots);
+        }
+        self.received(peer, response, now);
+        if is_awaited {
+            self.finish_round();
+        }
+    }
+
+    /// Records that a peer is no longer a member.
+    pub(super) fn left(&mut self, peer: &str, now: Millis) {
+        if self.awaited.contains(peer) {
+            self.round_ends = now;
+        }
+        let Some(Announcement { incarnation, claims, .. }) = self.peers.remove(peer) else {
+            return;
+        };
+        for (scope, Claim { slots, timeout, .. }) in claims {
+            let reserve = Reserve { slots, until: now + timeout.min(RESERVE_MAX) };
+            self.reserves.insert((scope, peer.to_owned(), incarnation), reserve);
+        }
+    }
+}
+
+fn reserved(reserves: &Reserves, scope: &Scope) -> u32 {
+    let reserves = reserves.iter().filter(|((reserved, ..), _)| reserved == scope);
+    reserves.fold(0, |sum, (_, reserve)| sum.saturating_add(reserve.slots))
+}
+
+/// The most slots that any gateway keeps free for those that have left.
+fn unusable(reserves: &Reserves, peers: &BTreeMap<String, Announcement>, scope: &Scope) -> u32 {
+    let claims = peers.values().filter_map(|peer| peer.claim(scope));
+    claims.map(|claim| claim.reserved).fold(reserved(reserves, scope), u32::max)
+}
+
+impl Limit {
+    /// Sets this round's share of the fleet's `slots`, and the claim.
+    fn announce(&mut self, name: &str, rivals: &[(&str, Claim)], slots: u32, now: Millis) {
+        if self.extra_since.is_some_and(|since| now >= since + TURN) {
+            let last = rivals.iter().map(|(_, claim)| claim.ticket).max().unwrap_or(0);
+            self.claim.ticket = last.saturating_add(1);
+            self.extra_since = None;
+        }
+        self.claim.wanted = self.pool.wanted(now).min(self.max);
+        self.claim.timeout = self.pool.timeout();
+        let (share, has_extra) = share((name, self.claim), rivals, slots);
+        self.extra_since = has_extra.then(|| self.extra_since.unwrap_or(now));
+        self.share = share;
+        self.claim.slots = self.pool.lower_to(share).max(share);
+        self.claimed_by_others = 0;
+    }
+}
+
+/// A gateway's max-min fair share of `slots`, and whether it includes one of those that remain
+/// after an equal division.
+fn share((name, own): (&str, Claim), rivals: &[(&str, Claim)], slots: u32) -> (u32, bool) {
+    let claims = || rivals.iter().map(|(_, claim)| claim).chain([&own]);
+    let mut wants: Vec<u32> = claims().map(|claim| claim.wanted).filter(|n| *n > 0).collect();
+    wants.sort_unstable();
+    let mut left = slots;
+    for (satisfied, wanted) in wants.iter().enumerate() {
+        let sharing = u32::try_from(wants.len() - satisfied).unwrap_or(u32::MAX);
+        let level = left / sharing;
+        if *wanted <= level {
+            left -= wanted;
+        } else if own.wanted <= level {
+            return (own.wanted, false);
+        } else {
+            let is_ahead = |(rival, claim): &&(&str, Claim)| {
+                claim.wanted > level && (claim.ticket, *rival) < (own.ticket, name)
+            };
+            let has_extra = rivals.iter().filter(is_ahead).count() < (left % sharing) as usize;
+            return (level + u32::from(has_extra), has_extra);
+        }
+    }
+    // What nobody wants yet is shared, too, so that a burst of jobs need not wait for a round.
+    let gateways = u32::try_from(wants.len()).unwrap_or(u32::MAX);
+    let spare = if own.wanted > 0 { left / gateways } else { 0 };
+    (own.wanted + spare, false)
+}

@@ -1,0 +1,147 @@
+//! How long a pushed job was under way.
+//!
+//! A broker waits 5 s for the response to a push, and then gives the job to another worker. So a
+//! push that was held up in the network, or while this process was frozen, must not be delivered.
+//! The job says when it was activated, but by the broker's clock. The smallest recent difference
+//! to our clock is taken for the offset between the two, and anything above it for delay.
+
+use std::collections::BTreeMap;
+
+use beegate_model::{Key, Millis};
+
+/// A push that is delayed by more is rejected.
+pub(super) const DELAY_MAX: Millis = Millis(2_500);
+/// A longer delay can only be a wrong clock.
+const IMPLAUSIBLE: Millis = Millis(86_400_000);
+/// Delayed pushes arrive in a burst. A difference that stays within [`STEADY`] for this long is a
+/// change of a clock.
+const LASTING: Millis = Millis(1_000);
+const STEADY: i64 = 500;
+/// Clocks drift apart by less than one part in this many.
+const DRIFT: i64 = 1_000;
+
+#[derive(Clone, Copy, Debug)]
+struct Sample {
+    /// Our clock less the broker's.
+    difference: Millis,
+    at: Millis,
+}
+
+#[derive(Debug)]
+struct Leader {
+    offset: Sample,
+    /// When the last job that was not rejected was activated, by the broker's clock.
+    activated: Option<Millis>,
+    /// The first of the pushes that are being rejected.
+    late: Option<Sample>,
+}
+
+/// Estimates the delay of pushes from each partition.
+#[derive(Debug, Default)]
+pub struct PushDelays {
+    /// By partition number.
+    leaders: BTreeMap<i64, Leader>,
+    /// The smallest offset of any partition, and at most zero.
+    smallest: Millis,
+}
+
+impl PushDelays {
+    fn leader(&mut self, job: Key, now: Millis) -> &mut Leader {
+        // At first its clock is assumed to agree with ours, or with any that is further ahead.
+        let difference = self.smallest;
+        let offset = Sample { difference, at: now };
+        self.leaders.entry(job.partition_number()).or_insert(Leader {
+            offset,
+            activated: None,
+            late: None,
+        })
+    }
+
+    /// Learns the offset from a polled job, whose request was sent at `sent`.
+    pub fn calibrate(&mut self, job: Key, activated: Millis, sent: Millis, now: Millis) {
+        if (now - sent).0 <= STEADY {
+            self.leader(job, now).offset = Sample { difference: now - activated, at: now };
+            self.smallest = self.smallest.min(now - activated);
+        }
+    }
+
+    /// The delay of a pushed `job` that was `activated` at that time of the broker's clock; `None` if
+    /// the broker may have given up on it.
+    pub fn of(&mut self, job: Key, activated: Millis, now: Millis) -> Option<Millis> {
+        let sample = Sample { difference: now - activated, at: now };
+        let leader = self.leader(job, now);
+        let delay = sample.difference - leader.offset.difference;
+        // A clock that stands still, as in process tests, says nothing about delays.
+        let is_pinned = leader.activated == Some(activated);
+        if delay.0 <= 0 || delay > IMPLAUSIBLE || is_pinned {
+            leader.offset = sample;
+        } else if delay <= DELAY_MAX {
+            let drift = Millis((now - leader.offset.at).0 / DRIFT).min(delay);
+            if drift.0 > 0 {
+                leader.offset = Sample { difference: leader.offset.difference + drift, at: now };
+            }
+        } else {
+            let is_like = |late: &Sample| (late.difference - sample.difference).0.abs() <= STEADY;
+            let late = *leader.late.insert(leader.late.filter(is_like).unwrap_or(sample));
+            if now - late.at < LASTING {
+                return None;
+            }
+            leader.offset = sample;
+        }
+        leader.activated = Some(activated);
+        leader.late = None;
+        let offset = leader.offset.difference;
+        self.smallest = self.smallest.min(offset);
+        Some(sample.difference - offset)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The delays of pushes, each given by the broker's time of activation and our time of arrival.
+    fn delays(pushes: &[(i64, i64)]) -> Vec<Option<i64>> {
+        let mut delays = PushDelays::default();
+        let delay = |&(activated, now)| {
+            delays.of(Key(1), Millis(activated), Millis(now)).map(|delay| delay.0)
+        };
+        pushes.iter().map(delay).collect()
+    }
+
+    #[test]
+    fn pushes_from_before_a_freeze_are_rejected() {
+        let pushes = [(100, 100), (200, 8_000), (4_000, 8_001), (7_000, 8_002), (8_100, 8_100)];
+        assert_eq!(delays(&pushes), [Some(0), None, None, Some(995), Some(0)]);
+        assert_eq!(delays(&[(0, 8_000), (10, 8_001)]), [None, None], "also the very first");
+    }
+
+    #[test]
+    fn a_broker_whose_clock_is_ahead_hides_no_delay() {
+        assert_eq!(delays(&[(60_000, 0), (60_100, 6_000)]), [Some(0), None]);
+    }
+
+    #[test]
+    fn a_clock_that_is_behind_costs_one_second_of_pushes() {
+        let pushes =
+            [(0, 60_000), (500, 60_500), (1_000, 61_000), (1_100, 61_100), (1_200, 67_000)];
+        assert_eq!(delays(&pushes), [None, None, Some(0), Some(0), None]);
+    }
+
+    #[test]
+    fn a_quick_poll_shows_the_offset_before_the_first_push() {
+        let mut delays = PushDelays::default();
+        let [behind, ahead, other] = [1, 2, 3].map(|n| Key::new(beegate_model::PartitionId(n), 1));
+        delays.calibrate(behind, Millis(0), Millis(59_990), Millis(60_000));
+        assert_eq!(delays.of(behind, Millis(100), Millis(60_100)), Some(Millis(0)));
+        delays.calibrate(ahead, Millis(120_000), Millis(59_990), Millis(60_000));
+        assert_eq!(delays.of(ahead, Millis(120_100), Millis(66_000)), None);
+        assert_eq!(delays.of(other, Millis(120_100), Millis(66_000)), None);
+    }
+
+    #[test]
+    fn a_pinned_or_absurd_clock_rejects_nothing() {
+        assert_eq!(delays(&[(5, 5), (5, 60_000)]), [Some(0); 2]);
+        assert_eq!(delays(&[(0, 1_800_000_000_000)]), [Some(0)]);
+    }
+}
