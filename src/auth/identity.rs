@@ -16,7 +16,7 @@ pub enum StartError {
         /// The setting.
         key: &'static str,
         /// Its value.
-        value: String,
+        value: beegate_config::SecretUrl,
     },
     /// The certificate authorities for https cannot be loaded.
     #[error(transparent)]

@@ -105,7 +105,7 @@ impl Tokens {
                 false => None,
                 true => Some(address(
                     "identity_base_url",
-                    &settings.identity_base_url,
+                    settings.identity_base_url.expose(),
                     "/api/tenants/for-token",
                 )?),
             },
@@ -177,9 +177,9 @@ fn clear(cache: &Mutex<Cache>) {
 
 fn key_source(config: &Config, oidc: bool) -> Result<KeySource, StartError> {
     let settings = &config.authentication;
-    let backend = settings.issuer_backend_url.as_str();
+    let backend = settings.issuer_backend_url.expose();
     if !settings.jwks_url.is_empty() {
-        return Ok(KeySource::Document(address("jwks_url", &settings.jwks_url, "")?));
+        return Ok(KeySource::Document(address("jwks_url", settings.jwks_url.expose(), "")?));
     }
     if !oidc && settings.provider == IdentityProvider::Keycloak {
         let path = "/protocol/openid-connect/certs";
@@ -198,7 +198,7 @@ fn address(key: &'static str, base: &str, path: &str) -> Result<Uri, StartError>
     let parsed = url.parse::<Uri>().ok();
     let usable =
         |uri: &Uri| matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some();
-    parsed.filter(usable).ok_or_else(|| StartError::Address { key, value: base.to_owned() })
+    parsed.filter(usable).ok_or_else(|| StartError::Address { key, value: base.into() })
 }
 
 impl Tokens {

@@ -212,7 +212,7 @@ impl Recorders {
         request_log.open_logs(config).map_err(RunError::Log)?;
         Ok(Self {
             #[cfg(feature = "otlp")]
-            exporter: match config.tracing.otlp_endpoint.as_str() {
+            exporter: match config.tracing.otlp_endpoint.expose() {
                 "" => None,
                 _ => Some(beegate_otlp::start(&config.tracing, &request_log, gateway.metrics())?),
             },

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use crate::error::{ConfigError, Source};
 use crate::jvm::names;
 use crate::jvm::yaml::{self, Document, Placeholder, YamlError};
-use crate::live;
+use crate::secret::printable;
 use crate::sources::merge::Merge;
 
 /// The result of a conversion.
@@ -68,17 +68,18 @@ impl Conversion {
         let text = match yaml::placeholder(text) {
             Placeholder::None => text,
             Placeholder::Of(_, Some(default)) => {
-                let note = format!("{name}: used the default of `{text}`");
+                let note = format!("{name}: used the default of `{}`", printable(name, text));
                 self.without_effect.push(note);
                 default
             }
             Placeholder::Of(_, None) | Placeholder::Unsupported => {
+                let text = printable(name, text);
                 self.refused.push(format!("{name}: beegate does not resolve `{text}`"));
                 return;
             }
         };
         if names::jvm(name).is_none() {
-            let text = if live::is_secret(name) { "******" } else { text };
+            let text = printable(name, text);
             self.left_out.push(format!("{name} = {text}: unknown setting"));
             return;
         }

@@ -16,6 +16,7 @@ mod live;
 mod nearest;
 mod print;
 mod reload;
+mod secret;
 mod sections;
 mod sources;
 mod validation;
@@ -30,6 +31,7 @@ pub use id_pattern::IdPattern;
 pub use jvm::yaml::YamlError;
 pub use live::{LiveConfig, ReloadStats, Reloaded};
 pub use reload::Adopted;
+pub use secret::SecretUrl;
 pub use sections::abuse::Abuse;
 pub use sections::admin::Admin;
 pub use sections::authentication::{

@@ -9,12 +9,10 @@ use serde_json::{Map, Value, json};
 use crate::config::Config;
 use crate::error::Source;
 use crate::reload;
+use crate::secret::{MASK, is_secret, printable};
 use crate::sources::encoding;
 use crate::sources::layers::Loaded;
 use crate::sources::loader::Loader;
-
-/// The replacement for a secret.
-const MASK: &str = "******";
 
 /// The result of a reload.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -210,35 +208,6 @@ fn log_outcome(outcome: &Reloaded, state: &State, cause: &str) {
     }
 }
 
-/// Whether a key's value must be masked (monitoring §5.8).
-pub(super) fn is_secret(key: &str) -> bool {
-    let name = key.rsplit_once('.').map_or(key, |(_, name)| name).to_ascii_lowercase();
-    // File paths are not secret.
-    let is_harmless =
-        ["file", "path", "url", "cache", "claim"].iter().any(|end| name.ends_with(end));
-    let words = [
-        "pass",
-        "secret",
-        "token",
-        "users",
-        "headers",
-        "accesskey",
-        "accountkey",
-        "connectionstring",
-    ];
-    !is_harmless && words.iter().any(|word| name.replace(['_', '-'], "").contains(word))
-}
-
-/// An address without its user and password.
-pub(super) fn without_user(text: String) -> String {
-    let Some((scheme, rest)) = text.split_once("://") else { return text };
-    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    match authority.rsplit_once('@') {
-        Some((_, host)) => format!("{scheme}://{MASK}@{host}{path}"),
-        None => text,
-    }
-}
-
 /// The value with secrets masked. In a list of tables, each key is checked separately.
 pub(super) fn masked(key: &str, value: toml::Value) -> Value {
     if let toml::Value::Table(table) = value {
@@ -255,7 +224,7 @@ pub(super) fn masked(key: &str, value: toml::Value) -> Value {
         return MASK.into();
     }
     match value {
-        toml::Value::String(text) => without_user(text).into(),
+        toml::Value::String(text) => printable(key, &text).into(),
         toml::Value::Integer(number) => number.into(),
         toml::Value::Float(number) => number.into(),
         toml::Value::Boolean(flag) => flag.into(),

@@ -7,7 +7,7 @@ use toml::{Table, Value};
 use crate::config::Config;
 use crate::error::Source;
 use crate::jvm::names;
-use crate::live;
+use crate::secret::{MASK, is_secret, printable};
 use crate::sources::layers::Loaded;
 
 impl Loaded {
@@ -52,8 +52,8 @@ fn masked(path: &str, value: &Value) -> Value {
                 .map(|(name, value)| (name.clone(), masked(&format!("{path}.{name}"), value)));
             Value::Table(fields.collect())
         }
-        value if live::is_secret(path) && value.as_str() != Some("") => "******".into(),
-        Value::String(text) => live::without_user(text.clone()).into(),
+        value if is_secret(path) && value.as_str() != Some("") => MASK.into(),
+        Value::String(text) => printable(path, text).into(),
         Value::Array(items) => {
             items.iter().map(|item| masked(path, item)).collect::<Vec<_>>().into()
         }

@@ -48,7 +48,7 @@ const RESPONSE_MAX: usize = 64 * 1024;
 pub enum StartError {
     /// The endpoint is not a valid URL.
     #[error("`tracing.otlp_endpoint` = `{0}` is not an http or https URL")]
-    Endpoint(String),
+    Endpoint(config::SecretUrl),
     /// A header is invalid.
     #[error("`tracing.otlp_headers` has `{0}`, which is not a valid header")]
     Header(String),
@@ -93,7 +93,7 @@ pub fn start(
     request_log: &Arc<RequestLog>,
     metrics: &beegate_metrics::Registry,
 ) -> Result<Exporter, StartError> {
-    let uri = address(&settings.otlp_endpoint)?;
+    let uri = address(settings.otlp_endpoint.expose())?;
     let pool = HttpClient::new(tls::client("tracing.otlp_endpoint", "")?, TIMEOUT);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (queue, entries) = mpsc::channel::<Traced>(QUEUE);
@@ -130,7 +130,7 @@ impl Exporter {
 }
 
 fn address(endpoint: &str) -> Result<Uri, StartError> {
-    let invalid = || StartError::Endpoint(endpoint.to_owned());
+    let invalid = || StartError::Endpoint(endpoint.into());
     let uri: Uri =
         format!("{}/v1/traces", endpoint.trim_end_matches('/')).parse().map_err(|_| invalid())?;
     let usable = matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some();

@@ -84,7 +84,7 @@ fn split(received: &[u8]) -> Option<((String, Value), Vec<u8>)> {
 async fn a_call_produces_a_span_with_queue_and_broker_children() {
     let (collector, address) = Collector::start();
     let fixture = Fixture::start(|config| {
-        config.tracing.otlp_endpoint = format!("http://{address}/");
+        config.tracing.otlp_endpoint = format!("http://{address}/").into();
         config.tracing.service_name = "gate".to_owned();
         config.tracing.sampling = 0.0;
     })

@@ -1,4 +1,8 @@
-//! What the log, `beegate check` and the admin port report when no authentication mode is set.
+//! What the log, `beegate check` and the admin port report: a warning when no authentication mode is
+//! set, and never a secret.
+
+use std::io::{BufRead as _, BufReader};
+use std::process::Stdio;
 
 use serde_json::Value;
 
@@ -49,4 +53,133 @@ async fn the_log_and_the_admin_port_warn_unless_a_mode_is_chosen() {
 
     let chosen = Process::with_broker(open.broker(), &["authentication.mode=none"]).await;
     assert_eq!(status(&chosen).await["warning"], Value::Null);
+}
+
+/// Marks every secret in the tests below.
+const SECRET: &str = "marked-s3cret-0123456789";
+
+#[track_caller]
+fn assert_no_secret(what: &str, output: &str) {
+    let line = output.lines().find(|line| line.contains(SECRET));
+    assert_eq!(line, None, "{what} shows a secret");
+}
+
+/// Every key that can hold a secret, with a valid value. `server` is a host and a port.
+fn secret_settings(server: &str) -> Vec<(&'static str, String)> {
+    let url = format!("http://ann:{SECRET}@{server}/path?key={SECRET}");
+    let base_url = format!("http://ann:{SECRET}@{server}");
+    vec![
+        ("admin.token", SECRET.to_owned()),
+        ("fleet.secret", SECRET.to_owned()),
+        ("fleet.previous_secret", format!("{SECRET}-old")),
+        ("broker.export_to", format!("opensearch:{base_url},{url}")),
+        ("tracing.otlp_endpoint", base_url.clone()),
+        ("tracing.otlp_headers", format!("authorization={SECRET}")),
+        ("authentication.issuer", base_url.clone()),
+        ("authentication.issuer_backend_url", base_url.clone()),
+        ("authentication.identity_base_url", base_url),
+        ("authentication.jwks_url", url.clone()),
+        ("workers.backlog.client_secret", SECRET.to_owned()),
+        ("workers.backlog.token_url", url),
+    ]
+}
+
+#[test]
+fn commands_print_no_secret_of_a_valid_or_an_invalid_setting() {
+    let mut settings = secret_settings("127.0.0.1:1");
+    settings.extend([
+        ("workers.backlog.password", SECRET.to_owned()),
+        ("authentication.users", format!("ann:{SECRET}")),
+        ("authentication.users", format!("[{{name = 'ann', password_hash = '{SECRET}'}}]")),
+        ("authentication.users", format!("[{{name = 'ann', password = '{SECRET}'")),
+        ("tracing.otlp_headers", format!("[authorization={SECRET}")),
+        ("rest.reads_from", format!("http://ann:{SECRET}@127.0.0.1:1")),
+        ("broker.export_to", format!("[http://ann:{SECRET}@127.0.0.1:1")),
+        ("broker.export_to", format!("ann:{SECRET}@127.0.0.1:1")),
+        ("authentication.jwks_url", format!("http://ann:a/{SECRET}@127.0.0.1:1")),
+    ]);
+    for (key, value) in settings {
+        for command in ["--print-config", "check"] {
+            let (_, output, errors) =
+                run(beegate().args(["--set", &format!("{key}={value}"), command]));
+            assert!(!errors.contains("unknown key"), "{errors}");
+            assert_no_secret(&format!("{command} with {key}"), &(output + &errors));
+        }
+    }
+}
+
+#[test]
+fn a_start_that_fails_on_a_url_does_not_print_its_secret() {
+    for key in ["broker.export_to", "tracing.otlp_endpoint", "authentication.jwks_url"] {
+        let mut command = beegate();
+        command.args([
+            "dev",
+            "--ephemeral",
+            "--set",
+            &format!("{key}=ftp://ann:{SECRET}@127.0.0.1"),
+        ]);
+        if key.starts_with("authentication") {
+            command.args(OIDC.iter().flat_map(|setting| ["--set", setting]));
+        }
+        let (code, _, errors) = run(&mut command);
+        assert!(code != 0 && errors.contains("ftp://******@127.0.0.1"), "{key}: {errors}");
+        assert_no_secret(key, &errors);
+    }
+}
+
+const OIDC: [&str; 2] = ["authentication.mode=oidc", "authentication.issuer=http://127.0.0.1:1"];
+
+#[tokio::test]
+async fn a_running_gateway_shows_no_secret_while_its_servers_fail() {
+    let server = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = server.local_addr().expect("bound").to_string();
+    // It closes every connection at once.
+    std::thread::spawn(move || server.incoming().for_each(drop));
+    let folder = tempfile::tempdir().expect("a folder");
+    let model = folder.path().join("order.bpmn");
+    std::fs::write(&model, run(beegate().arg("example")).1).expect("written");
+    let mut settings: Vec<String> = OIDC.map(str::to_owned).into();
+    settings.extend(secret_settings(&address).iter().map(|(key, value)| format!("{key}={value}")));
+    settings.extend(
+        ["fleet.cluster_id=fleet", "workers.backlog.client_id=ann", "log.level=debug"]
+            .map(str::to_owned),
+    );
+    settings.push(format!("broker.seed={}", model.display()));
+
+    let mut command = beegate();
+    command
+        .args(["dev", "--ephemeral"])
+        .args(settings.iter().flat_map(|setting| ["--set", setting]));
+    let log_path = folder.path().join("log");
+    let log = std::fs::File::create(&log_path).expect("created");
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log);
+    let mut child = command.spawn().expect("starts");
+    let log = || std::fs::read_to_string(&log_path).expect("readable");
+    let addresses = BufReader::new(child.stdout.take().expect("a pipe")).lines().next();
+    let addresses = addresses.unwrap_or_else(|| panic!("it did not start: {}", log()));
+    let addresses: Value = serde_json::from_str(&addresses.expect("text")).expect("JSON");
+    harness::eventually("both exporters fail", || {
+        log().matches("event=export_failed").count() >= 2
+    })
+    .await;
+
+    let get = async |port: &str, path: &str| {
+        let url = format!("{}{path}", addresses[port].as_str().expect("an address"));
+        let response = reqwest::Client::new().get(url).bearer_auth(SECRET).send().await;
+        let body = response.expect("a response").text().await.expect("text");
+        assert_no_secret(path, &body);
+        body
+    };
+    assert!(get("admin", "/config").await.contains("http://******@127.0.0.1"));
+    assert!(get("admin", "/broker").await.contains(&format!("opensearch:http://{address}")));
+    for path in ["/gateway", "/authentication", "/fleet", "/workers", "/actors", "/requests/slow"] {
+        get("admin", path).await;
+    }
+    for path in ["/actuator/health", "/actuator/configprops", "/actuator/prometheus"] {
+        get("monitoring", path).await;
+    }
+    get("rest", "/v2/topology").await;
+    drop(child.stdin.take());
+    assert!(child.wait().expect("it exits").success());
+    assert_no_secret("the log", &log());
 }

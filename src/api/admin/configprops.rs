@@ -97,10 +97,10 @@ const BEANS: &[Bean] = &[
             ("type", Some("authentication.provider"), provider),
             ("issuer", Some("authentication.issuer"), |c| non_empty(&c.authentication.issuer)),
             ("issuerBackendUrl", Some("authentication.issuer_backend_url"), |c| {
-                non_empty(&c.authentication.issuer_backend_url)
+                non_empty(&c.authentication.issuer_backend_url.to_string())
             }),
             ("baseUrl", Some("authentication.identity_base_url"), |c| {
-                non_empty(&c.authentication.identity_base_url)
+                non_empty(&c.authentication.identity_base_url.to_string())
             }),
         ],
     ),

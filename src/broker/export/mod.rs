@@ -27,6 +27,7 @@ use tokio::sync::oneshot;
 
 use crate::limits::Limits;
 use crate::partition::Replay;
+use beegate_config::SecretUrl;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 use beegate_runtime::clock::Clock;
@@ -40,7 +41,7 @@ use worker::{Queued, Shared, Worker};
 #[derive(Debug, thiserror::Error)]
 #[error("`broker.export_to` has `{target}`: {cause}")]
 pub struct ExportError {
-    target: String,
+    target: SecretUrl,
     cause: String,
 }
 
@@ -66,22 +67,22 @@ impl Exporters {
     /// # Errors
     /// A target is invalid or cannot be opened.
     pub fn start(
-        targets: &[String],
+        targets: &[SecretUrl],
         data: Option<&Path>,
         mode: &Arc<ExportingMode>,
     ) -> Result<Self, ExportError> {
         // One time for all exporters, so that a record has the same position in each.
         let now = Clock::system().now();
-        let start = |(number, name): (usize, &String)| {
+        let start = |(number, name): (usize, &SecretUrl)| {
             let invalid = |cause: String| ExportError { target: name.clone(), cause };
             let number = number + 1;
             let shared = Arc::new(Shared::default());
             let worker = Worker {
                 name: name.clone(),
                 number,
-                target: Target::open(name).map_err(invalid)?,
+                target: Target::open(name.expose()).map_err(invalid)?,
                 progress: match data {
-                    Some(dir) => Progress::load(dir, number, name, now),
+                    Some(dir) => Progress::load(dir, number, name.expose(), now),
                     None => Progress::new(now),
                 },
                 directory: data.map(Path::to_owned),
@@ -95,7 +96,7 @@ impl Exporters {
                 .spawn(move || worker.run(&queued))
                 .map_err(|error| invalid(error.to_string()))?;
             Ok(Exporter {
-                name: without_credentials(name),
+                name: name.origin(),
                 stored,
                 mode: Arc::clone(mode),
                 queue: Mutex::new(Some(queue)),
@@ -181,13 +182,6 @@ impl Exporter {
             log::debug!("event=exporter_ended");
         }
     }
-}
-
-/// A target as clients may see it. A URL can hold secrets in any part but the host.
-fn without_credentials(target: &str) -> String {
-    let Some((scheme, rest)) = target.split_once("://") else { return target.to_owned() };
-    let authority = rest.split(['/', '?']).next().unwrap_or_default();
-    format!("{scheme}://{}", authority.rsplit('@').next().unwrap_or_default())
 }
 
 impl Drop for Exporter {

@@ -9,6 +9,7 @@ use http_body_util::{BodyExt as _, Full, Limited};
 
 use super::opensearch;
 use super::progress::Exported;
+use beegate_config::SecretUrl;
 use beegate_tls::{self as tls, HttpClient};
 
 /// The timeout of a request.
@@ -24,7 +25,7 @@ const RESPONSE_BYTES: usize = 16 << 20;
 pub struct Server {
     runtime: tokio::runtime::Runtime,
     client: HttpClient,
-    url: String,
+    url: SecretUrl,
     /// Whether it is OpenSearch or Elasticsearch.
     bulk: bool,
     /// The value types whose index template is installed.
@@ -47,7 +48,13 @@ impl Server {
         let client = HttpClient::new(tls, TIMEOUT);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
-        Ok(Self { runtime, client, url, bulk: bulk.is_some(), prepared: BTreeSet::new() })
+        Ok(Self {
+            runtime,
+            client,
+            url: url.into(),
+            bulk: bulk.is_some(),
+            prepared: BTreeSet::new(),
+        })
     }
 
     /// Sends as many records as fit into one request.
@@ -66,7 +73,7 @@ impl Server {
             self.prepared.clear();
         }
         for cause in taken? {
-            log::warn!("event=record_refused to={} cause=\"{cause}\"", self.url);
+            log::warn!("event=record_refused to={} cause=\"{cause}\"", self.url.origin());
         }
         Ok(count)
     }
@@ -88,7 +95,7 @@ impl Server {
         let kind = if method == Method::PUT { "application/json" } else { "application/x-ndjson" };
         let request = Request::builder()
             .method(method)
-            .uri(format!("{}{path}", self.url))
+            .uri(format!("{}{path}", self.url.expose()))
             .header("content-type", kind)
             .body(Full::new(Bytes::from(body)))
             .map_err(|error| error.to_string())?;

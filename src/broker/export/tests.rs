@@ -188,7 +188,7 @@ fn an_exporter_that_panics_restarts_and_delivers_the_same_records() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("events.jsonl");
     let worker = Worker {
-        name: format!("file:{}", path.display()),
+        name: format!("file:{}", path.display()).into(),
         number: 1,
         target: Target::Broken,
         progress: Progress::new(NOW),
@@ -201,14 +201,4 @@ fn an_exporter_that_panics_restarts_and_delivers_the_same_records() {
     drop(queue);
     worker.run(&queued);
     assert_eq!(std::fs::read_to_string(path).unwrap().lines().count(), 2);
-}
-
-#[test]
-fn clients_see_no_credentials_of_a_target() {
-    let shown = super::without_credentials;
-    assert_eq!(
-        shown("opensearch:https://ann:pw@host:9200/a?key=1"),
-        "opensearch:https://host:9200"
-    );
-    assert_eq!(shown("file:events.jsonl"), "file:events.jsonl");
 }

@@ -12,6 +12,7 @@ use super::mode::ExportingMode;
 use super::progress::{self, Exported, Progress};
 use super::target::Target;
 use crate::backlog::Backlog;
+use beegate_config::SecretUrl;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
@@ -58,7 +59,7 @@ impl Shared {
 /// An exporter.
 pub struct Worker {
     /// Its entry in the configuration.
-    pub name: String,
+    pub name: SecretUrl,
     /// Its one-based index in the configuration.
     pub number: usize,
     /// The target.
@@ -111,15 +112,17 @@ impl Worker {
                 return progress;
             }
             if self.shared.failure().replace("the exporter panicked".to_owned()).is_none() {
-                log::error!("event=exporter_panicked to={}", self.name);
+                log::error!("event=exporter_panicked to={}", self.name.origin());
             }
             if self.shared.closing.load(Ordering::Relaxed) {
                 return None;
             }
             std::thread::sleep(PAUSE);
-            match Target::open(&self.name) {
+            match Target::open(self.name.expose()) {
                 Ok(target) => self.target = target,
-                Err(cause) => log::warn!("event=export_failed to={} cause=\"{cause}\"", self.name),
+                Err(cause) => {
+                    log::warn!("event=export_failed to={} cause=\"{cause}\"", self.name.origin())
+                }
             }
         }
     }
@@ -149,13 +152,16 @@ impl Worker {
                     Ok(taken) => {
                         records = &records[taken..];
                         if self.shared.failure().take().is_some() {
-                            log::info!("event=export_goes_on to={}", self.name);
+                            log::info!("event=export_goes_on to={}", self.name.origin());
                         }
                         continue;
                     }
                     Err(cause) => {
                         if self.shared.failure().replace(cause.clone()).is_none() {
-                            log::warn!("event=export_failed to={} cause=\"{cause}\"", self.name);
+                            log::warn!(
+                                "event=export_failed to={} cause=\"{cause}\"",
+                                self.name.origin()
+                            );
                         }
                     }
                 }
@@ -172,13 +178,15 @@ impl Worker {
     /// if that failed.
     fn save(&self, sync: bool) -> bool {
         let Some(dir) = &self.directory else { return true };
-        let mut saved = self.progress.save(dir, self.number, &self.name);
+        let mut saved = self.progress.save(dir, self.number, self.name.expose());
         if sync {
             for path in [&progress::path(dir, self.number), dir] {
                 saved = saved.and_then(|()| std::fs::File::open(path)?.sync_all());
             }
         }
-        let warn = |error| log::warn!("event=exporter_forgets to={} cause=\"{error}\"", self.name);
+        let warn = |error| {
+            log::warn!("event=exporter_forgets to={} cause=\"{error}\"", self.name.origin())
+        };
         saved.map_err(warn).is_ok()
     }
 }

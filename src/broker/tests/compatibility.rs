@@ -39,7 +39,7 @@ async fn instances_searches_and_exporters_continue() {
     fs::write(dir.path().join("exporter-1.json"), progress).unwrap();
     let (mut config, cluster) = broker_config();
     config.data = dir.path().display().to_string();
-    (config.partitions, config.export_to) = (1, vec![target]);
+    (config.partitions, config.export_to) = (1, vec![target.into()]);
     let broker = start(&config, &cluster).unwrap();
 
     let values = async |collection, field: &str| -> Vec<Json> {

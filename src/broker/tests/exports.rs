@@ -17,7 +17,7 @@ async fn the_file_has_every_record_in_order_across_a_restart() {
     let file = dir.path().join("events.jsonl");
     let (mut config, cluster) = broker_config();
     config.data = dir.path().join("data").display().to_string();
-    config.export_to = vec![format!("file:{}", file.display())];
+    config.export_to = vec![format!("file:{}", file.display()).into()];
     for _ in 0..2 {
         let broker = start(&config, &cluster).unwrap();
         deploy(&broker).await;
@@ -41,7 +41,7 @@ async fn the_file_has_every_record_in_order_across_a_restart() {
     // Redeploying the file creates no version, so each partition reports the process once.
     assert_eq!(records.iter().filter(|record| record["valueType"] == "PROCESS").count(), 3);
 
-    config.export_to = vec!["tape:1".to_owned()];
+    config.export_to = vec!["tape:1".into()];
     let wrong = start(&config, &cluster).expect_err("no such exporter").to_string();
     assert!(wrong.contains("`broker.export_to` has `tape:1`: it must start with file:"), "{wrong}");
 }

@@ -45,7 +45,7 @@ fn target(dir: &Path) -> String {
 fn open(dir: &Path) -> Result<BrokerHandle, BrokerError> {
     let (mut config, cluster) = broker_config();
     (config.data, config.partitions) = (dir.display().to_string(), 2);
-    config.export_to = vec![target(dir)];
+    config.export_to = vec![target(dir).into()];
     start(&config, &cluster)
 }
 

@@ -35,7 +35,8 @@ const COLLECTIONS: [&str; 11] = [
 
 pub fn broker_with(dir: &Path, limits: Limits, export_to: &[String]) -> BrokerHandle {
     let (mut config, cluster) = broker_config();
-    (config.data, config.export_to) = (dir.display().to_string(), export_to.to_vec());
+    config.data = dir.display().to_string();
+    config.export_to = export_to.iter().map(Into::into).collect();
     start_with(&config, &cluster, limits, engines(&config)).unwrap()
 }
 

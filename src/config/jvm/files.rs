@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use super::spelling;
 use super::yaml::{self, Document, Placeholder};
 use crate::error::{ConfigError, Source};
+use crate::secret::printable;
 
 /// Where the JVM gateway's image has its file, and where charts mount theirs.
 const INSTALLED: &str = "/usr/local/zeebe/config/application.yaml";
@@ -87,7 +88,7 @@ pub(crate) fn settings(
 }
 
 fn unresolved(at: Source, key: String, value: &str) -> ConfigError {
-    let cause = format!("= `{value}`: the placeholder cannot be resolved");
+    let cause = format!("= `{}`: the placeholder cannot be resolved", printable(&key, value));
     ConfigError::BadValue { at, key, cause }
 }
 
@@ -110,7 +111,7 @@ fn location(name: &str, text: &str) -> Result<Location, ConfigError> {
     let refuse = |cause: &str| ConfigError::BadValue {
         at: Source::Environment(name.to_owned()),
         key: name.to_owned(),
-        cause: format!("= `{text}` cannot be honoured: {cause}"),
+        cause: format!("= `{}` cannot be honoured: {cause}", printable(name, text)),
     };
     if path.contains(':') || path.contains('*') {
         return Err(refuse("only files are supported"));
@@ -200,7 +201,7 @@ zeebe:
         let Loaded { config, sources, .. } = load(CHART, &variables).expect("valid");
         assert_eq!(config.validate(), Ok(()));
         assert_eq!(config.authentication.mode, AuthenticationMode::Identity);
-        assert_eq!(config.authentication.identity_base_url, "http://camunda-identity:80");
+        assert_eq!(config.authentication.identity_base_url.expose(), "http://camunda-identity:80");
         assert!(config.multi_tenancy.enabled);
         assert_eq!(config.cluster.name, "camunda-zeebe");
         assert_eq!(config.cluster.initial_contact_points, ["camunda-zeebe:26502"]);

@@ -10,6 +10,7 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use serde::{Deserialize, Serialize};
 
 use crate::claim_path::ClaimPath;
+use crate::secret::SecretUrl;
 use crate::value;
 
 /// `[authentication]`.
@@ -25,10 +26,10 @@ pub struct Authentication {
     pub cluster_cache: Duration,
     pub provider: IdentityProvider,
     pub issuer: String,
-    pub issuer_backend_url: String,
-    pub jwks_url: String,
+    pub issuer_backend_url: SecretUrl,
+    pub jwks_url: SecretUrl,
     pub audience: Vec<String>,
-    pub identity_base_url: String,
+    pub identity_base_url: SecretUrl,
     pub tenants_claim: ClaimPath,
     pub username_claim: ClaimPath,
     pub client_id_claim: ClaimPath,

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::authentication::User;
 use crate::id_pattern::IdPattern;
+use crate::secret::SecretUrl;
 use crate::value;
 
 /// `[broker]`: the embedded broker.
@@ -20,7 +21,7 @@ pub struct Broker {
     pub finished_instances: u32,
     #[serde(with = "value::size")]
     pub finished_size: usize,
-    pub export_to: Vec<String>,
+    pub export_to: Vec<SecretUrl>,
     pub seed: String,
     pub authorizations: bool,
     pub admin_users: Vec<String>,

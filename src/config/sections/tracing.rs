@@ -3,12 +3,14 @@
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 
+use crate::secret::SecretUrl;
+
 /// `[tracing]`.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 #[allow(missing_docs, reason = "defaults.toml documents every key")]
 pub struct Tracing {
-    pub otlp_endpoint: String,
+    pub otlp_endpoint: SecretUrl,
     pub otlp_headers: Vec<String>,
     pub sampling: f64,
     pub parent_based: bool,

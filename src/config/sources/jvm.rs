@@ -7,6 +7,7 @@ use crate::config::Config;
 use crate::error::{ConfigError, Source, did_you_mean};
 use crate::jvm::names::{self, JvmName};
 use crate::jvm::spring::{self, Setting};
+use crate::secret::printable;
 use crate::sections::authentication::AuthenticationMode;
 
 impl Merge {
@@ -43,7 +44,7 @@ impl Merge {
             Some(JvmName::Refused { unless, .. })
                 if unless.iter().any(|ok| ok.eq_ignore_ascii_case(text.trim())) => {}
             Some(JvmName::Refused { why, .. }) => {
-                let cause = format!("= `{text}` cannot be honoured: {why}");
+                let cause = format!("= `{}` cannot be honoured: {why}", printable(name, text));
                 return Err(ConfigError::BadValue { at, key: name.to_owned(), cause });
             }
             Some(JvmName::Extension { why }) => {

@@ -14,6 +14,7 @@ use crate::error::{ConfigError, Source};
 use crate::jvm::names;
 use crate::jvm::security::SecuritySettings;
 use crate::nearest::nearest;
+use crate::secret::{mask_quoted, printable};
 
 /// The merged configuration so far. Each setting is checked when it is applied.
 pub(crate) struct Merge {
@@ -112,9 +113,13 @@ impl Merge {
         }
         // A string is accepted for a list.
         let value = match (&*slot, value) {
-            (Value::Array(_), Value::String(one)) => parse_as(slot, &one).map_err(|cause| {
-                ConfigError::BadValue { at: at.clone(), key: path.to_owned(), cause }
-            })?,
+            (Value::Array(_), Value::String(one)) => {
+                parse_as(slot, path, &one).map_err(|cause| ConfigError::BadValue {
+                    at: at.clone(),
+                    key: path.to_owned(),
+                    cause,
+                })?
+            }
             (_, value) => value,
         };
         if !slot.same_type(&value) {
@@ -124,11 +129,11 @@ impl Merge {
         let before = std::mem::replace(slot, value);
         // A check deserializes the whole configuration, so skip it when the value is unchanged.
         if *slot != before
-            && let Err(cause) = self.config()
+            && let Err(mut cause) = self.config()
         {
             // Restore the old value, so that later settings do not fail because of this one.
             if let Some(slot) = self::slot(&mut self.table, path) {
-                *slot = before;
+                cause = mask_quoted(cause, path, &std::mem::replace(slot, before));
             }
             return Err(ConfigError::BadValue { at, key: path.to_owned(), cause });
         }
@@ -153,7 +158,7 @@ impl Merge {
         {
             return Err(self.empty_value(path, at, consequence));
         }
-        match parse_as(slot, text) {
+        match parse_as(slot, path, text) {
             Ok(value) => self.set(path, value, at),
             Err(cause) => Err(ConfigError::BadValue { at, key: path.to_owned(), cause }),
         }
@@ -270,7 +275,7 @@ fn begins_with_ipv6(text: &str) -> bool {
     inside.is_some_and(|(inside, _)| inside.parse::<std::net::Ipv6Addr>().is_ok())
 }
 
-fn parse_as(current: &Value, text: &str) -> Result<Value, String> {
+fn parse_as(current: &Value, path: &str, text: &str) -> Result<Value, String> {
     let text = text.trim();
     match current {
         Value::Integer(_) => text
@@ -289,7 +294,7 @@ fn parse_as(current: &Value, text: &str) -> Result<Value, String> {
         // TOML array syntax.
         Value::Array(_) if text.starts_with('[') && !begins_with_ipv6(text) => {
             let mut table: toml::Table = toml::from_str(&format!("list = {text}"))
-                .map_err(|_| format!("must be a list, not `{text}`"))?;
+                .map_err(|_| format!("must be a list, not `{}`", printable(path, text)))?;
             Ok(table.remove("list").unwrap_or_else(|| Value::Array(Vec::new())))
         }
         Value::Array(_) => Ok(Value::Array(

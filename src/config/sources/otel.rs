@@ -91,14 +91,15 @@ mod tests {
             ("OTEL_TRACES_SAMPLER_ARG", "0.25"),
         ]);
         let tracing = tracing.config.tracing;
-        assert_eq!(tracing.otlp_endpoint, "http://collector:4318");
+        assert_eq!(tracing.otlp_endpoint.expose(), "http://collector:4318");
         let headers: Vec<_> = Tracing::pairs(&tracing.otlp_headers).collect();
         let expected = [("authorization", "Basic abc".to_owned()), ("x-tenant", "a".to_owned())];
         assert_eq!(headers, expected);
         assert_eq!((tracing.service_name.as_str(), tracing.sampling), ("gate", 0.25));
         assert!(tracing.parent_based);
         assert_eq!(tracing.resource_attributes, ["k8s.pod.name=gate-0", "team=orders"]);
-        let endpoint = |pairs: &[(&str, &str)]| load(pairs).config.tracing.otlp_endpoint;
+        let endpoint =
+            |pairs: &[(&str, &str)]| load(pairs).config.tracing.otlp_endpoint.to_string();
         let own = ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "http://a:1/v1/traces");
         assert_eq!(endpoint(&[own, ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://b:1")]), "http://a:1");
         assert_eq!(endpoint(&[own, ("BEEGATE_TRACING_OTLP_ENDPOINT", "http://c:1")]), "http://c:1");
@@ -106,7 +107,7 @@ mod tests {
             assert_eq!(endpoint(&[own, off]), "");
         }
         let grpc = load(&[own, ("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc")]);
-        assert_eq!((grpc.config.tracing.otlp_endpoint.as_str(), grpc.warnings.len()), ("", 1));
+        assert_eq!((grpc.config.tracing.otlp_endpoint.expose(), grpc.warnings.len()), ("", 1));
         let malformed = ["a=100%, %zz%41".to_owned()];
         assert_eq!(Tracing::pairs(&malformed).next(), Some(("a", "100%, %zzA".to_owned())));
     }

@@ -152,7 +152,7 @@ fn profiles_that_ask_for_authentication_need_it() {
     ];
     let loaded = environment(&guarded).load().expect("valid");
     assert_eq!(loaded.config.authentication.mode, AuthenticationMode::Identity);
-    assert_eq!(loaded.config.authentication.issuer_backend_url, "http://keycloak/realm");
+    assert_eq!(loaded.config.authentication.issuer_backend_url.expose(), "http://keycloak/realm");
     assert_eq!(
         message(&environment(&guarded[..1])),
         "environment variable SPRING_PROFILES_ACTIVE: `SPRING_PROFILES_ACTIVE` = \

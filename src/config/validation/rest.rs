@@ -22,6 +22,7 @@ impl Config {
     pub(super) fn validate_reads(&self, errors: &mut Vec<String>) {
         let rest = &self.rest;
         for address in rest.reads_from.iter().filter(|address| !is_base(address)) {
+            let address = crate::secret::printable("rest.reads_from", address);
             errors.push(format!(
                 "`rest.reads_from` has `{address}`, which is not an address like \
                  http://orchestration-0:8080"

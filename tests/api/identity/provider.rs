@@ -133,8 +133,8 @@ impl Provider {
     /// Makes a gateway trust this provider, as the JVM gateway's settings would.
     pub fn identity(&self, config: &mut Config) {
         config.authentication.mode = beegate::config::AuthenticationMode::Identity;
-        config.authentication.issuer_backend_url = format!("{}/realm", self.url);
-        config.authentication.identity_base_url = self.url.clone();
+        config.authentication.issuer_backend_url = format!("{}/realm", self.url).into();
+        config.authentication.identity_base_url = self.url.as_str().into();
         config.multi_tenancy.enabled = true;
     }
 

@@ -1,0 +1,164 @@
+//! Keeps secrets out of messages, logs and the printed configuration.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// The replacement for a secret.
+pub(super) const MASK: &str = "******";
+
+/// A URL that may contain credentials. `Display` and `Debug` mask its user, password and query.
+#[derive(Clone, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(transparent)]
+pub struct SecretUrl(String);
+
+impl SecretUrl {
+    /// The URL with its credentials, for making a request.
+    #[must_use]
+    pub fn expose(&self) -> &str {
+        &self.0
+    }
+
+    /// Whether no URL is configured.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The scheme and host, for clients and logs. A webhook has its secret in the path.
+    #[must_use]
+    pub fn origin(&self) -> String {
+        let masked = self.to_string();
+        let Some((scheme, rest)) = masked.split_once("://") else { return masked };
+        let authority = rest.split(['/', '?']).next().unwrap_or_default();
+        format!("{scheme}://{}", authority.rsplit('@').next().unwrap_or_default())
+    }
+}
+
+impl<T: Into<String>> From<T> for SecretUrl {
+    fn from(url: T) -> Self {
+        Self(url.into())
+    }
+}
+
+impl fmt::Display for SecretUrl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&masked_url(&self.0))
+    }
+}
+
+impl fmt::Debug for SecretUrl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}", masked_url(&self.0))
+    }
+}
+
+/// Whether a key's value must be masked (monitoring §5.8).
+pub(super) fn is_secret(key: &str) -> bool {
+    let name = key.rsplit_once('.').map_or(key, |(_, name)| name).to_ascii_lowercase();
+    // File paths are not secret.
+    let is_harmless =
+        ["file", "path", "url", "cache", "claim"].iter().any(|end| name.ends_with(end));
+    let words = [
+        "pass",
+        "secret",
+        "token",
+        "users",
+        "headers",
+        "accesskey",
+        "accountkey",
+        "connectionstring",
+    ];
+    !is_harmless && words.iter().any(|word| name.replace(['_', '-'], "").contains(word))
+}
+
+/// The value of a key as it may be printed.
+pub(super) fn printable(key: &str, text: &str) -> String {
+    let key = key.to_ascii_lowercase();
+    let names_url = ["url", "endpoint", "issuer", "export_to", "reads_from"];
+    if is_secret(&key) && !text.is_empty() {
+        MASK.to_owned()
+    } else if names_url.iter().any(|end| key.ends_with(end))
+        || (text.contains("://") && !key.ends_with("claim"))
+    {
+        masked_url(text)
+    } else {
+        text.to_owned()
+    }
+}
+
+/// Masks the strings of a key's value wherever a message quotes them.
+pub(super) fn mask_quoted(message: String, key: &str, value: &toml::Value) -> String {
+    match value {
+        toml::Value::String(text) => {
+            let printable = printable(key, text);
+            let message = message.replace(&format!("`{text}`"), &format!("`{printable}`"));
+            message.replace(&format!("{text:?}"), &format!("{printable:?}"))
+        }
+        toml::Value::Array(items) => {
+            items.iter().fold(message, |message, item| mask_quoted(message, key, item))
+        }
+        toml::Value::Table(table) => table.iter().fold(message, |message, (name, value)| {
+            mask_quoted(message, &format!("{key}.{name}"), value)
+        }),
+        _ => message,
+    }
+}
+
+/// Also works on a malformed URL, which is the kind that an error message quotes: the scheme may be
+/// missing, and the password may have an unescaped `/`, `?` or `@`.
+fn masked_url(url: &str) -> String {
+    if url.starts_with("file:") {
+        return url.to_owned();
+    }
+    let is_scheme = |scheme: &str| !scheme.contains(['@', '?']);
+    let after_scheme =
+        url.find("://").filter(|end| is_scheme(&url[..*end])).map_or(0, |end| end + 3);
+    let (scheme, rest) = url.split_at(after_scheme);
+    let (user, address) = match rest.rsplit_once('@') {
+        // The `@` may belong to the query, so what follows need not be the host.
+        Some((before, _)) if before.contains('?') => return format!("{scheme}{MASK}"),
+        Some((_, address)) => (format!("{MASK}@"), address),
+        None => (String::new(), rest),
+    };
+    match address.split_once('?') {
+        Some((address, _)) => format!("{scheme}{user}{address}?{MASK}"),
+        None => format!("{scheme}{user}{address}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_prints_no_credentials() {
+        for (url, printed, origin) in [
+            ("http://host:1/a", "http://host:1/a", "http://host:1"),
+            (
+                "opensearch:https://ann:pw@host:9200/a?key=1",
+                "opensearch:https://******@host:9200/a?******",
+                "opensearch:https://host:9200",
+            ),
+            ("http://ann:p/w@x@host", "http://******@host", "http://host"),
+            ("http://ann:p?w@host", "http://******", "http://******"),
+            ("http://host?mail=a@b&key=1", "http://******", "http://******"),
+            ("ann:pw@host:9200", "******@host:9200", "******@host:9200"),
+            ("ann:pw@host?next=http://b", "******@host?******", "******@host?******"),
+            ("file:a@b.jsonl", "file:a@b.jsonl", "file:a@b.jsonl"),
+        ] {
+            let secret = SecretUrl::from(url);
+            assert_eq!(secret.to_string(), printed);
+            assert_eq!(format!("{secret:?}"), format!("{printed:?}"));
+            assert_eq!(secret.origin(), origin);
+            assert_eq!(secret.expose(), url);
+        }
+    }
+
+    #[test]
+    fn other_values_with_an_at_sign_are_printed() {
+        assert_eq!(printable("broker.admin_clients", "ann@example.com"), "ann@example.com");
+        let path = "$['https://example.com/tenants'][?@.active]";
+        assert_eq!(printable("authentication.tenants_claim", path), path);
+    }
+}
