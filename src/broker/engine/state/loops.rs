@@ -55,8 +55,7 @@ impl Loop {
     #[must_use]
     pub fn output(&self) -> Option<(&Name, Bytes)> {
         let (name, values) = self.collected.as_ref()?;
-        let size: usize = values.iter().map(Bytes::len).sum();
-        let mut out = Writer::with_capacity(size + 5);
+        let mut out = Writer::with_capacity(self.output_bytes() + 5);
         out.array(values.len());
         values.iter().for_each(|value| out.raw(value));
         Some((name, out.finish()))
@@ -66,6 +65,12 @@ impl Loop {
     #[must_use]
     pub fn output_len(&self) -> usize {
         self.collected.as_ref().map_or(0, |(_, values)| values.len())
+    }
+
+    /// The size of the items in the output collection.
+    #[must_use]
+    pub fn output_bytes(&self) -> usize {
+        self.collected.iter().flat_map(|(_, values)| values).map(Bytes::len).sum()
     }
 
     /// The name of the output collection.

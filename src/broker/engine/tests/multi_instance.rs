@@ -4,9 +4,10 @@ use serde_json::{Value, json};
 
 use super::harness::{Cluster, json as to_json};
 use super::models::{
-    boundary, element, end, error, flows, io, message, on_error, on_message, on_timer,
-    process_with, start,
+    self, boundary, element, end, error, flows, for_each, io, message, on_error, on_message,
+    on_timer, process_with, repeated, start,
 };
+use crate::Change;
 use crate::{EngineConfig, Input};
 use beegate_model::Key;
 
@@ -183,7 +184,7 @@ fn every_activity_can_be_repeated() {
     {
         for sequential in [false, true] {
             let mut cluster = Cluster::new(1);
-            cluster.deploy_as("child.bpmn", &super::models::process("child", &child));
+            cluster.deploy_as("child.bpmn", &models::process("child", &child));
             cluster.deploy(&process(&activity, &marker(sequential, COLLECT, ""), ""));
             let request = cluster.start(1, "p", json!({"items": [1, 2, 3]}));
             let result = cluster.result(request);
@@ -305,4 +306,27 @@ fn a_stored_subscription_of_the_body_passes_its_message_to_an_inner_instance() {
     cluster.check_empty();
     // The log lacks the two events, so it cannot be replayed.
     std::mem::forget(cluster);
+}
+
+#[test]
+fn the_records_of_an_output_collection_grow_with_its_size_and_not_its_square() {
+    let recorded_bytes = |items: usize| {
+        let script = r#"<zeebe:script expression="=text" resultVariable="r"/>"#;
+        let characteristics = for_each(&format!("for i in 1..{items} return i"), true)
+            .replace("inputElement=", r#"outputCollection="out" outputElement="=r" inputElement="#);
+        let task = element("scriptTask", "a", script);
+        let body = [start("s"), repeated(&task, &characteristics), flows("s>a")];
+        let mut cluster = Cluster::configured(1, |config| config.keep_records = true);
+        cluster.deploy(&models::process("p", &body.concat()));
+        cluster.create(1, "p", json!({"text": "x".repeat(2_000)}));
+        let sizes =
+            cluster.engines[0].take_records().into_iter().map(|record| match record.change {
+                Change::VariablesSet { entries, .. } => {
+                    entries.iter().map(|(_, value)| value.len()).sum()
+                }
+                _ => 0,
+            });
+        sizes.sum::<usize>()
+    };
+    assert!(recorded_bytes(1_000) < 13 * recorded_bytes(100));
 }
