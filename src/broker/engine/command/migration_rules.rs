@@ -108,7 +108,7 @@ impl Rules<'_> {
         };
         if instance.phase == Phase::Terminating
             || instance.interruption.is_some()
-            || self.state.postponed.iter().any(is_moving)
+            || self.state.postponed.iter().chain(&self.state.throttled).any(is_moving)
         {
             let problem = "a concurrent command was executed on the process instance. Please retry \
                            the migration.";

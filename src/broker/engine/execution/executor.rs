@@ -2,13 +2,14 @@
 
 use crate::execution::suspension;
 use crate::execution::transaction::Transaction;
-use crate::partitions::remote;
+use crate::partitions::{backpressure, remote};
 use crate::state::{ElementInstance, Entries, RemoteCommand, Step};
 use crate::{element, jobs, trigger};
 
 /// Executes one step.
 pub fn run(tx: &mut Transaction<'_>, step: Step) {
     let Some(step) = suspension::pass(tx, step) else { return };
+    let Some(step) = backpressure::pass(tx, step) else { return };
     match step {
         Step::Activate { element, scope, consumed } => {
             element::activate(tx, element, scope, consumed, None);
@@ -32,6 +33,7 @@ pub fn run(tx: &mut Transaction<'_>, step: Step) {
             let local = tx.config.partition;
             remote::execute(tx, local, *command);
         }
+        Step::Release => backpressure::release(tx),
         Step::Offer { key } => jobs::offer(tx, key),
         Step::ResumeSubscription { to, id } => tx.send(to, RemoteCommand::ResumeSubscription(id)),
     }

@@ -10,8 +10,20 @@ use beegate_model::{CommandKind, ErrorCode, Key, Millis};
 /// How long a repeating timer pauses at the limit.
 const PAUSE: Millis = Millis(60_000);
 
+/// The number of unacknowledged commands to one partition at which clients' signals are refused. It
+/// is far above that at which processes wait, so that a busy process does not lock clients out.
+const MAX_UNACKNOWLEDGED: usize = 100_000;
+
 /// The error response for a command that would start elements in a full partition.
 pub fn refuses(tx: &Transaction<'_>, kind: CommandKind) -> Option<Response> {
+    if kind == CommandKind::BroadcastSignal && tx.state.channels.longest() >= MAX_UNACKNOWLEDGED {
+        return Some(Response::Error {
+            code: ErrorCode::ResourceExhausted,
+            message: format!(
+                "{MAX_UNACKNOWLEDGED} commands wait for another partition, which is the limit"
+            ),
+        });
+    }
     let (count, limit) = (tx.state.elements.len(), tx.config.max_elements);
     let starts = matches!(
         kind,

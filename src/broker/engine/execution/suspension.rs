@@ -41,6 +41,7 @@ fn advanced_instance(state: &State, step: &Step) -> Option<Key> {
         }
         Step::Terminate { .. }
         | Step::Execute(_)
+        | Step::Release
         | Step::Offer { .. }
         | Step::ResumeSubscription { .. } => None,
     }

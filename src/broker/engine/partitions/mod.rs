@@ -1,4 +1,5 @@
 //! Work that involves other partitions.
 
+pub mod backpressure;
 pub mod deletion;
 pub mod remote;

@@ -8,7 +8,7 @@
 use crate::api::supervisor::Work;
 use crate::execution::supervision;
 use crate::execution::transaction::Transaction;
-use crate::partitions::deletion;
+use crate::partitions::{backpressure, deletion};
 use crate::state::{Event, PartitionMessage, RemoteCommand};
 use crate::trigger;
 use crate::trigger::correlation;
@@ -21,6 +21,7 @@ pub fn receive(tx: &mut Transaction<'_>, from: PartitionId, message: PartitionMe
         PartitionMessage::Acknowledge { through } => {
             if tx.state.channels.unacknowledged(from).next().is_some_and(|(n, _)| n <= through) {
                 tx.emit(Event::CommandsAcknowledged { by: from, through });
+                backpressure::release(tx);
             }
         }
         PartitionMessage::Command { sequence, command } => {

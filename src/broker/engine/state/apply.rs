@@ -5,6 +5,7 @@ use super::event::Event;
 use super::jobs::JobState;
 use super::partition::State;
 use super::requests::Awaiting;
+use super::step::Step;
 use super::suspensions::Suspension;
 use beegate_bpmn::FlowIndex;
 use beegate_model::Key;
@@ -77,6 +78,13 @@ impl State {
             Event::UserTaskRemoved { key } => self.user_tasks.remove(key),
             Event::StepsPostponed { steps } => self.postponed.extend(steps),
             Event::StepsResumed { count } => drop(self.postponed.drain(..count)),
+            Event::StepThrottled { step } => self.throttled.push_back(*step),
+            Event::StepsReleased { count } => {
+                self.postponed.extend(self.throttled.drain(..count));
+                if !self.throttled.is_empty() {
+                    self.postponed.push_back(Step::Release);
+                }
+            }
             other => self.apply_to_element(other),
         }
     }

@@ -71,6 +71,12 @@ impl Channels {
         self.by_peer.values().map(|channel| channel.unacknowledged.len()).sum()
     }
 
+    /// The most commands that one peer has not acknowledged.
+    #[must_use]
+    pub fn longest(&self) -> usize {
+        self.by_peer.values().map(|channel| channel.unacknowledged.len()).max().unwrap_or(0)
+    }
+
     /// Records a command sent to `peer`, to be resent at `resend_at`.
     pub fn sent(
         &mut self,

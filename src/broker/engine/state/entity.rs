@@ -91,6 +91,8 @@ pub enum Entity {
     Step(Step),
     /// The highest deleted version of a form or a script.
     DeletedVersion(VersionedId, i32),
+    /// A step that waits for room in the channels.
+    ThrottledStep(Step),
 }
 
 impl State {
@@ -106,6 +108,7 @@ impl State {
                 self.channels.iter().map(|(peer, channel)| Entity::Channel(peer, channel.clone())),
             )
             .chain(self.postponed.iter().cloned().map(Entity::Step))
+            .chain(self.throttled.iter().cloned().map(Entity::ThrottledStep))
     }
 
     fn deployed(&self) -> impl Iterator<Item = Entity> + '_ {
@@ -194,6 +197,7 @@ impl State {
             Entity::Incident(incident) => self.incidents.insert(*incident),
             Entity::Awaiting(key, awaiting) => self.requests.insert(key, awaiting),
             Entity::Channel(peer, channel) => self.channels.restore(peer, channel, schedule),
+            Entity::ThrottledStep(step) => self.throttled.push_back(step),
             Entity::Step(step) => self.postponed.push_back(step),
         }
     }

@@ -343,4 +343,8 @@ pub enum Event {
     StepsPostponed { steps: Vec<Step> },
     /// The oldest postponed steps were executed.
     StepsResumed { count: usize },
+    /// A step waits for room in the channels to other partitions.
+    StepThrottled { step: Box<Step> },
+    /// The oldest throttled steps were postponed, so that they run with the next tick.
+    StepsReleased { count: usize },
 }

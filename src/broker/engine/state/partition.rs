@@ -78,6 +78,8 @@ pub struct State {
     pub schedule: Schedule,
     /// Steps that exceeded the limit of their transaction.
     pub postponed: VecDeque<Step>,
+    /// The steps that wait for room in the channels.
+    pub throttled: VecDeque<Step>,
 }
 
 impl State {
@@ -122,6 +124,7 @@ impl State {
             channels: Channels::default(),
             schedule: Schedule::default(),
             postponed: VecDeque::new(),
+            throttled: VecDeque::new(),
         }
     }
 }

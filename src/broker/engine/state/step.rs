@@ -94,4 +94,7 @@ pub enum Step {
         /// Its result.
         variables: Entries,
     },
+    /// Release more throttled steps. Those before it may have sent nothing, so that no
+    /// acknowledgment would follow.
+    Release,
 }

@@ -3,6 +3,7 @@
 mod activities;
 mod ad_hoc;
 mod ad_hoc_workers;
+mod backpressure;
 mod business_ids;
 mod call_activities;
 mod compatibility;
