@@ -318,3 +318,41 @@ async fn cluster_variables_are_found_by_their_metadata() {
     )
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sdks_get_no_member_that_their_release_has_dropped() {
+    embedded(|_| {}, async |to| {
+        let waiting = process("w", r#"<startEvent id="s"><messageEventDefinition messageRef="m"/></startEvent>"#);
+        deploy(to, &waiting.replace("<process", r#"<message id="m" name="m"/><process"#)).await;
+        deploy(to, &task_process("p", "t")).await;
+        for (agent, expected) in [
+            ("curl/8.5.0", "key leaseToken jobLeaseToken isTruncated extensionProperties documentType"),
+            ("camunda-client-java/8.9.0", "jobLeaseToken extensionProperties"),
+            ("camunda-orchestration-sdk-rust/10.0.0", "jobLeaseToken"),
+            ("OpenAPI-Generator/1.0.0/go", ""),
+        ] {
+            let send = async |request: Request| request.header("User-Agent", agent).send(to).await.json();
+            let ask = async |path: &str, body: Value| send(Request::new("POST", path).json(&body.to_string())).await;
+            ask("/v2/process-instances", json!({"processDefinitionId": "p", "variables": {"a": 1}})).await;
+            let poll = json!({"type": "t", "timeout": 600_000, "maxJobsToActivate": 1});
+            let job = ask("/v2/jobs/activation", poll).await["jobs"][0].take();
+            let variables = ask("/v2/variables/search", json!({})).await;
+            let key = variables["items"][0]["variableKey"].as_str().expect("a variable");
+            let variable = send(Request::new("GET", &format!("/v2/variables/{key}"))).await;
+            let subscription = ask("/v2/message-subscriptions/search", json!({})).await["items"][0].take();
+            let mut upload = Request::new("POST", "/v2/documents").header("Content-Type", "multipart/form-data; boundary=b");
+            upload.body = Some(b"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\nx\r\n--b--\r\n".into());
+            let document = send(upload).await;
+            for current in [&job["jobKey"], &variable["value"], &subscription["messageName"], &document["documentId"]] {
+                assert!(current.is_string(), "{agent}");
+            }
+            let members = [
+                (&job, "key"), (&job, "leaseToken"), (&job, "jobLeaseToken"), (&variable, "isTruncated"),
+                (&subscription, "extensionProperties"), (&document, "documentType"),
+            ];
+            let present = members.iter().filter_map(|(object, name)| object.get(name).map(|_| *name));
+            assert_eq!(present.collect::<Vec<_>>().join(" "), expected, "{agent}");
+        }
+    })
+    .await;
+}

@@ -20,6 +20,7 @@ use super::endpoint::{Action, Body};
 use super::forward::{Access, ForwardError, Forwarded, Forwarder, RequestBody, Target};
 use super::frontend::{Frontend, LocalFrontend};
 use super::internal::Api;
+use super::json::Style;
 use super::mcp;
 use super::openapi::searches;
 use super::page;
@@ -29,8 +30,9 @@ use super::request::body::{BodyError, announced_length};
 use super::request::charset;
 use super::request::media;
 use super::request::multipart;
+use super::request::user_agent;
 use super::response::fallback::{filter_issue, options};
-use super::response::unauthenticated;
+use super::response::{members, unauthenticated};
 use super::router::Found;
 use super::transport::connection::Connection;
 use super::transport::framing;
@@ -323,7 +325,14 @@ async fn forward(
         }
         let open = session.enter().map_err(Problem::from)?;
         let peer = client(request, frontend).peer;
-        forwarder.forward(Forwarded { request, target: &target, caller, peer, body, open }).await
+        let forwarded = Forwarded { request, target: &target, caller, peer, body, open };
+        let response = forwarder.forward(forwarded).await?;
+        if !frontend.embedded || request.method() == Method::HEAD {
+            return Ok(response);
+        }
+        let keys = frontend.keys(&frontend.gateway.view());
+        let style = Style { keys, fields: user_agent::fields(request.headers(), frontend.exact) };
+        Ok(members::for_client(response, target.operation.name, style).await?)
     };
     forwarded.await.unwrap_or_else(|error| match error {
         ForwardError::Problem(problem) => failed(problem, frontend, request.path()),

@@ -230,7 +230,9 @@ impl Call<'_> {
         o: &mut Object<'_>,
         stored: &DocumentInfo,
     ) -> Result<(), beegate_wire::DecodeError> {
-        o.string("documentType", "camunda");
+        if o.older_names() {
+            o.string("documentType", "camunda");
+        }
         if !o.exact() {
             o.string("camunda.document.type", "camunda");
         }

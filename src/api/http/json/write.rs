@@ -5,6 +5,7 @@ use std::fmt::Write;
 use bytes::Bytes;
 
 use beegate_config::KeyForm;
+use beegate_model::Release;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::append_json;
 
@@ -20,8 +21,13 @@ pub(in crate::http) struct Style {
 /// A set of response fields. Some clients fail on unknown fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::http) enum Fields {
-    /// All fields.
+    /// All fields, also under their older names.
     All,
+    /// The fields for an official SDK of this release, which is 8.8 or later: no older names.
+    Sdk(Release),
+    /// The fields for a generated Go client, which does not name its release. Camunda's Go SDK for
+    /// 8.10 is one, and refuses unknown fields.
+    GeneratedGo,
     /// The fields of 8.6.0.
     Of8_6_0,
     /// The fields of 8.6.0, with a job's `key` renamed to `jobKey`.
@@ -33,6 +39,16 @@ pub(in crate::http) enum Fields {
 impl Style {
     /// For documents that have neither keys nor fields newer than 8.6.
     pub(in crate::http) const PLAIN: Self = Self { keys: KeyForm::Number, fields: Fields::All };
+
+    /// The release of the client's API, if it is an official SDK of 8.8 or later.
+    pub(in crate::http) fn sdk_release(self) -> Option<Release> {
+        match self.fields {
+            Fields::Sdk(release) => Some(release),
+            // One that reads keys as numbers was generated from the API of 8.6.
+            Fields::GeneratedGo if self.keys == KeyForm::String => Some(Release::V8_10),
+            _ => None,
+        }
+    }
 }
 
 /// An object being written.
@@ -117,9 +133,14 @@ impl Object<'_> {
         matches!(self.style.fields, Fields::Of8_6_0 | Fields::Of8_6_1)
     }
 
-    /// Whether the client tolerates any field.
+    /// Whether the client gets the fields of 8.9 and later.
     pub(in crate::http) fn all(&self) -> bool {
-        self.style.fields == Fields::All
+        matches!(self.style.fields, Fields::All | Fields::Sdk(_) | Fields::GeneratedGo)
+    }
+
+    /// Whether a field that has been renamed is also written under its older name.
+    pub(in crate::http) fn older_names(&self) -> bool {
+        self.style.sdk_release().is_none()
     }
 
     /// Whether the response includes the empty fields that clients of 8.9 and later require. A
@@ -169,11 +190,24 @@ impl Object<'_> {
 
     /// A job's key, under each name that the client can parse.
     pub(in crate::http) fn job_key(&mut self, value: i64) {
-        if matches!(self.style.fields, Fields::All | Fields::Of8_6_0) {
+        if self.style.fields == Fields::Of8_6_0 || (self.all() && self.older_names()) {
             self.key("key", value);
         }
         if self.style.fields != Fields::Of8_6_0 {
             self.key("jobKey", value);
+        }
+    }
+
+    /// A job's lease token, which is empty without a lease. The pre-releases of 8.10 call it
+    /// `leaseToken`. Most SDKs require it under their name, if only as `null`. Go clients do not,
+    /// and refuse the other name.
+    pub(in crate::http) fn lease_token(&mut self, token: &str) {
+        let required = self.complete() && self.style.fields != Fields::GeneratedGo;
+        if required || !token.is_empty() {
+            self.string_or_null("jobLeaseToken", token);
+        }
+        if required && self.older_names() {
+            self.string_or_null("leaseToken", token);
         }
     }
 

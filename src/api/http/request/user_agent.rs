@@ -1,14 +1,20 @@
-//! Detects Camunda's Java clients by their user agent, because some of them need special responses.
+//! Detects Camunda's clients by their user agent, because some of them need special responses.
 //! Other user agents are ignored.
 
 use actix_web::http::header::{self, HeaderMap};
 
 use super::super::json::Fields;
+use beegate_model::Release;
 
 /// The user agent prefix of clients up to 8.7.
 const ZEEBE: &str = "zeebe-client-java/";
 /// The user agent prefix of clients from 8.8 on.
 const CAMUNDA: &str = "camunda-client-java/";
+/// The user agent prefix of the generated SDKs. The language and `/` follow, then a version whose
+/// major number is the minor number of the release.
+const SDK: &str = "camunda-orchestration-sdk-";
+/// The user agent of the Go SDK up to 8.10, which is the default of its generator.
+const GENERATED_GO: &str = "OpenAPI-Generator/1.0.0/go";
 
 /// Major, minor and patch number.
 type Version = (u32, u32, u32);
@@ -27,6 +33,13 @@ pub(in crate::http) fn fields(headers: &HeaderMap, exact: bool) -> Fields {
     if exact {
         return Fields::Of8_6_0;
     }
+    let Some(agent) = agent(headers) else { return Fields::All };
+    if agent == GENERATED_GO {
+        return Fields::GeneratedGo;
+    }
+    if let Some(release) = sdk_release(agent) {
+        return Fields::Sdk(release);
+    }
     let Some(version) = version(headers, ZEEBE) else { return Fields::All };
     let row = STRICT.iter().find(|(first, last, _)| (*first..=*last).contains(&version));
     row.map_or(Fields::All, |(.., fields)| *fields)
@@ -42,9 +55,30 @@ pub(in crate::http) fn needs_content_of_8_9(headers: &HeaderMap, newer: bool) ->
     }
 }
 
+/// The first product in the user agent. Applications may append their own.
+fn agent(headers: &HeaderMap) -> Option<&str> {
+    headers.get(header::USER_AGENT)?.to_str().ok()?.split(' ').next()
+}
+
+/// The release of an SDK of 8.8 or later. A pre-release has none, because it may need older names.
+fn sdk_release(agent: &str) -> Option<Release> {
+    let (_, version) = agent.split_once('/').filter(|(_, version)| !version.contains('-'))?;
+    let minor = if agent.starts_with(SDK) {
+        version
+    } else {
+        agent.strip_prefix(CAMUNDA)?.strip_prefix("8.")?
+    };
+    match minor.split('.').next()?.parse::<u32>().ok()? {
+        ..8 => None,
+        8 => Some(Release::V8_8),
+        9 => Some(Release::V8_9),
+        10.. => Some(Release::V8_10),
+    }
+}
+
 fn version(headers: &HeaderMap, library: &str) -> Option<Version> {
-    let agent = headers.get(header::USER_AGENT)?.to_str().ok()?;
-    let mut numbers = agent.strip_prefix(library)?.split(['.', '-']).map(|it| it.parse().ok());
+    let mut numbers =
+        agent(headers)?.strip_prefix(library)?.split(['.', '-']).map(|it| it.parse().ok());
     Some((numbers.next()??, numbers.next()??, numbers.next().flatten().unwrap_or_default()))
 }
 
@@ -68,12 +102,21 @@ mod tests {
             assert_eq!(of(&format!("zeebe-client-java/{strict}")), Fields::Of8_6_1, "{strict}");
         }
         assert_eq!(of("zeebe-client-java/8.8.0"), Fields::Of8_8);
+        assert_eq!(of("camunda-client-java/8.8.0"), Fields::Sdk(Release::V8_8));
+        assert_eq!(
+            of("camunda-orchestration-sdk-python/9.1.0 my-app/1"),
+            Fields::Sdk(Release::V8_9)
+        );
+        assert_eq!(of("camunda-orchestration-sdk-go/11.0.0"), Fields::Sdk(Release::V8_10));
+        assert_eq!(of("OpenAPI-Generator/1.0.0/go"), Fields::GeneratedGo);
         for other in [
             "zeebe-client-java/8.5.9",
             "zeebe-client-java/8.6.39",
             "zeebe-client-java/8.7.25",
             "zeebe-client-java/8.8.2",
-            "camunda-client-java/8.8.0",
+            "camunda-client-java/8.10.0-alpha5",
+            "camunda-orchestration-sdk-rust/0.2.2",
+            "camunda-orchestration-sdk-rust/",
             "zeebe-client-java/8",
             "camunda-client-java/8.6.0",
             "curl/8.6.0",

@@ -2,4 +2,5 @@
 
 pub(super) mod fallback;
 pub(super) mod jobs_body;
+pub(super) mod members;
 pub(super) mod unauthenticated;

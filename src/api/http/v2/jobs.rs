@@ -185,13 +185,7 @@ pub(in crate::http) fn activated(
         o.string_or_null("businessId", &record.business_id);
         o.int("priority", record.priority);
         o.string("physicalTenantId", physical_tenant);
-        if !record.job_lease_token.is_empty() {
-            o.string("jobLeaseToken", &record.job_lease_token);
-        }
-        // Its name in the pre-releases of 8.10. SDKs that were generated from those require it.
-        if o.complete() {
-            o.string_or_null("leaseToken", &record.job_lease_token);
-        }
+        o.lease_token(&record.job_lease_token);
         Ok(())
     })
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use crate::call::{FieldError, business_id, created as created_instance, is_blank};
+use crate::call::{FieldError, business_id, created as created_instance, is_at_least, is_blank};
 use beegate_model::{Command, CommandKind, Release, Reply, Route, ValueType};
 use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
@@ -295,6 +295,12 @@ pub(super) fn modify(input: &Input<'_>) -> Result<Command, Problem> {
     violations.check()?;
     let mut fields = input.versioned();
     let moves = request.move_instructions.filter(|_| !input.exact).unwrap_or_default();
+    // Before their validation, because no correction would make older brokers support them.
+    if !moves.is_empty() && !is_at_least(input.cluster, Release::V8_9) {
+        return Err(
+            FieldError::Unsupported { field: "moveInstructions", since: Release::V8_9 }.into()
+        );
+    }
     let moves = moves.into_iter().map(move_instruction);
     fields.list("moveInstructions", Release::V8_9, moves.collect::<Result<_, _>>()?);
     if by_element {
