@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use super::tours::script;
+use super::tours::{rust_program, script};
 use crate::run;
 
 /// Requires credentials. The suite never sends any, so the password does not matter.
@@ -20,14 +20,15 @@ const GUARDED: [&str; 2] = [
 /// the directory with the Node libraries.
 pub fn check(binary: &Path, python: &Path, node: Option<&Path>) -> Result<()> {
     let guarded = Dev::start(binary, &GUARDED)?;
-    let scenario = |node_script: Option<&Path>| {
+    let scenario = |other_sdk: Option<&Path>| {
         let fresh = Dev::start(binary, &[])?;
         let mut command = script(python, "contract");
         command.env("PYTHONDONTWRITEBYTECODE", "1");
-        run(command.args([&fresh.rest, &guarded.rest]).args(node_script))?;
+        run(command.args([&fresh.rest, &guarded.rest]).args(other_sdk))?;
         fresh.stop()
     };
     scenario(None)?;
+    scenario(Some(&rust_program("beegate-interop-rust-sdk")?))?;
     if let Some(node) = node {
         scenario(Some(&node.join("contract.js")))?;
         let fresh = Dev::start(binary, &[])?;

@@ -62,7 +62,7 @@ pub struct Tours {
 impl Tours {
     /// Installs the clients into the cache if necessary.
     pub fn prepare() -> Result<Self> {
-        Ok(Self { python: python()?, rust_client: rust_client()? })
+        Ok(Self { python: python()?, rust_client: rust_program("beegate-interop-zeebe-rs")? })
     }
 
     /// Runs every tour.
@@ -158,17 +158,18 @@ pub fn environment(name: &str, requirements: &str) -> Result<PathBuf> {
     })
 }
 
-/// The zeebe-rs tour.
-fn rust_client() -> Result<PathBuf> {
+/// Builds the zeebe-rs tour and the Rust SDK's program together, so that they share their
+/// dependencies, and returns the one with this name.
+pub fn rust_program(name: &str) -> Result<PathBuf> {
     if Command::new("protoc").arg("--version").output().is_err() {
         bail!("the interop suite builds zeebe-rs, which needs protoc; beegate itself does not");
     }
     let target = target_folder();
     let manifest = Path::new("tests/interop/rust-client/Cargo.toml");
     run(cargo()
-        .args(["build", "--locked", "--manifest-path"])
+        .args(["build", "--locked", "--workspace", "--manifest-path"])
         .arg(manifest)
         .arg("--target-dir")
         .arg(&target))?;
-    Ok(target.join("debug").join("beegate-interop-zeebe-rs"))
+    Ok(target.join("debug").join(name))
 }

@@ -1,9 +1,10 @@
 """Calls every operation of an official SDK, and validates every response with that SDK's own schemas.
 
-usage: python contract GATEWAY GUARDED [CONTRACT_JS]
+usage: python contract GATEWAY GUARDED [CONTRACT_JS | RUST_PROGRAM]
 
 GATEWAY is the URL of a fresh `beegate dev`, and GUARDED that of a gateway that requires credentials. With the path of
-`node-client/contract.js` the SDK is the one for TypeScript, and otherwise the one for Python.
+`node-client/contract.js` the SDK is the one for TypeScript, with the program of `rust-client/sdk` the one for Rust,
+and otherwise the one for Python.
 """
 
 import re
@@ -14,7 +15,7 @@ import administration
 import httpx
 import processes
 from catalogue import OPERATIONS, Operation, samples
-from sdks import Python, TypeScript
+from sdks import Python, Rust, TypeScript
 from session import Session
 
 # The operations that respond with 501, by their paths. docs/reference/rest.md lists them.
@@ -102,9 +103,11 @@ def main() -> None:
     print(f"# camunda-orchestration-sdk {version('camunda-orchestration-sdk')}")
     python = Python()
     with httpx.Client(base_url=address) as http:
-        call = Session(TypeScript(*script) if script else python, python, http)
+        other = [(TypeScript if path.endswith(".js") else Rust)(path) for path in script]
+        call = Session(other[0] if other else python, python, http)
+        newest = [] if isinstance(call.sdk, TypeScript) else [processes.of_8_10]
         try:
-            for step in [*SCENARIO, unsupported, *([] if script else [processes.of_8_10, every_filter, described])]:
+            for step in [*SCENARIO, unsupported, *newest, *([] if script else [every_filter, described])]:
                 step(call)
             call.provoke_errors(guarded)
             report(call)

@@ -6,11 +6,12 @@ import io
 import json
 import subprocess
 import typing
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 import httpx
 from camunda_orchestration_sdk import CamundaClient
+from camunda_orchestration_sdk.models import ProblemDetail
 from camunda_orchestration_sdk.types import File
 from catalogue import OPERATIONS, Operation, alternatives, violations
 
@@ -53,12 +54,15 @@ class Transport(httpx.HTTPTransport):
     """Keeps the last response, and can break the body of a request."""
 
     malformed = False
+    user_agent: str | None = None
     response: httpx.Response
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
         if self.malformed:
             headers = {"content-type": "application/json"}
             request = httpx.Request(request.method, request.url, headers=headers, content=b'{"')
+        if self.user_agent:
+            request.headers["user-agent"] = self.user_agent
         self.response = super().handle_request(request)
         return self.response
 
@@ -104,6 +108,43 @@ class Python:
         elif "body" in parameters and type(None) in typing.get_args(parameters["body"]):
             arguments["body"] = None
         return arguments
+
+
+class Rust(Python):
+    """The models of the crate `camunda-orchestration-sdk`, in a process of `rust-client/sdk`.
+
+    The Python SDK makes the calls, under the crate's user agent. A response may have no member that its model lacks.
+    """
+
+    name = "Rust"
+
+    def __init__(self, program: str) -> None:
+        super().__init__()
+        self.models = subprocess.Popen([program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.transport.user_agent = "camunda-orchestration-sdk-rust/10.0.0"
+
+    def call(self, address: str, call: Call) -> Response:
+        response = super().call(address, call)
+        # A resource's content is JSON of any shape.
+        if "json" not in (response.type or "") or call.operation.name == "get_resource_content":
+            return replace(response, rejected=None)
+        document = json.loads(response.text)
+        # Both SDKs name their models after the schemas.
+        results = (hint for hint in alternatives(call.operation.response) if hint not in (Any, ProblemDetail))
+        hint = next(results) if response.status < 300 else ProblemDetail
+        if typing.get_origin(hint) is list:
+            errors = [self.decode(typing.get_args(hint)[0], item) for item in document]
+        else:
+            errors = [self.decode(hint, document)]
+        return replace(response, rejected="; ".join(filter(None, errors)))
+
+    def decode(self, model: type, document: Any) -> str:
+        print(model.__name__, json.dumps(document), file=self.models.stdin, flush=True)
+        error = self.models.stdout.readline()
+        # The crate's model of this string is a struct, so it cannot read any server's resource keys.
+        if "expected struct ResourceKey" in error:
+            return ""
+        return error.strip() if error else "the program has exited"
 
 
 class TypeScript:
