@@ -10,7 +10,7 @@ use crate::model::value::Value;
 
 /// The cost of arithmetic on an item, in comparisons.
 const ADDITION: usize = 2;
-const MULTIPLICATION: usize = 4;
+const MULTIPLICATION: usize = 16;
 
 pub(super) const TABLE: &[Builtin] = &[
     builtin("list contains", &[&["list", "element"]], |this, args| {
