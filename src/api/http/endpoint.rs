@@ -4,6 +4,7 @@ use actix_web::http::Method;
 
 use super::input::Input;
 use super::json::Object;
+use super::openapi::description::Description;
 use super::plain::Plain;
 use super::problem::Problem;
 use super::request::media::{self, JSON, PLAIN, PROBLEM};
@@ -29,6 +30,8 @@ pub(super) struct Endpoint {
     pub(super) action: Action,
     /// Whether it is newer than 8.6.
     pub(super) after_8_6: bool,
+    /// Its part in the OpenAPI document; `None` if it is forwarded.
+    pub(super) description: Option<Description>,
 }
 
 /// The body that an endpoint accepts.

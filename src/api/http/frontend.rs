@@ -45,7 +45,7 @@ pub(super) struct Frontend {
     /// The prefix of all paths.
     pub(super) base: BasePath,
     /// The OpenAPI document.
-    pub(super) openapi: Bytes,
+    pub(super) openapi: openapi::document::Document,
     /// The caller of requests that are not authenticated.
     pub(super) anonymous: Arc<Caller>,
     /// `None` without authentication.
@@ -123,7 +123,7 @@ impl Frontend {
             router: Router::new(ENDPOINTS.iter().chain(forward::ENDPOINTS), exact)
                 .below(config.rest.base_path.clone()),
             base: config.rest.base_path.clone(),
-            openapi: openapi::document(&config.rest.base_path),
+            openapi: openapi::document::at(config.rest.base_path.clone()),
             cross_origin: CrossOrigin::new(needs_credentials, &config.rest.allowed_origins),
             anonymous: Arc::new(Caller::unauthenticated(Rest, &config.multi_tenancy)),
             guard,

@@ -17,7 +17,14 @@ const fn change(method: Method, path: &'static str) -> Endpoint {
 }
 
 const fn endpoint(method: Method, path: &'static str, changes: bool) -> Endpoint {
-    Endpoint { method, path, body: Body::Any, action: Action::Forward { changes }, after_8_6: true }
+    Endpoint {
+        method,
+        path,
+        body: Body::Any,
+        action: Action::Forward { changes },
+        after_8_6: true,
+        description: None,
+    }
 }
 
 #[rustfmt::skip]

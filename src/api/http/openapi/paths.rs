@@ -1,0 +1,172 @@
+//! Derives the `paths` of the OpenAPI document from the table of endpoints.
+
+use actix_web::http::StatusCode;
+use serde_json::{Map, Value as Json, json};
+
+use super::super::endpoint::{Action, Body, DocumentAction, Endpoint, OCTETS};
+use super::super::plain::Plain;
+use super::super::request::media::{JSON, NUMBER_KEYS, PLAIN, STRING_KEYS};
+use super::description::Description;
+
+/// The error statuses of an endpoint that sends a command.
+const COMMAND_ERRORS: &[u16] =
+    &[400, 404, 405, 406, 408, 409, 413, 415, 429, 500, 501, 502, 503, 504];
+
+/// The operations of the endpoints that have a description, by path and method.
+pub(super) fn paths(endpoints: &[Endpoint], components: &Json) -> Json {
+    let mut paths = json!({});
+    for endpoint in endpoints {
+        if let Some(description) = &endpoint.description {
+            let method = endpoint.method.as_str().to_lowercase();
+            paths[endpoint.path][method] = operation(endpoint, description, components);
+        }
+    }
+    paths
+}
+
+fn operation(endpoint: &Endpoint, description: &Description, components: &Json) -> Json {
+    let mut operation = json!({
+        "operationId": description.id,
+        "summary": description.summary,
+        "tags": [description.tag.or_else(|| endpoint.path.split('/').nth(2))],
+        "responses": responses(endpoint, description),
+    });
+    if let Some(details) = description.details {
+        operation["description"] = details.into();
+    }
+    let in_query = description.query.iter().map(|name| reference("parameters", name));
+    let parameters: Vec<Json> = path_parameters(endpoint.path).chain(in_query).collect();
+    if !parameters.is_empty() {
+        operation["parameters"] = parameters.into();
+    }
+    if let Some(schema) = description.request {
+        operation["requestBody"] = request_body(endpoint, schema, components);
+    }
+    operation
+}
+
+fn reference(section: &str, name: &str) -> Json {
+    json!({"$ref": format!("#/components/{section}/{name}")})
+}
+
+fn path_parameters(path: &str) -> impl Iterator<Item = Json> {
+    let names = path.split('/').filter_map(|segment| segment.strip_prefix('{')?.strip_suffix('}'));
+    names.map(|name| {
+        let schema = if name.ends_with("Key") {
+            json!({"type": "integer", "format": "int64"})
+        } else {
+            json!({"type": "string", "minLength": 1})
+        };
+        json!({"name": name, "in": "path", "required": true, "schema": schema})
+    })
+}
+
+fn request_body(endpoint: &Endpoint, schema: &str, components: &Json) -> Json {
+    let content = match endpoint.body {
+        Body::Multipart | Body::Upload => form_content(schema, components),
+        _ => content(json_types(endpoint), schema),
+    };
+    let is_optional = matches!(endpoint.body, Body::Optional | Body::OptionalSince88);
+    json!({"required": !is_optional, "content": content})
+}
+
+/// A part of a form is JSON if it refers to a schema.
+fn form_content(schema: &str, components: &Json) -> Json {
+    let mut form = json!({"schema": reference("schemas", schema)});
+    let parts = components["schemas"][schema]["properties"].as_object();
+    for (name, part) in parts.into_iter().flatten() {
+        if part["$ref"].is_string() || part["items"]["$ref"].is_string() {
+            form["encoding"][name] = json!({"contentType": JSON});
+        }
+    }
+    json!({"multipart/form-data": form})
+}
+
+fn content(media_types: &[&str], schema: &str) -> Json {
+    let media = json!({"schema": reference("schemas", schema)});
+    media_types.iter().map(|&media_type| (media_type, media.clone())).collect()
+}
+
+/// Only the clients of 8.6 and 8.7 choose the form of keys by the media type.
+fn json_types(endpoint: &Endpoint) -> &'static [&'static str] {
+    if endpoint.after_8_6 && !matches!(endpoint.action, Action::CurrentUser | Action::Documents(_))
+    {
+        &[JSON]
+    } else {
+        &[JSON, STRING_KEYS, NUMBER_KEYS]
+    }
+}
+
+fn responses(endpoint: &Endpoint, description: &Description) -> Json {
+    let mut responses = Map::new();
+    for status in error_statuses(endpoint) {
+        responses.insert(status.to_string(), reference("responses", &status.to_string()));
+    }
+    let Some(status) = success_status(endpoint, description) else { return responses.into() };
+    let default = if status == StatusCode::CREATED { "Created." } else { "Done." };
+    let mut success = json!({"description": description.outcome.unwrap_or(default)});
+    if let Some(schema) = description.response {
+        success["content"] = response_content(endpoint, schema);
+    }
+    let alternative = match endpoint.action {
+        Action::CommandOf89 { .. } => Some(("204", json!({"description": "Done."}))),
+        Action::Status => {
+            Some(("503", json!({"description": "No partition has a healthy leader."})))
+        }
+        Action::Documents(DocumentAction::CreateBatch) => {
+            let content = &success["content"];
+            Some(("207", json!({"description": "Some were not stored.", "content": content})))
+        }
+        _ => None,
+    };
+    responses.extend(alternative.map(|(status, response)| (status.to_owned(), response)));
+    responses.insert(status.as_str().to_owned(), success);
+    responses.into()
+}
+
+/// `None` if the endpoint never succeeds.
+fn success_status(endpoint: &Endpoint, description: &Description) -> Option<StatusCode> {
+    match endpoint.action {
+        Action::Refuse(_) | Action::Documents(DocumentAction::Link) => None,
+        Action::Create { .. }
+        | Action::Documents(DocumentAction::Create | DocumentAction::CreateBatch) => {
+            Some(StatusCode::CREATED)
+        }
+        Action::Plain(Plain { response: Some((status, _)), .. }) => Some(status),
+        _ if description.response.is_some() => Some(StatusCode::OK),
+        _ => Some(StatusCode::NO_CONTENT),
+    }
+}
+
+fn response_content(endpoint: &Endpoint, schema: &str) -> Json {
+    match endpoint.action {
+        Action::Content { binary: true } | Action::Documents(DocumentAction::Read) => {
+            content(&[OCTETS], schema)
+        }
+        Action::Fleet => {
+            let mut content = content(&[JSON], schema);
+            content[PLAIN] = json!({"schema": {"type": "string"}});
+            content
+        }
+        _ => content(json_types(endpoint), schema),
+    }
+}
+
+fn error_statuses(endpoint: &Endpoint) -> &'static [u16] {
+    match endpoint.action {
+        Action::Topology
+        | Action::License
+        | Action::Status
+        | Action::CurrentUser
+        | Action::OpenApi => &[405, 406],
+        Action::Fleet => &[400, 405, 406],
+        Action::Refuse(_) => &[400, 404, 405, 406, 408, 413, 415],
+        Action::Documents(action) => match action {
+            DocumentAction::Create => &[400, 405, 406, 408, 409, 413, 415, 500, 501, 507],
+            DocumentAction::CreateBatch => &[400, 405, 406, 408, 413, 415, 500, 501, 507],
+            DocumentAction::Read | DocumentAction::Delete => &[400, 404, 405, 406, 500, 501],
+            DocumentAction::Link => &[400, 404, 405, 406, 408, 413, 415, 500, 501],
+        },
+        _ => COMMAND_ERRORS,
+    }
+}

@@ -1,0 +1,170 @@
+//! The document is consistent, and describes the recorded responses.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use actix_web::http::Method;
+use actix_web::http::header::{self, HeaderMap, HeaderValue};
+use serde_json::Value;
+
+use super::super::endpoint::{Action, Body, Endpoint};
+use super::super::router::Router;
+use super::super::v2::ENDPOINTS;
+
+fn document() -> Value {
+    super::document::generate("")
+}
+
+/// Resolves a `$ref`; returns any other value unchanged.
+fn resolved<'a>(document: &'a Value, value: &'a Value) -> &'a Value {
+    let Some(reference) = value["$ref"].as_str() else { return value };
+    let found = document.pointer(reference.trim_start_matches('#'));
+    found.unwrap_or_else(|| panic!("{reference} does not resolve"))
+}
+
+fn operation<'a>(document: &'a Value, endpoint: &Endpoint) -> &'a Value {
+    let method = endpoint.method.as_str().to_lowercase();
+    &document["paths"][endpoint.path][method]
+}
+
+#[test]
+fn ids_are_unique_and_every_body_has_a_schema() {
+    let document = document();
+    let mut ids = BTreeSet::new();
+    for endpoint in ENDPOINTS {
+        let described = operation(&document, endpoint);
+        assert!(described.is_object(), "{} {}", endpoint.method, endpoint.path);
+        let id = described["operationId"].as_str().expect("an id");
+        assert!(ids.insert(id.to_owned()), "{id} is a duplicate");
+        let body = &described["requestBody"];
+        match endpoint.body {
+            Body::None | Body::Any => assert!(body.is_null(), "{id} has no body"),
+            Body::Optional | Body::OptionalSince88 => {
+                assert_eq!(body["required"], false, "{id}")
+            }
+            Body::Required | Body::Multipart | Body::Upload => {
+                assert_eq!(body["required"], true, "{id}");
+            }
+        }
+        if let Some(media_type) = endpoint.consumes() {
+            assert!(body["content"][media_type].is_object(), "{id} must accept {media_type}");
+        }
+        let has_content = match endpoint.action {
+            Action::Command { respond, .. } => respond.is_some(),
+            Action::Plain(plain) => plain.response.is_some(),
+            Action::Create { .. } | Action::CommandOf89 { .. } => true,
+            _ => continue,
+        };
+        let responses = &described["responses"];
+        let success = responses.get("200").or_else(|| responses.get("201"));
+        assert_eq!(
+            success.is_some_and(|success| success["content"].is_object()),
+            has_content,
+            "{id}"
+        );
+    }
+}
+
+#[test]
+fn every_reference_resolves() {
+    fn check(document: &Value, value: &Value) {
+        assert!(!resolved(document, value).is_null());
+        match value {
+            Value::Object(fields) => fields.values().for_each(|v| check(document, v)),
+            Value::Array(items) => items.iter().for_each(|item| check(document, item)),
+            _ => {}
+        }
+    }
+    let document = document();
+    check(&document, &document);
+}
+
+/// Fails unless every field of `value` is in the schema.
+fn check_fields(document: &Value, schema: &Value, value: &Value, at: &str) {
+    let schema = resolved(document, schema);
+    match value {
+        Value::Object(fields) => {
+            if schema["additionalProperties"] == true {
+                return;
+            }
+            for (name, value) in fields {
+                let field = &schema["properties"][name];
+                assert!(!field.is_null(), "{at}.{name} is not in the schema");
+                check_fields(document, field, value, &format!("{at}.{name}"));
+            }
+            for name in schema["required"].as_array().into_iter().flatten() {
+                let name = name.as_str().expect("a name");
+                assert!(fields.contains_key(name), "{at}.{name} is required");
+            }
+        }
+        Value::Array(items) => {
+            let each = items.iter().enumerate();
+            each.for_each(|(index, item)| {
+                check_fields(document, &schema["items"], item, &format!("{at}[{index}]"));
+            });
+        }
+        _ => assert!(schema["properties"].is_null(), "{at} is an object in the schema"),
+    }
+}
+
+/// Fails unless the document describes this response of an endpoint.
+pub(in crate::http) fn check_response(endpoint: &Endpoint, status: u64, body: &Value) {
+    let document = document();
+    let described = operation(&document, endpoint);
+    let id = described["operationId"].as_str().expect("an operation");
+    let response = &described["responses"][status.to_string()];
+    assert!(!response.is_null(), "{id} has no response {status}");
+    let contents = resolved(&document, response)["content"].as_object();
+    let contents = contents.unwrap_or_else(|| panic!("{id} has no body for {status}"));
+    let kind = match (body["timestamp"].is_string(), body["type"] == "about:blank") {
+        (false, true) => "application/problem+json",
+        _ => "application/json",
+    };
+    let schema = &contents.get(kind).unwrap_or_else(|| panic!("{id} {status} {kind}"))["schema"];
+    check_fields(&document, schema, body, &format!("{id} {status}"));
+}
+
+fn headers(kind: &'static str) -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(kind));
+    headers
+}
+
+#[test]
+fn recorded_responses_are_described() {
+    let router = Router::new(ENDPOINTS, false);
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors/rest");
+    let mut checked = 0;
+    for file in fs::read_dir(folder).expect("the recordings") {
+        let path = file.expect("an entry").path();
+        if path.extension().is_none_or(|extension| extension != "json") {
+            continue;
+        }
+        let text = fs::read_to_string(path).expect("readable");
+        let recording: Value = serde_json::from_str(&text).expect("JSON");
+        for step in recording["steps"].as_array().expect("steps") {
+            let (Some(method), Some(path)) = (step["method"].as_str(), step["path"].as_str())
+            else {
+                continue;
+            };
+            let body = &step["expect"]["body_json"];
+            let method: Method = method.parse().expect("a method");
+            let path = path.split('?').next().unwrap_or_default();
+            let found = ["application/json", "multipart/form-data"]
+                .iter()
+                .find_map(|kind| router.find(&method, path, &headers(kind)).ok());
+            let (Some(found), true) = (found, body.is_object()) else { continue };
+            let status = step["expect"]["status"].as_u64().expect("a status");
+            // beegate serves this path, but 8.6 did not.
+            if !(found.endpoint.after_8_6 && status == 404) {
+                // The document does not describe authentication.
+                if status != 401 {
+                    check_response(found.endpoint, status, body);
+                    checked += 1;
+                }
+            }
+        }
+    }
+    assert!(checked >= 150, "only {checked} responses");
+}
