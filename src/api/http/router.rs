@@ -187,8 +187,10 @@ impl Row {
         for (expected, given) in self.segments.iter().zip(split(path)) {
             match expected {
                 Segment::Literal(literal) if *literal == given => {}
-                // `search` is an operation, never an id.
-                Segment::Variable(_) if given == "search" && self.endpoint.after_8_6 => {
+                // `search` is an operation, never a key. It is a valid name.
+                Segment::Variable(name)
+                    if given == "search" && name.ends_with("Key") && self.endpoint.after_8_6 =>
+                {
                     return None;
                 }
                 Segment::Variable(name) if !given.is_empty() => {
@@ -234,6 +236,13 @@ mod tests {
         let allowed = vec![Method::PATCH, Method::POST];
         assert_eq!(find(Method::DELETE, "/v2/jobs/activation"), Err(Miss::Method { allowed }));
         assert_eq!(find(Method::HEAD, "/v2/topology"), Ok("/v2/topology"));
+    }
+
+    #[test]
+    fn search_is_a_name_but_no_key() {
+        assert_eq!(find(Method::DELETE, "/v2/users/search"), Ok("/v2/users/{username}"));
+        assert_eq!(find(Method::PUT, "/v2/roles/search"), Ok("/v2/roles/{roleId}"));
+        assert_eq!(find(Method::DELETE, "/v2/authorizations/search"), Err(Miss::NotFound));
     }
 
     #[test]
