@@ -22,6 +22,31 @@ pub enum DocumentPermission {
     Delete,
 }
 
+/// A request that gets 403 without a permission, and changes nothing with it.
+pub(super) struct PermissionQuery {
+    method: Method,
+    path: String,
+}
+
+impl PermissionQuery {
+    /// The API has no such query. But it checks the permission before it looks a document up, so a
+    /// request for a document that does not exist gets 404 with it.
+    pub(super) fn document(permission: DocumentPermission) -> Self {
+        let (method, suffix) = match permission {
+            DocumentPermission::Create => (Method::POST, "/links?contentHash=0"),
+            DocumentPermission::Read => (Method::GET, "?contentHash=0"),
+            DocumentPermission::Delete => (Method::DELETE, ""),
+        };
+        Self { method, path: format!("/v2/documents/beegate-permission-check{suffix}") }
+    }
+
+    /// The permission to start a process. Only the embedded broker has this path.
+    pub(super) fn creation(process_id: &str) -> Self {
+        let encoded: Vec<_> = process_id.bytes().map(|byte| format!("%{byte:02X}")).collect();
+        Self { method: Method::GET, path: format!("/v2/permissions/creation/{}", encoded.concat()) }
+    }
+}
+
 /// The REST API.
 pub(super) struct Api {
     pub(super) client: Client,
@@ -82,21 +107,13 @@ impl Api {
         user.map(|user| Ok((user, body))).map_err(|error| FetchError::Unusable(error.to_string()))
     }
 
-    /// Whether the caller has a permission on documents.
-    ///
-    /// The API has no such query. But it checks the permission before it looks a document up, so a
-    /// request for a document that does not exist gets 403 without the permission and 404 with it.
+    /// Whether the caller has a permission.
     pub(super) async fn permits(
         &self,
         credentials: &Header<'_>,
-        permission: DocumentPermission,
+        query: &PermissionQuery,
     ) -> Result<bool, Refusal> {
-        let (method, suffix) = match permission {
-            DocumentPermission::Create => (Method::POST, "/links?contentHash=0"),
-            DocumentPermission::Read => (Method::GET, "?contentHash=0"),
-            DocumentPermission::Delete => (Method::DELETE, ""),
-        };
-        let (method, path) = (&method, format!("/v2/documents/beegate-permission-check{suffix}"));
+        let PermissionQuery { method, path } = query;
         let request = |url: String| async move {
             match self.client.send(method.clone(), &url, Some(credentials.clone())).await?.0 {
                 // Some stores report the deletion of a missing document as a success.
@@ -106,7 +123,7 @@ impl Api {
                 other => Err(FetchError::Status(other.as_u16())),
             }
         };
-        self.with_failover(&path, request).await
+        self.with_failover(path, request).await
     }
 
     /// Tries each address in turn until one of them makes a decision.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::api::DocumentPermission;
+use super::api::{DocumentPermission, PermissionQuery};
 use super::probe::Protection;
 use super::settings::TenantChecks;
 use super::verifier::{Accepted, Cluster, Request};
@@ -125,8 +125,24 @@ impl Lease {
     /// # Errors
     /// The cluster rejects the credentials or cannot be reached.
     pub async fn permits(&self, permission: DocumentPermission) -> Result<bool, Refusal> {
+        self.ask(PermissionQuery::document(permission)).await
+    }
+
+    /// Whether the caller may start a process now. Only the embedded broker can be asked without
+    /// starting it; with a cluster, the result is `true`.
+    ///
+    /// # Errors
+    /// The broker rejects the credentials or cannot be reached.
+    pub async fn may_start(&self, process_id: &str) -> Result<bool, Refusal> {
+        if !self.cluster.embedded {
+            return Ok(true);
+        }
+        self.ask(PermissionQuery::creation(process_id)).await
+    }
+
+    async fn ask(&self, query: PermissionQuery) -> Result<bool, Refusal> {
         match &self.verified {
-            Some(verified) => self.cluster.permits(&verified.request, permission).await,
+            Some(verified) => self.cluster.permits(&verified.request, query).await,
             None => Ok(true),
         }
     }

@@ -2,7 +2,8 @@
 //!
 //! Results are cached under a keyed digest of the credentials. Concurrent calls with the same
 //! credentials share one check. Checks queue fairly by address, so a client that tries many
-//! passwords delays only itself. An expired result is never used, not even during an outage.
+//! passwords delays only itself, and credentials that were accepted before have their own queue. An
+//! expired result is never used, not even during an outage.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -16,7 +17,7 @@ use ring::rand::SystemRandom;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot, watch};
 
-use super::api::{Api, DocumentPermission};
+use super::api::{Api, PermissionQuery};
 use super::probe::{self, Protection};
 use super::settings::{Settings, TenantChecks};
 use crate::client::Header;
@@ -31,7 +32,7 @@ use beegate_config::Config;
 use beegate_model::{DEFAULT_TENANT, Millis, Subject};
 use beegate_runtime::clock::{self, Clock, whole_millis};
 
-/// Concurrent checks. Each password costs the cluster a bcrypt hash.
+/// Concurrent checks of each [`Lane`]. Each password costs the cluster a bcrypt hash.
 const RUNNING_MAX: usize = 16;
 /// Checks that wait for one of those slots.
 const QUEUED_MAX: usize = 1024;
@@ -85,7 +86,7 @@ pub(crate) struct Cluster {
     key: hmac::Key,
     principal: PrincipalClaims,
     multi_tenancy: bool,
-    embedded: bool,
+    pub(super) embedded: bool,
     ttl: Millis,
     skew: Millis,
     /// How long a call waits for a decision, including the time in the queue.
@@ -94,14 +95,30 @@ pub(crate) struct Cluster {
     _stop: oneshot::Sender<()>,
 }
 
+/// The kind of a check. Each has its own workers, so that wrong passwords, which are slow to check,
+/// cannot occupy those of callers that are logged in.
+#[derive(Clone, Copy)]
+enum Lane {
+    /// The credentials are unknown, or were refused.
+    First,
+    /// They were accepted the last time.
+    Recheck,
+}
+
+/// The checks of one lane.
+struct Checks {
+    queue: FairQueue<(Digest, Arc<Request>)>,
+    workers: usize,
+}
+
 struct State {
     accepted: Generations<Digest, Decision>,
     /// Separate, so that a flood of wrong credentials evicts no valid ones.
     refused: Generations<Digest, Decision>,
     /// Checks that are queued or running.
     pending: HashMap<Digest, watch::Sender<Option<Decision>>>,
-    queue: FairQueue<(Digest, Arc<Request>)>,
-    workers: usize,
+    /// By [`Lane`].
+    lanes: [Checks; 2],
     /// The settings of each physical tenant, and when they must be checked again.
     settings: HashMap<Option<Arc<str>>, (Settings, Millis)>,
 }
@@ -126,8 +143,10 @@ impl Cluster {
                 accepted: Generations::new(settings.token_cache),
                 refused: Generations::new(QUEUED_MAX),
                 pending: HashMap::new(),
-                queue: FairQueue::new(QUEUED_MAX),
-                workers: 0,
+                lanes: std::array::from_fn(|_| Checks {
+                    queue: FairQueue::new(QUEUED_MAX),
+                    workers: 0,
+                }),
                 settings: HashMap::new(),
             }),
             permission_checks: Semaphore::new(RUNNING_MAX),
@@ -190,17 +209,17 @@ impl Cluster {
         }
     }
 
-    /// Whether the caller has a permission on documents. The result is not cached.
+    /// Whether the caller has a permission. The result is not cached.
     pub(super) async fn permits(
         &self,
         request: &Arc<Request>,
-        permission: DocumentPermission,
+        query: PermissionQuery,
     ) -> Result<bool, Refusal> {
         let check = async {
             let _permit = self.permission_checks.acquire().await.map_err(|_| Refusal::Busy)?;
             let (api, request) = (Arc::clone(&self.api), Arc::clone(request));
             let task =
-                self.runtime.spawn(async move { api.permits(&request.header(), permission).await });
+                self.runtime.spawn(async move { api.permits(&request.header(), &query).await });
             task.await.unwrap_or(Err(Refusal::ClusterUnavailable))
         };
         tokio::time::timeout(self.timeout, check).await.unwrap_or(Err(Refusal::ClusterUnavailable))
@@ -231,19 +250,22 @@ impl Cluster {
         state.pending.insert(digest, sender);
         let user = Credentials::parse(&request.authorization).map(|basic| basic.user);
         let job = (digest, Arc::clone(request));
-        if let Some((evicted, _)) = state.queue.push(request.peer, &user.unwrap_or_default(), job) {
+        let lane = if state.accepted.get(&digest).is_some() { Lane::Recheck } else { Lane::First };
+        let checks = &mut state.lanes[lane as usize];
+        if let Some((evicted, _)) = checks.queue.push(request.peer, &user.unwrap_or_default(), job)
+        {
             state.pending.remove(&evicted);
         }
-        if state.workers < RUNNING_MAX {
-            state.workers += 1;
-            self.runtime.spawn(Arc::clone(self).work());
+        if checks.workers < RUNNING_MAX {
+            checks.workers += 1;
+            self.runtime.spawn(Arc::clone(self).work(lane));
         }
         receiver
     }
 
     /// Runs checks until the queue is empty.
-    async fn work(self: Arc<Self>) {
-        while let Some((digest, request)) = self.next_check() {
+    async fn work(self: Arc<Self>, lane: Lane) {
+        while let Some((digest, request)) = self.next_check(lane) {
             let started = self.clock.now();
             let result = self.check(&request).await;
             let ttl = match &result {
@@ -266,15 +288,15 @@ impl Cluster {
     }
 
     /// Skips checks that no call waits for any more. `None` retires the worker.
-    fn next_check(&self) -> Option<(Digest, Arc<Request>)> {
+    fn next_check(&self, lane: Lane) -> Option<(Digest, Arc<Request>)> {
         let mut state = self.state();
-        while let Some((digest, request)) = state.queue.pop() {
+        while let Some((digest, request)) = state.lanes[lane as usize].queue.pop() {
             if state.pending.get(&digest).is_some_and(|pending| !pending.is_closed()) {
                 return Some((digest, request));
             }
             state.pending.remove(&digest);
         }
-        state.workers -= 1;
+        state.lanes[lane as usize].workers -= 1;
         None
     }
 
@@ -320,5 +342,70 @@ impl Cluster {
         let (subject, tenants) = (subject.into(), Some(tenants.into()));
         let identity = Identity { name, subject, tenants, expires };
         Ok(Accepted { identity, current_user, tenant_checks })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    use std::net::TcpListener;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
+    use harness::{eventually, soon};
+
+    use super::*;
+
+    fn header(login: &str) -> String {
+        format!("Basic {}", STANDARD.encode(login))
+    }
+
+    /// An API that accepts `admin:right`, and never responds to other credentials. It counts those.
+    fn serve(listener: &TcpListener, stalled: &AtomicUsize) {
+        let mut open = Vec::new();
+        for mut stream in listener.incoming().map(Result::unwrap) {
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            let head: String = lines.take_while(|line| !line.is_empty()).collect();
+            let (status, body) = if head.contains(&header("admin:right")) {
+                (200, r#"{"username":"admin"}"#)
+            } else if head.contains("Basic ") {
+                stalled.fetch_add(1, Ordering::Relaxed);
+                open.push(stream);
+                continue;
+            } else {
+                (401, "")
+            };
+            let head = format!(
+                "HTTP/1.1 {status} \r\nconnection: close\r\ncontent-length: {}",
+                body.len()
+            );
+            write!(stream, "{head}\r\n\r\n{body}").unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn slow_checks_of_wrong_passwords_do_not_delay_an_accepted_caller() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut config = Config::defaults();
+        config.use_embedded_broker(&format!("http://{}", listener.local_addr().unwrap()));
+        config.authentication.timeout = Duration::from_secs(3600);
+        let stalled = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&stalled);
+        std::thread::spawn(move || serve(&listener, &counter));
+        let cluster = Cluster::start(&config).unwrap();
+        let log_in = |login: &str| {
+            let authorization = header(login).into_bytes().into();
+            let request =
+                Request { authorization, is_verified: false, peer: None, physical_tenant: None };
+            let cluster = Arc::clone(&cluster);
+            tokio::spawn(async move { cluster.decide(&Arc::new(request)).await.result.map(drop) })
+        };
+        assert_eq!(soon(log_in("admin:right")).await.unwrap(), Ok(()));
+        for attempt in 0..2 * RUNNING_MAX {
+            log_in(&format!("ann:wrong-{attempt}"));
+        }
+        eventually("all workers are busy", || stalled.load(Ordering::Relaxed) == RUNNING_MAX).await;
+        assert_eq!(soon(log_in("admin:right")).await.unwrap(), Ok(()));
     }
 }
