@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 pub(crate) async fn initialize(context: &Context) {
     context.publish_cluster_wide();
     if let Err(error) = context.authority.initialize().await {
-        log::error!("event=default_roles_not_created cause=\"{error:?}\"");
+        log::error!("event=default_roles_not_created cause=\"{error}\"");
     }
 }
 

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use serde_json::{Value as Json, json};
 
-use super::policy::Policy;
-use super::{defaults, validation};
-use crate::metadata::{Directory, DirectoryError, Metadata};
+use super::policy::Memberships;
+use super::provisioning::provision;
+use super::validation::{self, Rejection, Stored};
+use crate::metadata::{Change, Directory, DirectoryError, EntityType, Metadata, User};
 use beegate_auth::{Passwords, Refusal, StartError};
 use beegate_config as config;
 use beegate_engine::{Access, CommandInput, Permission, Response};
@@ -20,10 +21,52 @@ use beegate_wire::record::AuthInfo;
 pub struct Authority {
     config: config::Broker,
     metadata: Arc<Metadata>,
-    /// The index of the directory as it was last used.
-    policy: Mutex<(Arc<Directory>, Arc<Policy>)>,
     /// Set if callers log in as stored users.
-    passwords: Option<Passwords>,
+    logins: Option<Logins>,
+}
+
+/// Checks the passwords of stored users.
+#[derive(Debug)]
+struct Logins {
+    passwords: Passwords,
+    /// The users that `passwords` has, and their revision in the directory.
+    known: Mutex<(u64, Vec<config::User>)>,
+}
+
+impl Logins {
+    fn start(directory: &Directory) -> Result<Self, StartError> {
+        let users = users_with_password(directory);
+        let settings = config::Authentication {
+            // The gateway decides how long a login may take, and hangs up then.
+            timeout: Duration::from_secs(3600),
+            users: users.clone(),
+            ..config::Config::defaults().authentication
+        };
+        let known = Mutex::new((directory.users_revision(), users));
+        Ok(Self { passwords: Passwords::start(&settings)?, known })
+    }
+
+    /// Brings the users up to date.
+    fn refresh(&self, directory: &Directory) {
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.0 == directory.users_revision() {
+            return;
+        }
+        let users = users_with_password(directory);
+        // This empties the cache of checked passwords, which a new email address need not.
+        if users != known.1 {
+            self.passwords.reconfigure(&users);
+        }
+        *known = (directory.users_revision(), users);
+    }
+}
+
+fn users_with_password(directory: &Directory) -> Vec<config::User> {
+    let with_password = |user: &User| {
+        let password_hash = user.password_hash.clone()?.try_into().ok()?;
+        Some(config::User { name: user.username.clone(), password_hash, tenants: Vec::new() })
+    };
+    directory.users().filter_map(with_password).collect()
 }
 
 impl Authority {
@@ -32,19 +75,8 @@ impl Authority {
     /// # Errors
     /// The threads that check passwords cannot be started.
     pub fn new(config: &config::Broker, metadata: Arc<Metadata>) -> Result<Self, StartError> {
-        let directory = metadata.current();
-        let policy = Arc::new(Policy::of(&directory));
-        let start = || {
-            // The gateway decides how long a login may take, and hangs up then.
-            let defaults = config::Authentication {
-                timeout: Duration::from_secs(3600),
-                ..config::Config::defaults().authentication
-            };
-            Passwords::start(&config::Authentication { users: policy.users.clone(), ..defaults })
-        };
-        let passwords = config.callers.stored_users.then(start).transpose()?;
-        let policy = Mutex::new((directory, policy));
-        Ok(Self { config: config.clone(), metadata, policy, passwords })
+        let logins = config.callers.stored_users.then(|| Logins::start(&metadata.current()));
+        Ok(Self { config: config.clone(), metadata, logins: logins.transpose()? })
     }
 
     /// Whether permissions and tenant memberships are enforced.
@@ -59,21 +91,6 @@ impl Authority {
         &self.config.callers
     }
 
-    fn policy(&self) -> Arc<Policy> {
-        let mut cached = self.policy.lock().unwrap_or_else(PoisonError::into_inner);
-        let directory = self.metadata.current();
-        if !Arc::ptr_eq(&cached.0, &directory) {
-            let policy = Arc::new(Policy::of(&directory));
-            if let Some(passwords) = &self.passwords
-                && policy.users != cached.1.users
-            {
-                passwords.reconfigure(&policy.users);
-            }
-            *cached = (directory, policy);
-        }
-        Arc::clone(&cached.1)
-    }
-
     /// What a caller may do now. As in Camunda, an anonymous one has every permission: only a
     /// gateway without authentication sends it.
     #[must_use]
@@ -82,11 +99,14 @@ impl Authority {
         if !self.enforces() || subject.anonymous {
             return Access { name, ..Access::of(tenants.clone()) };
         }
-        let (policy, multi_tenancy) = (self.policy(), self.callers().multi_tenancy);
-        let memberships = policy.memberships(subject);
-        let tenants =
-            if multi_tenancy { Tenants::of(memberships.of("TENANT")) } else { Tenants::All };
-        Access { name, tenants, grants: Some(Arc::new(policy.grants(subject, &memberships))) }
+        let directory = self.metadata.current();
+        let memberships = Memberships::of(&directory, subject);
+        let tenants = if self.callers().multi_tenancy {
+            Tenants::of(memberships.ids(EntityType::Tenant))
+        } else {
+            Tenants::All
+        };
+        Access { name, tenants, grants: Some(Arc::new(memberships.grants(&directory, subject))) }
     }
 
     /// What the caller of a command may do now.
@@ -118,10 +138,20 @@ impl Authority {
         if !self.callers().multi_tenancy && command.access.tenants == Tenants::Default {
             command.access.tenants = Tenants::All;
         }
-        beegate_engine::authorize(kind, command).or_else(|| {
-            let directory = self.enforces().then(|| self.metadata.current())?;
-            validation::refusal(&directory, self.callers().stored_users, kind, command)
-        })
+        beegate_engine::authorize(kind, command)
+    }
+
+    /// The reason why Camunda would reject a caller's change, if authorizations are enforced.
+    #[must_use]
+    pub fn validate(&self, access: &Access, change: &Change) -> Option<Rejection> {
+        if !self.enforces() {
+            return None;
+        }
+        let stored = Stored {
+            users: self.callers().stored_users,
+            groups: access.grants.iter().all(|grants| grants.subject.groups.is_none()),
+        };
+        validation::rejection(&self.metadata.current(), stored, change)
     }
 
     /// The stored user that an `authorization` header names.
@@ -129,46 +159,45 @@ impl Authority {
     /// # Errors
     /// The password is wrong or cannot be checked now, or callers do not log in as stored users.
     pub async fn log_in(&self, header: Option<&[u8]>) -> Result<Subject, Refusal> {
-        let passwords = self.passwords.as_ref().ok_or(Refusal::Rejected)?;
-        // Brings the users up to date.
-        self.policy();
-        Ok(Subject::user(&passwords.user_name(header).await?))
+        let logins = self.logins.as_ref().ok_or(Refusal::Rejected)?;
+        logins.refresh(&self.metadata.current());
+        Ok(Subject::user(&logins.passwords.user_name(header).await?))
     }
 
     /// The response to `GET /v2/authentication/me`.
     #[must_use]
     pub fn describe(&self, subject: &Subject, access: &Access) -> Json {
-        let (directory, memberships) =
-            (self.metadata.current(), self.policy().memberships(subject));
-        let field = |kind, id: &str, name| directory.get(kind, id)?.get(name).cloned();
-        let own = |name| field("USER", subject.username.as_deref()?, name);
+        let directory = self.metadata.current();
+        let memberships = Memberships::of(&directory, subject);
+        let user = subject.username.as_deref().and_then(|name| directory.user(name));
         let tenant = |id: String| {
-            let [name, description] = ["name", "description"].map(|it| field("TENANT", &id, it));
-            json!({"tenantId": id, "name": name, "description": description})
+            let tenant = directory.container(&EntityType::Tenant.with_id(&id));
+            json!({
+                "tenantId": id,
+                "name": tenant.map(|tenant| &tenant.name),
+                "description": tenant.map(|tenant| &tenant.description),
+            })
         };
         let components = access.ids(Permission::new("COMPONENT", "ACCESS"));
         json!({
             "username": subject.username,
-            "displayName": own("name"),
-            "email": own("email"),
+            "displayName": user.map(|user| &user.name),
+            "email": user.map(|user| &user.email),
             "authorizedComponents": components.unwrap_or_else(|| vec!["*".to_owned()]),
-            "tenants": memberships.of("TENANT").into_iter().map(tenant).collect::<Vec<_>>(),
-            "groups": memberships.of("GROUP"),
-            "roles": memberships.of("ROLE"),
+            "tenants": Json::from_iter(memberships.ids(EntityType::Tenant).into_iter().map(tenant)),
+            "groups": memberships.ids(EntityType::Group),
+            "roles": memberships.ids(EntityType::Role),
             "salesPlanType": null,
             "c8Links": {},
             "canLogout": false,
         })
     }
 
-    /// Creates the default roles and the configured users that are missing.
+    /// Creates the default roles that are missing, and the configured users that are new.
     ///
     /// # Errors
     /// They cannot be stored.
     pub async fn initialize(&self) -> Result<(), DirectoryError> {
-        match self.enforces() {
-            true => defaults::create(&self.metadata, &self.config).await,
-            false => Ok(()),
-        }
+        if self.enforces() { provision(&self.metadata, &self.config).await } else { Ok(()) }
     }
 }

@@ -1,14 +1,7 @@
 //! What a Camunda 8.10 cluster starts with: the permissions that exist and the default roles.
-//! The configured users and administrators are added to that.
 
-use std::sync::Arc;
-
-use serde_json::{Value as Json, json};
-
-use super::policy::text;
-use crate::metadata::{DirectoryError, Metadata, Operation};
-use beegate_config::Broker;
-use beegate_model::DEFAULT_TENANT;
+use crate::metadata::{Authorization, Container, Entity, EntityType, Membership, Scope};
+use beegate_model::{DEFAULT_TENANT, Key};
 
 /// The role that has every permission.
 pub const ADMIN: &str = "admin";
@@ -68,7 +61,7 @@ pub static RESOURCES: [(&str, &str); 23] = [
 ];
 
 /// The ids and names of the default roles.
-pub static ROLES: [(&str, &str); 6] = [
+static ROLES: [(&str, &str); 6] = [
     (ADMIN, "Admin"),
     (READ_ONLY, "Readonly Admin"),
     ("app-integrations", "App Integrations"),
@@ -100,87 +93,55 @@ static TECHNICAL: [(&str, &str, &str); 9] = [
     ("rpa", "PROCESS_DEFINITION", "UPDATE_PROCESS_INSTANCE"),
 ];
 
+/// Whether an identity is a default role.
+pub fn is_default_role(entity: &Entity) -> bool {
+    entity.kind == EntityType::Role && ROLES.iter().any(|(id, _)| *id == entity.id)
+}
+
+/// The default roles.
+pub fn roles() -> impl Iterator<Item = Container> {
+    ROLES.into_iter().map(|(id, name)| Container::new(EntityType::Role.with_id(id), name))
+}
+
+/// The memberships of default roles in the default tenant.
+pub fn memberships() -> impl Iterator<Item = Membership> {
+    roles().filter(|role| role.entity.id != READ_ONLY).map(|role| Membership {
+        owner: EntityType::Tenant.with_id(DEFAULT_TENANT),
+        member: role.entity,
+    })
+}
+
+fn on_all<'a>(
+    role: &str,
+    resource_type: &str,
+    permissions: impl IntoIterator<Item = &'a str>,
+) -> Authorization {
+    Authorization {
+        key: Key::NONE,
+        owner: EntityType::Role.with_id(role),
+        resource_type: resource_type.to_owned(),
+        scope: Scope::Any,
+        permissions: permissions.into_iter().map(str::to_owned).collect(),
+    }
+}
+
 /// The authorizations of the default roles.
-fn authorizations() -> Vec<Json> {
-    let on_all = |role: &str, resource: &str, actions: Vec<&str>| {
-        json!({
-            "ownerType": "ROLE", "ownerId": role, "resourceType": resource, "resourceId": "*",
-            "permissionTypes": actions,
-        })
-    };
+pub fn authorizations() -> Vec<Authorization> {
+    let is_read = |action: &&str| action.starts_with("READ") || *action == "ACCESS";
     let mut all = Vec::new();
     for (resource, actions) in RESOURCES {
-        all.push(on_all(ADMIN, resource, actions.split(' ').collect()));
-        let reads = actions.split(' ').filter(|it| it.starts_with("READ") || *it == "ACCESS");
-        let reads: Vec<_> = reads.collect();
-        if !reads.is_empty() {
-            all.push(on_all(READ_ONLY, resource, reads));
+        all.push(on_all(ADMIN, resource, actions.split(' ')));
+        let reads = on_all(READ_ONLY, resource, actions.split(' ').filter(is_read));
+        if !reads.permissions.is_empty() {
+            all.push(reads);
         }
     }
-    all.extend(TECHNICAL.map(|(role, of, actions)| on_all(role, of, actions.split(' ').collect())));
-    for property in ["assignee", "candidateUsers", "candidateGroups"] {
-        let mut one = on_all(TASK_WORKER, "USER_TASK", vec!["READ", "CLAIM", "COMPLETE"]);
-        (one["resourceId"], one["resourcePropertyName"]) = ("".into(), property.into());
-        all.push(one);
-    }
+    all.extend(
+        TECHNICAL.map(|(role, resource, actions)| on_all(role, resource, actions.split(' '))),
+    );
+    all.extend(["assignee", "candidateUsers", "candidateGroups"].map(|property| Authorization {
+        scope: Scope::Property(property.to_owned()),
+        ..on_all(TASK_WORKER, "USER_TASK", ["READ", "CLAIM", "COMPLETE"])
+    }));
     all
-}
-
-/// Applies a change, unless the entry or the membership exists.
-async fn ensure(
-    metadata: &Arc<Metadata>,
-    kind: &'static str,
-    operation: Operation,
-    mut fields: Json,
-) -> Result<(), DirectoryError> {
-    let fields = fields.as_object_mut().map(std::mem::take).unwrap_or_default();
-    match metadata.change(kind, operation, fields).await {
-        Ok(_) | Err(DirectoryError::AlreadyExists) => Ok(()),
-        Err(error) => Err(error),
-    }
-}
-
-/// Creates what is missing, and changes nothing that exists.
-///
-/// # Errors
-/// A change cannot be stored.
-pub async fn create(metadata: &Arc<Metadata>, config: &Broker) -> Result<(), DirectoryError> {
-    let create = |kind, fields| ensure(metadata, kind, Operation::Create, fields);
-    let join_tenant = |tenant: &str, kind: &str, id: &str| {
-        let fields = json!({"tenantId": tenant, "entityType": kind, "entityId": id});
-        ensure(metadata, "TENANT", Operation::AddMember, fields)
-    };
-    for (id, name) in ROLES {
-        create("ROLE", json!({"roleId": id, "name": name})).await?;
-        if id != READ_ONLY {
-            join_tenant(DEFAULT_TENANT, "ROLE", id).await?;
-        }
-    }
-    for authorization in authorizations() {
-        create("AUTHORIZATION", authorization).await?;
-    }
-    let directory = metadata.current();
-    for user in &config.callers.initial_users {
-        let (name, hash) = (&user.name, user.password_hash.to_string());
-        let fields = json!({"username": name, "passwordHash": hash});
-        match directory.get("USER", name) {
-            None => create("USER", fields).await?,
-            // Releases that checked no passwords stored none.
-            Some(stored) if text(stored, "passwordHash").is_empty() => {
-                ensure(metadata, "USER", Operation::Update, fields).await?;
-            }
-            Some(_) => {}
-        }
-        for tenant in &user.tenants {
-            create("TENANT", json!({"tenantId": tenant, "name": tenant})).await?;
-            join_tenant(tenant, "USER", name).await?;
-        }
-    }
-    for (kind, ids) in [("USER", &config.admin_users), ("CLIENT", &config.admin_clients)] {
-        for id in ids {
-            let fields = json!({"roleId": ADMIN, "entityType": kind, "entityId": id});
-            ensure(metadata, "ROLE", Operation::AddMember, fields).await?;
-        }
-    }
-    Ok(())
 }

@@ -7,6 +7,7 @@
 mod authority;
 mod defaults;
 mod policy;
+mod provisioning;
 mod validation;
 
 pub use authority::Authority;

@@ -1,88 +1,106 @@
 //! The changes to the directory that Camunda rejects. They are checked where authorizations are
 //! enforced, so that a setup that works here also works in a cluster.
 
-use serde_json::Value as Json;
+use super::defaults::{RESOURCES, is_default_role};
+use crate::metadata::{Authorization, Change, Directory, Entity, EntityType, Item, Membership};
+use beegate_model::RejectionType;
 
-use super::defaults::{RESOURCES, ROLES};
-use super::policy::text;
-use crate::metadata::{Directory, Fields};
-use beegate_engine::{CommandInput, Response};
-use beegate_model::{CommandKind as Kind, Key, RejectionType};
-use beegate_wire::msgpack::json::msgpack_to_json;
+/// The type and the reason of a rejection.
+pub type Rejection = (RejectionType, String);
 
-type Rejection = (RejectionType, String);
-
-/// The rejection of an invalid command. With `stored_users`, a user that it names must exist.
-pub fn refusal(
-    directory: &Directory,
-    stored_users: bool,
-    kind: Kind,
-    command: &CommandInput,
-) -> Option<Response> {
-    // Whoever executes the command reports a malformed record.
-    let fields: Fields = serde_json::from_str(&msgpack_to_json(&command.value).ok()?).ok()?;
-    let stored_groups = command.access.grants.iter().all(|it| it.subject.groups.is_none());
-    let is_missing = |kind: &str, id: &str| {
-        let is_stored = match kind {
-            "USER" => stored_users,
-            "GROUP" => stored_groups,
-            other => ["ROLE", "MAPPING_RULE"].contains(&other),
-        };
-        is_stored && directory.get(kind, id).is_none()
-    };
-    let (rejection, reason) = match kind {
-        Kind::UpdateRole => default_role(&fields, "update", "modified"),
-        Kind::DeleteRole => default_role(&fields, "delete", "deleted"),
-        Kind::AddToRole => member(&fields, "role", is_missing),
-        Kind::AddToGroup => member(&fields, "group", is_missing),
-        Kind::AddToTenant => member(&fields, "tenant", is_missing),
-        Kind::CreateAuthorization | Kind::UpdateAuthorization => {
-            unsupported(&fields).or_else(|| owner(&fields, is_missing))
-        }
-        _ => None,
-    }?;
-    let CommandInput { value, value_type, intent, .. } = command.clone();
-    Some(Response::Rejection { rejection, reason, value, key: Key::NONE, value_type, intent })
+/// Which identities must be stored to be named, because no identity provider has them.
+#[derive(Clone, Copy, Debug)]
+pub struct Stored {
+    /// Users must.
+    pub users: bool,
+    /// Groups must.
+    pub groups: bool,
 }
 
-fn default_role(fields: &Fields, verb: &str, participle: &str) -> Option<Rejection> {
-    let (id, _) = ROLES.iter().find(|(id, _)| *id == text(fields, "roleId"))?;
-    let reason = format!(
-        "Expected to {verb} role with ID '{id}', which is a default role and cannot be {participle}."
-    );
+/// The rejection of an invalid change.
+pub fn rejection(directory: &Directory, stored: Stored, change: &Change) -> Option<Rejection> {
+    let is_missing = |entity: &Entity| {
+        let must_exist = match entity.kind {
+            EntityType::User => stored.users,
+            EntityType::Group => stored.groups,
+            EntityType::Role | EntityType::MappingRule => true,
+            EntityType::Client | EntityType::Tenant | EntityType::Unspecified => false,
+        };
+        must_exist && !directory.contains(entity)
+    };
+    let protected = match change {
+        Change::Create(_) => None,
+        Change::Update(item) => protected(directory.stored(item)?, "update", "modified"),
+        Change::Delete(item) => protected(directory.stored(item)?, "delete", "deleted"),
+    };
+    protected.or_else(|| match change {
+        Change::Create(Item::Membership(membership)) => {
+            is_missing(&membership.member).then(|| missing_member(membership))
+        }
+        Change::Create(Item::Authorization(authorization))
+        | Change::Update(Item::Authorization(authorization)) => {
+            let owner = &authorization.owner;
+            unsupported(authorization).or_else(|| is_missing(owner).then(|| missing_owner(owner)))
+        }
+        _ => None,
+    })
+}
+
+/// Rejects a change of a default role, or of one of its authorizations.
+fn protected(stored: &Item, verb: &str, participle: &str) -> Option<Rejection> {
+    let reason = match stored {
+        Item::Container(role) if is_default_role(&role.entity) => format!(
+            "Expected to {verb} role with ID '{}', which is a default role and cannot be \
+             {participle}.",
+            role.entity.id
+        ),
+        Item::Authorization(Authorization { key, owner, .. }) if is_default_role(owner) => format!(
+            "Expected to {verb} authorization with key {key}, but it belongs to default role '{}' \
+             whose authorizations cannot be {participle}.",
+            owner.id
+        ),
+        _ => return None,
+    };
     Some((RejectionType::InvalidState, reason))
 }
 
-fn member(fields: &Fields, of: &str, is_missing: impl Fn(&str, &str) -> bool) -> Option<Rejection> {
-    let (kind, id) = (text(fields, "entityType"), text(fields, "entityId"));
-    let reason = format!(
-        "Expected to add an entity with ID '{id}' and type '{kind}' to {of} with ID '{}', but the \
-         entity doesn't exist.",
-        text(fields, &format!("{of}Id"))
-    );
-    is_missing(kind, id).then_some((RejectionType::NotFound, reason))
+fn words(kind: EntityType) -> String {
+    kind.name().to_lowercase().replace('_', " ")
 }
 
-fn owner(fields: &Fields, is_missing: impl Fn(&str, &str) -> bool) -> Option<Rejection> {
-    let (kind, id) = (text(fields, "ownerType"), text(fields, "ownerId"));
+fn missing_member(Membership { owner, member }: &Membership) -> Rejection {
+    let reason = format!(
+        "Expected to add an entity with ID '{}' and type '{}' to {} with ID '{}', but the entity \
+         doesn't exist.",
+        member.id,
+        member.kind.name(),
+        words(owner.kind),
+        owner.id
+    );
+    (RejectionType::NotFound, reason)
+}
+
+fn missing_owner(Entity { kind, id }: &Entity) -> Rejection {
     let reason = format!(
         "Expected to create or update authorization with ownerId or resourceId '{id}', but a {} \
          with this ID does not exist.",
-        kind.to_lowercase().replace('_', " ")
+        words(*kind)
     );
-    is_missing(kind, id).then_some((RejectionType::NotFound, reason))
+    (RejectionType::NotFound, reason)
 }
 
-fn unsupported(fields: &Fields) -> Option<Rejection> {
-    let resource = text(fields, "resourceType");
-    let supported = RESOURCES.iter().find(|(name, _)| *name == resource).map_or("", |(_, it)| it);
-    let given = fields.get("permissionTypes")?.as_array()?.iter().filter_map(Json::as_str);
-    let wrong: Vec<_> = given.filter(|it| !supported.split(' ').any(|one| one == *it)).collect();
+fn unsupported(
+    Authorization { resource_type, permissions, .. }: &Authorization,
+) -> Option<Rejection> {
+    let resource = RESOURCES.iter().find(|(name, _)| name == resource_type);
+    let supported: Vec<_> = resource.into_iter().flat_map(|(_, all)| all.split(' ')).collect();
+    let permissions = permissions.iter().map(String::as_str);
+    let wrong: Vec<_> = permissions.filter(|permission| !supported.contains(permission)).collect();
     let reason = format!(
         "Expected to create or update authorization with permission types '[{}]' and resource type \
-         '{resource}', but these permissions are not supported. Supported permission types are: '[{}]'",
+         '{resource_type}', but these permissions are not supported. Supported permission types are: '[{}]'",
         wrong.join(", "),
-        supported.replace(' ', ", ")
+        supported.join(", ")
     );
     (!wrong.is_empty()).then_some((RejectionType::InvalidArgument, reason))
 }

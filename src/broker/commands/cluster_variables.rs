@@ -5,9 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::context::Context;
-use crate::metadata::{ClusterVariable, DirectoryError, Operation};
+use crate::metadata::{Change, ClusterVariable, DirectoryError, Item};
 use crate::reply;
-use beegate_engine::Response;
+use beegate_engine::{ClusterWide, Response};
 use beegate_model::intent::cluster_variable as intents;
 use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
 use beegate_net::Responder;
@@ -15,13 +15,16 @@ use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::msgpack_to_json;
 use beegate_wire::record::{ClusterVariableRecord, Record as _};
 
+/// Makes a change of the variable in a command.
+pub type Operation = fn(Item) -> Change;
+
 /// The operation of a cluster variable command; `None` for other commands.
 #[must_use]
 pub fn operation(value_type: ValueType, intent: u8) -> Option<Operation> {
     match (value_type, intent) {
-        (ValueType::ClusterVariable, intents::CREATE) => Some(Operation::Create),
-        (ValueType::ClusterVariable, intents::UPDATE) => Some(Operation::Update),
-        (ValueType::ClusterVariable, intents::DELETE) => Some(Operation::Delete),
+        (ValueType::ClusterVariable, intents::CREATE) => Some(Change::Create),
+        (ValueType::ClusterVariable, intents::UPDATE) => Some(Change::Update),
+        (ValueType::ClusterVariable, intents::DELETE) => Some(Change::Delete),
         _ => None,
     }
 }
@@ -43,6 +46,7 @@ pub async fn change(
         }
     };
     let name = variable.name.clone();
+    let tenant = variable.tenant.clone();
     let value_type = ValueType::ClusterVariable;
     let rejected = |rejection, problem: &str| Response::Rejection {
         rejection,
@@ -57,10 +61,10 @@ pub async fn change(
         let rejection = rejected(RejectionType::InvalidArgument, why);
         return responder.reply(reply::response(partition, rejection));
     }
-    let fields = variable.into_fields();
-    let response = match context.metadata.change("CLUSTER_VARIABLE", operation, fields).await {
+    let response = match context.metadata.change(operation(Item::Variable(variable))).await {
         Ok(_) => {
-            context.publish_cluster_wide();
+            // The stored value, so that concurrent changes cannot overtake each other.
+            context.publish(ClusterWide::Variable(context.metadata.cluster_variable(tenant, name)));
             // An event's intent is its command's intent plus one.
             Response::Event { key: Key::NONE, value_type, intent: intent + 1, value }
         }

@@ -88,7 +88,7 @@ impl Handler for CommandApi {
         if let Some(command) = directory::command(input.value_type, input.intent)
             && context.search.is_some()
         {
-            task::spawn(directory::change(context, partition, command, input.value, responder));
+            task::spawn(directory::change(context, partition, command, input, responder));
             return;
         }
         if let Some(operation) = cluster_variables::operation(input.value_type, input.intent)
@@ -122,8 +122,8 @@ fn refusal(authority: &Authority, input: &mut CommandInput) -> Option<Response> 
     let is_ours = directory::command(value_type, intent).is_some()
         || cluster_variables::operation(value_type, intent).is_some()
         || batches::action(value_type, intent).is_some();
-    let is_it = |kind: &&CommandKind| kind.value_type() == value_type && kind.intent() == intent;
-    let kind = is_ours.then(|| CommandKind::ALL.iter().find(is_it))??;
+    let matches = |kind: &&CommandKind| kind.value_type() == value_type && kind.intent() == intent;
+    let kind = is_ours.then(|| CommandKind::ALL.iter().find(matches))??;
     authority.refusal(*kind, input)
 }
 

@@ -11,6 +11,7 @@ use crate::metadata::Metadata;
 use crate::reply;
 use crate::search::Search;
 use crate::time::Time;
+use beegate_engine::ClusterWide;
 use beegate_net::RequestError;
 use beegate_wire::sbe::ExecuteCommandRequest;
 
@@ -35,9 +36,15 @@ pub struct Context {
 impl Context {
     /// Sends the current cluster variables and global task listeners to all engines.
     pub fn publish_cluster_wide(&self) {
-        let all = Arc::new(self.metadata.cluster_wide());
+        self.publish(ClusterWide::Variables(self.metadata.cluster_variables()));
+        self.publish(ClusterWide::TaskListeners(self.metadata.task_listeners()));
+    }
+
+    /// Sends a change to all engines, which see it before any later command.
+    pub fn publish(&self, change: ClusterWide) {
+        let change = Arc::new(change);
         for partition in self.node.partitions.iter() {
-            partition.cluster_wide_changed(Arc::clone(&all));
+            partition.cluster_wide_changed(Arc::clone(&change));
         }
     }
 

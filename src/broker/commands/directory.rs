@@ -4,36 +4,50 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde_json::Value as Json;
 
 use super::context::Context;
-use crate::metadata::{DirectoryError, Fields, Operation, complete_task_listener};
+use crate::metadata::{
+    Change, Collection, DirectoryError, Entity, Fields, Item, Membership, complete_task_listener,
+};
 use crate::reply;
-use beegate_engine::Response;
+use beegate_engine::{ClusterWide, CommandInput, Response};
 use beegate_model::{CommandKind, ErrorCode, Key, PartitionId, RejectionType, ValueType};
 use beegate_net::Responder;
 use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
 
-const TYPES: [ValueType; 7] = [
-    ValueType::User,
-    ValueType::Group,
-    ValueType::Role,
-    ValueType::Tenant,
-    ValueType::MappingRule,
-    ValueType::Authorization,
-    ValueType::GlobalListener,
-];
-/// The id field of each type in [`TYPES`].
-const IDS: [&str; 7] =
-    ["username", "groupId", "roleId", "tenantId", "mappingRuleId", "authorizationKey", "id"];
+/// What a command does with the item in its record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Operation {
+    Create,
+    Update,
+    Delete,
+    AddMember,
+    RemoveMember,
+}
 
-/// The kind and operation of a directory command; `None` for other commands.
+/// A command on the directory.
+#[derive(Clone, Copy, Debug)]
+pub struct DirectoryCommand {
+    kind: CommandKind,
+    collection: Collection,
+    operation: Operation,
+}
+
+/// The directory command with this type and intent; `None` for other commands.
 #[must_use]
-pub fn command(value_type: ValueType, intent: u8) -> Option<(CommandKind, Operation)> {
+pub fn command(value_type: ValueType, intent: u8) -> Option<DirectoryCommand> {
     use CommandKind as Kind;
-    // A cheap check first: every command passes here, and few have these types.
-    if !TYPES.contains(&value_type) {
-        return None;
-    }
+    let collection = match value_type {
+        ValueType::User => Collection::Users,
+        ValueType::Group => Collection::Groups,
+        ValueType::Role => Collection::Roles,
+        ValueType::Tenant => Collection::Tenants,
+        ValueType::MappingRule => Collection::MappingRules,
+        ValueType::Authorization => Collection::Authorizations,
+        ValueType::GlobalListener => Collection::Listeners,
+        _ => return None,
+    };
     let matches = |kind: &&Kind| kind.value_type() == value_type && kind.intent() == intent;
     let kind = *Kind::ALL.iter().find(matches)?;
     let operation = match kind {
@@ -62,77 +76,112 @@ pub fn command(value_type: ValueType, intent: u8) -> Option<(CommandKind, Operat
         }
         _ => return None,
     };
-    Some((kind, operation))
+    Some(DirectoryCommand { kind, collection, operation })
 }
 
 /// Executes the command and responds.
 pub async fn change(
     context: Arc<Context>,
     partition: PartitionId,
-    (kind, operation): (CommandKind, Operation),
-    value: Bytes,
+    command: DirectoryCommand,
+    input: CommandInput,
     responder: Responder,
 ) {
-    let (value_type, intent) = (kind.value_type(), kind.intent());
-    let read = msgpack_to_json(&value).map_err(|error| error.to_string());
-    let read = read.and_then(|json| serde_json::from_str(&json).map_err(|error| error.to_string()));
-    let mut fields: Fields = match read {
-        Ok(fields) => fields,
+    let payload = match read(&input.value) {
+        Ok(fields) => command.execute(&context, partition, input, fields).await,
         Err(error) => {
             let message =
                 format!("Expected to handle client message, but could not read it: {error}");
-            return responder.reply(reply::error(ErrorCode::MalformedRequest, message));
+            reply::error(ErrorCode::MalformedRequest, message)
         }
     };
-    let id = IDS.iter().find_map(|name| fields.get(*name)).cloned().unwrap_or_default();
-    let is_listener = value_type == ValueType::GlobalListener;
-    let (mut value, mut invalid) = (value, None);
-    if is_listener && operation != Operation::Delete {
-        invalid = complete_task_listener(&mut fields).err();
-        // The fields came from a record, so they can be encoded again.
-        let json = serde_json::to_string(&fields).unwrap_or_default();
-        value = json_to_msgpack(&json, JsonDialect::Strict).unwrap_or(value);
+    responder.reply(payload);
+}
+
+fn read(record: &Bytes) -> Result<Fields, Box<dyn std::error::Error + Send + Sync>> {
+    Ok(serde_json::from_str(&msgpack_to_json(record)?)?)
+}
+
+impl DirectoryCommand {
+    async fn execute(
+        self,
+        context: &Context,
+        partition: PartitionId,
+        CommandInput { mut value, value_type, intent, access, .. }: CommandInput,
+        mut fields: Fields,
+    ) -> Bytes {
+        let is_listener = self.collection == Collection::Listeners;
+        let mut invalid = None;
+        if is_listener && self.operation != Operation::Delete {
+            invalid = complete_task_listener(&mut fields).err();
+            // The fields came from a record, so they can be encoded again.
+            let json = serde_json::to_string(&fields).unwrap_or_default();
+            value = json_to_msgpack(&json, JsonDialect::Strict).unwrap_or(value);
+        }
+        let item = Item::from_fields(self.collection, &fields);
+        let id = match &item {
+            Item::Authorization(_) => fields.get("authorizationKey").cloned().unwrap_or_default(),
+            other => Json::from(other.id()),
+        };
+        let but = |problem: &str| {
+            format!("Expected to {} {value_type} {id}, but {problem}", self.kind.intent_name())
+        };
+        let rejected = |(rejection, reason)| {
+            let value = value.clone();
+            let key = Key::NONE;
+            let response =
+                Response::Rejection { rejection, reason, value, key, value_type, intent };
+            reply::response(partition, response)
+        };
+        if let Some(problem) = invalid {
+            return rejected((RejectionType::InvalidArgument, but(&problem)));
+        }
+        let change = self.change(item, &fields);
+        if let Some(rejection) = context.authority.validate(&access, &change) {
+            return rejected(rejection);
+        }
+        let result = context.metadata.change(change).await;
+        if is_listener {
+            context.publish(ClusterWide::TaskListeners(context.metadata.task_listeners()));
+        }
+        let error = match result {
+            Ok(key) => {
+                // An event's intent is its command's intent plus one.
+                let event = Response::Event { key, value_type, intent: intent + 1, value };
+                return reply::response(partition, event);
+            }
+            Err(error) => error,
+        };
+        let rejection = match &error {
+            DirectoryError::AlreadyExists => RejectionType::AlreadyExists,
+            DirectoryError::NotFound | DirectoryError::Dangling(_) => RejectionType::NotFound,
+            DirectoryError::Protected => RejectionType::InvalidArgument,
+            DirectoryError::Unavailable(reason) => return reply::unavailable(reason),
+        };
+        let problem = match (error, self.operation) {
+            (DirectoryError::AlreadyExists, Operation::AddMember) => {
+                but("it already has this member")
+            }
+            (DirectoryError::NotFound, Operation::RemoveMember) => but("it has no such member"),
+            (error, _) => but(&error.to_string()),
+        };
+        rejected((rejection, problem))
     }
-    let rejected = |rejection, problem: &str| Response::Rejection {
-        rejection,
-        reason: format!("Expected to {} {value_type} {id}, but {problem}", kind.intent_name()),
-        value: value.clone(),
-        key: Key::NONE,
-        value_type,
-        intent,
-    };
-    if let Some(problem) = invalid {
-        let refusal = rejected(RejectionType::InvalidArgument, &problem);
-        return responder.reply(reply::response(partition, refusal));
+
+    /// The change for the item in a record. With a member, that item is its owner.
+    fn change(self, item: Item, record: &Fields) -> Change {
+        let membership =
+            |owner| Item::Membership(Membership { owner, member: Entity::member_in(record) });
+        match (self.operation, item) {
+            (Operation::AddMember, Item::Container(owner)) => {
+                Change::Create(membership(owner.entity))
+            }
+            (Operation::RemoveMember, Item::Container(owner)) => {
+                Change::Delete(membership(owner.entity))
+            }
+            (Operation::Create | Operation::AddMember, item) => Change::Create(item),
+            (Operation::Update, item) => Change::Update(item),
+            (Operation::Delete | Operation::RemoveMember, item) => Change::Delete(item),
+        }
     }
-    let done = context.metadata.change(value_type.name(), operation, fields).await;
-    if is_listener {
-        context.publish_cluster_wide();
-    }
-    let response = match (done, operation) {
-        // An event's intent is its command's intent plus one.
-        (Ok(key), _) => Response::Event { key, value_type, intent: intent + 1, value },
-        (Err(DirectoryError::AlreadyExists), Operation::AddMember) => {
-            rejected(RejectionType::AlreadyExists, "it already has this member")
-        }
-        (Err(DirectoryError::AlreadyExists), _) => {
-            rejected(RejectionType::AlreadyExists, "it already exists")
-        }
-        (Err(DirectoryError::NotFound), Operation::RemoveMember) => {
-            rejected(RejectionType::NotFound, "it has no such member")
-        }
-        (Err(DirectoryError::NotFound), _) => {
-            rejected(RejectionType::NotFound, "it does not exist")
-        }
-        (Err(DirectoryError::Dangling(other)), _) => {
-            rejected(RejectionType::NotFound, &format!("{other} does not exist"))
-        }
-        (Err(DirectoryError::Protected), _) => {
-            rejected(RejectionType::InvalidArgument, "the default tenant cannot be deleted")
-        }
-        (Err(DirectoryError::Unavailable(reason)), _) => {
-            return responder.reply(reply::unavailable(&reason));
-        }
-    };
-    responder.reply(reply::response(partition, response));
 }

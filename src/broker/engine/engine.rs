@@ -43,8 +43,8 @@ impl Engine {
     /// Deliver [`Output::ToPartition`] before sending the replies that follow it. A client that
     /// deploys and then addresses another partition then finds its process there.
     pub fn handle(&mut self, now: Millis, input: Input, out: &mut Vec<Output>) {
-        if let Input::ClusterWide(all) = input {
-            self.config.cluster_wide = all;
+        if let Input::ClusterWide(change) = input {
+            Arc::make_mut(&mut self.config.cluster_wide).apply(&change);
             return;
         }
         let Self { config, state, streams, history, records } = self;

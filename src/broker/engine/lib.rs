@@ -29,8 +29,8 @@ mod trigger;
 mod variables;
 
 pub use api::access::{Access, Grant, GrantScope, Grants, Permission};
-pub use api::cluster_variables::ClusterVariables;
-pub use api::cluster_wide::{ClusterWide, TaskListener};
+pub use api::cluster_variables::{ClusterVariables, VariableChange};
+pub use api::cluster_wide::{ClusterSettings, ClusterWide, TaskListener};
 pub use api::request::RequestId;
 pub use api::supervisor::{Supervisor, Work};
 pub use api::{

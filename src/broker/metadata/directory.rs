@@ -1,96 +1,213 @@
 //! The directory: all metadata but batch operations, in memory.
+//!
+//! Its indices change with each item, so the cost of a change does not grow with the number of items.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use serde_json::Value as Json;
+use super::entity::{Entity, EntityType, Membership};
+use super::identities::{Authorization, Container, MappingRule, Scope, User};
+use super::item::{Collection, Item};
+use crate::partition::entry::Entry;
+use beegate_engine::Grant;
+use beegate_model::{DEFAULT_TENANT, Key};
 
-use crate::partition::entry::{Entry, Fields, fields};
-use beegate_model::DEFAULT_TENANT;
+/// The grants of one owner, by resource type, scope and key.
+type Grants = BTreeMap<(String, Scope, Key), Arc<Grant>>;
 
-/// Each kind of entry with its table and its id field.
-const KINDS: [(&str, &str, &str); 9] = [
-    ("USER", "users", "username"),
-    ("GROUP", "groups", "groupId"),
-    ("ROLE", "roles", "roleId"),
-    ("TENANT", "tenants", "tenantId"),
-    ("MAPPING_RULE", "mapping-rules", "mappingRuleId"),
-    ("AUTHORIZATION", "authorizations", "authorizationKey"),
-    ("GLOBAL_LISTENER", "global-task-listeners", "id"),
-    ("CLUSTER_VARIABLE", "cluster-variables", "place"),
-    ("MEMBER", "members", "place"),
-];
-
-/// The fields of a membership.
-pub(super) const MEMBERSHIP: [&str; 4] = ["ownerType", "ownerId", "entityType", "entityId"];
-
-/// The table and the id field of a kind.
-pub(super) fn table_of(kind: &str) -> Option<(&'static str, &'static str)> {
-    KINDS.iter().find(|(known, ..)| *known == kind).map(|(_, table, id)| (*table, *id))
-}
-
-/// A string field; empty if it is missing.
-pub(super) fn text<'a>(fields: &'a Fields, name: &str) -> &'a str {
-    fields.get(name).and_then(Json::as_str).unwrap_or_default()
-}
-
-/// The entries of the directory, by kind and id.
+/// The items of the directory.
 #[derive(Clone, Debug)]
-pub struct Directory(BTreeMap<&'static str, BTreeMap<String, Fields>>);
+pub struct Directory {
+    items: BTreeMap<Collection, BTreeMap<String, Item>>,
+    /// The groups, roles and tenants that each identity is a direct member of.
+    owners: BTreeMap<Entity, BTreeSet<Entity>>,
+    grants: BTreeMap<Entity, Grants>,
+    /// Grows whenever a user changes.
+    users_revision: u64,
+}
 
 impl Default for Directory {
     /// A directory with only the default tenant, which always exists.
     fn default() -> Self {
-        let tenant = fields([("tenantId", DEFAULT_TENANT.into()), ("name", "Default".into())]);
-        Self([("TENANT", [(DEFAULT_TENANT.to_owned(), tenant)].into())].into())
+        let mut directory = Self {
+            items: BTreeMap::new(),
+            owners: BTreeMap::new(),
+            grants: BTreeMap::new(),
+            users_revision: 0,
+        };
+        let tenant = Container::new(EntityType::Tenant.with_id(DEFAULT_TENANT), "Default");
+        directory.apply(&[Item::Container(tenant).to_entry()]);
+        directory
     }
 }
 
+fn grant_position(authorization: &Authorization) -> (String, Scope, Key) {
+    (authorization.resource_type.clone(), authorization.scope.clone(), authorization.key)
+}
+
 impl Directory {
-    /// The names of the tables that it holds.
-    pub fn tables() -> impl Iterator<Item = &'static str> {
-        KINDS.into_iter().map(|(_, table, _)| table)
-    }
-
-    /// The entries of a kind, such as `USER`, with their ids.
-    pub fn entries(&self, kind: &str) -> impl Iterator<Item = (&str, &Fields)> + use<'_> {
-        self.0.get(kind).into_iter().flatten().map(|(id, fields)| (id.as_str(), fields))
-    }
-
-    /// The entry of a kind with this id.
+    /// Whether an entry belongs to the directory.
     #[must_use]
-    pub fn get(&self, kind: &str, id: &str) -> Option<&Fields> {
-        self.0.get(kind)?.get(id)
-    }
-
-    /// All memberships: the type and id of the owner, then those of its member.
-    pub fn members(&self) -> impl Iterator<Item = [&str; 4]> {
-        self.entries("MEMBER").map(|(_, fields)| MEMBERSHIP.map(|name| text(fields, name)))
+    pub fn holds(entry: &Entry) -> bool {
+        Collection::of_entry(entry).is_some()
     }
 
     /// Its whole content.
+    #[must_use]
     pub fn to_entries(&self) -> Vec<Entry> {
-        let of_kind = |(kind, table, _): (&str, &'static str, &str)| {
-            self.entries(kind).map(move |(id, fields)| Entry::put(table, id, fields.clone()))
-        };
-        KINDS.into_iter().flat_map(of_kind).collect()
+        self.items.values().flat_map(BTreeMap::values).map(Item::to_entry).collect()
     }
 
-    /// Whether an entry belongs to the directory.
-    pub fn holds(entry: &Entry) -> bool {
-        Self::tables().any(|table| table == entry.table)
+    /// The items of a collection, in the order of their ids.
+    pub fn items(&self, collection: Collection) -> impl Iterator<Item = &Item> {
+        self.items.get(&collection).into_iter().flat_map(BTreeMap::values)
+    }
+
+    /// The item of a collection with this id.
+    #[must_use]
+    pub fn get(&self, collection: Collection, id: &str) -> Option<&Item> {
+        self.items.get(&collection)?.get(id)
+    }
+
+    /// The stored item that has the collection and the id of `item`.
+    #[must_use]
+    pub fn stored(&self, item: &Item) -> Option<&Item> {
+        self.get(item.collection(), &item.id())
+    }
+
+    fn identity(&self, entity: &Entity) -> Option<&Item> {
+        self.get(Collection::of_entity(entity.kind)?, &entity.id)
+    }
+
+    /// Whether an identity is stored.
+    #[must_use]
+    pub fn contains(&self, entity: &Entity) -> bool {
+        self.identity(entity).is_some()
+    }
+
+    /// A user.
+    #[must_use]
+    pub fn user(&self, name: &str) -> Option<&User> {
+        match self.get(Collection::Users, name)? {
+            Item::User(user) => Some(user),
+            _ => None,
+        }
+    }
+
+    /// A group, a role or a tenant.
+    #[must_use]
+    pub fn container(&self, entity: &Entity) -> Option<&Container> {
+        match self.identity(entity)? {
+            Item::Container(container) => Some(container),
+            _ => None,
+        }
+    }
+
+    /// All users.
+    pub fn users(&self) -> impl Iterator<Item = &User> {
+        self.items(Collection::Users).filter_map(|item| match item {
+            Item::User(user) => Some(user),
+            _ => None,
+        })
+    }
+
+    /// A number that grows whenever the users change.
+    #[must_use]
+    pub const fn users_revision(&self) -> u64 {
+        self.users_revision
+    }
+
+    /// All mapping rules.
+    pub fn mapping_rules(&self) -> impl Iterator<Item = &MappingRule> {
+        self.items(Collection::MappingRules).filter_map(|item| match item {
+            Item::MappingRule(rule) => Some(rule),
+            _ => None,
+        })
+    }
+
+    /// All memberships.
+    pub fn memberships(&self) -> impl Iterator<Item = &Membership> {
+        self.items(Collection::Members).filter_map(|item| match item {
+            Item::Membership(membership) => Some(membership),
+            _ => None,
+        })
+    }
+
+    /// The groups, roles and tenants that an identity is a direct member of.
+    pub fn owners_of(&self, member: &Entity) -> impl Iterator<Item = &Entity> + use<'_> {
+        self.owners.get(member).into_iter().flatten()
+    }
+
+    /// The authorizations that an identity owns.
+    pub fn grants_of(&self, owner: &Entity) -> impl Iterator<Item = &Arc<Grant>> + use<'_> {
+        self.grants.get(owner).into_iter().flat_map(BTreeMap::values)
+    }
+
+    /// Whether another authorization gives the same owner one of its permissions on the same
+    /// resources.
+    pub(super) fn has_overlap(&self, authorization: &Authorization) -> bool {
+        let Some(grants) = self.grants.get(&authorization.owner) else { return false };
+        let (resource_type, scope, own_key) = grant_position(authorization);
+        let first = (resource_type.clone(), scope.clone(), Key(i64::MIN));
+        grants.range(first..=(resource_type, scope, Key(i64::MAX))).any(|((.., key), grant)| {
+            *key != own_key
+                && grant.actions.iter().any(|action| authorization.permissions.contains(action))
+        })
+    }
+
+    /// Deletes all items but the default tenant.
+    pub(super) fn clear(&mut self) {
+        *self = Self { users_revision: self.users_revision + 1, ..Self::default() };
     }
 
     /// Applies the entries that belong to it.
     pub(super) fn apply(&mut self, entries: &[Entry]) {
-        for Entry { table, id, fields } in entries {
-            let Some((kind, ..)) = KINDS.iter().find(|(_, known, _)| known == table) else {
-                continue;
-            };
-            let of_kind = self.0.entry(kind).or_default();
-            match fields {
-                Some(fields) => of_kind.insert(id.clone(), fields.clone()),
-                None => of_kind.remove(id),
-            };
+        for entry in entries {
+            let Some(collection) = Collection::of_entry(entry) else { continue };
+            if collection == Collection::Users {
+                self.users_revision += 1;
+            }
+            if let Some(old) = self.items.entry(collection).or_default().remove(&entry.id) {
+                self.unindex(&old);
+            }
+            if let Some(fields) = &entry.fields {
+                let item = Item::from_fields(collection, fields);
+                self.index(&item);
+                self.items.entry(collection).or_default().insert(entry.id.clone(), item);
+            }
+        }
+    }
+
+    fn index(&mut self, item: &Item) {
+        match item {
+            Item::Membership(Membership { owner, member }) => {
+                self.owners.entry(member.clone()).or_default().insert(owner.clone());
+            }
+            Item::Authorization(authorization) => {
+                let grants = self.grants.entry(authorization.owner.clone()).or_default();
+                grants.insert(grant_position(authorization), Arc::new(authorization.to_grant()));
+            }
+            _ => {}
+        }
+    }
+
+    fn unindex(&mut self, item: &Item) {
+        match item {
+            Item::Membership(Membership { owner, member }) => {
+                let owners = self.owners.entry(member.clone()).or_default();
+                owners.remove(owner);
+                if owners.is_empty() {
+                    self.owners.remove(member);
+                }
+            }
+            Item::Authorization(authorization) => {
+                let grants = self.grants.entry(authorization.owner.clone()).or_default();
+                grants.remove(&grant_position(authorization));
+                if grants.is_empty() {
+                    self.grants.remove(&authorization.owner);
+                }
+            }
+            _ => {}
         }
     }
 }

@@ -5,14 +5,16 @@ use std::sync::{Arc, OnceLock};
 
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 
+use super::cluster_variables::ClusterVariable;
 use super::directory::Directory;
-use super::rules::{self, DirectoryError, Operation};
-use super::{cluster_variables, task_listeners};
+use super::item::{Collection, Item};
+use super::rules::{self, Change, DirectoryError};
+use super::task_listeners;
 use crate::partition::Partition;
-use crate::partition::entry::{Entry, Fields};
+use crate::partition::entry::Entry;
 use crate::time::since_2024;
 use crate::unavailable::Unavailable;
-use beegate_engine::ClusterWide;
+use beegate_engine::{ClusterVariables, TaskListener, VariableChange};
 use beegate_model::{Key, PartitionId};
 use beegate_runtime::{clock, task};
 
@@ -63,7 +65,8 @@ impl Metadata {
         self.mirror.get_or_init(|| mirror);
     }
 
-    /// The directory, with every acknowledged change.
+    /// The directory, with every acknowledged change. A change copies it while somebody holds it, so
+    /// do not keep it across an `await`.
     #[must_use]
     pub fn current(&self) -> Arc<Directory> {
         Arc::clone(&self.directory.borrow())
@@ -75,12 +78,33 @@ impl Metadata {
         self.directory.subscribe()
     }
 
-    /// The cluster variables and global task listeners, as engines need them.
+    /// The global task listeners, in call order.
     #[must_use]
-    pub fn cluster_wide(&self) -> ClusterWide {
-        let directory = self.current();
-        let variables = cluster_variables::all(&directory);
-        ClusterWide { variables, task_listeners: task_listeners::all(&directory) }
+    pub fn task_listeners(&self) -> Vec<TaskListener> {
+        task_listeners::all(&self.current())
+    }
+
+    /// All cluster variables, as engines need them.
+    #[must_use]
+    pub fn cluster_variables(&self) -> ClusterVariables {
+        let mut variables = ClusterVariables::default();
+        for item in self.current().items(Collection::Variables) {
+            if let Item::Variable(ClusterVariable { tenant, name, .. }) = item {
+                variables.apply(&self.cluster_variable(tenant.clone(), name.clone()));
+            }
+        }
+        variables
+    }
+
+    /// The present value of one cluster variable, as engines need it.
+    #[must_use]
+    pub fn cluster_variable(&self, tenant: Option<String>, name: String) -> VariableChange {
+        let id = ClusterVariable::id(tenant.as_deref(), &name);
+        let value = match self.current().get(Collection::Variables, &id) {
+            Some(Item::Variable(variable)) => variable.to_msgpack(),
+            _ => None,
+        };
+        VariableChange { tenant, name, value }
     }
 
     /// Waits until earlier changes are complete.
@@ -96,25 +120,19 @@ impl Metadata {
         Ok(Transaction { metadata: Arc::clone(self), last_key })
     }
 
-    /// Applies an operation to an entry of the directory and returns its key. Only new
-    /// authorizations have one.
+    /// Makes a change to the directory, and returns the key of a new authorization.
     ///
     /// # Errors
     /// See [`DirectoryError`].
-    pub async fn change(
-        self: &Arc<Self>,
-        kind: &str,
-        operation: Operation,
-        mut fields: Fields,
-    ) -> Result<Key, DirectoryError> {
-        let mut transaction = self.begin().await.map_err(DirectoryError::Unavailable)?;
+    pub async fn change(self: &Arc<Self>, mut change: Change) -> Result<Key, DirectoryError> {
+        let mut transaction = self.begin().await?;
         let mut key = Key::NONE;
-        if (kind, operation) == ("AUTHORIZATION", Operation::Create) {
+        if let Change::Create(Item::Authorization(authorization)) = &mut change {
             key = transaction.next_key();
-            fields.insert("authorizationKey".to_owned(), key.0.into());
+            authorization.key = key;
         }
-        let entries = rules::change(&self.current(), kind, operation, fields)?;
-        transaction.commit(entries).await.map_err(DirectoryError::Unavailable)?;
+        let entries = rules::entries(&self.current(), &change)?;
+        transaction.commit(entries).await?;
         Ok(key)
     }
 
@@ -146,7 +164,8 @@ impl Transaction {
         }
         // In a task, because what the log has must be published even if the caller goes away.
         let commit = task::spawn(async move {
-            let (transaction, entries) = (self, Arc::from(entries));
+            let transaction = self;
+            let entries = Arc::from(entries);
             if let Some(log) = &transaction.metadata.log {
                 log.store(Arc::clone(&entries)).await.map_err(Unavailable::Storage)?;
             }
@@ -158,10 +177,9 @@ impl Transaction {
 
     /// Empties the directory, after a purge has deleted its entries from the log.
     pub fn clear(self) {
-        let empty = Directory::default();
         if let Some(mirror) = self.metadata.mirror.get() {
-            mirror(empty.to_entries().into());
+            mirror(Directory::default().to_entries().into());
         }
-        self.metadata.directory.send_replace(Arc::new(empty));
+        self.metadata.directory.send_modify(|directory| Arc::make_mut(directory).clear());
     }
 }

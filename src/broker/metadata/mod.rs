@@ -7,20 +7,26 @@
 //! ```
 //!
 //! Changes are made one at a time. Each is in the log before anything else sees it. An entry has
-//! the name and the fields of the search table that mirrors it.
+//! the name and the fields of the search table that mirrors it; `item` converts between the two.
 
 mod cluster_variables;
 mod directory;
 mod entity;
 mod handle;
+mod identities;
+mod item;
 mod rules;
 mod task_listeners;
+#[cfg(test)]
+mod tests;
 
 pub use cluster_variables::ClusterVariable;
 pub use directory::Directory;
-pub use entity::EntityType;
+pub use entity::{Entity, EntityType, Membership};
 pub use handle::Metadata;
-pub use rules::{DirectoryError, Operation};
+pub use identities::{Authorization, Container, Scope, User};
+pub use item::{Collection, Item};
+pub use rules::{Change, DirectoryError};
 pub use task_listeners::complete as complete_task_listener;
 
 pub use crate::partition::entry::Fields;

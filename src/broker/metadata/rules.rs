@@ -1,132 +1,108 @@
-//! The rules for changing the directory. They turn an operation into the entries to write.
+//! The rules for changing the directory. They turn a change into the entries to write.
 
-use serde_json::{Value as Json, json};
-
-use super::directory::{Directory, MEMBERSHIP, table_of, text};
-use crate::partition::entry::{Entry, Fields};
+use super::directory::Directory;
+use super::entity::{Entity, EntityType};
+use super::item::{Collection, Item};
+use crate::partition::entry::Entry;
 use crate::unavailable::Unavailable;
 use beegate_model::DEFAULT_TENANT;
 
-/// An operation on an entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Operation {
-    /// Create it.
-    Create,
-    /// Update the given fields.
-    Update,
-    /// Delete it with its authorizations and its memberships, in both directions.
-    Delete,
-    /// Add a member to it.
-    AddMember,
-    /// Remove a member from it.
-    RemoveMember,
+/// A change of one item.
+#[derive(Clone, Debug)]
+pub enum Change {
+    /// Creates it. A new authorization gets a key.
+    Create(Item),
+    /// Replaces the stored item with its id. Fields that it lacks keep their values, unless it is
+    /// an authorization.
+    Update(Item),
+    /// Deletes the stored item with its id. An identity takes its authorizations and its
+    /// memberships with it, in both directions.
+    Delete(Item),
 }
 
-/// The reason why an operation failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The reason why a change failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DirectoryError {
-    /// The entry does not exist.
+    /// The item does not exist, or the owner of a new membership.
+    #[error("it does not exist")]
     NotFound,
-    /// The entry already exists.
+    /// The item already exists.
+    #[error("it already exists")]
     AlreadyExists,
-    /// It refers to an entry that does not exist, which the text describes.
-    Dangling(String),
+    /// It refers to an identity that does not exist.
+    #[error("{} {} does not exist", .0.kind.name(), serde_json::Value::from(.0.id.as_str()))]
+    Dangling(Entity),
     /// It would delete the default tenant.
+    #[error("the default tenant cannot be deleted")]
     Protected,
-    /// The log cannot be written, for this reason. Nothing was changed.
-    Unavailable(Unavailable),
+    /// The log cannot be written. Nothing was changed.
+    #[error(transparent)]
+    Unavailable(#[from] Unavailable),
 }
 
-/// The fields in which two authorizations must differ if they share a permission.
-const GRANT: [&str; 5] =
-    ["ownerType", "ownerId", "resourceType", "resourceId", "resourcePropertyName"];
-
-/// The entries that an operation on an entry of this kind writes.
+/// The entries that a change writes.
 ///
 /// # Errors
-/// The directory does not allow the operation.
-pub fn change(
-    directory: &Directory,
-    kind: &str,
-    operation: Operation,
-    given: Fields,
-) -> Result<Vec<Entry>, DirectoryError> {
-    let (table, id_field) = table_of(kind).ok_or(DirectoryError::NotFound)?;
-    let id = match given.get(id_field) {
-        Some(Json::Number(key)) => key.to_string(),
-        _ => text(&given, id_field).to_owned(),
-    };
-    let fields = match (operation, directory.get(kind, &id)) {
-        (Operation::Create, None) => given,
-        (Operation::Create, Some(_)) => return Err(DirectoryError::AlreadyExists),
-        (_, None) => return Err(DirectoryError::NotFound),
-        (Operation::Update, Some(known)) => known.clone().into_iter().chain(given).collect(),
-        (Operation::Delete, Some(_)) => return delete(directory, kind, table, &id),
-        (Operation::AddMember | Operation::RemoveMember, Some(_)) => {
-            let member = [kind, &id, text(&given, "entityType"), text(&given, "entityId")];
-            return Ok(vec![membership(directory, member, operation == Operation::AddMember)?]);
+/// The directory does not allow the change.
+pub fn entries(directory: &Directory, change: &Change) -> Result<Vec<Entry>, DirectoryError> {
+    let (Change::Create(item) | Change::Update(item) | Change::Delete(item)) = change;
+    match (change, directory.stored(item)) {
+        (Change::Create(_), Some(_)) => Err(DirectoryError::AlreadyExists),
+        (Change::Create(_), None) => put(directory, item),
+        (_, None) => Err(DirectoryError::NotFound),
+        (Change::Update(Item::Authorization(_)), Some(_)) => put(directory, item),
+        (Change::Update(_), Some(stored)) => {
+            let mut fields = stored.to_fields();
+            fields.extend(item.to_fields());
+            put(directory, &Item::from_fields(item.collection(), &fields))
         }
-    };
-    if kind == "AUTHORIZATION" {
-        check_exists(directory, text(&fields, "ownerType"), text(&fields, "ownerId"))?;
-        let is_same = |other| {
-            GRANT.iter().all(|name| text(other, name) == text(&fields, name))
-                && permissions(other).iter().any(|it| permissions(&fields).contains(it))
-        };
-        if directory.entries(kind).any(|(key, other)| key != id && is_same(other)) {
-            return Err(DirectoryError::AlreadyExists);
-        }
+        (Change::Delete(_), Some(_)) => delete(directory, item),
     }
-    Ok(vec![Entry::put(table, id, fields)])
 }
 
-fn permissions(authorization: &Fields) -> &[Json] {
-    authorization.get("permissionTypes").and_then(Json::as_array).map_or(&[], Vec::as_slice)
+fn put(directory: &Directory, item: &Item) -> Result<Vec<Entry>, DirectoryError> {
+    match item {
+        Item::Authorization(authorization) => {
+            check_exists(directory, &authorization.owner)?;
+            if directory.has_overlap(authorization) {
+                return Err(DirectoryError::AlreadyExists);
+            }
+        }
+        Item::Membership(membership) => {
+            if !directory.contains(&membership.owner) {
+                return Err(DirectoryError::NotFound);
+            }
+            check_exists(directory, &membership.member)?;
+        }
+        _ => {}
+    }
+    Ok(vec![item.to_entry()])
 }
 
 /// Roles and mapping rules must exist. Users, groups and clients may exist only in an identity
 /// provider.
-fn check_exists(directory: &Directory, kind: &str, id: &str) -> Result<(), DirectoryError> {
-    match matches!(kind, "ROLE" | "MAPPING_RULE") && directory.get(kind, id).is_none() {
-        true => Err(DirectoryError::Dangling(format!("{kind} {}", json!(id)))),
-        false => Ok(()),
+fn check_exists(directory: &Directory, entity: &Entity) -> Result<(), DirectoryError> {
+    let must_exist = matches!(entity.kind, EntityType::Role | EntityType::MappingRule);
+    if must_exist && !directory.contains(entity) {
+        return Err(DirectoryError::Dangling(entity.clone()));
     }
+    Ok(())
 }
 
-fn delete(
-    directory: &Directory,
-    kind: &str,
-    table: &str,
-    id: &str,
-) -> Result<Vec<Entry>, DirectoryError> {
-    if (kind, id) == ("TENANT", DEFAULT_TENANT) {
+fn delete(directory: &Directory, item: &Item) -> Result<Vec<Entry>, DirectoryError> {
+    let mut entries = vec![item.to_deletion()];
+    let Some(entity) = item.entity() else { return Ok(entries) };
+    if entity == EntityType::Tenant.with_id(DEFAULT_TENANT) {
         return Err(DirectoryError::Protected);
     }
-    let owns = |it: &Fields| (text(it, "ownerType"), text(it, "ownerId")) == (kind, id);
-    let is_member = |it: &Fields| (text(it, "entityType"), text(it, "entityId")) == (kind, id);
-    let memberships = directory.entries("MEMBER").filter(|(_, it)| owns(it) || is_member(it));
-    let grants = directory.entries("AUTHORIZATION").filter(|(_, it)| owns(it));
-    Ok(std::iter::once(Entry::delete(table, id))
-        .chain(memberships.map(|(id, _)| Entry::delete("members", id)))
-        .chain(grants.map(|(id, _)| Entry::delete("authorizations", id)))
-        .collect())
-}
-
-fn membership(
-    directory: &Directory,
-    member: [&str; 4],
-    is_added: bool,
-) -> Result<Entry, DirectoryError> {
-    let id = json!(member).to_string();
-    match (is_added, directory.members().any(|known| known == member)) {
-        (true, true) => Err(DirectoryError::AlreadyExists),
-        (true, false) => {
-            check_exists(directory, member[2], member[3])?;
-            let pairs = MEMBERSHIP.into_iter().zip(member);
-            let fields = pairs.map(|(name, value)| (name.to_owned(), value.into())).collect();
-            Ok(Entry::put("members", id, fields))
-        }
-        (false, true) => Ok(Entry::delete("members", id)),
-        (false, false) => Err(DirectoryError::NotFound),
-    }
+    let memberships = directory
+        .memberships()
+        .filter(|membership| membership.owner == entity || membership.member == entity);
+    entries.extend(
+        memberships.map(|membership| Entry::delete(Collection::Members.table(), membership.id())),
+    );
+    let grants = directory.grants_of(&entity);
+    entries
+        .extend(grants.map(|grant| Entry::delete(Collection::Authorizations.table(), &grant.key)));
+    Ok(entries)
 }

@@ -4,8 +4,9 @@ use std::cmp::Reverse;
 
 use serde_json::{Value as Json, json};
 
-use super::directory::{Directory, text};
-use crate::partition::entry::Fields;
+use super::directory::Directory;
+use super::item::{Collection, Item};
+use crate::partition::entry::{Fields, text};
 use beegate_bpmn::TaskEvent;
 use beegate_engine::TaskListener;
 
@@ -58,9 +59,14 @@ fn events(name: &Json) -> Vec<TaskEvent> {
 /// All listeners, in call order.
 pub fn all(directory: &Directory) -> Vec<TaskListener> {
     let number = |fields: &Fields, name: &str| fields.get(name).and_then(Json::as_i64);
-    let mut listeners: Vec<_> = directory.entries("GLOBAL_LISTENER").collect();
-    listeners.sort_by_key(|(id, fields)| (Reverse(number(fields, "priority")), *id));
-    let listener = |(_, fields): (&str, &Fields)| {
+    let stored = directory.items(Collection::Listeners).filter_map(|item| match item {
+        Item::Listener(fields) => Some(fields),
+        _ => None,
+    });
+    // Those with the same priority stay in the order of their ids.
+    let mut listeners: Vec<_> = stored.collect();
+    listeners.sort_by_key(|fields| Reverse(number(fields, "priority")));
+    let listener = |fields: &Fields| {
         let names = fields.get("eventTypes").and_then(Json::as_array);
         let retries = number(fields, "retries").and_then(|retries| retries.try_into().ok());
         TaskListener {

@@ -35,3 +35,19 @@ impl Entry {
 pub fn fields<const N: usize>(pairs: [(&str, Json); N]) -> Fields {
     pairs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
+
+/// Like [`fields`], without those that are null.
+pub fn present_fields<const N: usize>(pairs: [(&str, Json); N]) -> Fields {
+    let present = pairs.into_iter().filter(|(_, value)| !value.is_null());
+    present.map(|(name, value)| (name.to_owned(), value)).collect()
+}
+
+/// A string field; empty if it is missing.
+pub fn text<'a>(fields: &'a Fields, name: &str) -> &'a str {
+    fields.get(name).and_then(Json::as_str).unwrap_or_default()
+}
+
+/// A string field; `None` if it is missing.
+pub fn optional_text(fields: &Fields, name: &str) -> Option<String> {
+    fields.get(name)?.as_str().map(str::to_owned)
+}

@@ -12,9 +12,10 @@ use beegate_engine::Permission;
 /// What a caller needs for a route.
 #[derive(Clone, Copy, Debug)]
 pub struct Rule {
-    /// The caller needs one of these, or gets 403: on the user in the path, or else on all
-    /// resources. Empty if it needs none.
+    /// The caller needs one of these, or gets 403. Empty if it needs none.
     pub any_of: &'static [Permission],
+    /// Whether they may be limited to the id in the path, instead of covering all resources.
+    pub is_per_id: bool,
     /// The rows that the route can read or change.
     pub rows: RowFilter,
     /// The table of the entity in the path, if a caller who does not see that entity gets 403.
@@ -23,7 +24,7 @@ pub struct Rule {
 }
 
 const fn filtered(rows: RowFilter) -> Rule {
-    Rule { any_of: &[], rows, entity: None }
+    Rule { any_of: &[], is_per_id: false, rows, entity: None }
 }
 
 const fn processes(action: &'static str) -> Rule {
@@ -65,6 +66,8 @@ macro_rules! batch {
 /// Needs no permission.
 pub const OPEN: Rule = filtered(RowFilter::Everything);
 
+pub const CREATE_INSTANCE: Rule =
+    Rule { is_per_id: true, ..needs!("PROCESS_DEFINITION", "CREATE_PROCESS_INSTANCE") };
 pub const READ_INSTANCE: Rule = processes("READ_PROCESS_INSTANCE");
 pub const UPDATE_INSTANCE: Rule = processes("UPDATE_PROCESS_INSTANCE");
 pub const DELETE_INSTANCE: Rule = processes("DELETE_PROCESS_INSTANCE");
@@ -92,7 +95,7 @@ pub const BATCH_DELETE_EVALUATION: Rule = batch!("DELETE_DECISION_INSTANCE", DEL
 
 pub const READ_USER: Rule = read("USER", "users", "username");
 pub const CREATE_USER: Rule = needs!("USER", "CREATE");
-pub const UPDATE_USER: Rule = needs!("USER", "UPDATE");
+pub const UPDATE_USER: Rule = Rule { is_per_id: true, ..needs!("USER", "UPDATE") };
 pub const READ_GROUP: Rule = read("GROUP", "groups", "groupId");
 pub const READ_ROLE: Rule = read("ROLE", "roles", "roleId");
 pub const READ_TENANT: Rule = read("TENANT", "tenants", "tenantId");
@@ -124,7 +127,7 @@ impl Rule {
     /// # Errors
     /// The caller has none of [`Rule::any_of`].
     pub fn check(&self, call: &Call) -> ApiResult<()> {
-        let id = call.variable("username").unwrap_or_default();
+        let id = if self.is_per_id { call.id() } else { "" };
         let access = &call.request.access;
         let is_allowed = self.any_of.iter().any(|permission| access.allows(*permission, id));
         match self.any_of.last() {

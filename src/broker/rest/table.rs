@@ -193,6 +193,9 @@ pub static ROUTES: &[Route] = &[
     Route::delete("documents/{documentId}", DELETE_DOCUMENT, Direct(system::no_document), Internal),
     Route::post("documents/{documentId}/links", CREATE_DOCUMENT, Direct(system::no_document), Internal),
 
+    // The gateway asks this before it returns the response of a creation with an idempotency key.
+    Route::get("permissions/creation/{processDefinitionId}", CREATE_INSTANCE, Direct(system::permitted), Internal),
+
     // Collections that the embedded broker does not have.
     Route::post("agent-instances/search", OPEN, Query(searches::empty), Custom(describe::empty)),
     Route::post("audit-logs/search", OPEN, Query(searches::empty), Custom(describe::empty)),

@@ -42,6 +42,7 @@ pub fn rows(owner: EntityType, id: &str, member: EntityType) -> Rows<'static> {
         }
         EntityType::Role => entities(&ROLES),
         EntityType::MappingRule => entities(&MAPPING_RULES),
-        EntityType::Tenant => entities(&TENANTS),
+        // These are never members.
+        EntityType::Tenant | EntityType::Unspecified => entities(&TENANTS),
     }
 }

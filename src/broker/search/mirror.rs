@@ -13,7 +13,7 @@ use serde_json::Value as Json;
 use super::columns::{Kind, Table};
 use super::retention;
 use super::tables::{ALL, BATCH_OPERATION_ITEMS, BATCH_OPERATIONS};
-use crate::metadata::Directory;
+use crate::metadata::Collection;
 use crate::partition::entry::{Entry, Fields};
 use beegate_engine::{Change, Record};
 
@@ -61,8 +61,10 @@ pub fn obsolete<'a>(entries: &[Entry], records: impl Iterator<Item = &'a Record>
 
 fn tables() -> impl Iterator<Item = &'static Table> {
     ALL.into_iter().filter(|table| {
-        let mut names =
-            Directory::tables().chain([BATCH_OPERATIONS.name, BATCH_OPERATION_ITEMS.name]);
+        let mut names = Collection::ALL
+            .map(Collection::table)
+            .into_iter()
+            .chain([BATCH_OPERATIONS.name, BATCH_OPERATION_ITEMS.name]);
         names.any(|name| name == table.name)
     })
 }

@@ -51,6 +51,9 @@ async fn expressions_see_cluster_variables_on_every_partition_and_after_a_restar
     let own = variable(Some("<default>"), &json!(7));
     send_to(&broker, 1, Kind::CreateClusterVariable, -1, own.clone()).await;
     assert_eq!(evaluated(&broker, 3, all).await, json!([6, 7, 7]));
+    send_to(&broker, 1, Kind::UpdateClusterVariable, -1, variable(None, &json!(8))).await;
+    assert_eq!(evaluated(&broker, 3, all).await, json!([8, 7, 7]));
+    send_to(&broker, 1, Kind::UpdateClusterVariable, -1, variable(None, &json!(6))).await;
     broker.stop();
 
     let broker = start(&config, &cluster).unwrap();

@@ -67,7 +67,7 @@ async fn assert_whole(broker: &BrokerHandle, ignored: &[&str]) {
     }
     assert_eq!(instances(broker), 5);
     assert_eq!(evaluated(broker, 2, "=camunda.vars.env.limit").await, json!(5));
-    let listeners = broker.components.context.metadata.cluster_wide().task_listeners;
+    let listeners = broker.components.context.metadata.task_listeners();
     assert_eq!((&*listeners[0].job_type, listeners[0].is_last), ("audit", true));
 }
 

@@ -85,6 +85,37 @@ async fn the_default_roles_exist_once_after_a_restart_and_a_purge() {
     assert_eq!(status(&system.user("robot")).await, 401);
 }
 
+#[tokio::test]
+async fn a_revocation_lasts_and_default_roles_keep_their_authorizations() {
+    let data = tempfile::tempdir().expect("a directory");
+    let config = format!(
+        "{ENFORCED}admin_users = [\"ann\", \"pat\"]\ndata = {}\n{}{}{}",
+        json!(data.path()),
+        user("ann", &[]),
+        user("pat", &["a"]),
+        user("eve", &[])
+    );
+    let system = System::start(&config).await;
+    let ann = system.user("ann");
+    for path in ["tenants/a/users/pat", "roles/admin/users/pat", "users/eve"] {
+        ann.must(&format!("DELETE /v2/{path}"), "").await;
+    }
+    let mut authorization = ann.search("authorizations", json!({"ownerId": "rpa"})).await.remove(0);
+    let path = format!("/v2/authorizations/{}", text(&authorization["authorizationKey"]));
+    let deletion = ann.call(&format!("DELETE {path}"), "").await;
+    assert_eq!(deletion.status, 409);
+    assert!(deletion.body.contains("belongs to default role 'rpa'"), "{deletion:?}");
+    authorization["ownerType"] = "CLIENT".into();
+    authorization.as_object_mut().expect("an object").remove("authorizationKey");
+    assert_eq!(ann.call(&format!("PUT {path}"), authorization).await.status, 409);
+    system.broker.stop();
+
+    let system = System::start(&config).await;
+    let pat = system.user("pat").must(ME, "").await;
+    assert_eq!((&pat["roles"], &pat["tenants"]), (&json!([]), &json!([])));
+    assert_eq!(status(&system.user("eve")).await, 401);
+}
+
 /// Tenant `a` with a process, and a role `starter` that may start and read it.
 async fn prepare(admin: &Client<'_>, member: &str) {
     admin.must("POST /v2/tenants", json!({"tenantId": "a", "name": "A"})).await;

@@ -5,15 +5,37 @@ use beegate_bpmn::{Listener, TaskEvent};
 use beegate_feel::Expression;
 use serde::{Deserialize, Serialize};
 
-use crate::api::cluster_variables::ClusterVariables;
+use crate::api::cluster_variables::{ClusterVariables, VariableChange};
 
 /// Settings that apply to all processes.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct ClusterWide {
+#[derive(Clone, Debug, Default)]
+pub struct ClusterSettings {
     /// The cluster variables.
     pub variables: ClusterVariables,
     /// Global task listeners, in call order.
     pub task_listeners: Vec<TaskListener>,
+}
+
+/// A change of the [`ClusterSettings`].
+#[derive(Clone, Debug)]
+pub enum ClusterWide {
+    /// Replaces all cluster variables.
+    Variables(ClusterVariables),
+    /// Sets or deletes one cluster variable.
+    Variable(VariableChange),
+    /// Replaces the global task listeners.
+    TaskListeners(Vec<TaskListener>),
+}
+
+impl ClusterSettings {
+    /// Applies a change.
+    pub fn apply(&mut self, change: &ClusterWide) {
+        match change {
+            ClusterWide::Variables(variables) => self.variables.clone_from(variables),
+            ClusterWide::Variable(variable) => self.variables.apply(variable),
+            ClusterWide::TaskListeners(listeners) => self.task_listeners.clone_from(listeners),
+        }
+    }
 }
 
 /// A global task listener. It applies to the user tasks created while it exists.

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use self::access::Access;
-use self::cluster_wide::ClusterWide;
+use self::cluster_wide::{ClusterSettings, ClusterWide};
 use self::request::RequestId;
 use self::supervisor::Supervisor;
 use crate::state::PartitionMessage;
@@ -55,7 +55,7 @@ pub struct EngineConfig {
     /// newest, with our FEEL and DMN extensions.
     pub release: Option<beegate_model::Release>,
     /// Cluster variables and global task listeners.
-    pub cluster_wide: Arc<ClusterWide>,
+    pub cluster_wide: Arc<ClusterSettings>,
     /// Is asked before each piece of work.
     pub supervisor: Option<Arc<dyn Supervisor>>,
 }
@@ -151,7 +151,7 @@ pub enum Input {
         /// The full set; replaces the previous one.
         streams: Vec<JobStream>,
     },
-    /// New cluster variables and global task listeners.
+    /// A change of cluster variables or global task listeners.
     ClusterWide(Arc<ClusterWide>),
     /// Time passed; see [`crate::Engine::next_due`].
     Tick,

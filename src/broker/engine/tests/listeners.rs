@@ -124,7 +124,7 @@ fn global_listeners_run_before_and_after_those_of_the_model() {
         is_last,
     };
     let task_listeners = vec![listener("last", true), listener("=first", false)];
-    let all = ClusterWide { task_listeners, ..ClusterWide::default() };
+    let all = ClusterWide::TaskListeners(task_listeners);
     let mut cluster = Cluster::new(1);
     let extensions = r#"<zeebe:userTask/><zeebe:taskListeners>
         <zeebe:taskListener eventType="creating" type="own"/></zeebe:taskListeners>"#;
@@ -133,7 +133,7 @@ fn global_listeners_run_before_and_after_those_of_the_model() {
     cluster.input(1, Input::ClusterWide(all.into()));
     let instance = cluster.create(1, "p", json!({}));
     // A task keeps the listeners that existed when it was created.
-    cluster.input(1, Input::ClusterWide(ClusterWide::default().into()));
+    cluster.input(1, Input::ClusterWide(ClusterWide::TaskListeners(Vec::new()).into()));
     for job_type in ["=first", "own", "last"] {
         let (job, record) = cluster.take(1, job_type);
         assert_eq!(record.retries, if job_type == "own" { 3 } else { 2 });

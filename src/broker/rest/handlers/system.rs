@@ -31,3 +31,8 @@ pub fn configuration(backend: Backend<'_>, _: Call) -> BoxFuture<'_, ApiResult> 
 pub fn no_document(_: Backend<'_>, _: Call) -> BoxFuture<'_, ApiResult> {
     Box::pin(ready(Err(ApiError::NotFound("There is no such document".to_owned()))))
 }
+
+/// The response to a caller who has the route's permission, which is all that the gateway asks.
+pub fn permitted(_: Backend<'_>, _: Call) -> BoxFuture<'_, ApiResult> {
+    Box::pin(ready(Ok(ApiResponse::Nothing)))
+}

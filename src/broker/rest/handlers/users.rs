@@ -7,8 +7,8 @@ use serde_json::{Value as Json, json};
 use tokio::sync::Mutex;
 
 use crate::access::{ADMIN, Authority};
-use crate::metadata::{DirectoryError, Fields, Operation};
-use crate::partition::entry::fields;
+use crate::metadata::{Change, DirectoryError, EntityType, Fields, Item, Membership, User};
+use crate::partition::entry::optional_text;
 use crate::rest::call::{Backend, Call};
 use crate::rest::request::{ApiError, ApiResponse, ApiResult};
 use crate::search::query::Invalid;
@@ -27,14 +27,17 @@ pub fn current(backend: Backend<'_>, Call { request, .. }: Call) -> BoxFuture<'_
 
 /// Creates a user.
 pub fn create(backend: Backend<'_>, call: Call) -> BoxFuture<'_, ApiResult> {
-    Box::pin(async move { create_user(backend, &call).await.map(ApiResponse::Created) })
+    Box::pin(async move {
+        create_user(backend, &call).await.map(|user| ApiResponse::Created(to_json(&user)))
+    })
 }
 
 /// Changes the fields of a user that the request has.
 pub fn update(backend: Backend<'_>, call: Call) -> BoxFuture<'_, ApiResult> {
     Box::pin(async move {
         let request = parse(&call.request.body)?;
-        store(backend, Operation::Update, call.id(), request).await.map(ApiResponse::Json)
+        let user = store(backend, Change::Update, call.id(), &request).await?;
+        Ok(ApiResponse::Json(to_json(&user)))
     })
 }
 
@@ -56,20 +59,20 @@ pub fn create_first_administrator(backend: Backend<'_>, call: Call) -> BoxFuture
         }
         let _alone = ONE_AT_A_TIME.lock().await;
         let metadata = backend.search.metadata();
-        if metadata.current().members().any(|it| it[..3] == ["ROLE", ADMIN, "USER"]) {
+        if metadata.current().memberships().any(|membership| membership.is_user_in_role(ADMIN)) {
             return forbidden(
                 "Expected to create an initial admin user, but found existing admin users. Please \
                  ask your admin to create a new user with the 'admin' role.",
             );
         }
         let user = create_user(backend, &call).await?;
-        let (role, kind, id) = (json!(ADMIN), json!("USER"), user["username"].clone());
-        let member = fields([("roleId", role), ("entityType", kind), ("entityId", id)]);
-        if let Err(error) = metadata.change("ROLE", Operation::AddMember, member).await {
-            let detail = format!("The user was created, but did not get the role: {error:?}");
+        let owner = EntityType::Role.with_id(ADMIN);
+        let membership = Membership { owner, member: EntityType::User.with_id(&user.username) };
+        if let Err(error) = metadata.change(Change::Create(Item::Membership(membership))).await {
+            let detail = format!("The user was created, but did not get the role: {error}");
             return Err(ApiError::Unavailable(detail));
         }
-        Ok(ApiResponse::Created(user))
+        Ok(ApiResponse::Created(to_json(&user)))
     })
 }
 
@@ -86,7 +89,7 @@ fn parse(body: &[u8]) -> Result<Fields, Invalid> {
 
 /// A field of a request, unless it is missing or empty.
 fn text(request: &Fields, name: &str) -> Option<String> {
-    Some(request.get(name)?.as_str()?.to_owned()).filter(|text| !text.is_empty())
+    optional_text(request, name).filter(|text| !text.is_empty())
 }
 
 /// Checks a user name by the gateway's rule for ids.
@@ -103,42 +106,46 @@ fn check_name(authority: &Authority, name: &str) -> Result<(), Invalid> {
     }
 }
 
-async fn create_user(backend: Backend<'_>, call: &Call) -> ApiResult<Json> {
+async fn create_user(backend: Backend<'_>, call: &Call) -> ApiResult<User> {
     let request = parse(&call.request.body)?;
     let name = text(&request, "username").ok_or_else(|| "No username provided.".to_owned())?;
     check_name(backend.authority, &name)?;
     if text(&request, "password").is_none() {
         return Err("No password provided.".to_owned().into());
     }
-    store(backend, Operation::Create, &name, request).await
+    store(backend, Change::Create, &name, &request).await
 }
 
 /// Stores the fields of a request, and returns the user.
 async fn store(
     backend: Backend<'_>,
-    operation: Operation,
+    change: fn(Item) -> Change,
     name: &str,
-    mut request: Fields,
-) -> ApiResult<Json> {
-    let password = text(&request, "password");
-    request.retain(|field, _| field == "name" || field == "email");
-    request.insert("username".to_owned(), name.into());
-    if let Some(password) = password {
-        request.insert("passwordHash".to_owned(), hash(password).await?.into());
-    }
+    request: &Fields,
+) -> ApiResult<User> {
+    let password_hash = match text(request, "password") {
+        Some(password) => Some(hash(password).await?),
+        None => None,
+    };
+    let user = User {
+        username: name.to_owned(),
+        name: optional_text(request, "name"),
+        email: optional_text(request, "email"),
+        password_hash,
+    };
     let metadata = backend.search.metadata();
-    metadata.change("USER", operation, request).await.map_err(|error| match error {
+    metadata.change(change(Item::User(user.clone()))).await.map_err(|error| match error {
         DirectoryError::Unavailable(reason) => reason.into(),
         DirectoryError::AlreadyExists => {
             ApiError::Conflict(format!("Expected to create user '{name}', but it already exists"))
         }
         _ => ApiError::NoSuchPath,
     })?;
-    let directory = metadata.current();
-    let user = directory.get("USER", name);
-    let shown = ["username", "name", "email"]
-        .map(|field| (field, json!(user.and_then(|user| user.get(field)))));
-    Ok(Json::from_iter(shown))
+    Ok(metadata.current().user(name).cloned().unwrap_or(user))
+}
+
+fn to_json(user: &User) -> Json {
+    json!({"username": user.username, "name": user.name, "email": user.email})
 }
 
 /// Hashes a password on another thread, because the engines run on this one.
