@@ -12,7 +12,7 @@ use crate::format::{self, SUPPRESSED};
 use crate::levels::{LevelError, Levels, level};
 use crate::limit::RateLimit;
 use beegate_config::{self as config, LogFormat};
-use beegate_runtime::clock::Clock;
+use beegate_runtime::clock::{Clock, wall};
 
 static LOGGER: LazyLock<Logger> = LazyLock::new(Logger::new);
 
@@ -93,11 +93,9 @@ fn configured(settings: &config::Log) -> Result<Levels, LogError> {
 }
 
 fn build(levels: &Levels, format: LogFormat) -> env_logger::Logger {
-    let clock = Clock::system();
     let mut builder = levels.builder();
-    builder.format(move |out, record| {
-        out.write_all(format::line(format, clock.now(), record).as_bytes())
-    });
+    builder
+        .format(move |out, record| out.write_all(format::line(format, wall(), record).as_bytes()));
     builder.build()
 }
 

@@ -19,7 +19,7 @@ use super::text::Short;
 use super::trace::{SpanId, Trace, TraceContext};
 use beegate_metrics::Local;
 use beegate_model::{Frontend, Millis};
-use beegate_runtime::clock::instant;
+use beegate_runtime::clock::{instant, wall};
 use beegate_runtime::random;
 
 /// Maximum length of a `tracestate` header that is exported, in bytes.
@@ -183,7 +183,7 @@ impl Call {
     fn finish(&mut self, status: Status) {
         self.ended = true;
         let total = instant().saturating_duration_since(self.started_at);
-        let time = self.writer.sinks.clock.at(self.started_at);
+        let time = wall() - total.into();
         let Some(entry) = &mut self.entry else { return };
         (entry.status, entry.total, entry.time) = (status, total, time);
         self.writer.calls.fetch_add(1, Relaxed);

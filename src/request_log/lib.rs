@@ -40,7 +40,7 @@ use sinks::Sinks;
 use beegate_config::{Config, Tracing};
 use beegate_metrics::{Exposition, Kind, PerThread, Source};
 use beegate_model::Frontend;
-use beegate_runtime::clock::Clock;
+use beegate_runtime::clock::{Clock, wall};
 
 /// Creates an entry for each call and passes it to the sinks.
 #[derive(Debug)]
@@ -50,7 +50,7 @@ pub struct RequestLog {
 }
 
 impl RequestLog {
-    /// Creates a request log that timestamps entries with `clock`.
+    /// Creates a request log for spans of jobs whose times are on `clock`. Entries have wall-clock times.
     #[must_use]
     pub fn new(config: &Config, clock: Clock) -> Arc<Self> {
         Arc::new(Self { sinks: Arc::new(Sinks::new(config, clock)), writers: PerThread::default() })
@@ -125,7 +125,7 @@ impl RequestLog {
     /// Exports the span of a job whose trace is [sampled](Self::sampled).
     pub fn export_job(&self, span: JobSpan) {
         if let Some(sink) = self.sinks.jobs.get() {
-            sink(span);
+            sink(JobSpan { time: span.time + (wall() - self.sinks.clock.now()), ..span });
         }
     }
 
@@ -137,12 +137,6 @@ impl RequestLog {
     /// Locks the slow log. Hold the guard only briefly.
     pub fn slow(&self) -> MutexGuard<'_, SlowCalls> {
         self.sinks.slow()
-    }
-
-    /// The clock that timestamps entries.
-    #[must_use]
-    pub fn clock(&self) -> Clock {
-        self.sinks.clock
     }
 }
 

@@ -17,7 +17,7 @@ use super::slow::SlowCalls;
 use super::tap::Taps;
 use super::trace::{Trace, TraceId};
 use beegate_config::{Config, LogFormat, Tracing};
-use beegate_runtime::clock::Clock;
+use beegate_runtime::clock::{Clock, wall};
 use beegate_runtime::random;
 
 /// Distributes entries to their consumers.
@@ -103,7 +103,7 @@ impl Sinks {
 
     pub fn audit(&self, event: &str, mut fields: Vec<(&'static str, String)>) {
         let Some((format, _)) = &self.early_audit else { return };
-        fields.splice(..0, [("time", iso_time(self.clock.now())), ("method", event.to_owned())]);
+        fields.splice(..0, [("time", iso_time(wall())), ("method", event.to_owned())]);
         self.write_audit(Some(event_line("audit", &fields, *format == LogFormat::Json)));
     }
 
@@ -189,7 +189,7 @@ impl Sinks {
     }
 
     fn record_slow(&self, entry: &Entry) {
-        self.slow().add(entry.clone(), self.clock.now());
+        self.slow().add(entry.clone(), wall());
         if self.slow_is_logged {
             let mut line = String::with_capacity(256);
             entry.text(&mut line);

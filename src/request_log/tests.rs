@@ -45,7 +45,7 @@ fn a_call_leaves_one_entry_however_it_ends() {
     let statuses: Vec<_> = entries.iter().map(|entry| entry.status).collect();
     assert_eq!(statuses, [Status::Cancelled, Status::Grpc(5)]);
     assert_eq!((entries[1].response_bytes, entries[1].user_agent()), (12, Some("test")));
-    assert!((request_log.clock().now() - entries[1].time).0 < 10_000);
+    assert!((beegate_runtime::clock::wall() - entries[1].time).0 < 10_000);
 }
 
 #[test]

@@ -8,6 +8,7 @@ use beegate_metrics::{Exposition, Kind, Source};
 use beegate_model::{DEFAULT_GROUP, Millis, PHYSICAL_TENANT};
 use beegate_routing::job_rules::RuleKind;
 use beegate_routing::workers::{Ledger, Series};
+use beegate_runtime::clock::wall;
 
 const CALLS: &str = "beegate_worker_open_calls";
 const JOBS: &str = "beegate_worker_jobs_total";
@@ -66,9 +67,10 @@ fn expose_workers(ledger: &Ledger, now: Millis, out: &mut Exposition) {
     for (labels, series) in &workers {
         out.sample(IN_PROGRESS, labels, series.jobs.in_progress);
     }
+    let wall_offset = wall() - now;
     out.family(LAST_SEEN, Kind::Gauge, "When a worker last had a poll, a stream or a result.");
     for (labels, series) in workers.iter().filter(|(_, series)| series.last_seen > Millis(0)) {
-        out.sample(LAST_SEEN, labels, series.last_seen.0 / 1000);
+        out.sample(LAST_SEEN, labels, (series.last_seen + wall_offset).0 / 1000);
     }
     let help = "Whether brokers announced jobs that no worker of this gateway has asked for.";
     out.family(WITHOUT_WORKER, Kind::Gauge, help);

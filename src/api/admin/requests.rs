@@ -11,7 +11,7 @@ pub(super) fn slow(gateway: &Gateway, settings: &SlowLog) -> HttpResponse {
     let (count, slowest, recent) = {
         let mut slow = gateway.request_log().slow();
         let recent: Vec<Entry> = slow.recent().cloned().collect();
-        (slow.count(), slow.slowest(gateway.now()).to_vec(), recent)
+        (slow.count(), slow.slowest(beegate_runtime::clock::wall()).to_vec(), recent)
     };
     let (enabled, threshold) = (settings.enabled, settings.threshold.as_millis());
     let mut body =

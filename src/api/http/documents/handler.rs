@@ -343,9 +343,7 @@ impl Call<'_> {
         let request: LinkRequest<'_> = super::super::json::FromJson::from_json(text)?;
         let mut violations = Violations::default();
         match (request.expires_at, request.time_to_live) {
-            (Some(text), _)
-                if Expiry::parse(&text)?.passed(beegate_runtime::clock::Clock::system().now()) =>
-            {
+            (Some(text), _) if Expiry::parse(&text)?.passed(beegate_runtime::clock::wall()) => {
                 violations.add("The expiration date must be in the future");
             }
             (None, Some(time)) if time < 1 => violations.value("timeToLive", time, "> 0"),

@@ -17,8 +17,7 @@ use super::memory::Memory;
 use super::metadata::Metadata;
 use super::space::{Reservation, Space};
 use beegate_config::{self as config, DocumentStore};
-use beegate_model::Millis;
-use beegate_runtime::clock::Clock;
+use beegate_runtime::clock::wall;
 
 /// The bytes charged for a document besides its content, id and metadata.
 const OVERHEAD: u64 = 512;
@@ -31,7 +30,6 @@ pub(in crate::http) struct Store {
     document_max: u64,
     /// Held during a sweep for expired documents.
     sweeping: tokio::sync::Mutex<()>,
-    clock: Clock,
 }
 
 #[derive(Debug)]
@@ -44,20 +42,19 @@ enum Kind {
 impl Store {
     /// Opens the configured store. A file store's directory is created and scanned.
     pub(in crate::http) fn open(config: &config::Documents) -> io::Result<Self> {
-        let clock = Clock::system();
         let space = Arc::new(Space::new(config.max_total_size as u64));
         let kind = match config.store {
             DocumentStore::Auto | DocumentStore::InMemory => Kind::Memory(Memory::default()),
             DocumentStore::File => {
                 let files = Files::open(Path::new(&config.directory))?;
                 files.restrict_permissions();
-                space.swept(files.sweep(clock.now())?);
+                space.swept(files.sweep(wall())?);
                 Kind::Files(files)
             }
             DocumentStore::None => Kind::None,
         };
         let document_max = config.max_document_size as u64;
-        Ok(Self { kind, space, document_max, sweeping: tokio::sync::Mutex::new(()), clock })
+        Ok(Self { kind, space, document_max, sweeping: tokio::sync::Mutex::new(()) })
     }
 
     /// The `storeId` in requests; `None` without a store.
@@ -77,10 +74,6 @@ impl Store {
     /// The limit for all documents together, in bytes.
     pub(super) fn total_max(&self) -> u64 {
         self.space.limit
-    }
-
-    fn now(&self) -> Millis {
-        self.clock.now()
     }
 
     /// Starts a draft.
@@ -104,10 +97,10 @@ impl Store {
     async fn grow(&self, reserved: &mut Reservation, bytes: u64) -> Result<(), StoreError> {
         let grown = reserved.grow(bytes);
         // A sweep is slow in a large store, so it runs only if something has expired.
-        if grown.is_ok() || !self.space.has_expired(self.now()) {
+        if grown.is_ok() || !self.space.has_expired(wall()) {
             return grown;
         }
-        self.sweep_if(|| self.space.has_expired(self.now())).await?;
+        self.sweep_if(|| self.space.has_expired(wall())).await?;
         reserved.grow(bytes)
     }
 
@@ -139,10 +132,10 @@ impl Store {
         let info = DocumentInfo { key, size, hash: hex(&hash.finalize()), metadata };
         match (&self.kind, body) {
             (Kind::Memory(memory), DraftBody::Memory(content)) => {
-                memory.insert(info.clone(), content.into(), reserved, self.now())?;
+                memory.insert(info.clone(), content.into(), reserved, wall())?;
             }
             (Kind::Files(files), DraftBody::File(draft)) => {
-                files.commit(draft, info.clone(), reserved.bytes(), self.now()).await?;
+                files.commit(draft, info.clone(), reserved.bytes(), wall()).await?;
                 reserved.keep_on_disk();
             }
             _ => return Err(StoreError::None),
@@ -154,8 +147,8 @@ impl Store {
     /// Opens a document.
     pub(super) async fn read(&self, key: &DocumentKey) -> Result<Document, StoreError> {
         match &self.kind {
-            Kind::Memory(memory) => memory.read(key, self.now()),
-            Kind::Files(files) => files.read(key, self.now()).await,
+            Kind::Memory(memory) => memory.read(key, wall()),
+            Kind::Files(files) => files.read(key, wall()).await,
             Kind::None => Err(StoreError::None),
         }
     }
@@ -163,9 +156,9 @@ impl Store {
     /// Deletes a document. Downloads in progress still complete.
     pub(super) async fn delete(&self, key: &DocumentKey) -> Result<(), StoreError> {
         match &self.kind {
-            Kind::Memory(memory) => memory.delete(key, self.now()),
+            Kind::Memory(memory) => memory.delete(key, wall()),
             Kind::Files(files) => {
-                let freed = files.delete(key, self.now()).await?;
+                let freed = files.delete(key, wall()).await?;
                 self.space.free_on_disk(freed);
                 Ok(())
             }
@@ -187,9 +180,9 @@ impl Store {
         // Documents that are stored in the meantime record their own expiry.
         self.space.clear_expiry();
         match &self.kind {
-            Kind::Memory(memory) => self.space.expires(memory.sweep(self.now())),
+            Kind::Memory(memory) => self.space.expires(memory.sweep(wall())),
             Kind::Files(files) => {
-                let (files, now) = (files.clone(), self.now());
+                let (files, now) = (files.clone(), wall());
                 let blocking = tokio::task::spawn_blocking(move || files.sweep(now));
                 self.space.swept(blocking.await.map_err(io::Error::other)??);
             }
