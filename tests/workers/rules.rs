@@ -165,3 +165,22 @@ async fn invalid_and_foreign_requests_change_nothing() {
         401
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_long_polling_a_limited_stream_gets_new_jobs_and_announcements_arrive() {
+    // The probe would find the jobs, too.
+    let gateway =
+        Process::embedded("[long_polling]\nenabled = false\nprobe_timeout = \"1h\"").await;
+    gateway.deploy("unserved").await;
+    until(&gateway, "/workers?job_type=unserved", |body| {
+        body["job_types"][0]["without_worker"] == true
+    })
+    .await;
+    change(&gateway, "PUT", "mail/limit", json!({ "jobs_per_second": 100 })).await;
+    let worker = Worker::streaming(&gateway, stream("mail", "w")).await;
+    connected(&gateway, "mail", 1).await;
+    gateway.deploy("mail").await;
+    worker.receives(DEPLOYED).await;
+    create(&gateway, "mail", 20).await;
+    worker.receives(DEPLOYED + 20).await;
+}

@@ -86,9 +86,6 @@ impl Topology {
     /// Subscribes to job notifications. Each group has its own topic. Brokers of 8.10 notify the
     /// default group with and without its prefix, so the prefix is needed only for later ones.
     fn subscribe(&mut self) {
-        if !self.parts.shared.config().long_polling.enabled {
-            return;
-        }
         let view = self.parts.shared.view();
         let is_prefixed = view.brokers.iter().any(|broker| broker.release() > Release::V8_10);
         let groups = self.groups.iter().map(|(group, _)| &**group);

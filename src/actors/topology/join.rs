@@ -185,7 +185,7 @@ pub fn serve(
     let options = MembershipOptions {
         id,
         version: VERSION,
-        properties: properties(config),
+        properties: properties(),
         config: swim,
         contact_points: options.contact_points,
         seed: random::rng().random(),
@@ -225,14 +225,11 @@ fn register_configuration(handlers: &mut Handlers, topology: &Mailbox<Topology>)
     });
 }
 
-/// Our member properties, which subscribe to job notifications (cluster-protocol §7).
-fn properties(config: &Config) -> Properties {
-    let mut properties = Properties::new();
-    if config.long_polling.enabled {
-        let topics = BTreeSet::from([JOBS_AVAILABLE.to_owned()]);
-        properties.insert(TOPICS_PROPERTY.to_owned(), topics_to_property(&topics));
-    }
-    properties
+/// Our member properties, which subscribe to job notifications (cluster-protocol §7). Job streams
+/// and the list of workers need them even without long polling.
+fn properties() -> Properties {
+    let topics = BTreeSet::from([JOBS_AVAILABLE.to_owned()]);
+    Properties::from([(TOPICS_PROPERTY.to_owned(), topics_to_property(&topics))])
 }
 
 /// Two gateways with the same id would be treated as one member, so the default is random.
