@@ -98,6 +98,11 @@ impl Paths {
         self.inner.found.load().get(group).map(|other| Arc::clone(&other.path))
     }
 
+    /// The names of the groups.
+    pub fn names(&self) -> Vec<Arc<str>> {
+        self.inner.found.load().keys().cloned().collect()
+    }
+
     /// Publishes a group's view, starting its actors if it is new.
     pub fn publish(&self, group: &Arc<str>, view: Arc<ClusterView>) {
         if let Some(path) = self.find(group) {

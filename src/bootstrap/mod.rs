@@ -335,6 +335,7 @@ impl Frontends {
             false => None,
         };
         let monitoring = serve_monitoring_reloadable(
+            config,
             live,
             gateway.clone(),
             lifecycle.clone(),

@@ -152,8 +152,16 @@ pub(super) async fn run(
         client,
         &format!("{} is neither paused nor limited.", field(&body, "job_type")),
     );
-    let is_complete = warn_about_gateways(&body, "has not confirmed the change");
-    Ok(if is_complete { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    if let Some(warning) = body["warning"].as_str() {
+        warn(warning);
+    }
+    Ok(confirmed(&body))
+}
+
+/// Fails if a gateway did not confirm a change.
+pub(super) fn confirmed(body: &Value) -> ExitCode {
+    let is_complete = warn_about_gateways(body, "has not confirmed the change");
+    if is_complete { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn print_rules(body: &Value, client: &AdminClient, none: &str) {

@@ -27,7 +27,7 @@ async fn commands_list_workers_as_plain_text_and_change_rules() {
     printed("job-types limit a/b 0.5 --tenant acme");
     let listed = printed("workers a/b");
     assert!(
-        listed.contains("a/b paused; limited to 0.5/s for tenant acme 1 of 1 connected"),
+        listed.contains("a/b paused; limited to 0.5/s for tenant acme 1 of 1 connected 0 0 -"),
         "{listed}"
     );
     assert!(
@@ -35,6 +35,12 @@ async fn commands_list_workers_as_plain_text_and_change_rules() {
         "{listed}"
     );
     assert!(printed("workers --json").contains("\"name\": \"red\\u001b[31m\\nline\""));
+
+    let (code, _, errors) = command("job-types pause a/c --for 1s");
+    assert!(code == 0 && errors.contains("did you mean 'a/b'?"), "{errors}");
+    printed("job-types resume a/c");
+    let (code, _, errors) = command("workers --disconnect nobody");
+    assert!(code != 0 && errors.contains("no worker has the name 'nobody'"), "{errors}");
 
     let (code, _, errors) = command("job-types resume a/b --tenant acme");
     assert!(code != 0 && errors.contains("still paused for all tenants"), "{errors}");

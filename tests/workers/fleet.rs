@@ -168,3 +168,32 @@ async fn a_command_that_another_one_undoes_names_it() {
     // On a slow machine, the resumption may return before the pause begins.
     assert!((status == 409 && body["detail"] == other) || body["rules"] == json!([]), "{body}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_worker_is_disconnected_by_its_name_at_every_gateway() {
+    let gateways = fleet(&Broker::start(), 2, SECRET).await;
+    let other_name = Worker::streaming(&gateways[1], stream("mail", "good")).await;
+    let other_type = Worker::streaming(&gateways[1], stream("print", "a/hanging")).await;
+    let mut ends = Vec::new();
+    for gateway in &gateways {
+        let mut client = gateway.client().await;
+        ends.push(tokio::spawn(async move {
+            let jobs = client.stream_activated_jobs(stream("mail", "a/hanging")).await;
+            jobs?.into_inner().message().await
+        }));
+    }
+    connected(&gateways[0], "mail", 3).await;
+    connected(&gateways[0], "print", 1).await;
+    let url = |path| format!("{}/workers/{path}", gateways[0].admin);
+    let (status, body) = send("DELETE", url("a%2Fhangign"), json!({})).await;
+    assert!(status == 404 && body.to_string().contains("did you mean 'a/hanging'?"), "{body}");
+    let (status, body) = send("DELETE", url("a%2Fhanging?job_type=mail"), json!({})).await;
+    assert_eq!((status, &body["open_calls"]), (202, &json!(2)), "{body}");
+    assert_eq!(states(&body, "applied"), [true; 2]);
+    for end in ends {
+        assert_eq!(end.await.unwrap().unwrap_err().code(), tonic::Code::Unavailable);
+    }
+    connected(&gateways[0], "mail", 1).await;
+    connected(&gateways[0], "print", 1).await;
+    assert_eq!((other_name.count(), other_type.count()), (0, 0));
+}

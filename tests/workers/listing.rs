@@ -58,7 +58,12 @@ async fn workers_are_listed_with_their_clients_and_jobs_and_stay_after_they_leav
 
     gateway.rewrite("[workers]\nretention = \"1s\"");
     gateway.signal("HUP");
-    until(&gateway, "/workers", |body| body["job_types"] == json!([])).await;
+    // The type stays listed, because it has open jobs.
+    until(&gateway, "/workers", |body| {
+        let job_type = &body["job_types"][0];
+        job_type["workers"] == json!([]) && job_type["asked_ms_ago"].is_null()
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,5 +1,6 @@
 //! Tests of the list of workers and of job rules, with gateways as processes.
 
+mod backlog;
 mod commands;
 mod delivery;
 mod fleet;

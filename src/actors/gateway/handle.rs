@@ -61,8 +61,9 @@ impl Gateway {
         fleet: FleetHandle,
         workers: Workers,
         paths: Paths,
+        sessions: Arc<Sessions>,
     ) -> Self {
-        let (membership, sessions) = (OnceLock::new(), Arc::default());
+        let membership = OnceLock::new();
         let common = Common { management, fleet, workers, paths, membership, sessions };
         Self { common: Arc::new(common), path: Arc::new(path) }
     }
@@ -72,6 +73,12 @@ impl Gateway {
     pub fn for_group(&self, group: &str) -> Option<Self> {
         let path = self.common.paths.find(group)?;
         Some(Self { common: Arc::clone(&self.common), path })
+    }
+
+    /// The names of all partition groups, the default one first.
+    #[must_use]
+    pub fn physical_tenants(&self) -> Vec<Arc<str>> {
+        [beegate_model::DEFAULT_GROUP.into()].into_iter().chain(self.common.paths.names()).collect()
     }
 
     /// The partition group that it is bound to.
@@ -236,7 +243,7 @@ impl Gateway {
         self.path.shared.requests().counts()
     }
 
-    /// The wall clock all actors use.
+    /// The time on the actors' monotonic clock, which does not follow steps of the wall clock.
     #[must_use]
     pub fn now(&self) -> Millis {
         self.path.shared.clock().now()

@@ -169,10 +169,11 @@ fn assemble(
     let (submitter, jobs) = commands(shared, &connector, &messenger);
     let management = management::start(shared, messenger.clone());
     let fleet = fleet::start(shared, membership.clone(), &advertised);
-    let workers = Workers::start(shared, messenger.clone(), fleet.clone());
+    let sessions = Arc::default();
+    let workers = Workers::start(shared, messenger.clone(), fleet.clone(), Arc::clone(&sessions));
     let services = Services { connector, messenger, fleet: fleet.clone() };
     let path = services.data_path(shared.clone(), submitter, jobs.clone());
-    let gateway = Gateway::new(path, management, fleet, workers, paths.clone());
+    let gateway = Gateway::new(path, management, fleet, workers, paths.clone(), sessions);
     if let Some(membership) = membership {
         gateway.joined(membership);
     }

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use actix::{
     Actor, ActorContext as _, ActorFutureExt as _, AsyncContext as _, Context, Handler, Supervised,
@@ -14,7 +15,7 @@ use actix::{
 use futures::channel::mpsc;
 use futures::future::BoxFuture;
 
-use super::job_call::JobCall;
+use super::job_call::{JobCall, WorkerSelector};
 use super::lifetime::{Action, CallId, ConnectionLimits, Lifetime, Observed};
 use super::state::SessionState;
 use crate::jobs::queue::EndReason;
@@ -26,7 +27,7 @@ use crate::runtime::supervise::{self, Policy};
 use crate::shared::Shared;
 use beegate_metrics::connections::{Connections, Reason};
 use beegate_model::{ActivateJobs, Frontend, Millis, StreamJobs};
-use beegate_runtime::clock::whole_millis;
+use beegate_runtime::clock::{wall, whole_millis};
 
 /// The kind of this actor.
 pub(super) const KIND: &str = "session";
@@ -75,6 +76,8 @@ pub(crate) enum Message {
     Shed,
     /// An operator ends the session.
     Terminate,
+    /// An operator ends the sessions in which this worker has a poll or job stream.
+    TerminateWorker(Arc<WorkerSelector>),
     /// A test injects a failure.
     #[cfg(any(test, feature = "test-hooks"))]
     Panic,
@@ -124,9 +127,9 @@ impl Session {
         if !self.lifetime.accepts_job_calls() {
             return call.queue.cancel(Some(closed()));
         }
-        let (config, clock) = (self.shared.config(), self.shared.clock());
+        let config = self.shared.config();
         let enforced = config.authentication.end_streams_at_expiry && !config.compatibility.exact;
-        let valid_for = expires.filter(|_| enforced).map(|at| clock.until(at));
+        let valid_for = expires.filter(|_| enforced).map(time_until);
         let (published, usage) = (&self.state.published, self.shared.usage());
         let queue = call.queue.clone();
         let (actor, total, open) = match request {
@@ -253,6 +256,12 @@ impl Session {
     }
 }
 
+/// The time until the wall clock has passed `at`.
+fn time_until(at: Millis) -> Duration {
+    u64::try_from((at - wall()).0)
+        .map_or(Duration::ZERO, |millis| Duration::from_millis(millis + 1))
+}
+
 fn closed() -> EndReason {
     EndReason::Unavailable("The session of this call is closed".to_owned())
 }
@@ -289,7 +298,12 @@ impl Handler<Mail<Message>> for Session {
                 let now = self.state.activity.age();
                 self.lifetime.go_away(now, Reason::FleetBalance, &mut actions);
             }
-            Message::Terminate => {
+            Message::TerminateWorker(worker)
+                if !self.calls.values().any(|call| call.is_of(&worker)) =>
+            {
+                return;
+            }
+            Message::Terminate | Message::TerminateWorker(_) => {
                 self.lifetime.terminate(self.state.activity.age(), &mut actions);
                 // GOAWAY first, so that the clients of these calls retry on a new connection.
                 actions.drain(..).for_each(|action| self.perform(action, context));

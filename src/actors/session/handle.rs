@@ -307,7 +307,10 @@ impl SessionHandle {
         };
         let _held = match held {
             Ok(held) => {
-                let (call, path) = (JobCall::new(queue.clone()), Arc::clone(self.path()));
+                let (JobRequest::Poll(ActivateJobs { job_type, worker, .. })
+                | JobRequest::Stream(StreamJobs { job_type, worker, .. })) = &request;
+                let call = JobCall::new(queue.clone(), job_type, worker);
+                let path = Arc::clone(self.path());
                 let open = OpenJobCall { id, call, request, path, expires: self.expires };
                 session.mailbox.send(Message::Open(open));
                 held

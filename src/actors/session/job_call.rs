@@ -3,16 +3,27 @@
 use std::time::Duration;
 
 use actix::SpawnHandle;
+use serde::{Deserialize, Serialize};
 
 use crate::jobs::JobActor;
 use crate::jobs::queue::{DeliveryQueue, EndReason};
 use crate::runtime::counter::Counted;
+
+/// Selects the polls and job streams of a worker.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct WorkerSelector {
+    pub(crate) name: String,
+    /// `None` for all types.
+    pub(crate) job_type: Option<String>,
+}
 
 /// An open poll or job stream. Dropping it, as a panic of the session does, ends the call and
 /// returns its queued jobs to the brokers.
 #[derive(Debug)]
 pub(crate) struct JobCall {
     pub(super) queue: DeliveryQueue,
+    job_type: Box<str>,
+    worker: Box<str>,
     /// The actor that serves it, once it has been forwarded.
     pub(super) actor: Option<JobActor>,
     /// The connection age at which its credentials expire.
@@ -25,8 +36,21 @@ pub(crate) struct JobCall {
 
 impl JobCall {
     /// Boxed, so that a session with one call does not pay for a tree node of eleven.
-    pub(super) fn new(queue: DeliveryQueue) -> Box<Self> {
-        Box::new(Self { queue, actor: None, expiry: None, revocation: None, counted: None })
+    pub(super) fn new(queue: DeliveryQueue, job_type: &str, worker: &str) -> Box<Self> {
+        Box::new(Self {
+            queue,
+            job_type: job_type.into(),
+            worker: worker.into(),
+            actor: None,
+            expiry: None,
+            revocation: None,
+            counted: None,
+        })
+    }
+
+    pub(super) fn is_of(&self, worker: &WorkerSelector) -> bool {
+        *self.worker == worker.name
+            && worker.job_type.as_deref().is_none_or(|job_type| *job_type == *self.job_type)
     }
 }
 

@@ -14,7 +14,7 @@ pub(crate) mod activity;
 pub(crate) mod actor;
 pub(crate) mod control;
 pub(crate) mod handle;
-mod job_call;
+pub(crate) mod job_call;
 pub(crate) mod lifetime;
 pub(crate) mod registry;
 pub(crate) mod shedding;

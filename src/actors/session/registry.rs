@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::actor::{Message, Session};
+use super::job_call::WorkerSelector;
 use super::state::SessionState;
 use crate::runtime::mailbox::Mailbox;
 use beegate_model::Frontend;
@@ -40,6 +41,14 @@ impl Sessions {
     pub fn send(&self, id: u64, message: Message) -> bool {
         let mailbox = self.lock().get(&id).map(|(mailbox, _)| mailbox.clone());
         mailbox.map(|mailbox| mailbox.send(message)).is_some()
+    }
+
+    /// Ends the sessions in which this worker has a poll or job stream.
+    pub(crate) fn terminate_worker(&self, worker: WorkerSelector) {
+        let worker = Arc::new(worker);
+        for (mailbox, _) in self.lock().values() {
+            mailbox.send(Message::TerminateWorker(Arc::clone(&worker)));
+        }
     }
 
     /// Asks up to `count` gRPC clients to reconnect elsewhere, and returns how many it found.

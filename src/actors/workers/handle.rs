@@ -11,6 +11,8 @@ use super::peers::{AdminPort, PeerError, Peers};
 use super::rules::rules_of;
 use crate::fleet::FleetHandle;
 use crate::runtime::mailbox::Mailbox;
+use crate::session::job_call::WorkerSelector;
+use crate::session::registry::Sessions;
 use crate::shared::Shared;
 use beegate_config::JobRule;
 use beegate_fleet::{FleetMember, UnauthenticatedPeer};
@@ -64,9 +66,14 @@ impl MemberOutcome {
 
 impl Workers {
     /// Starts the actor.
-    pub(crate) fn start(shared: &Shared, messenger: Messenger, fleet: FleetHandle) -> Self {
+    pub(crate) fn start(
+        shared: &Shared,
+        messenger: Messenger,
+        fleet: FleetHandle,
+        sessions: Arc<Sessions>,
+    ) -> Self {
         let mut changes = fleet.changes();
-        let peers = Peers::new(shared.clone(), messenger, fleet);
+        let peers = Peers::new(shared.clone(), messenger, fleet, sessions);
         let actor = actor::start(shared, &peers);
         let mailbox = actor.clone();
         shared.workers().on_observations(move || mailbox.send(Changed::Observations));
@@ -111,6 +118,27 @@ impl Workers {
             reports.push(report);
         }
         (Report::merge(reports), outcomes)
+    }
+
+    /// Closes the connections on which a worker polls or streams jobs of one type, or of any.
+    pub async fn disconnect(
+        &self,
+        name: &str,
+        job_type: Option<String>,
+        whole_fleet: bool,
+    ) -> Vec<MemberOutcome> {
+        let worker = WorkerSelector { name: name.to_owned(), job_type };
+        self.peers.disconnect_own(worker.clone());
+        let mut outcomes = vec![self.own_outcome()];
+        if whole_fleet {
+            let send = async |member: FleetMember| {
+                let response = self.peers.disconnect(&member, &worker).await;
+                MemberOutcome::of(member, response.as_ref().err())
+            };
+            outcomes.extend(join_all(self.peers.others().into_iter().map(send)).await);
+            outcomes.extend(self.strangers());
+        }
+        outcomes
     }
 
     /// The rules in effect, with their ends on the wall clock.

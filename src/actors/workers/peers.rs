@@ -1,6 +1,6 @@
 //! Requests about workers and rules between the gateways of a fleet.
 //!
-//! Messages are JSON followed by the seal of `fleet.secret`. Rules are exchanged only with a valid
+//! Messages are JSON followed by the seal of `fleet.secret`. Rules and disconnects need a valid
 //! seal. Reports and results are also exchanged in a fleet that admits unauthenticated members.
 
 use std::net::SocketAddr;
@@ -14,6 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::fleet::FleetHandle;
 use crate::idempotency::mac::{MessageAuth, RequestTag};
+use crate::session::job_call::WorkerSelector;
+use crate::session::registry::Sessions;
 use crate::shared::Shared;
 use beegate_fleet::FleetMember;
 use beegate_model::Millis;
@@ -26,12 +28,13 @@ const RULES: &str = "beegate-job-rules";
 const REPORT: &str = "beegate-workers";
 const RESULTS: &str = "beegate-job-results";
 const PROGRESS: &str = "beegate-job-progress";
+const DISCONNECT: &str = "beegate-disconnect-worker";
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why another gateway gave no usable response.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PeerError {
-    #[error("rules spread only between gateways that have the same fleet.secret")]
+    #[error("changes spread only between gateways that have the same fleet.secret")]
     NoSecret,
     #[error("its release does not have this feature")]
     Unsupported,
@@ -60,6 +63,7 @@ pub(super) struct Peers {
     shared: Shared,
     messenger: Messenger,
     pub(super) fleet: FleetHandle,
+    sessions: Arc<Sessions>,
     auth: MessageAuth,
     pub(super) admin: Arc<OnceLock<AdminPort>>,
 }
@@ -74,9 +78,14 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
 }
 
 impl Peers {
-    pub(super) fn new(shared: Shared, messenger: Messenger, fleet: FleetHandle) -> Self {
+    pub(super) fn new(
+        shared: Shared,
+        messenger: Messenger,
+        fleet: FleetHandle,
+        sessions: Arc<Sessions>,
+    ) -> Self {
         let auth = MessageAuth::new(&shared, messenger.endpoint().advertised().clone());
-        Self { shared, messenger, fleet, auth, admin: Arc::default() }
+        Self { shared, messenger, fleet, sessions, auth, admin: Arc::default() }
     }
 
     /// This gateway's name in the fleet, once it serves clients.
@@ -92,7 +101,7 @@ impl Peers {
     fn needs_seal(&self, subject: &str) -> bool {
         let fleet = &self.shared.config().fleet;
         let is_open = fleet.secret.is_empty() || fleet.admit_unauthenticated;
-        subject == RULES || fleet.cluster_id.is_empty() || !is_open
+        [RULES, DISCONNECT].contains(&subject) || fleet.cluster_id.is_empty() || !is_open
     }
 
     fn address(&self, member: &FleetMember) -> Result<Address, PeerError> {
@@ -138,6 +147,29 @@ impl Peers {
             }
             response.map(|response| rules.responded(name, response, now))
         })
+    }
+
+    /// Disconnects a worker from this gateway.
+    pub(super) fn disconnect_own(&self, worker: WorkerSelector) {
+        let WorkerSelector { name, job_type } = &worker;
+        let of_type = job_type.as_ref().map(|job_type| format!(" job_type={job_type:?}"));
+        log::info!("event=worker_disconnected worker={name:?}{}", of_type.unwrap_or_default());
+        let job_type = job_type.clone().map(|job_type| ("job_type", job_type));
+        let fields = [("worker", name.clone())].into_iter().chain(job_type).collect();
+        self.shared.request_log().audit("worker_disconnected", fields);
+        self.sessions.terminate_worker(worker);
+    }
+
+    /// Disconnects a worker from another gateway.
+    pub(super) async fn disconnect(
+        &self,
+        member: &FleetMember,
+        worker: &WorkerSelector,
+    ) -> Result<(), PeerError> {
+        if !member.authenticated {
+            return Err(PeerError::NoSecret);
+        }
+        self.request(member, DISCONNECT, encode(worker)).await
     }
 
     pub(super) fn own_report(&self) -> Report {
@@ -196,6 +228,7 @@ impl Peers {
             rules_received();
             response
         });
+        self.serve(handlers, DISCONNECT, Self::disconnect_own);
         self.serve(handlers, REPORT, |this, (): ()| MemberReport {
             report: this.own_report(),
             admin: this.admin.get().copied(),

@@ -7,14 +7,15 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::actors::decoded;
+use super::backlog::Backlog;
+use super::listing::{Listing, confirmations, name_of, rule_json, type_name};
 use super::management::body;
 use super::responses::{json as json_response, problem};
 use crate::http::Miss;
-use beegate_actors::gateway::{Gateway, MemberOutcome, Rule, RuleKind, RuleRequest};
+use beegate_actors::gateway::{Gateway, RuleKind, RuleRequest};
 use beegate_config::{JobRule, parse_duration};
 use beegate_model::{DEFAULT_GROUP, Frontend, Millis};
-use beegate_request_log::{About, Client, Headers, Operation, Short, Status, iso_time};
-use beegate_runtime::clock::wall;
+use beegate_request_log::{About, Client, Headers, Operation, Short, Status};
 
 pub(super) const PREFIX: &str = "/job-types/";
 const REASON_MAX: usize = 256;
@@ -118,14 +119,6 @@ impl Options {
     }
 }
 
-pub(super) fn rule_json(rule: &Rule) -> Value {
-    let mut value = json!(rule);
-    value["kind"] = json!(rule.kind());
-    value["expires_at"] = json!(rule.expires_at.map(iso_time));
-    value["expires_in_ms"] = json!(rule.expires_at.map(|at| (at - wall()).0.max(0)));
-    value
-}
-
 fn rules(gateway: &Gateway, job_type: Option<&str>) -> Vec<Value> {
     let mut rules = gateway.workers().rules();
     rules.retain(|rule| job_type.is_none_or(|job_type| job_type == rule.scope.job_type));
@@ -142,6 +135,7 @@ pub(super) async fn handle(
     request: &HttpRequest,
     payload: Payload,
     gateway: &Gateway,
+    backlog: &Backlog,
 ) -> HttpResponse {
     let path = request.path().strip_prefix(PREFIX).unwrap_or_default();
     let Some((job_type, name)) =
@@ -171,7 +165,7 @@ pub(super) async fn handle(
         Ok(change) => {
             entry.note().tenant = change.rule.tenant.as_deref().map(Short::new);
             let by = request.peer_addr().map(|peer| peer.ip().to_canonical().to_string());
-            apply(RuleRequest { by, ..change }, gateway).await.unwrap_or_else(|detail| {
+            apply(RuleRequest { by, ..change }, gateway, backlog).await.unwrap_or_else(|detail| {
                 problem(request.path(), StatusCode::CONFLICT, "Conflict", detail)
             })
         }
@@ -193,11 +187,21 @@ fn check_physical_tenant(change: RuleRequest, gateway: &Gateway) -> Result<RuleR
     }
 }
 
-async fn apply(change: RuleRequest, gateway: &Gateway) -> Result<HttpResponse, String> {
-    let job_type = change.rule.job_type.clone();
-    let outcomes = gateway.workers().change(change).await.map_err(|error| error.to_string())?;
-    let rules = rules(gateway, Some(&job_type));
-    let entry = |MemberOutcome { member_id, own, error, .. }| json!({ "member_id": member_id, "own": own, "applied": error.is_none(), "error": error });
-    let gateways: Vec<_> = outcomes.into_iter().map(entry).collect();
-    Ok(json_response(&json!({ "job_type": job_type, "rules": rules, "gateways": gateways })))
+async fn apply(
+    change: RuleRequest,
+    gateway: &Gateway,
+    backlog: &Backlog,
+) -> Result<HttpResponse, String> {
+    let name = type_name(&change.rule.job_type, change.rule.physical_tenant.as_deref());
+    // A removal is meant for a type that has a rule, even if nothing else is known about it.
+    let ruled = if change.remove { gateway.workers().rules() } else { Vec::new() };
+    let (outcomes, listing) =
+        tokio::join!(gateway.workers().change(change), Listing::read(gateway, backlog, true));
+    let outcomes = outcomes.map_err(|conflict| conflict.to_string())?;
+    Ok(json_response(&json!({
+        "job_type": name.job_type,
+        "rules": rules(gateway, Some(&name.job_type)),
+        "gateways": confirmations(outcomes),
+        "warning": listing.with(ruled.iter().map(name_of)).warning(&name),
+    })))
 }

@@ -3,13 +3,14 @@
 //!
 //! They read the snapshots that actors publish and never wait for an actor. The exception is the
 //! management operations under `/actuator`, which have their own deadlines, as do the
-//! requests to other gateways about workers and job rules. `docs/reference/admin.md` describes the
-//! JSON.
+//! requests to other gateways about workers and job rules, and the count of open jobs.
+//! `docs/reference/admin.md` describes the JSON.
 
 mod access;
 mod actors;
 mod aliases;
 mod auth_metrics;
+mod backlog;
 mod clock;
 mod cluster;
 mod configprops;
@@ -19,9 +20,11 @@ mod gateway_metrics;
 mod health;
 mod history;
 mod job_streams;
+mod job_type;
 mod job_types;
 mod leaders;
 mod listen;
+mod listing;
 mod loggers;
 mod management;
 mod monitoring;
@@ -87,6 +90,7 @@ pub fn serve_admin(
         overview,
         history: history::History::start(&gateway),
         fleet,
+        backlog: backlog::Backlog::new(config),
     });
     let access = Data::new(access::Access::new(&config.admin));
     let application = Arc::new(move |app: &mut web::ServiceConfig| {
@@ -152,6 +156,7 @@ struct Admin {
     overview: overview::Overview,
     history: history::History,
     fleet: Fleet,
+    backlog: backlog::Backlog,
 }
 
 impl Admin {
@@ -171,7 +176,9 @@ const INDEX: &[(&str, &str)] = &[
     ("/sessions", "client connections with their open requests, busiest first"),
     ("/sessions/{id}", "DELETE ends this session and closes its connection"),
     ("/workers", "job types and their workers in the whole fleet: ?job_type=, ?scope=local"),
+    ("/workers/{name}", "DELETE closes the connections of this worker: ?job_type=, ?scope=local"),
     ("/job-types", "the pauses and limits of job types"),
+    ("/job-types/{type}", "the open jobs of a type, and its state: ?physical_tenant="),
     (
         "/job-types/{type}/…",
         "POST pause or resume; PUT or DELETE limit: see docs/reference/admin.md",
@@ -203,8 +210,14 @@ async fn guarded(
 
 async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>) -> HttpResponse {
     let Admin { gateway, observations, slow_log, tap_payloads, overview, .. } = admin.as_ref();
+    if let Some(response) = job_type::details(&request, gateway, &admin.backlog).await {
+        return response;
+    }
     if request.path().starts_with(job_types::PREFIX) {
-        return job_types::handle(&request, payload, gateway).await;
+        return job_types::handle(&request, payload, gateway, &admin.backlog).await;
+    }
+    if let Some(response) = workers::handle(&request, gateway).await {
+        return response;
     }
     let payload = match loggers::handle(&request, payload, true).await {
         Ok(response) => return response,
@@ -255,7 +268,7 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
         "/history" => json(&admin.history.snapshot(gateway.now())),
         "/partitions" => json(&partitions::all(gateway)),
         "/sessions" => json(&sessions::all(gateway)),
-        "/workers" => workers::all(&request, gateway).await,
+        "/workers" => workers::all(&request, gateway, &admin.backlog).await,
         "/job-types" => job_types::all(gateway),
         "/quotas" => json(&gateway.quotas()),
         "/requests/slow" => requests::slow(gateway, slow_log),

@@ -14,7 +14,9 @@ use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 use serde_json::json;
 
+use super::backlog::{self, Backlog};
 use super::health::{Facts, Health};
+use super::job_type;
 use super::responses::{actuator, path};
 use super::testing::{self, Pending, TestBroker, Time};
 use super::{clock, configprops, drain, gateway_metrics, job_streams, listen, management, process};
@@ -45,6 +47,7 @@ struct Monitoring {
     broker: Option<TestBroker>,
     /// Creation times of series, if the `…_created` gauges are enabled.
     created: Option<Arc<Created>>,
+    backlog: Backlog,
 }
 
 /// Seconds since the epoch.
@@ -57,27 +60,28 @@ fn wall_seconds() -> f64 {
 /// # Errors
 /// When an address cannot be bound.
 pub fn serve(config: &Config, gateway: Gateway, lifecycle: Lifecycle) -> io::Result<Listening> {
-    serve_reloadable(&LiveConfig::of(config.clone()), gateway, lifecycle, None)
+    serve_reloadable(config, &LiveConfig::of(config.clone()), gateway, lifecycle, None)
 }
 
 /// Like [`serve`], with a reloadable configuration and the embedded broker's controls, if any.
+/// Unlike `live`, `config` has the address of that broker's search.
 ///
 /// # Errors
 /// When an address cannot be bound.
 pub fn serve_reloadable(
+    config: &Config,
     live: &LiveConfig,
     gateway: Gateway,
     lifecycle: Lifecycle,
     broker: Option<TestBroker>,
 ) -> io::Result<Listening> {
-    let config = live.config();
     let created = config.monitoring.created_series || config.compatibility.exact;
     let table = &config.monitoring.tls;
     let tls = HttpTls::load("monitoring", "monitoring.tls", table, gateway.metrics())?;
     let monitoring = Arc::new(Monitoring {
         gateway,
         cross_origin: CrossOrigin::new(false, &config.rest.allowed_origins),
-        proxies: Proxies::new(&config, ProxyProtocol::Off),
+        proxies: Proxies::new(config, ProxyProtocol::Off),
         secure: tls.is_some(),
         lifecycle,
         management: config.monitoring.management,
@@ -87,6 +91,7 @@ pub fn serve_reloadable(
         live: live.clone(),
         broker,
         created: created.then(|| Arc::new(Created::new(wall_seconds()))),
+        backlog: Backlog::new(config),
     });
     let data = Data::from(monitoring.clone());
     let base = config.monitoring.base_path.clone();
@@ -135,8 +140,9 @@ async fn handle(
     }
     let time = |change| match broker {
         Some(broker) => Some((broker.time)(change)),
-        None => (change == Time::Read)
-            .then(|| Box::pin(std::future::ready(Ok(monitoring.gateway.now()))) as Pending<_>),
+        None => (change == Time::Read).then(|| {
+            Box::pin(std::future::ready(Ok(beegate_runtime::clock::wall()))) as Pending<_>
+        }),
     };
     let payload = match clock::handle(&request, payload, &time).await {
         Ok(response) => return response,
@@ -147,7 +153,12 @@ async fn handle(
     {
         return response;
     }
-    let Some(response) = monitoring.respond(&request) else {
+    if let Some(response) =
+        job_type::count(&request, &monitoring.gateway, &monitoring.backlog).await
+    {
+        return response;
+    }
+    let Some(response) = monitoring.respond(&request).await else {
         return Miss::NotFound.response(&request);
     };
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
@@ -176,14 +187,14 @@ impl Monitoring {
     }
 
     /// The response, or `None` for an unknown path.
-    fn respond(&self, request: &HttpRequest) -> Option<HttpResponse> {
+    async fn respond(&self, request: &HttpRequest) -> Option<HttpResponse> {
         match path(request)? {
             "/actuator" => Some(index(request, self.management, self.secure)),
             "/actuator/info" => {
                 let exact = self.live.config().compatibility.exact;
                 Some(info(request, gateway_version(&self.gateway.view(), exact)))
             }
-            "/actuator/prometheus" | "/metrics" => Some(self.metrics()),
+            "/actuator/prometheus" | "/metrics" => Some(self.metrics().await),
             "/health" | "/actuator/health" => {
                 let problem = self.broker.as_ref().and_then(|broker| (broker.problem)());
                 self.probe(request, |health, facts| {
@@ -253,13 +264,16 @@ impl Monitoring {
         })
     }
 
-    fn metrics(&self) -> HttpResponse {
+    async fn metrics(&self) -> HttpResponse {
+        self.backlog.refresh(self.gateway.physical_tenants().iter().map(|name| &**name)).await;
+        let (workers, _) = self.gateway.workers().report(false).await;
         let mut out = match &self.created {
             Some(created) => Exposition::with_created(Arc::clone(created), wall_seconds()),
             None => Exposition::default(),
         };
         self.gateway.metrics().expose(&mut out);
         gateway_metrics::expose(&self.gateway, &mut out);
+        backlog::expose(&self.backlog, workers, &mut out);
         drain::expose(&self.lifecycle, &mut out);
         super::loggers::expose(&mut out);
         let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,16 +1,23 @@
-//! `/workers`: the job types of the fleet with their workers and rules.
+//! `/workers`: lists the job types of the fleet with their workers, and disconnects a worker.
 
-use actix_web::http::StatusCode;
+use actix_web::http::{Method, StatusCode, header};
 use actix_web::web::Query;
 use actix_web::{HttpRequest, HttpResponse};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::json;
 
-use super::job_types::rule_json;
+use super::actors::decoded;
+use super::backlog::Backlog;
+use super::listing::{JobType, Listing, confirmations, name_of, suggestion};
 use super::responses::{json as json_response, problem};
-use beegate_actors::gateway::{
-    Gateway, JobTypeName, JobTypeReport, MemberOutcome, Report, Rule, WORKER_LIMITS,
-};
+use crate::http::Miss;
+use beegate_actors::gateway::{Gateway, WORKER_LIMITS};
+use beegate_model::Frontend;
+use beegate_request_log::{Client, Headers, Operation, Status};
+
+/// How disconnecting a worker appears in the request and audit logs.
+const DISCONNECT: Operation =
+    Operation { verb: "DELETE", name: "/workers/{name}", waits: false, changes: true };
 
 #[derive(Default, Deserialize, PartialEq)]
 #[serde(rename_all = "snake_case")]
@@ -28,59 +35,86 @@ struct Parameters {
     scope: Scope,
 }
 
-#[derive(Serialize)]
-struct JobType {
-    #[serde(flatten)]
-    report: JobTypeReport,
-    rules: Vec<serde_json::Value>,
+impl Parameters {
+    fn selects(&self, job_type: &str) -> bool {
+        self.job_type.as_ref().is_none_or(|selected| selected == job_type)
+    }
 }
 
-fn name(rule: &Rule) -> JobTypeName {
-    let (job_type, physical_tenant) = (&rule.scope.job_type, &rule.scope.physical_tenant);
-    JobTypeName { job_type: job_type.clone(), physical_tenant: physical_tenant.clone() }
-}
-
-fn member(MemberOutcome { member_id, own, error, admin_url }: MemberOutcome) -> serde_json::Value {
-    json!({
-        "member_id": member_id,
-        "own": own,
-        "responded": error.is_none(),
-        "error": error,
-        "admin_url": admin_url,
-    })
+fn bad_request(request: &HttpRequest, error: &impl ToString) -> HttpResponse {
+    problem(request.path(), StatusCode::BAD_REQUEST, "Bad Request", error.to_string())
 }
 
 /// Responds within the timeout of the requests to other gateways.
-pub(super) async fn all(request: &HttpRequest, gateway: &Gateway) -> HttpResponse {
-    let Parameters { job_type, scope } = match Query::from_query(request.query_string()) {
+pub(super) async fn all(
+    request: &HttpRequest,
+    gateway: &Gateway,
+    backlog: &Backlog,
+) -> HttpResponse {
+    let parameters = match Query::<Parameters>::from_query(request.query_string()) {
         Ok(Query(parameters)) => parameters,
-        Err(error) => {
-            return problem(
-                request.path(),
-                StatusCode::BAD_REQUEST,
-                "Bad Request",
-                error.to_string(),
-            );
-        }
+        Err(error) => return bad_request(request, &error),
     };
-    let (report, outcomes) = gateway.workers().report(scope == Scope::Fleet).await;
+    let listing = Listing::read(gateway, backlog, parameters.scope == Scope::Fleet).await;
     let rules = gateway.workers().rules();
     // A job type with a rule is listed even if nothing else is known about it.
-    let ruled = rules.iter().map(|rule| JobTypeReport { name: name(rule), ..Default::default() });
-    let report = Report::merge([report, Report { job_types: ruled.collect(), truncated: false }]);
-    let with_rules = |report: JobTypeReport| {
-        let JobTypeName { job_type, physical_tenant } = &report.name;
-        let own = rules.iter().filter(|Rule { scope, .. }| {
-            scope.job_type == *job_type && scope.physical_tenant == *physical_tenant
-        });
-        JobType { rules: own.map(rule_json).collect(), report }
-    };
-    let wanted = |one: &JobTypeReport| job_type.as_ref().is_none_or(|it| *it == one.name.job_type);
-    let job_types: Vec<_> = report.job_types.into_iter().filter(wanted).map(with_rules).collect();
+    let Listing { report, gateways } = listing.with(rules.iter().map(name_of));
+    let selected =
+        report.job_types.into_iter().filter(|report| parameters.selects(&report.name.job_type));
     json_response(&json!({
-        "job_types": job_types,
-        "gateways": outcomes.into_iter().map(member).collect::<Vec<_>>(),
+        "job_types": selected.map(|report| JobType::new(report, &rules, backlog)).collect::<Vec<_>>(),
+        "gateways": gateways,
         "truncated": report.truncated,
         "limits": WORKER_LIMITS,
+    }))
+}
+
+/// Handles `/workers/{name}`; `None` for any other path.
+pub(super) async fn handle(request: &HttpRequest, gateway: &Gateway) -> Option<HttpResponse> {
+    let name = decoded(request.path().strip_prefix("/workers/")?)?;
+    if request.method() != Method::DELETE {
+        return Some(Miss::Method { allowed: vec![Method::DELETE] }.response(request));
+    }
+    let user_agent = request.headers().get(header::USER_AGENT).map(header::HeaderValue::as_bytes);
+    let headers = Headers { user_agent, ..Headers::default() };
+    let client = Client::new(0, request.peer_addr(), None);
+    let entry = gateway.request_log().begin(&client, Frontend::Rest, DISCONNECT, headers);
+    let response = match Query::from_query(request.query_string()) {
+        Ok(Query(parameters)) => disconnect(request, gateway, name, parameters).await,
+        Err(error) => bad_request(request, &error),
+    };
+    entry.end(Status::Http(response.status().as_u16()));
+    Some(response)
+}
+
+/// Responds with 202, because the admin port does not wait for the sessions.
+async fn disconnect(
+    request: &HttpRequest,
+    gateway: &Gateway,
+    name: String,
+    parameters: Parameters,
+) -> HttpResponse {
+    let whole_fleet = parameters.scope == Scope::Fleet;
+    let (report, outcomes) = gateway.workers().report(whole_fleet).await;
+    let selected =
+        report.job_types.iter().filter(|report| parameters.selects(&report.name.job_type));
+    let workers: Vec<_> = selected.flat_map(|report| &report.workers).collect();
+    let named: Vec<_> = workers.iter().filter(|worker| worker.name == name).collect();
+    let is_complete = !report.truncated && outcomes.iter().all(|outcome| outcome.error.is_none());
+    if named.is_empty() && is_complete {
+        let similar = suggestion(&name, workers.iter().map(|worker| worker.name.as_str()));
+        let of_type =
+            parameters.job_type.as_ref().map(|job_type| format!(" of the type '{job_type}'"));
+        let detail =
+            format!("no worker{} has the name '{name}'{similar}", of_type.unwrap_or_default());
+        return problem(request.path(), StatusCode::NOT_FOUND, "Not Found", detail);
+    }
+    let clients = named.iter().flat_map(|worker| &worker.clients);
+    let open_calls: usize = clients.map(|client| client.open_calls).sum();
+    let outcomes = gateway.workers().disconnect(&name, parameters.job_type, whole_fleet).await;
+    HttpResponse::Accepted().json(json!({
+        "worker": name,
+        "open_calls": open_calls,
+        "gateways": confirmations(outcomes),
     }))
 }

@@ -32,6 +32,7 @@ struct TypeState {
     name: JobTypeName,
     announced: Option<Millis>,
     asked: Option<Millis>,
+    finished: Option<Millis>,
 }
 
 #[derive(Debug)]
@@ -132,7 +133,12 @@ impl Ledger {
     }
 
     fn touch_type(&mut self, id: u64, name: &JobTypeName, at: Millis) -> &mut TypeState {
-        self.types.touch(id, at, || TypeState { name: name.clone(), announced: None, asked: None })
+        self.types.touch(id, at, || TypeState {
+            name: name.clone(),
+            announced: None,
+            asked: None,
+            finished: None,
+        })
     }
 
     fn touch_worker(&mut self, worker: &Arc<Worker>, at: Millis) {
@@ -158,6 +164,11 @@ impl Ledger {
         for activity in observed.workers.values() {
             self.touch_worker(&activity.worker, activity.at);
             self.count(activity.worker.id, activity.jobs);
+            if activity.jobs.completed + activity.jobs.errors_thrown > 0 {
+                let Worker { type_id, job_type, .. } = &*activity.worker;
+                let state = self.touch_type(*type_id, job_type, activity.at);
+                state.finished = state.finished.max(Some(activity.at));
+            }
         }
         for (id, (name, at)) in &observed.announced {
             let state = self.touch_type(*id, name, *at);
@@ -312,6 +323,7 @@ impl Ledger {
             name: row.value.name.clone(),
             announced_ms_ago: row.value.announced.map(age),
             asked_ms_ago: row.value.asked.map(age),
+            finished_ms_ago: row.value.finished.map(age),
             workers: workers.remove(id).unwrap_or_default(),
             ..JobTypeReport::default()
         });

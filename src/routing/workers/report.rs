@@ -10,9 +10,6 @@ use serde::{Deserialize, Serialize};
 /// A worker may pause for this long between two polls before its job type counts as unserved.
 const POLL_GAP_MS: i64 = 10_000;
 
-/// People complete these jobs in a task list, which does not activate them.
-const USER_TASK: &str = "io.camunda.zeebe:userTask";
-
 /// How many entries one gateway lists.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct Limits {
@@ -44,6 +41,14 @@ pub struct JobTypeName {
     pub job_type: String,
     /// Its physical tenant.
     pub physical_tenant: String,
+}
+
+impl JobTypeName {
+    /// Whether people complete these jobs in a task list, which does not activate them.
+    #[must_use]
+    pub fn is_user_task(&self) -> bool {
+        self.job_type == "io.camunda.zeebe:userTask"
+    }
 }
 
 /// What became of a worker's jobs.
@@ -140,6 +145,8 @@ pub struct JobTypeReport {
     pub announced_ms_ago: Option<i64>,
     /// The time since a worker last had a poll or stream open.
     pub asked_ms_ago: Option<i64>,
+    /// The time since a worker last completed a job or threw an error for one.
+    pub finished_ms_ago: Option<i64>,
     /// The jobs of the listed workers.
     pub jobs: JobCounts,
     /// The workers, by name.
@@ -163,7 +170,7 @@ pub(super) fn is_without_worker(
 ) -> bool {
     announced_ms_ago.is_some_and(|announced| match asked_ms_ago {
         Some(asked) => asked > announced && asked >= POLL_GAP_MS,
-        None => name.job_type != USER_TASK,
+        None => !name.is_user_task(),
     })
 }
 
@@ -180,6 +187,7 @@ impl Report {
                 all.name = one.name;
                 all.announced_ms_ago = latest(all.announced_ms_ago, one.announced_ms_ago);
                 all.asked_ms_ago = latest(all.asked_ms_ago, one.asked_ms_ago);
+                all.finished_ms_ago = latest(all.finished_ms_ago, one.finished_ms_ago);
                 all.workers.extend(one.workers);
             }
         }
@@ -188,6 +196,15 @@ impl Report {
 }
 
 impl JobTypeReport {
+    /// Whether it needs a worker, and none asks for jobs, has one, or has just finished one.
+    #[must_use]
+    pub fn is_unserved(&self) -> bool {
+        match self.asked_ms_ago.into_iter().chain(self.finished_ms_ago).min() {
+            Some(age) => age >= POLL_GAP_MS && self.jobs.in_progress == 0,
+            None => !self.name.is_user_task(),
+        }
+    }
+
     fn summed(mut self) -> Self {
         self.without_worker =
             is_without_worker(&self.name, self.announced_ms_ago, self.asked_ms_ago);

@@ -62,7 +62,7 @@ def rules(page: Page, other: Gateway) -> None:
     page.browser.run("document.getElementById('workers').scrollIntoView({ behavior: 'instant' })")
     page.browser.screenshot(ARTIFACTS / "trouble-workers.png", whole=False)
     shows(page, "rule-state", "is limited.")
-    for left, done in (([("limit", 2.5)], "is resumed."), ([], "has no limit now.")):
+    for left, done in (([("limit", 2.5)], "is resumed."), ([], "no longer has this limit.")):
         page.focus("#rule-rows button")
         page.browser.press("ENTER")
         shows(page, "rule-state", done)

@@ -87,6 +87,16 @@ def check(report: Report, decode: Callable[[str], list[dict] | None]) -> None:
     for values, message in INVALID:
         done = helm("template", values, "beegate")
         report(done.returncode != 0 and message in done.stderr, f"it rejects {json.dumps(values)}", done.stderr)
+    check_worker(report)
+
+
+def check_worker(report: Report) -> None:
+    """Checks that the example worker's trigger reads the count from the monitoring service of our chart."""
+    line = ["helm", "template", "w", str(CHART.with_name("worker")), "--set", "image=w,jobType=send mail/v2"]
+    done = subprocess.run(line, capture_output=True, text=True)
+    url = 'url: "http://beegate-http.camunda:9600/job-types/send%20mail%2Fv2"'
+    has_service = "name: beegate-http" in render({})
+    report(url in done.stdout and has_service, "the example worker scales by its job type", done.stdout + done.stderr)
 
 
 def compose(report: Report, binary: Path, folder: Path) -> None:

@@ -178,12 +178,22 @@ function* embedded(broker) {
 }
 
 function* work({ job_types: types, gateways }) {
-  const unserved = types.filter((one) => one.without_worker).map((one) => one.job_type);
+  const named = (state) => types.filter((one) => one.state === state).map((one) => one.job_type);
+  const unserved = named('no_worker');
   if (unserved.length > 0) {
     yield warn(
       `No worker for ${list(unserved)}`,
-      'Brokers have announced jobs, and no worker has asked for them since.',
+      'Jobs are waiting, and no worker asks for them.',
       'Start a worker, or compare its job type with the one in the process.',
+      'workers',
+    );
+  }
+  const stalled = named('stalled');
+  if (stalled.length > 0) {
+    yield warn(
+      `Stalled: ${list(stalled)}`,
+      'Jobs are waiting, and no worker has finished one for a minute.',
+      'Check the workers and the systems that they call, and disconnect a worker that hangs.',
       'workers',
     );
   }

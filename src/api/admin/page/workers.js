@@ -7,31 +7,48 @@ import { change, refreshNow, show } from './gateway.js';
 const ROWS_MAX = 200;
 const VALUES_MAX = 3;
 
+/** The tone of each state of a job type. */
+const TONES = {
+  no_worker: 'bad',
+  stalled: 'bad',
+  paused: 'warn',
+  waiting: 'warn',
+  busy: 'good',
+  running: 'good',
+  ok: 'good',
+  unknown: 'idle',
+};
+
 let latest = null;
 
 const keyOf = (type) => JSON.stringify([type.physical_tenant, type.job_type]);
 const nameOf = (type) => type.job_type + (type.physical_tenant === 'default' ? '' : ` (${type.physical_tenant})`);
 const ago = (ms) => (typeof ms === 'number' ? `${span(ms)} ago` : NONE);
 const alarming = (value) => (value > 0 ? { text: count(value), tone: 'warn', class: 'num' } : num('0'));
-const effect = (rule) => (rule.kind === 'pause' ? 'paused' : `limited to ${rule.jobs_per_second}/s`);
+const effect = (rule) =>
+  ({ limit: `limited to ${rule.jobs_per_second}/s`, concurrency: `limited to ${rule.concurrent} at once` })[
+    rule.kind
+  ] ?? 'paused';
 
-async function send(method, jobType, action, options, done) {
+/** Shows the outcome of a change to the fleet. */
+async function report(subject, done, response) {
   const status = $('rule-state');
   try {
-    const { gateways } = await change(method, `/job-types/${encodeURIComponent(jobType)}/${action}`, options);
+    const { gateways, warning } = await response;
     const failed = gateways.filter((one) => !one.applied);
-    if (failed.length === 0) tone(status, 'good', `${jobType} ${done}.`);
-    else
-      tone(
-        status,
-        'warn',
-        `${jobType} ${done}, but not confirmed by ${failed.map((one) => one.member_id).join(', ')}: ${failed[0].error}.`,
-      );
+    const names = failed.map((one) => one.member_id).join(', ');
+    const caveat = failed.length > 0 ? `not confirmed by ${names}: ${failed[0].error}` : warning;
+    if (caveat) tone(status, 'warn', `${subject} ${done}, but ${caveat}`);
+    else tone(status, 'good', `${subject} ${done}.`);
   } catch (error) {
-    tone(status, 'bad', `${jobType}: ${error.message}`);
+    tone(status, 'bad', `${subject}: ${error.message}`);
   }
   status.focus(); // The button may disappear with its row.
   refreshNow();
+}
+
+function send(method, jobType, action, options, done) {
+  report(jobType, done, change(method, `/job-types/${encodeURIComponent(jobType)}/${action}`, options));
 }
 
 function pause(type) {
@@ -41,14 +58,28 @@ function pause(type) {
 
 function remove({ kind, job_type: jobType, tenant, physical_tenant }) {
   if (kind === 'pause') send('POST', jobType, 'resume', { tenant, physical_tenant }, 'is resumed');
-  else send('DELETE', jobType, 'limit', { tenant, physical_tenant }, 'has no limit now');
+  else {
+    const only = kind === 'limit' ? 'jobs_per_second' : 'concurrent';
+    send('DELETE', jobType, 'limit', { tenant, physical_tenant, only }, 'no longer has this limit');
+  }
 }
 
-function typeState({ rules, without_worker: unserved, workers }) {
+function disconnect(type, { name }) {
+  if (!confirm(`Close the connections of ${name}? It keeps the jobs that it has, and may reconnect.`)) return;
+  const path = `/workers/${encodeURIComponent(name)}?job_type=${encodeURIComponent(type.job_type)}`;
+  report(name, 'is disconnected', change('DELETE', path));
+}
+
+function typeState({ rules, state: name }) {
   const words = rules.map((rule) => effect(rule) + (rule.tenant ? ` for ${rule.tenant}` : ''));
-  if (unserved) words.push('no worker');
-  if (words.length > 0) return state(unserved ? 'bad' : 'warn', words.join(', '));
-  return workers.some((one) => one.connected) ? state('good', 'served') : state('idle', 'no open poll or stream');
+  if (name !== 'paused') words.push(name.replace('_', ' '));
+  return state(rules.length > 0 && TONES[name] !== 'bad' ? 'warn' : TONES[name], words.join(', '));
+}
+
+function openJobs({ open, capped, stale, error }) {
+  if (open === null) return { text: 'unknown', title: error, class: 'num' };
+  const jobs = count(open) + (capped ? '+' : '');
+  return stale ? { text: `${jobs} (stale)`, title: error, tone: 'warn', class: 'num' } : num(jobs);
 }
 
 const counts = ({ jobs }) => [
@@ -69,6 +100,8 @@ function typeRow(type) {
       typeState(type),
       num(`${connected} of ${type.workers.length}`),
       num(ago(type.announced_ms_ago)),
+      openJobs(type.backlog),
+      num(type.backlog.oldest_age_ms === null ? NONE : span(type.backlog.oldest_age_ms)),
       ...counts(type),
       buttons(paused ? ['Resume', () => remove(paused)] : ['Pause', () => pause(type)]),
     ],
@@ -93,6 +126,7 @@ function workerRow(type, worker) {
       distinct('caller'),
       free(distinct('library')),
       code(distinct('gateway')),
+      worker.connected && worker.name ? buttons(['Disconnect', () => disconnect(type, worker)]) : NONE,
     ],
   };
 }
@@ -117,12 +151,13 @@ function draw() {
   if (!latest) return;
   const wanted = $('workers-filter').value.trim().toLowerCase();
   const matches = (name) => name.toLowerCase().includes(wanted);
-  const urgency = (type) => Number(type.without_worker) * 2 + Number(type.rules.length > 0);
+  const urgency = (type) => Number(TONES[type.state] === 'bad') * 2 + Number(type.rules.length > 0);
   const types = latest.job_types
     .filter((type) => matches(type.job_type) || type.workers.some((one) => matches(one.name)))
     .sort((a, b) => urgency(b) - urgency(a));
   const workers = types.flatMap((type) => type.workers.map((worker) => [type, worker]));
   const { gateways, truncated } = latest;
+  const uncounted = types.find((type) => type.backlog.error)?.backlog.error;
   const missing = gateways.filter((one) => !one.responded).map((one) => one.member_id);
   text(
     $('workers-note'),
@@ -131,6 +166,7 @@ function draw() {
       missing.length > 0 ? `No response from ${missing.join(', ')}.` : '',
       Math.max(types.length, workers.length) > ROWS_MAX ? `The first ${ROWS_MAX} rows are shown; use the filter.` : '',
       truncated ? 'There are more names than a gateway lists.' : '',
+      uncounted ? `Open jobs are not counted: ${uncounted}.` : '',
     ]
       .join(' ')
       .trim(),
@@ -145,15 +181,20 @@ function draw() {
 }
 
 $('rule-kind').addEventListener('change', () => {
-  $('rule-rate').disabled = $('rule-kind').value === 'pause';
+  $('rule-rate').disabled = $('rule-kind').value !== 'limit';
+  $('rule-concurrent').disabled = $('rule-kind').value !== 'concurrency';
 });
 $('rule-form').addEventListener('submit', (event) => {
   event.preventDefault();
   const value = (id) => $(id).value.trim() || null;
   const options = { tenant: value('rule-tenant'), duration: value('rule-duration'), reason: value('rule-reason') };
   const jobType = $('rule-type').value.trim();
-  if (value('rule-kind') === 'pause') send('POST', jobType, 'pause', options, 'is paused');
-  else send('PUT', jobType, 'limit', { ...options, jobs_per_second: Number(value('rule-rate')) }, 'is limited');
+  const limit = {
+    limit: { jobs_per_second: Number(value('rule-rate')) },
+    concurrency: { concurrent: Number(value('rule-concurrent')) },
+  }[value('rule-kind')];
+  if (limit) send('PUT', jobType, 'limit', { ...options, ...limit }, 'is limited');
+  else send('POST', jobType, 'pause', options, 'is paused');
 });
 $('workers-filter').addEventListener('input', draw);
 show(['/workers'], 1, (workers) => {

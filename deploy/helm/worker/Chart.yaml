@@ -1,0 +1,5 @@
+apiVersion: v2
+name: worker
+description: An example of a job worker that KEDA scales by the open jobs that beegate counts
+type: application
+version: 0.1.0

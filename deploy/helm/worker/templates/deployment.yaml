@@ -1,0 +1,18 @@
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ .Release.Name }}
+spec:
+  # No `replicas`: KEDA sets them, and an upgrade must not reset them.
+  selector:
+    matchLabels: {app.kubernetes.io/instance: {{ .Release.Name | quote }}}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/instance: {{ .Release.Name | quote }}}
+    spec:
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      containers:
+        - name: worker
+          image: {{ required "image is required" .Values.image | quote }}
+          env: {{- toYaml .Values.env | nindent 12 }}
+          resources: {{- toYaml .Values.resources | nindent 12 }}

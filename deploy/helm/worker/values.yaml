@@ -1,0 +1,18 @@
+# The worker's image, and the job type that it serves. Both are required.
+image: ""
+jobType: ""
+# The worker's variables, such as the gateway's address and credentials.
+env: []
+resources: {}
+# Time for a worker that is scaled away to finish its jobs.
+terminationGracePeriodSeconds: 60
+
+# beegate's monitoring port. KEDA runs in another namespace, so the host needs beegate's.
+monitoringUrl: http://beegate-http.camunda:9600
+
+# KEDA runs one replica for this many open jobs. Start with the worker's maximum of active jobs.
+jobsPerReplica: 32
+minReplicas: 0
+maxReplicas: 10
+# The replicas while the number of open jobs is unknown.
+fallbackReplicas: 2

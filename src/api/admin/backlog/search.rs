@@ -1,0 +1,147 @@
+//! The client for `POST /v2/jobs/search`, which clusters have from 8.8 on.
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use http::header::CONTENT_TYPE;
+use http::{HeaderName, HeaderValue, Request, StatusCode};
+use jiff::Timestamp;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::credentials::Credentials;
+use super::request::{client, post};
+use beegate_config::Config;
+use beegate_model::DEFAULT_GROUP;
+use beegate_tls::HttpClient;
+
+const PAGE_SIZE: usize = 50;
+
+/// A page of open jobs, in the order of their keys.
+#[derive(Deserialize)]
+pub(super) struct Page {
+    pub(super) items: Vec<Job>,
+    pub(super) page: Total,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Total {
+    pub(super) total_items: u64,
+    #[serde(default)]
+    pub(super) has_more_total_items: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Job {
+    #[serde(rename = "type")]
+    pub(super) job_type: String,
+    creation_time: Option<String>,
+}
+
+impl Page {
+    /// Whether there is no further page.
+    pub(super) fn has_all(&self) -> bool {
+        !self.page.has_more_total_items && self.items.len() as u64 >= self.page.total_items
+    }
+
+    pub(super) fn oldest(&self) -> Option<Timestamp> {
+        self.items.iter().filter_map(|job| job.creation_time.as_ref()?.parse().ok()).min()
+    }
+}
+
+/// The addresses of `rest.reads_from`, and the gateway's own credentials for them.
+#[derive(Debug)]
+pub(super) struct Search {
+    addresses: Vec<String>,
+    /// The number of failed attempts, which selects the address.
+    failures: AtomicUsize,
+    ca_file: String,
+    /// Created on first use, because it loads certificates.
+    client: OnceLock<Result<HttpClient, String>>,
+    credentials: Credentials,
+}
+
+/// One address, with the header that authenticates to it.
+pub(super) struct Connection<'a> {
+    client: &'a HttpClient,
+    credentials: &'a Credentials,
+    url: String,
+    header: Option<(HeaderName, HeaderValue)>,
+}
+
+impl Search {
+    /// Fails with the reason why this configuration counts no jobs.
+    pub(super) fn new(config: &Config) -> Result<Self, &'static str> {
+        if config.workers.backlog.interval.is_zero() {
+            return Err("workers.backlog.interval is 0");
+        }
+        if config.rest.reads_from.is_empty() {
+            return Err("there is no job search, because rest.reads_from is empty");
+        }
+        let credentials = Credentials::new(config)
+            .ok_or("the job search needs user, client_id or anonymous in [workers.backlog]")?;
+        Ok(Self {
+            addresses: config.rest.reads_from.clone(),
+            failures: AtomicUsize::new(0),
+            ca_file: config.rest.reads_ca_file.clone(),
+            client: OnceLock::new(),
+            credentials,
+        })
+    }
+
+    pub(super) fn addresses(&self) -> usize {
+        self.addresses.len()
+    }
+
+    pub(super) fn use_next_address(&self) {
+        self.failures.fetch_add(1, Relaxed);
+    }
+
+    pub(super) async fn connect(&self, physical_tenant: &str) -> Result<Connection<'_>, String> {
+        let client = self.client.get_or_init(|| client("rest.reads_ca_file", &self.ca_file));
+        let base = self.addresses[self.failures.load(Relaxed) % self.addresses.len()]
+            .trim_end_matches('/');
+        let url = match physical_tenant {
+            DEFAULT_GROUP => format!("{base}/v2/jobs/search"),
+            name => format!("{base}/physical-tenants/{name}/v2/jobs/search"),
+        };
+        let header = self.credentials.header().await?;
+        Ok(Connection { client: client.as_ref()?, credentials: &self.credentials, url, header })
+    }
+}
+
+impl Connection<'_> {
+    /// The first open jobs that match `filter`.
+    pub(super) async fn open_jobs(&self, mut filter: Value) -> Result<Page, String> {
+        // The states of open jobs differ between releases, but none of them has an end time.
+        filter["endTime"] = json!({ "$exists": false });
+        // No worker can get a job with an incident.
+        filter["retries"] = json!({ "$gt": 0 });
+        filter["state"] = json!({ "$neq": "ERROR_THROWN" });
+        let sort = json!([{ "field": "jobKey", "order": "ASC" }]);
+        let query = json!({ "filter": filter, "sort": sort, "page": { "limit": PAGE_SIZE } });
+        let mut request = Request::post(&self.url).header(CONTENT_TYPE, "application/json");
+        if let Some((name, value)) = &self.header {
+            request = request.header(name, value);
+        }
+        let response = post(self.client, request, query.to_string()).await;
+        let (status, body) = response.map_err(|cause| format!("the job search failed: {cause}"))?;
+        let hint = match status {
+            StatusCode::OK => {
+                let page = serde_json::from_slice(&body);
+                return page.map_err(|_| "the job search returned no page of jobs".to_owned());
+            }
+            StatusCode::UNAUTHORIZED => {
+                self.credentials.rejected().await;
+                "; check the credentials in [workers.backlog]"
+            }
+            StatusCode::FORBIDDEN | StatusCode::NOT_FOUND => {
+                "; it needs Camunda 8.8 or later with a secondary storage"
+            }
+            _ => "",
+        };
+        Err(format!("the job search returned status {}{hint}", status.as_u16()))
+    }
+}

@@ -1,0 +1,117 @@
+//! `GET /job-types/{type}`: the backlog of one job type.
+//!
+//! The admin port adds what the fleet knows about the type. The monitoring port serves only the
+//! count, so that an autoscaler needs no access to the rules.
+
+use actix_web::http::{Method, StatusCode};
+use actix_web::web::Query;
+use actix_web::{HttpRequest, HttpResponse};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::actors::decoded;
+use super::backlog::{Backlog, Count, State};
+use super::listing::{JobType, Listing, type_name};
+use super::responses::{json, path, problem};
+use crate::http::Miss;
+use beegate_actors::gateway::{Gateway, JobTypeName, JobTypeReport};
+use beegate_config::JobRule;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Parameters {
+    physical_tenant: Option<String>,
+}
+
+#[derive(Serialize)]
+struct Counted {
+    #[serde(flatten)]
+    name: JobTypeName,
+    #[serde(flatten)]
+    count: Count,
+}
+
+#[derive(Serialize)]
+struct Details {
+    #[serde(flatten)]
+    counted: Counted,
+    in_progress: u64,
+    state: State,
+    rules: Vec<Value>,
+    gateways: Vec<Value>,
+    warning: Option<String>,
+}
+
+/// The type that a request names, or its error response. `None` for any other path.
+fn requested(
+    request: &HttpRequest,
+    gateway: &Gateway,
+) -> Option<Result<JobTypeName, Box<HttpResponse>>> {
+    let encoded = path(request)?.strip_prefix("/job-types/").filter(|rest| !rest.contains('/'))?;
+    let job_type = decoded(encoded)?;
+    if !matches!(*request.method(), Method::GET | Method::HEAD) {
+        return Some(Err(Miss::Method { allowed: vec![Method::GET] }.response(request).into()));
+    }
+    let invalid = |detail| problem(request.path(), StatusCode::BAD_REQUEST, "Bad Request", detail);
+    Some(name(job_type, request.query_string(), gateway).map_err(|detail| invalid(detail).into()))
+}
+
+fn name(job_type: String, query: &str, gateway: &Gateway) -> Result<JobTypeName, String> {
+    let Query(Parameters { physical_tenant }) =
+        Query::from_query(query).map_err(|error| error.to_string())?;
+    let name = type_name(&job_type, physical_tenant.as_deref());
+    JobRule { job_type, physical_tenant, ..JobRule::default() }.check()?;
+    if !gateway.physical_tenants().iter().any(|known| **known == name.physical_tenant) {
+        return Err(format!("the physical tenant '{}' is unknown", name.physical_tenant));
+    }
+    Ok(name)
+}
+
+/// The response of the admin port; `None` for another path.
+pub(super) async fn details(
+    request: &HttpRequest,
+    gateway: &Gateway,
+    backlog: &Backlog,
+) -> Option<HttpResponse> {
+    let name = match requested(request, gateway)? {
+        Ok(name) => name,
+        Err(response) => return Some(*response),
+    };
+    let listing = Listing::read(gateway, backlog, true).await;
+    backlog.prefer(&name);
+    let warning = listing.warning(&name);
+    let report = listing.report.job_types.into_iter().find(|report| report.name == name);
+    let report = report.unwrap_or(JobTypeReport { name, ..JobTypeReport::default() });
+    let JobType { report, state, backlog: count, rules } =
+        JobType::new(report, &gateway.workers().rules(), backlog);
+    Some(json(&Details {
+        counted: Counted { name: report.name, count },
+        in_progress: report.jobs.in_progress,
+        state,
+        rules,
+        gateways: listing.gateways,
+        warning,
+    }))
+}
+
+/// The response of the monitoring port; `None` for another path. Without a current count it fails,
+/// because an autoscaler would act on any number.
+pub(super) async fn count(
+    request: &HttpRequest,
+    gateway: &Gateway,
+    backlog: &Backlog,
+) -> Option<HttpResponse> {
+    let name = match requested(request, gateway)? {
+        Ok(name) => name,
+        Err(response) => return Some(*response),
+    };
+    backlog.refresh([name.physical_tenant.as_str()]).await;
+    backlog.prefer(&name);
+    let count = backlog.count(&name);
+    Some(match count.error {
+        Some(detail) => {
+            problem(request.path(), StatusCode::SERVICE_UNAVAILABLE, "Service Unavailable", detail)
+        }
+        None => json(&Counted { name, count }),
+    })
+}

@@ -1,0 +1,240 @@
+//! The number of open jobs, from the embedded broker and from a mock of a cluster's job search.
+
+use std::sync::{Arc, Mutex};
+
+use harness::process::{Process, complete, take};
+use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::support::{DEPLOYED, change, create, get, send, until};
+
+const FAST: &str = "[workers.backlog]\ninterval = \"50ms\"";
+
+async fn monitored(gateway: &Process, path: &str) -> (u16, Value) {
+    send("GET", format!("{}/job-types/{path}", gateway.monitoring), json!({})).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn open_jobs_are_counted_without_a_worker_and_fall_to_zero() {
+    let gateway = Process::embedded(FAST).await;
+    gateway.deploy("mail").await;
+    create(&gateway, "mail", 60).await;
+    let body = until(&gateway, "/job-types/mail", |body| {
+        body["open"].as_u64() >= Some(60 + DEPLOYED as u64)
+    })
+    .await;
+    assert_eq!((&body["state"], &body["in_progress"]), (&json!("no_worker"), &json!(0)), "{body}");
+    assert!(body["oldest_age_ms"].is_u64() && body["capped"] == false, "{body}");
+
+    let mut client = gateway.client().await;
+    let keys = take(&mut client, "mail", 1_000).await;
+    let body = until(&gateway, "/job-types/mail", |body| body["open"] == keys.len()).await;
+    assert_eq!((&body["state"], &body["in_progress"]), (&json!("running"), &json!(keys.len())));
+    assert_eq!(
+        gateway.metric("beegate_job_type_open_jobs{type=\"mail\"}").await,
+        keys.len() as u64
+    );
+
+    // One job gets an incident, and one waits for its retry.
+    for (key, retries) in keys.iter().zip([0, 1]) {
+        let url = format!("{}/v2/jobs/{key}/failure", gateway.rest);
+        assert_eq!(send("POST", url, json!({ "retries": retries })).await.0, 204);
+    }
+    for key in &keys[2..] {
+        complete(&mut client, *key).await.unwrap();
+    }
+    let body = until(&gateway, "/job-types/mail", |body| body["open"] == 1).await;
+    assert!(body["state"] == "busy" || body["state"] == "no_worker", "{body}");
+    complete(&mut client, keys[1]).await.unwrap();
+    let body =
+        until(&gateway, "/workers", |body| body["job_types"][0]["backlog"]["open"] == 0).await;
+    assert!(body["job_types"][0]["finished_ms_ago"].is_u64(), "{body}");
+    until(&gateway, "/job-types/mail", |body| body["state"] == "ok").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_monitoring_port_serves_the_count_and_no_rules() {
+    let gateway = Process::embedded(FAST).await;
+    gateway.deploy("mail").await;
+    change(&gateway, "POST", "mail/pause", json!({ "reason": "private" })).await;
+    let (status, body) = monitored(&gateway, "mail").await;
+    assert!(status == 200 && body["open"].as_u64() >= Some(DEPLOYED as u64), "{body}");
+    assert!(!body.to_string().contains("private"), "{body}");
+    assert_eq!(monitored(&gateway, "a%2Fb").await.1["open"], 0);
+    assert_eq!(monitored(&gateway, "mail?physical_tenant=eu").await.0, 400);
+    for (path, status) in [("mail/resume", 404), ("mail", 405)] {
+        let url = format!("{}/job-types/{path}", gateway.monitoring);
+        assert_eq!(send("POST", url, json!({})).await.0, status);
+    }
+    assert_eq!(get(&gateway, "/job-types/mail").await["state"], "paused");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_misspelled_type_gets_a_suggestion() {
+    let gateway = Process::embedded(FAST).await;
+    gateway.deploy("charge-card").await;
+    until(&gateway, "/job-types/charge-card", |body| body["warning"].is_null()).await;
+    for (path, warning) in [
+        ("charge-card/pause", None),
+        ("chrage-card/pause", Some("'chrage-card' is known; did you mean 'charge-card'?")),
+        ("ship/pause", Some("no worker or job of the type 'ship' is known")),
+        ("shop/resume", Some("did you mean 'ship'?")),
+        ("ship/resume", None),
+    ] {
+        let body = change(&gateway, "POST", path, json!({})).await;
+        let ends =
+            body["warning"].as_str().map(|text| text.ends_with(warning.unwrap_or("nothing")));
+        assert_eq!(ends, warning.map(|_| true), "{path}: {body}");
+    }
+}
+
+/// A cluster's job search and its identity provider.
+#[derive(Default)]
+struct Cluster {
+    /// The type and the year of creation of each open job, in the order of their keys.
+    jobs: Vec<(String, i32)>,
+    authorization: &'static str,
+    tokens: usize,
+    searches: usize,
+}
+
+impl Cluster {
+    /// Elasticsearch stops counting at 10,000.
+    const CAP: usize = 10_000;
+
+    fn respond(&mut self, head: &str, body: &[u8]) -> (u16, Value) {
+        if head.starts_with("POST /token ") {
+            assert_eq!(body, b"grant_type=client_credentials&client_id=gate&client_secret=a%26b");
+            self.tokens += 1;
+            return (
+                200,
+                json!({ "access_token": format!("t{}", self.tokens), "expires_in": 3_600 }),
+            );
+        }
+        if !head.starts_with("POST /v2/jobs/search ") || !head.contains(self.authorization) {
+            return (401, json!({}));
+        }
+        self.searches += 1;
+        let query: Value = serde_json::from_slice(body).unwrap();
+        let (filter, limit) = (&query["filter"], query["page"]["limit"].as_u64().unwrap());
+        let time = |year| format!("{year}-01-01T00:00:00.000Z");
+        let excluded = filter["type"]["$notIn"].as_array().cloned().unwrap_or_default();
+        let matching = self.jobs.iter().filter(|(job_type, year)| {
+            filter["type"].as_str().is_none_or(|wanted| wanted == job_type)
+                && !excluded.iter().any(|name| name == job_type)
+                && filter["creationTime"]["$lt"]
+                    .as_str()
+                    .is_none_or(|before| *time(*year) < *before)
+        });
+        let total = matching.clone().count();
+        let item = |(job_type, year): &(String, i32)| json!({ "type": job_type, "creationTime": time(*year) });
+        let items: Vec<_> = matching.take(limit as usize).map(item).collect();
+        let page =
+            json!({ "totalItems": total.min(Self::CAP), "hasMoreTotalItems": total > Self::CAP });
+        (200, json!({ "items": items, "page": page }))
+    }
+
+    async fn serve(cluster: Arc<Mutex<Self>>, socket: TcpStream) -> std::io::Result<()> {
+        let mut socket = BufReader::new(socket);
+        loop {
+            let mut head = String::new();
+            while !head.ends_with("\r\n\r\n") {
+                if socket.read_line(&mut head).await? == 0 {
+                    return Ok(());
+                }
+            }
+            let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
+            let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
+            socket.read_exact(&mut body).await?;
+            let (status, body) = cluster.lock().unwrap().respond(&head, &body);
+            let body = body.to_string();
+            let response =
+                format!("HTTP/1.1 {status} -\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+            socket.write_all(response.as_bytes()).await?;
+        }
+    }
+
+    /// Starts the mock, and a gateway whose first address of `rest.reads_from` does not work.
+    async fn start(self, settings: &[&str]) -> (Arc<Mutex<Self>>, Process) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let cluster = Arc::new(Mutex::new(self));
+        let served = Arc::clone(&cluster);
+        tokio::spawn(async move {
+            while let Ok((socket, _)) = listener.accept().await {
+                tokio::spawn(Self::serve(Arc::clone(&served), socket));
+            }
+        });
+        let backlog = |setting: &&str| format!("workers.backlog.{}", setting.replace("URL", &url));
+        let mut settings: Vec<_> = settings.iter().map(backlog).collect();
+        settings.push(format!("rest.reads_from={url}/broken,{url}"));
+        settings.push("authentication.mode=none".to_owned());
+        (cluster, Process::start(&settings.iter().map(String::as_str).collect::<Vec<_>>()).await)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_clusters_count_says_when_it_is_capped_or_stale() {
+    // The oldest job is in the last partition.
+    let mut jobs = vec![("mail".to_owned(), 2020); Cluster::CAP];
+    jobs.extend([("mail".to_owned(), 2000), ("rare".to_owned(), 2020)]);
+    let cluster = Cluster { jobs, authorization: "Basic dTpw", ..Cluster::default() };
+    let (cluster, gateway) = cluster.start(&["interval=50ms", "user=u", "password=p"]).await;
+    let body = until(&gateway, "/job-types/mail", |body| body["open"] == Cluster::CAP).await;
+    let since_2000 = beegate::clock::wall().0 - 946_684_800_000;
+    let oldest = body["oldest_age_ms"].as_i64().unwrap();
+    assert!(body["capped"] == true && (oldest - since_2000).abs() < 3_600_000, "{body}");
+    assert_eq!(get(&gateway, "/workers").await["job_types"][1]["backlog"]["open"], 1);
+
+    cluster.lock().unwrap().authorization = "another password";
+    let body = until(&gateway, "/job-types/rare", |body| body["stale"] == true).await;
+    assert_eq!((&body["open"], &body["state"]), (&json!(1), &json!("unknown")));
+    assert!(
+        body["error"].as_str().unwrap().contains("status 401; check the credentials"),
+        "{body}"
+    );
+    assert_eq!(monitored(&gateway, "rare").await.0, 503);
+    let metrics = gateway.get(&gateway.monitoring, "/metrics").await;
+    assert!(metrics.contains("\nbeegate_backlog_current 0") && !metrics.contains("open_jobs{"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_token_is_reused_until_the_cluster_rejects_it() {
+    let jobs = vec![("mail".to_owned(), 2020)];
+    let cluster = Cluster { jobs, ..Cluster::default() };
+    let settings = ["interval=50ms", "client_id=gate", "client_secret=a&b", "token_url=URL/token"];
+    let (cluster, gateway) = cluster.start(&settings).await;
+    // The broken address has rejected the first token.
+    cluster.lock().unwrap().authorization = "Bearer t2";
+    until(&gateway, "/job-types/mail", |_| cluster.lock().unwrap().searches >= 6).await;
+    assert_eq!(cluster.lock().unwrap().tokens, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn searches_and_series_are_bounded_and_need_credentials() {
+    let jobs: Vec<_> = (0..250).map(|number| (format!("t{number:03}"), 2020)).collect();
+    let many = || Cluster { jobs: jobs.clone(), ..Cluster::default() };
+    let (cluster, gateway) = many().start(&[]).await;
+    let body = get(&gateway, "/job-types/t000").await;
+    assert!(
+        body["open"].is_null() && body["error"].as_str().unwrap().contains("anonymous"),
+        "{body}"
+    );
+    assert_eq!((monitored(&gateway, "t000").await.0, cluster.lock().unwrap().searches), (503, 0));
+
+    let (cluster, gateway) = many().start(&["anonymous=true", "interval=1h"]).await;
+    until(&gateway, "/job-types/t000", |body| body["open"] == 1).await;
+    let searches = cluster.lock().unwrap().searches;
+    let body = get(&gateway, "/job-types/t249").await;
+    assert!(body["open"].is_null() && body["error"].as_str().unwrap().contains("more than 200"));
+    assert_eq!(cluster.lock().unwrap().searches, searches);
+
+    let (_cluster, gateway) = many().start(&["anonymous=true", "interval=50ms"]).await;
+    let mut retry = harness::Retry::default();
+    while monitored(&gateway, "t249").await.1["open"] != 1 {
+        retry.pause("the requested type is not counted").await;
+    }
+    let metrics = gateway.get(&gateway.monitoring, "/metrics").await;
+    assert_eq!(metrics.matches("\nbeegate_job_type_open_jobs{").count(), 200);
+}
