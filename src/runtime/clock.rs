@@ -64,11 +64,27 @@ pub fn wall() -> Millis {
     Millis(whole_millis(since_epoch()))
 }
 
+#[cfg(feature = "simulation")]
+thread_local! {
+    /// How far the wall clock of each simulated host is ahead. Each host has its own runtime.
+    static SKEWS: std::cell::RefCell<std::collections::HashMap<tokio::runtime::Id, Millis>> =
+        std::cell::RefCell::default();
+}
+
+/// Sets the wall clock of the current simulated host `ahead` of the simulation's.
+#[cfg(feature = "simulation")]
+pub fn skew(ahead: Millis) {
+    SKEWS.with_borrow_mut(|skews| skews.insert(tokio::runtime::Handle::current().id(), ahead));
+}
+
 /// The wall clock.
 fn since_epoch() -> Duration {
     #[cfg(feature = "simulation")]
     if let Some(simulated) = turmoil::since_epoch() {
-        return simulated;
+        let host = tokio::runtime::Handle::try_current().map(|runtime| runtime.id());
+        let skew = host.ok().and_then(|host| SKEWS.with_borrow(|skews| skews.get(&host).copied()));
+        let millis = whole_millis(simulated) + skew.map_or(0, |skew| skew.0);
+        return Duration::from_millis(millis.unsigned_abs());
     }
     std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default()
 }

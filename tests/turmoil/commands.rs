@@ -75,6 +75,16 @@ pub fn complete(job: Key) -> Command {
     command(CommandKind::CompleteJob, job, Route::Key(job), &JobRecord::default())
 }
 
+/// Fails a job.
+pub fn fail(job: Key, retries: i32) -> Command {
+    command(
+        CommandKind::FailJob,
+        job,
+        Route::Key(job),
+        &JobRecord { retries, ..Default::default() },
+    )
+}
+
 /// Polls for jobs of this type.
 pub fn poll(job_type: &str, lock_ms: i64, wait_ms: i64) -> ActivateJobs {
     ActivateJobs {

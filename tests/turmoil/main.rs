@@ -3,17 +3,18 @@
 //! The actors, transport, membership and broker are the production code. Only sockets, time and
 //! randomness come from [turmoil](https://docs.rs/turmoil) (feature `simulation`). A run has one
 //! broker with three partitions and two gateways under load. It injects faults, repairs the
-//! network, and then applies the checks in `scenario.rs`.
+//! network, and then applies the checks in `scenario.rs`. A second simulation, in `jobs`, follows
+//! jobs through a fleet.
 //!
 //! `SIM_SEED=n` runs one seed, `SIM_SEEDS=n` runs n in addition to the pinned ones, and
 //! `SIM_STEPS=n` sets the number of faults per run. A failure prints its seed; add it to
 //! `seeds.txt` with the fix.
 
 use std::sync::Mutex;
-use std::time::Duration;
 
 mod commands;
 mod hosts;
+mod jobs;
 mod ledger;
 mod scenario;
 
@@ -22,6 +23,10 @@ const SEEDS: u64 = 1;
 /// Default number of faults per run (`SIM_STEPS`).
 const FAULTS: u64 = 6;
 
+/// The same two numbers for the simulation of jobs.
+const JOB_SEEDS: u64 = 2;
+const JOB_EVENTS: u64 = 14;
+
 /// Reads a number from the environment.
 fn setting(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
@@ -29,38 +34,48 @@ fn setting(name: &str) -> Option<u64> {
 }
 
 /// The pinned seeds, which once failed or cover an interesting scenario, plus additional ones.
-fn seeds() -> Vec<u64> {
+fn seeds(pinned: &str, more: u64) -> Vec<u64> {
     if let Some(seed) = setting("SIM_SEED") {
         return vec![seed];
     }
-    let pinned = include_str!("seeds.txt")
+    let pinned = pinned
         .lines()
         .map(|line| line.split('#').next().unwrap_or_default().trim())
         .filter(|line| !line.is_empty())
         .map(|line| line.parse().expect("a seed per line"));
-    pinned.chain(1_000..1_000 + setting("SIM_SEEDS").unwrap_or(SEEDS)).collect()
+    pinned.chain(1_000..1_000 + setting("SIM_SEEDS").unwrap_or(more)).collect()
 }
 
-#[test]
-fn gateways_and_broker_survive_partitions_holds_and_crashes() {
+/// Runs each seed, and prints its outcome.
+fn run_all(seeds: Vec<u64>, run: impl Fn(u64) -> String + Sync) {
     let _logger = env_logger::builder().is_test(true).try_init();
-    let faults = setting("SIM_STEPS").unwrap_or(FAULTS);
-    let seeds = Mutex::new(seeds().into_iter());
-    let simulated = Mutex::new(Duration::ZERO);
+    let seeds = Mutex::new(seeds.into_iter());
     let next = || seeds.lock().ok().and_then(|mut seeds| seeds.next());
     // A simulation is bound to its thread, so run one per thread.
     let work = || {
         while let Some(seed) = next() {
-            let outcome = scenario::run(seed, faults);
-            println!("seed {seed}: {outcome}");
-            *simulated.lock().expect("no other run failed") += outcome.simulated;
+            println!("seed {seed}: {}", run(seed));
         }
     };
     let threads = std::thread::available_parallelism().map_or(1, |cores| cores.get().min(4));
     std::thread::scope(|scope| {
         (0..threads).for_each(|_| drop(scope.spawn(work)));
     });
-    println!("simulated {:?}", simulated.lock().expect("no run failed"));
+}
+
+#[test]
+fn gateways_and_broker_survive_partitions_holds_and_crashes() {
+    let faults = setting("SIM_STEPS").unwrap_or(FAULTS);
+    run_all(seeds(include_str!("seeds.txt"), SEEDS), |seed| {
+        scenario::run(seed, faults).to_string()
+    });
+}
+
+#[test]
+fn jobs_run_once_and_none_starves() {
+    let events = setting("SIM_STEPS").unwrap_or(JOB_EVENTS);
+    let seeds = seeds(include_str!("jobs/seeds.txt"), JOB_SEEDS);
+    run_all(seeds, |seed| format!("{:?}", jobs::run(seed, events)));
 }
 
 #[test]

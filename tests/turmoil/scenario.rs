@@ -113,21 +113,26 @@ pub fn run(seed: u64, faults: u64) -> Outcome {
     }
 }
 
+/// A network without hosts.
+pub fn simulation(seed: u64) -> Sim<'static> {
+    random::seed(seed);
+    let epoch = SystemTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000);
+    turmoil::Builder::new()
+        .rng_seed(seed)
+        .epoch(epoch)
+        .simulation_duration(Duration::MAX)
+        .tick_duration(TICK)
+        .min_message_latency(Duration::from_millis(1))
+        .max_message_latency(Duration::from_millis(10))
+        .tcp_capacity(4096)
+        .udp_capacity(1024)
+        .enable_random_order()
+        .build()
+}
+
 impl World {
     fn new(seed: u64) -> Self {
-        random::seed(seed);
-        let epoch = SystemTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000);
-        let mut sim = turmoil::Builder::new()
-            .rng_seed(seed)
-            .epoch(epoch)
-            .simulation_duration(Duration::MAX)
-            .tick_duration(TICK)
-            .min_message_latency(Duration::from_millis(1))
-            .max_message_latency(Duration::from_millis(10))
-            .tcp_capacity(4096)
-            .udp_capacity(1024)
-            .enable_random_order()
-            .build();
+        let mut sim = simulation(seed);
         let state = SharedState::new();
         // Errors are expected during the cold start, before any broker can respond.
         state.ledger.borrow_mut().faulty = true;
