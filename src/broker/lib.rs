@@ -53,6 +53,7 @@ use tokio_util::sync::CancellationToken;
 pub use beegate_bpmn as bpmn;
 pub use beegate_engine as engine;
 pub use beegate_feel as feel;
+pub use beegate_xml as xml;
 
 use beegate_config as config;
 use beegate_runtime::task;
@@ -69,6 +70,7 @@ pub use dry_run::deploy as dry_run;
 pub use error::BrokerError;
 pub use handle::BrokerHandle;
 pub use limits::Limits;
+pub use search::explain::text::similar;
 pub use time::ClockChange;
 pub use version::VERSION;
 

@@ -32,6 +32,8 @@ Configuration keys come from the file, the JVM gateway's environment variables, 
 Examples:
   beegate dev --watch models/ --data ./data
   beegate run order.bpmn --variables '{\"orderId\": 7}'
+  beegate test
+  beegate test -- mvn test
   beegate instances list --process order
   beegate check models/
   beegate --set cluster.initial_contact_points=zeebe-0:26502,zeebe-1:26502
@@ -95,6 +97,19 @@ pub enum Task {
     Example,
     /// Deploys a process, starts an instance and follows it to its end.
     Run(run::RunArguments),
+    /// Runs a project's process tests on a broker of their own, and reports their coverage.
+    ///
+    /// Without a COMMAND it runs the JSON test cases of Camunda Process Test, and explains each
+    /// failure. With one, as in `beegate test -- mvn test`, it runs that against the broker.
+    #[cfg(feature = "broker")]
+    Test(super::test::TestArguments),
+    /// Not in this build: it needs the embedded broker.
+    #[cfg(not(feature = "broker"))]
+    Test {
+        /// Ignored.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true, hide = true)]
+        arguments: Vec<String>,
+    },
     /// Validates the configuration, or the given models.
     ///
     /// For the configuration it prints errors and settings that have no effect. For processes,
@@ -197,6 +212,13 @@ impl Task {
             Self::Verify(it) => {
                 Client::run(&it.gateway, loader, async |c| Ok(verify::run(it, c).await))
             }
+            #[cfg(feature = "broker")]
+            Self::Test(it) => super::test::run(it, loader),
+            #[cfg(not(feature = "broker"))]
+            Self::Test { .. } => {
+                super::output::warn(super::features::needs_broker("`beegate test`"));
+                ExitCode::from(super::BAD_CONFIGURATION)
+            }
             Self::Example => example(),
             Self::HashPassword => password::run(),
             Self::Convert { file } => convert::run(file),
@@ -246,10 +268,13 @@ impl Arguments {
         let camunda = match &self.task {
             Some(Task::Dev(dev)) => dev.camunda.clone(),
             Some(Task::Check(check)) => check.camunda.clone(),
+            #[cfg(feature = "broker")]
+            Some(Task::Test(test)) => test.camunda.clone(),
             _ => None,
         };
         let short = [
             ("broker.camunda_version", camunda),
+            ("broker.partitions", self.dev().and_then(|dev| dev.partitions).map(|n| n.to_string())),
             ("broker.data", self.data.clone()),
             ("broker.seed", self.dev().and_then(|dev| dev.seed.clone()).or(self.seed.clone())),
             ("port_offset", self.port_offset.map(|offset| offset.to_string())),

@@ -78,7 +78,8 @@ pub(super) async fn deploy(
     })
 }
 
-async fn send(
+/// Deploys the models together. A rejection is the broker's own.
+pub(super) async fn send(
     client: &Client,
     models: &[Model],
     tenant: &str,

@@ -41,6 +41,10 @@ pub struct DevArguments {
     #[arg(long, value_name = "VERSION", value_parser = CAMUNDA_VERSIONS)]
     pub(super) camunda: Option<String>,
 
+    /// The number of partitions; short for `--set broker.partitions=N`. Camunda's container has 1.
+    #[arg(long, value_name = "N")]
+    pub(super) partitions: Option<u16>,
+
     /// Deploys the models in this folder, and again whenever they change. Can be repeated.
     #[arg(long, value_name = "FOLDER")]
     pub watch: Vec<PathBuf>,

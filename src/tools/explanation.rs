@@ -59,6 +59,11 @@ fn gateway(out: &mut String, it: &Value) {
         field(it, "elementId"),
         field(it, "evaluationDate")
     ));
+    flows(out, it);
+}
+
+/// Appends why a gateway took or skipped each flow.
+pub(super) fn flows(out: &mut String, it: &Value) {
     for flow in list(&it["flows"]) {
         let verdict = if flow["isTaken"] == true { "taken" } else { "not taken" };
         let why = match (&flow["condition"], &flow["failure"]) {
@@ -90,7 +95,8 @@ fn gateway(out: &mut String, it: &Value) {
     }
 }
 
-fn decision(out: &mut String, it: &Value) {
+/// Appends a decision's result, inputs and matched rules.
+pub(super) fn decision(out: &mut String, it: &Value) {
     let outcome = match it["evaluationFailure"].is_string() {
         true => format!("failed: {}", field(it, "evaluationFailure")),
         false => format!("returned {}", field(it, "result")),

@@ -32,6 +32,8 @@ mod search;
 mod start;
 mod status;
 mod tasks;
+#[cfg(feature = "broker")]
+mod test;
 mod variables;
 mod verify;
 pub mod watch;

@@ -122,6 +122,14 @@ pub fn load(paths: &[PathBuf]) -> Result<Vec<Model>, ModelError> {
 /// The paths and resource names of the named files and of the models anywhere below the named
 /// folders. Hidden entries and the folders of build tools are left out.
 pub(super) fn find(paths: &[PathBuf]) -> Result<Vec<(PathBuf, String)>, ModelError> {
+    find_by(paths, has_model_ending)
+}
+
+/// Like [`find`], for any kind of file.
+pub(super) fn find_by(
+    paths: &[PathBuf],
+    is_of_kind: fn(&Path) -> bool,
+) -> Result<Vec<(PathBuf, String)>, ModelError> {
     let mut found = Vec::new();
     let mut seen = BTreeSet::new();
     for root in paths {
@@ -136,7 +144,8 @@ pub(super) fn find(paths: &[PathBuf]) -> Result<Vec<(PathBuf, String)>, ModelErr
                 }
             };
             let (path, is_named) = (entry.path(), entry.depth() == 0);
-            let is_wanted = is_model(&entry) || (is_named && !entry.file_type().is_dir());
+            let is_match = entry.file_type().is_file() && is_of_kind(path);
+            let is_wanted = is_match || (is_named && !entry.file_type().is_dir());
             if is_wanted && seen.insert(fs::canonicalize(path).unwrap_or(path.to_owned())) {
                 let below = path.strip_prefix(root).ok().filter(|_| !is_named);
                 let name = resource_name(below.unwrap_or(entry.file_name().as_ref()));

@@ -18,6 +18,7 @@ mod metrics;
 mod processes;
 mod reload;
 mod security;
+mod test_command;
 mod verify;
 
 use harness::process;

@@ -52,6 +52,22 @@ impl Client {
         execute(async { command(&Self::new(options, Sources::read(loader)?)?).await })
     }
 
+    /// A client that ignores the environment and the configuration.
+    #[cfg(feature = "broker")]
+    pub(crate) fn without_credentials(
+        grpc: &str,
+        rest: &str,
+        timeout: Duration,
+    ) -> Result<Self, CallError> {
+        let options = GatewayOptions {
+            address: Some(grpc.to_owned()),
+            rest_address: Some(rest.to_owned()),
+            timeout: Some(timeout),
+            ..GatewayOptions::default()
+        };
+        Self::new(&options, Sources::none())
+    }
+
     fn new(options: &GatewayOptions, sources: Sources) -> Result<Self, CallError> {
         Ok(Self {
             json: options.json,
@@ -125,7 +141,17 @@ impl Client {
 
     /// Posts to a path of the REST API.
     pub(crate) async fn post(&self, path: &str, body: &Value) -> Result<Value, CallError> {
-        self.request(self.rest().await?, Method::POST, path, Some(body)).await
+        self.send(Method::POST, path, body).await
+    }
+
+    /// Sends a body to a path of the REST API.
+    pub(crate) async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: &Value,
+    ) -> Result<Value, CallError> {
+        self.request(self.rest().await?, method, path, Some(body)).await
     }
 
     /// The URL that `/v2` is appended to.

@@ -40,6 +40,7 @@ pub(super) const SCOPE: Names =
 pub(super) const TENANT: Names = &["CAMUNDA_DEFAULT_TENANT_ID", "CAMUNDA_TENANT_ID"];
 
 /// A snapshot of the environment.
+#[derive(Default)]
 pub(super) struct Environment(BTreeMap<String, String>);
 
 impl Environment {
@@ -66,6 +67,15 @@ impl Environment {
     pub(super) fn is(&self, names: Names, value: &str) -> bool {
         self.get(names).is_some_and(|set| set.eq_ignore_ascii_case(value))
     }
+}
+
+/// The variables that say where a gateway is, and how to connect and log in to it.
+#[cfg(feature = "broker")]
+pub(crate) fn connection_variables() -> impl Iterator<Item = &'static str> {
+    const CLOUD: Names = &["CAMUNDA_CLIENT_MODE", "CAMUNDA_CLIENT_CLOUD_CLUSTERID"];
+    let addresses = [GRPC_ADDRESS, REST_ADDRESS, SECURE, INSECURE, CLOUD];
+    let credentials = [AUTH_STRATEGY, TOKEN, USER, PASSWORD, CLIENT_ID, CLIENT_SECRET, TOKEN_URL];
+    addresses.into_iter().chain(credentials).flatten().copied()
 }
 
 #[cfg(test)]

@@ -69,7 +69,7 @@ impl HttpClient {
     }
 
     /// Calls a JSON API. An empty response is null, and any status but 2xx is an error.
-    pub(super) async fn json(
+    pub(crate) async fn json(
         &self,
         method: Method,
         url: &str,

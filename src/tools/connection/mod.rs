@@ -15,6 +15,8 @@ mod target;
 
 pub(crate) use admin::AdminClient;
 pub(crate) use client::Client;
+#[cfg(feature = "broker")]
+pub(crate) use environment::connection_variables;
 pub(crate) use grpc::{Metadata, Transport};
 pub(crate) use http::HttpClient;
 pub(crate) use options::{AdminOptions, GatewayOptions, TenantOption};

@@ -122,6 +122,12 @@ impl Sources {
         Ok(Self { environment: Environment::of_process(), config, has_offset })
     }
 
+    /// An empty environment and the default configuration.
+    #[cfg(feature = "broker")]
+    pub(super) fn none() -> Self {
+        Self { environment: Environment::default(), config: Config::defaults(), has_offset: false }
+    }
+
     /// The gRPC and REST addresses.
     pub(super) fn gateway(&self, options: &GatewayOptions) -> Result<Target, CallError> {
         let flags = [options.address.as_deref(), options.rest_address.as_deref()];

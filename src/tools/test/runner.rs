@@ -1,0 +1,128 @@
+//! Runs the steps of one case. Each is decided when nothing more happens by itself.
+//!
+//! The Java library polls for ten seconds, so short timers fire while it waits. Here the clock
+//! stands still, and jumps to the next timer if a step is not satisfied yet.
+
+use super::actions::Driver;
+use super::assertions;
+use super::broker::Broker;
+use super::failure::Failure;
+use super::instruction::{Action, Behavior, Instruction};
+
+/// How far the clock may jump for one step, in milliseconds: the library's default timeout.
+const PATIENCE: i64 = 10_000;
+/// How often mocks and behaviors may act in turn after one step.
+const ROUNDS_MAX: usize = 1000;
+
+/// A case in progress.
+pub(super) struct Runner<'a> {
+    broker: &'a Broker,
+    driver: Driver<'a>,
+    behaviors: Vec<Registered<'a>>,
+    /// When the engine's next timer is due, in milliseconds since the epoch.
+    next_due: Option<i64>,
+}
+
+struct Registered<'a> {
+    behavior: &'a Behavior,
+    /// The index of the next action.
+    next: usize,
+    /// False from an action until the conditions stop holding.
+    is_armed: bool,
+}
+
+impl<'a> Runner<'a> {
+    pub(super) const fn new(broker: &'a Broker, driver: Driver<'a>) -> Self {
+        Self { broker, driver, behaviors: Vec::new(), next_due: None }
+    }
+
+    /// Runs the instructions. The error has the index of the one that failed.
+    pub(super) async fn run(mut self, steps: &'a [Instruction]) -> Result<(), (usize, Failure)> {
+        // A deployment can start timers.
+        self.settle().await.map_err(|failure| (0, failure))?;
+        for (index, step) in steps.iter().enumerate() {
+            self.step(step).await.map_err(|failure| (index, failure))?;
+        }
+        Ok(())
+    }
+
+    async fn step(&mut self, step: &'a Instruction) -> Result<(), Failure> {
+        let deadline = self.driver.now().saturating_add(PATIENCE);
+        loop {
+            let outcome = match step {
+                Instruction::Assert(assertion) => assertions::check(self.broker, assertion).await,
+                Instruction::Act(action) => self.driver.execute(action).await,
+                Instruction::Behavior(behavior) => {
+                    self.behaviors.push(Registered { behavior, next: 0, is_armed: true });
+                    Ok(())
+                }
+            };
+            match (outcome, self.next_due) {
+                (Ok(()), _) if matches!(step, Instruction::Assert(_)) => return Ok(()),
+                (Ok(()), _) => return self.settle().await,
+                (Err(Failure::Mismatch { .. }), Some(due)) if due <= deadline => {
+                    self.driver.set_time(due).await?;
+                    self.settle().await?;
+                }
+                (Err(failure), _) => return Err(failure),
+            }
+        }
+    }
+
+    /// Lets the engine, the mocked workers and the behaviors work until none has anything to do.
+    async fn settle(&mut self) -> Result<(), Failure> {
+        for _ in 0..ROUNDS_MAX {
+            let engine = self.broker.idle().await?;
+            if !engine.idle {
+                let reason = "the engine does not come to rest; a process may loop without waiting";
+                return Err(Failure::Endless(reason.to_owned()));
+            }
+            self.next_due = engine.next_due_milli;
+            if self.driver.run_workers().await? == 0 && !self.run_behavior().await? {
+                return Ok(());
+            }
+        }
+        Err(Failure::Endless(format!(
+            "the mocks still have work after {ROUNDS_MAX} rounds; a process may loop endlessly"
+        )))
+    }
+
+    /// Runs the action of the first behavior that is due. Returns whether there was one.
+    async fn run_behavior(&mut self) -> Result<bool, Failure> {
+        for registered in &mut self.behaviors {
+            let Behavior { conditions, actions } = registered.behavior;
+            let mut holds = true;
+            for condition in conditions {
+                holds = holds && is_satisfied(assertions::check(self.broker, condition).await)?;
+            }
+            registered.is_armed |= !holds;
+            let action = &actions[registered.next];
+            if holds && registered.is_armed && is_satisfied(self.driver.execute(action).await)? {
+                registered.next = (registered.next + 1).min(actions.len() - 1);
+                // In a loop, the next task appears before the conditions can be seen to fail.
+                registered.is_armed = ends_a_task(action);
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+fn is_satisfied(outcome: Result<(), Failure>) -> Result<bool, Failure> {
+    match outcome {
+        Ok(()) => Ok(true),
+        Err(Failure::Mismatch { .. }) => Ok(false),
+        Err(failure) => Err(failure),
+    }
+}
+
+const fn ends_a_task(action: &Action) -> bool {
+    matches!(
+        action,
+        Action::CompleteJob { .. }
+            | Action::CompleteJobAdHocSubProcess(_)
+            | Action::CompleteJobUserTaskListener(_)
+            | Action::CompleteUserTask { .. }
+            | Action::ThrowBpmnErrorFromJob { .. }
+    )
+}
