@@ -106,7 +106,13 @@ impl Handler for CommandApi {
         }
         match batches::action(input.value_type, input.intent) {
             _ if history::is_requested(input.value_type, &input.value) => {
-                task::spawn(history::delete(context, partition, message.payload, responder));
+                task::spawn(history::delete(
+                    context,
+                    partition,
+                    message.payload,
+                    input.access,
+                    responder,
+                ));
             }
             Some(action) => {
                 task::spawn(batches::apply_action(context, partition, action, input, responder));

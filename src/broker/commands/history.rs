@@ -7,14 +7,14 @@ use bytes::Bytes;
 
 use super::context::Context;
 use crate::reply;
-use beegate_model::{ErrorCode, Key, PartitionId, RecordType, ValueType};
+use beegate_engine::{Access, Response};
+use beegate_model::intent::resource_deletion;
+use beegate_model::{ErrorCode, Key, PartitionId, RecordType, RejectionType, ValueType};
 use beegate_net::Responder;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
 use beegate_wire::record::{Record as _, ResourceDeletionRecord, property_bytes, with_properties};
-use beegate_wire::sbe::{
-    CommandReply, ExecuteCommandRequest, ExecuteCommandResponse, Message as _, Reply,
-};
+use beegate_wire::sbe::{CommandReply, ExecuteCommandRequest, Message as _, Reply};
 
 const FLAG: &str = "deleteHistory";
 
@@ -35,15 +35,16 @@ fn flag(record: &Bytes) -> Result<bool, DecodeError> {
     Ok(false)
 }
 
-/// Lets the engine delete the resource, then starts deleting its history. `command` is the whole
-/// request.
+/// Lets the engine delete the resource, then starts deleting its history. A resource that was
+/// deleted earlier may still have one. `command` is the whole request.
 pub async fn delete(
     context: Arc<Context>,
     partition: PartitionId,
     command: Bytes,
+    caller: Access,
     responder: Responder,
 ) {
-    let payload = match deleted(&context, partition, &command).await {
+    let payload = match deleted(&context, partition, &command, caller).await {
         Ok(payload) => payload,
         Err(problem) => reply::error(ErrorCode::InternalError, problem),
     };
@@ -54,6 +55,7 @@ async fn deleted(
     context: &Context,
     partition: PartitionId,
     command: &Bytes,
+    caller: Access,
 ) -> Result<Bytes, String> {
     let unreadable = |error: DecodeError| error.to_string();
     let mut request = ExecuteCommandRequest::decode(command).map_err(unreadable)?;
@@ -62,12 +64,17 @@ async fn deleted(
     request.value = with_properties(&request.value, &cleared).map_err(unreadable)?;
     let resource = ResourceDeletionRecord::from_bytes(&request.value).map_err(unreadable)?;
     let payload = context.execute(partition, &request).await.map_err(|error| error.to_string())?;
-    let done = match CommandReply::decode(&payload).map_err(unreadable)? {
-        Reply::Response(response) if response.record_type == RecordType::Event => response,
-        _ => return Ok(payload),
+    let Reply::Response(response) = CommandReply::decode(&payload).map_err(unreadable)? else {
+        return Ok(payload);
     };
+    if response.record_type != RecordType::Event
+        && response.rejection_type != RejectionType::NotFound
+    {
+        return Ok(payload);
+    }
     let Some(search) = &context.search else { return Ok(payload) };
-    let started = search.delete_history(context.time.now(), Key(resource.resource_key)).await;
+    let started =
+        search.delete_history(context.time.now(), Key(resource.resource_key), caller).await;
     let started = started.map_err(|reason| {
         format!("The resource was deleted, but not its history, because {reason}")
     })?;
@@ -76,6 +83,11 @@ async fn deleted(
         ("batchOperationKey", property_bytes(&started.key.0)),
         ("batchOperationType", property_bytes(&started.kind.to_owned())),
     ];
-    let value = with_properties(&done.value, &batch).map_err(unreadable)?;
-    Ok(reply::encode(&ExecuteCommandResponse { value, ..done }))
+    let event = Response::Event {
+        key: Key(response.key),
+        value_type: ValueType::ResourceDeletion,
+        intent: resource_deletion::DELETING,
+        value: with_properties(&response.value, &batch).map_err(unreadable)?,
+    };
+    Ok(reply::response(partition, event))
 }

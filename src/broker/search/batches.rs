@@ -10,12 +10,13 @@ use serde_json::{Value as Json, json};
 
 use super::change::Change;
 use super::columns::Table;
+use super::mirror;
 use super::query::Condition;
 use super::tables::{
     BATCH_OPERATION_ITEMS, BATCH_OPERATIONS, DECISION_INSTANCES, JOBS, PROCESS_INSTANCES,
 };
 use crate::partition::entry::{Entry, Fields, fields};
-use beegate_engine::Access;
+use beegate_engine::{Access, Permission};
 use beegate_model::{BrokerCaller, Key, Millis, Tenants};
 
 impl Change {
@@ -97,6 +98,8 @@ pub struct NewBatch {
     pub kind: &'static str,
     operation: Fields,
     items: Vec<Fields>,
+    /// The definition that is deleted together with the items.
+    definition: Option<Key>,
 }
 
 impl NewBatch {
@@ -110,7 +113,9 @@ impl NewBatch {
             let id = format!("{key}-{}", item["itemKey"]);
             Entry::put(BATCH_OPERATION_ITEMS.name, id, with_key(item))
         });
-        items.chain([Entry::put(BATCH_OPERATIONS.name, key, with_key(self.operation))]).collect()
+        let operation = Entry::put(BATCH_OPERATIONS.name, key, with_key(self.operation));
+        let definition = self.definition.map(|definition| mirror::delete_definition(definition.0));
+        items.chain([operation]).chain(definition).collect()
     }
 }
 
@@ -123,7 +128,8 @@ pub struct StartedBatch {
     pub kind: &'static str,
 }
 
-/// Selects the finished instances of a resource; `None` for a resource without instances.
+/// Selects the finished instances of a deleted process or decision graph. The definition goes with
+/// them, unless it still runs. `None` for another resource, or if the caller may not delete it.
 ///
 /// # Errors
 /// A database error.
@@ -131,18 +137,28 @@ pub fn delete_history(
     database: &Connection,
     now: Millis,
     resource: Key,
+    caller: &Access,
 ) -> rusqlite::Result<Option<NewBatch>> {
     let collections = [
-        ("process-definitions", "processDefinitionKey", Change::DeleteInstance),
-        ("decision-requirements", "decisionRequirementsKey", Change::DeleteDecision),
+        ("process-definitions", "processDefinition", "DELETE_PROCESS", Change::DeleteInstance),
+        ("decision-requirements", "decisionRequirements", "DELETE_DRD", Change::DeleteDecision),
     ];
-    for (name, column, change) in collections {
-        let sql = format!("SELECT tenantId FROM \"{name}\" WHERE {column} = ?");
-        if let Some(tenant) = database.query_row(&sql, [resource.0], |row| row.get(0)).optional()? {
-            let own = Condition::new(format!("t.{column} = ?"), [Value::Integer(resource.0)]);
-            let access = Access::of(Tenants::of(vec![tenant]));
-            return select(database, now, &access, &change, &own, None).map(Some);
+    for (name, prefix, action, change) in collections {
+        let sql = format!("SELECT tenantId, {prefix}Id FROM \"{name}\" WHERE {prefix}Key = ?");
+        let row = database.query_row(&sql, [resource.0], |row| Ok((row.get(0)?, row.get(1)?)));
+        let is_permitted = |(tenant, id): &(String, String)| {
+            caller.tenants.contains(tenant)
+                && caller.allows(Permission::new("RESOURCE", action), id)
+        };
+        let Some((tenant, _)) = row.optional()?.filter(is_permitted) else { continue };
+        let own = Condition::new(format!("t.{prefix}Key = ?"), [Value::Integer(resource.0)]);
+        let access = Access::of(Tenants::of(vec![tenant]));
+        let mut batch = select(database, now, &access, &change, &own, None)?;
+        let running = "SELECT 1 FROM \"process-instances\" WHERE processDefinitionKey = ? AND endDate IS NULL";
+        if !database.prepare_cached(running)?.exists([resource.0])? {
+            batch.definition = Some(resource);
         }
+        return Ok(Some(batch));
     }
     Ok(None)
 }
@@ -197,5 +213,5 @@ pub fn select(
         ("tenantIds", json!(Some(tenants).filter(|all| !all.is_empty()))),
         ("creator", json!(creator)),
     ]);
-    Ok(NewBatch { kind, operation, items })
+    Ok(NewBatch { kind, operation, items, definition: None })
 }

@@ -108,6 +108,21 @@ pub fn process_deleted(database: &Connection, key: Key) -> Written {
     database.prepare_cached(sql)?.execute(params![key.0]).map(drop)
 }
 
+/// Removes a process or a decision graph whose history is deleted.
+pub fn delete_definition(database: &Connection, key: i64) -> Written {
+    let rows = [
+        (&PROCESS_DEFINITIONS, "processDefinitionKey"),
+        (&AGENT_DEFINITIONS, "processDefinitionKey"),
+        (&MESSAGE_SUBSCRIPTIONS, "startDefinitionKey"),
+        (&DECISION_REQUIREMENTS, "decisionRequirementsKey"),
+        (&DECISION_DEFINITIONS, "decisionRequirementsKey"),
+    ];
+    rows.into_iter().try_for_each(|(table, column)| {
+        let sql = format!("DELETE FROM \"{}\" WHERE {column} = ?", table.name);
+        database.execute(&sql, [key]).map(drop)
+    })
+}
+
 /// Removes a deleted resource. Decisions and forms stay for the instances that used them.
 pub fn resource_deleted(database: &Connection, key: Key) -> Written {
     let mut delete = database.prepare_cached("DELETE FROM resources WHERE resourceKey = ?")?;

@@ -69,7 +69,7 @@ impl Search {
     }
 
     /// Starts a batch operation that deletes the history of a resource's finished instances; `None`
-    /// for a resource without instances.
+    /// for a resource without instances, or one that the caller may not delete.
     ///
     /// # Errors
     /// The reason why batch operations cannot be read or written.
@@ -77,8 +77,10 @@ impl Search {
         &self,
         now: Millis,
         resource: Key,
+        caller: Access,
     ) -> Result<Option<StartedBatch>, Unavailable> {
-        let select = move |database: &Connection| batches::delete_history(database, now, resource);
+        let select =
+            move |database: &Connection| batches::delete_history(database, now, resource, &caller);
         match self.read(&self.searches, select).await?.map_err(unreadable)? {
             Some(batch) => self.start_batch(batch).await.map(Some),
             None => Ok(None),

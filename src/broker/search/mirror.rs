@@ -11,8 +11,8 @@ use rusqlite::{Connection, Params, params_from_iter};
 use serde_json::Value as Json;
 
 use super::columns::{Kind, Table};
-use super::retention;
 use super::tables::{ALL, BATCH_OPERATION_ITEMS, BATCH_OPERATIONS};
+use super::{deployments, retention};
 use crate::metadata::Collection;
 use crate::partition::entry::{Entry, Fields};
 use beegate_engine::{Change, Record};
@@ -21,6 +21,13 @@ use beegate_engine::{Change, Record};
 const DELETED_INSTANCES: &str = "deleted-process-instances";
 /// The markers of deleted decision evaluations.
 const DELETED_DECISIONS: &str = "deleted-decision-instances";
+/// The markers of processes and decision graphs that were deleted with their history.
+const DELETED_DEFINITIONS: &str = "deleted-definitions";
+
+/// The entry that deletes a process or a decision graph from the history.
+pub fn delete_definition(key: i64) -> Entry {
+    Entry::put(DELETED_DEFINITIONS, key, Fields::new())
+}
 
 /// The entry that deletes a finished process instance from the history.
 pub fn delete_instance(key: i64) -> Entry {
@@ -44,13 +51,16 @@ pub fn deletion_of(item: &Fields) -> Option<Entry> {
 
 /// The deletions of the markers that none of these records could bring back.
 pub fn obsolete<'a>(entries: &[Entry], records: impl Iterator<Item = &'a Record>) -> Vec<Entry> {
-    let is_marker =
-        |entry: &&Entry| [DELETED_INSTANCES, DELETED_DECISIONS].contains(&&*entry.table);
+    let is_marker = |entry: &&Entry| {
+        [DELETED_INSTANCES, DELETED_DECISIONS, DELETED_DEFINITIONS].contains(&&*entry.table)
+    };
     let replayed = records.filter_map(|record| match &record.change {
         Change::ElementEnded { element_ref, .. } if element_ref.scope.is_none() => {
             Some(element_ref.key.0)
         }
         Change::DecisionEvaluated { key, .. } => Some(key.0),
+        Change::ProcessDeployed(definition) => Some(definition.key.0),
+        Change::ResourceDeployed(resource) => Some(resource.key.0),
         _ => None,
     });
     let replayed: BTreeSet<i64> = replayed.collect();
@@ -82,6 +92,9 @@ pub fn write(database: &Connection, Entry { table, id, fields }: &Entry) -> rusq
             return retention::delete_instances(database, &[key]);
         }
         (DELETED_DECISIONS, Ok(key), Some(_)) => return retention::delete_decision(database, key),
+        (DELETED_DEFINITIONS, Ok(key), Some(_)) => {
+            return deployments::delete_definition(database, key);
+        }
         _ => {}
     }
     let Some(table) = ALL.into_iter().find(|known| known.name == table) else { return Ok(()) };

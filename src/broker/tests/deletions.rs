@@ -1,12 +1,14 @@
 //! Deleted processes in searches.
 
 use beegate_config::CamundaVersion;
-use beegate_model::CommandKind;
-use beegate_wire::record::{ProcessInstanceRecord, Record as _, ResourceDeletionRecord};
+use beegate_model::{CommandKind, RejectionType};
+use beegate_wire::record::{
+    ProcessInstanceRecord, Record as _, ResourceDeletionRecord, property_bytes, with_properties,
+};
 use serde_json::{Value as Json, json};
 
 use super::batches::found;
-use super::process::{deploy, send_to};
+use super::process::{deploy, send_to, try_at};
 use super::siblings::create;
 use super::*;
 
@@ -55,5 +57,33 @@ async fn a_process_is_draining_until_its_last_instance_ends() {
         };
         tokio::time::timeout(TIMEOUT, reached).await.expect(state);
     }
+    broker.stop();
+}
+
+#[tokio::test]
+async fn the_history_can_be_deleted_later_and_takes_the_definition_with_it() {
+    let (broker, resource_key) = running().await;
+    let record = ResourceDeletionRecord { resource_key, ..ResourceDeletionRecord::default() };
+    let with_history = [("deleteHistory", property_bytes(&true))];
+    let with_history = with_properties(&record.to_bytes(), &with_history).unwrap();
+    let delete =
+        async || try_at(&broker, 1, CommandKind::DeleteResource, -1, with_history.clone()).await;
+    assert_eq!(delete().await.record_type, RecordType::Event);
+    assert_eq!(definition_states(&broker).await, ["DRAINING"]);
+    cancel_one(&broker).await;
+    cancel_one(&broker).await;
+
+    let response = delete().await;
+    assert_eq!(response.record_type, RecordType::Event, "{}", response.rejection_reason);
+    let outcome = ResourceDeletionRecord::from_bytes(&response.value).unwrap();
+    assert_eq!(outcome.batch_operation_type, "DELETE_PROCESS_INSTANCE");
+    let deleted = async {
+        while !found(&broker, "process-instances", json!({})).await.is_empty() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, deleted).await.expect("the instances are deleted");
+    assert_eq!(definition_states(&broker).await, Vec::<Json>::new());
+    assert_eq!(delete().await.rejection_type, RejectionType::NotFound);
     broker.stop();
 }

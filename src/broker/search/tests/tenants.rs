@@ -106,3 +106,16 @@ async fn a_start_form_is_the_latest_of_the_tenant_of_its_process() {
     }
     assert_eq!(json!(found), json!([["a", 2], ["b", 1], null]));
 }
+
+#[tokio::test]
+async fn only_the_history_of_granted_tenants_can_be_deleted_with_a_process() {
+    let fixture = two_tenants().await;
+    let caller = Access::of(beegate_model::Tenants::of(vec!["a".to_owned()]));
+    let definitions = fixture.items("process-definitions/search", json!({})).await;
+    assert_eq!(definitions.len(), 2);
+    for definition in definitions {
+        let key = Key(definition["processDefinitionKey"].as_str().unwrap().parse().unwrap());
+        let batch = fixture.search.delete_history(Millis(fixture.now), key, caller.clone()).await;
+        assert_eq!(batch.unwrap().is_some(), definition["tenantId"] == "a");
+    }
+}
