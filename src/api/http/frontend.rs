@@ -143,9 +143,15 @@ impl Frontend {
                 Keys::Auto if config.embedded_broker() => Keys::Number,
                 wanted => wanted,
             },
-            documents: Arc::new(Store::open(&config.documents)?),
+            documents: Arc::new(Store::open(&config.documents, data_directory(config))?),
             metrics,
             unknown_client: Client::new(0, None, None),
         })
     }
+}
+
+/// The data directory of the embedded broker, if there is one.
+fn data_directory(config: &Config) -> Option<&std::path::Path> {
+    let data = &config.broker.data;
+    (config.embedded_broker() && !data.is_empty()).then(|| data.as_ref())
 }

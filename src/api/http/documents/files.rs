@@ -131,7 +131,12 @@ async fn blocking<T: Send + 'static>(
 impl Files {
     pub(super) fn open(directory: &Path) -> io::Result<Self> {
         std::fs::create_dir_all(directory)?;
-        Ok(Self { directory: directory.to_owned() })
+        Ok(Self::lazy(directory.to_owned()))
+    }
+
+    /// A store whose directory is created for the first document.
+    pub(super) const fn lazy(directory: PathBuf) -> Self {
+        Self { directory }
     }
 
     /// Restricts the directories of documents that were stored with wider permissions.
@@ -168,7 +173,7 @@ impl Files {
 
     pub(super) async fn begin(&self) -> io::Result<FileDraft> {
         let folder = Temporary(self.temporary());
-        tokio::fs::DirBuilder::new().mode(FOLDER_MODE).create(&folder.0).await?;
+        tokio::fs::DirBuilder::new().recursive(true).mode(FOLDER_MODE).create(&folder.0).await?;
         let mut options = tokio::fs::OpenOptions::new();
         let options = options.write(true).create_new(true).mode(FILE_MODE);
         let content = options.open(folder.0.join(CONTENT)).await?;
@@ -187,7 +192,8 @@ impl Files {
         blocking(move || {
             let committed = files.commit_now(&draft.folder.0, info, reserved, now);
             draft.folder.remove();
-            committed
+            committed?;
+            Ok(std::fs::File::open(&files.directory)?.sync_all()?)
         })
         .await
     }
@@ -206,7 +212,9 @@ impl Files {
         let text = serde_json::to_vec(&descriptor).map_err(io::Error::other)?;
         let mut options = std::fs::OpenOptions::new();
         let options = options.write(true).create_new(true).mode(FILE_MODE);
-        options.open(written.join(METADATA))?.write_all(&text)?;
+        let mut file = options.open(written.join(METADATA))?;
+        file.write_all(&text)?;
+        file.sync_all()?;
         if std::fs::rename(written, &folder).is_ok() {
             return Ok(());
         }
@@ -275,6 +283,9 @@ impl Files {
     /// Deletes expired documents and abandoned directories, and sums up the rest.
     pub(super) fn sweep(&self, now: Millis) -> io::Result<Swept> {
         let mut rest = Swept::default();
+        if !self.directory.try_exists()? {
+            return Ok(rest);
+        }
         for entry in std::fs::read_dir(&self.directory)? {
             let entry = entry?;
             let folder = entry.path();

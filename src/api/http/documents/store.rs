@@ -26,6 +26,7 @@ const OVERHEAD: u64 = 512;
 #[derive(Debug)]
 pub(in crate::http) struct Store {
     kind: Kind,
+    name: Option<&'static str>,
     space: Arc<Space>,
     document_max: u64,
     /// Held during a sweep for expired documents.
@@ -40,30 +41,39 @@ enum Kind {
 }
 
 impl Store {
-    /// Opens the configured store. A file store's directory is created and scanned.
-    pub(in crate::http) fn open(config: &config::Documents) -> io::Result<Self> {
+    /// Opens the configured store. A file store's directory is created and scanned. `data` is the
+    /// data directory of the embedded broker, whose instances outlive the process.
+    pub(in crate::http) fn open(
+        config: &config::Documents,
+        data: Option<&Path>,
+    ) -> io::Result<Self> {
         let space = Arc::new(Space::new(config.max_total_size as u64));
-        let kind = match config.store {
-            DocumentStore::Auto | DocumentStore::InMemory => Kind::Memory(Memory::default()),
-            DocumentStore::File => {
+        let kind = match (config.store, data) {
+            (DocumentStore::Auto, Some(data)) => Kind::Files(Files::lazy(data.join("documents"))),
+            (DocumentStore::Auto | DocumentStore::InMemory, _) => Kind::Memory(Memory::default()),
+            (DocumentStore::File, _) => {
                 let files = Files::open(Path::new(&config.directory))?;
                 files.restrict_permissions();
-                space.swept(files.sweep(wall())?);
                 Kind::Files(files)
             }
-            DocumentStore::None => Kind::None,
+            (DocumentStore::None, _) => Kind::None,
+        };
+        if let Kind::Files(files) = &kind {
+            space.swept(files.sweep(wall())?);
+        }
+        // Clients name the default store in the same way, with or without a data directory.
+        let name = match config.store {
+            DocumentStore::Auto | DocumentStore::InMemory => Some("in-memory"),
+            DocumentStore::File => Some("file"),
+            DocumentStore::None => None,
         };
         let document_max = config.max_document_size as u64;
-        Ok(Self { kind, space, document_max, sweeping: tokio::sync::Mutex::new(()) })
+        Ok(Self { kind, name, space, document_max, sweeping: tokio::sync::Mutex::new(()) })
     }
 
     /// The `storeId` in requests; `None` without a store.
     pub(super) fn name(&self) -> Option<&'static str> {
-        match self.kind {
-            Kind::Memory(_) => Some("in-memory"),
-            Kind::Files(_) => Some("file"),
-            Kind::None => None,
-        }
+        self.name
     }
 
     /// Largest document, in bytes.

@@ -22,7 +22,7 @@ fn with_stores<F: Future<Output = ()>>(test: impl Fn(Store) -> F) {
     let path = inside.to_str().expect("a path");
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     for kind in [DocumentStore::InMemory, DocumentStore::File] {
-        let store = Store::open(&config(kind, path)).expect("a store");
+        let store = Store::open(&config(kind, path), None).expect("a store");
         runtime.block_on(test(store));
     }
     let entries = std::fs::read_dir(folder.path()).expect("readable");
@@ -136,13 +136,13 @@ fn files_outlive_their_gateway_and_are_shared() {
     let config = config(DocumentStore::File, folder.path().to_str().expect("a path"));
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     runtime.block_on(async {
-        let one = Store::open(&config).expect("a store");
-        let other = Store::open(&config).expect("a store");
+        let one = Store::open(&config, None).expect("a store");
+        let other = Store::open(&config, None).expect("a store");
         put(&one, "a", "hello", "{}").await.expect("stored");
         assert_eq!(content(other.read(&at("a")).await.expect("there")).await, "hello");
         assert!(matches!(put(&other, "a", "x", "{}").await, Err(StoreError::Exists)));
         drop((one, other));
-        let next = Store::open(&config).expect("a store");
+        let next = Store::open(&config, None).expect("a store");
         assert_eq!(content(next.read(&at("a")).await.expect("there")).await, "hello");
         next.delete(&at("a")).await.expect("deleted");
     });
@@ -187,7 +187,7 @@ async fn documents_without_a_tenant_field_still_open() {
     let descriptor = r#"{"id":"a","size":5,"hash":"2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824","room":540,"metadata":{"content_type":"text/plain","file_name":"f.txt","expires_at":null,"more":[["x","1"]]}}"#;
     std::fs::write(old.join("metadata.json"), descriptor).expect("written");
     let config = config(DocumentStore::File, folder.path().to_str().expect("a path"));
-    let store = Store::open(&config).expect("a store");
+    let store = Store::open(&config, None).expect("a store");
     let read = store.read(&at("a")).await.expect("there");
     assert_eq!(
         read.info.metadata,
@@ -213,7 +213,7 @@ async fn documents_without_a_tenant_field_still_open() {
 async fn a_full_store_rejects_without_a_scan() {
     let folder = tempfile::tempdir().expect("a folder");
     let config = config(DocumentStore::File, folder.path().to_str().expect("a path"));
-    let store = Store::open(&config).expect("a store");
+    let store = Store::open(&config, None).expect("a store");
     let later = r#"{"expiresAt":"2999-01-01T00:00:00Z"}"#;
     for id in ["1", "2", "3"] {
         put(&store, id, &"x".repeat(9_000), later).await.expect("space for three");
@@ -234,4 +234,19 @@ fn ids_in_paths_are_decoded() {
     for wrong in ["%", "%2", "%zz", "%ff"] {
         assert!(decoded(wrong).is_err(), "{wrong}");
     }
+}
+
+#[test]
+fn the_default_store_keeps_documents_in_the_data_directory() {
+    let data = tempfile::tempdir().expect("a folder");
+    let open =
+        || Store::open(&config(DocumentStore::Auto, ""), Some(data.path())).expect("a store");
+    let first = open();
+    assert!(!data.path().join("documents").exists(), "created for the first document");
+    tokio::runtime::Runtime::new().expect("a runtime").block_on(async {
+        put(&first, "invoice", "text", "{}").await.expect("stored");
+        let next = open();
+        assert_eq!(content(next.read(&at("invoice")).await.expect("kept")).await, "text");
+        assert_eq!(next.name(), Some("in-memory"));
+    });
 }
