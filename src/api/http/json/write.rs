@@ -199,8 +199,8 @@ impl Object<'_> {
     }
 
     /// A job's lease token, which is empty without a lease. The pre-releases of 8.10 call it
-    /// `leaseToken`. Most SDKs require it under their name, if only as `null`. Go clients do not,
-    /// and refuse the other name.
+    /// `leaseToken`. The API makes it a required field, which is `null` without a lease. Go
+    /// clients do not require it, and refuse the name that they were not generated with.
     pub(in crate::http) fn lease_token(&mut self, token: &str) {
         let required = self.complete() && self.style.fields != Fields::GeneratedGo;
         if required || !token.is_empty() {
