@@ -2,60 +2,22 @@
 //!
 //! [`routing::hold`](beegate_routing::hold) decides the order and the pace.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use actix::{AsyncContext, Context};
 
 use super::Dispatcher;
-use super::pauses::{Pause, Waiting};
+use super::held::{HeldCommand, Holding};
 use crate::admission::budget::Purpose;
-use crate::admission::permits::HoldPermits;
-use crate::runtime::alarm::Alarm;
 use crate::ticket::Ticket;
 use beegate_error::GatewayError;
 use beegate_model::{Class, Millis};
-use beegate_routing::{Awaited, HoldEvent, HoldQueue, Place, RetryPolicy};
+use beegate_routing::{Awaited, HoldEvent, Place, RetryPolicy};
 use beegate_runtime::clock::iso_duration;
 
 /// How often abandoned commands are removed.
 const SWEEP: Duration = Duration::from_secs(1);
-/// How many released commands a leader has to respond to at a time, over all threads.
-const WINDOW: usize = 32;
-/// The smallest share of one thread in that.
-const MIN_THREAD_WINDOW: usize = 4;
-
-/// The held commands of one dispatcher.
-pub(super) struct Holding {
-    queue: HoldQueue<HeldCommand>,
-    pauses: BTreeMap<Awaited, Arc<Pause>>,
-    /// Whether a sweep is scheduled.
-    sweeping: bool,
-    alarm: Alarm,
-}
-
-struct HeldCommand {
-    ticket: Ticket,
-    awaited: Awaited,
-    place: Place,
-    /// Why its last attempt failed.
-    cause: GatewayError,
-    waiting: Waiting,
-    _permits: HoldPermits,
-}
-
-impl Holding {
-    pub fn new(data_threads: usize) -> Self {
-        Self {
-            queue: HoldQueue::new((WINDOW / data_threads).max(MIN_THREAD_WINDOW)),
-            pauses: BTreeMap::new(),
-            sweeping: false,
-            alarm: Alarm::default(),
-        }
-    }
-}
 
 impl Dispatcher {
     /// Holds a command that was certainly not executed, unless it has waited long enough or too

@@ -6,6 +6,7 @@
 //!
 //! Each data thread has its own dispatcher and leader connections, so no command leaves its thread.
 
+mod held;
 mod holding;
 mod pauses;
 
@@ -33,7 +34,7 @@ use beegate_routing::{Awaited, CircuitBreaker, Next, QueueTime, RetryPolicy, Rou
 use beegate_runtime::clock::instant;
 use beegate_runtime::random;
 
-use holding::Holding;
+use held::Holding;
 use pauses::Pauses;
 
 /// The kind of this actor.

@@ -1,0 +1,47 @@
+//! The commands that a dispatcher holds.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::pauses::{Pause, Waiting};
+use crate::admission::permits::HoldPermits;
+use crate::runtime::alarm::Alarm;
+use crate::ticket::Ticket;
+use beegate_error::GatewayError;
+use beegate_routing::{Awaited, HoldQueue, Place};
+
+/// How many released commands a leader has to respond to at a time, over all threads.
+const WINDOW: usize = 32;
+/// The smallest share of one thread in that.
+const MIN_THREAD_WINDOW: usize = 4;
+
+/// The held commands of one dispatcher.
+pub(super) struct Holding {
+    pub queue: HoldQueue<HeldCommand>,
+    pub pauses: BTreeMap<Awaited, Arc<Pause>>,
+    /// Whether a sweep is scheduled.
+    pub sweeping: bool,
+    pub alarm: Alarm,
+}
+
+/// A command that waits for a leader.
+pub(super) struct HeldCommand {
+    pub ticket: Ticket,
+    pub awaited: Awaited,
+    pub place: Place,
+    /// Why its last attempt failed.
+    pub cause: GatewayError,
+    pub waiting: Waiting,
+    pub _permits: HoldPermits,
+}
+
+impl Holding {
+    pub fn new(data_threads: usize) -> Self {
+        Self {
+            queue: HoldQueue::new((WINDOW / data_threads).max(MIN_THREAD_WINDOW)),
+            pauses: BTreeMap::new(),
+            sweeping: false,
+            alarm: Alarm::default(),
+        }
+    }
+}
