@@ -34,6 +34,22 @@ async fn protected_cluster() -> Cluster {
 }
 
 #[test]
+fn the_licence_is_the_clusters_and_needs_no_credentials() {
+    run(async {
+        let cluster = Cluster::start(FOUND).await;
+        with_gateway(guarded(&cluster), async |to| {
+            assert_eq!(request("GET /v2/license").send(to).await.status, 200);
+            assert_eq!(cluster.count(), 1);
+            for line in ["POST /v2/license", "GET /v2/license/x", "GET /v2/license/../users/a"] {
+                assert_eq!(request(line).send(to).await.status, 401, "{line}");
+            }
+            assert_eq!(cluster.count(), 1);
+        })
+        .await;
+    });
+}
+
+#[test]
 fn an_unprotected_api_stays_behind_the_gateways_authentication() {
     run(async {
         let cluster = Cluster::start(FOUND).await;

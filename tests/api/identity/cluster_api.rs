@@ -54,6 +54,7 @@ impl ClusterApi {
             (Security::Unprotected, _) if is_me => return (401, String::new()),
             (Security::Unprotected, _) => (200, json!({})),
             _ if path == "/v2/setup/user" => (201, json!({})),
+            _ if path == "/v2/license" => (200, json!({"validLicense": true})),
             (_, None) => (401, json!({"status": 401, "title": "Unauthorized"})),
             (Security::NoSecondaryStorage, _) if is_me => (404, json!({"status": 404})),
             (_, Some(user)) if is_me => (200, user.clone()),

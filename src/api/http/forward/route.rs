@@ -26,6 +26,9 @@ const MCP: &str = "/mcp/cluster";
 /// The creation of the first administrator.
 const SETUP: &str = "/v2/setup/user";
 
+/// The cluster's licence, which needs no credentials.
+const LICENCE: &str = "/v2/license";
+
 /// The prefixes that are always forwarded. The first match counts.
 const PREFIXES: [(&str, &str, Access); 6] = [
     (SETUP, "/v2/**", Access::Cluster),
@@ -117,6 +120,8 @@ pub(in crate::http) struct Routes {
     /// Set if it leaves authentication to the cluster. Only a cluster that knows the caller is sent
     /// the commands of [`OPTIONAL_APIS`]; any other would refuse them, or check no permissions.
     cluster_authenticator: Option<Authenticator>,
+    /// Whether the cluster reports the licence. The JVM gateway 8.6 reports its own.
+    licence: bool,
     /// Whether the embedded broker lets anybody create its first administrator.
     open_setup: bool,
 }
@@ -132,6 +137,7 @@ impl Routes {
             extra_prefixes: config.rest.forward_paths.clone(),
             table_only: config.rest.reads_embedded,
             documents: config.documents.store == DocumentStore::Auto && !config.rest.reads_embedded,
+            licence: !config.rest.reads_embedded && !config.compatibility.exact,
             open_setup: config.broker.callers.stored_users,
         }
     }
@@ -227,15 +233,12 @@ impl Routes {
             (DEFAULT_GROUP, rest) if !session => rest,
             _ => path,
         };
+        let is_public = name == LICENCE || (self.open_setup && name == SETUP);
         Some(Target {
             method: method.clone(),
             path: path.to_owned(),
             query: None,
-            access: if session || (self.open_setup && name == SETUP) {
-                Access::Open
-            } else {
-                access
-            },
+            access: if session || is_public { Access::Open } else { access },
             safe,
             index,
             operation: CallKind::Forwarded { changes: !safe }
@@ -254,6 +257,7 @@ impl Routes {
             Action::Forward { .. } | Action::Refuse(_) => false,
             _ if self.cluster_authenticator.as_ref().is_some_and(is_left_to_cluster) => false,
             Action::Documents(_) => !self.documents,
+            Action::License => !self.licence,
             // A word in place of a key is an operation that this version does not know.
             _ => !keys(found).any(|key| key.starts_with(|c: char| c.is_ascii_alphabetic())),
         }
