@@ -1,10 +1,12 @@
 //! Executes the commands of the current call, and records their outcome in the request log.
 
 use beegate_actors::gateway::SessionHandle;
+use beegate_auth::Lease;
 use beegate_error::GatewayError;
-use beegate_model::{Command, CommandKind, Key, Reply};
+use beegate_model::{Command, CommandKind, ErrorCode, Key, RejectionType, Reply};
 use beegate_request_log::{Payload, note, principal};
 use beegate_runtime::clock::instant;
+use beegate_wire::record::{ProcessInstanceCreationRecord, Record as _};
 
 /// The headers and metadata keys that carry an idempotency key. Both frontends accept both.
 pub(crate) const IDEMPOTENCY_HEADERS: [&str; 2] = ["idempotency-key", "x-idempotency-key"];
@@ -17,10 +19,11 @@ pub(crate) async fn execute(
     session: &SessionHandle,
     command: Command,
 ) -> Result<Reply, GatewayError> {
-    execute_with_key(session, command, None).await
+    execute_with_key(session, command, None, None).await
 }
 
-/// Like [`execute`], with an optional idempotency key. The key applies only to creations.
+/// Like [`execute`], with an optional idempotency key. The key applies only to creations, whose
+/// response is checked against the present rights of `lease`.
 ///
 /// # Errors
 /// As [`SessionHandle::execute_once`].
@@ -28,6 +31,7 @@ pub(crate) async fn execute_with_key(
     session: &SessionHandle,
     command: Command,
     idempotency_key: Option<&[u8]>,
+    lease: Option<&Lease>,
 ) -> Result<Reply, GatewayError> {
     let (key, kind) = (command.key, command.kind);
     let mut tenant = None;
@@ -52,7 +56,17 @@ pub(crate) async fn execute_with_key(
     let (result, dispatch) = match idempotency_key.filter(|_| creates) {
         // Boxed, so that the future of a call without a key stays small.
         Some(name) => {
-            Box::pin(session.execute_once(name, principal().as_deref(), command, tenant)).await
+            Box::pin(async {
+                let (result, dispatch) =
+                    session.execute_once(name, principal().as_deref(), command, tenant).await;
+                match (result, lease) {
+                    (Ok(reply), Some(lease)) => {
+                        (if_still_permitted(lease, kind, reply).await, dispatch)
+                    }
+                    (result, _) => (result, dispatch),
+                }
+            })
+            .await
         }
         None => session.execute_traced(command, tenant).await,
     };
@@ -63,6 +77,34 @@ pub(crate) async fn execute_with_key(
         }
     });
     result
+}
+
+/// Returns the reply of a creation if its caller may still start that process. A stored reply has
+/// passed no broker since the first attempt.
+async fn if_still_permitted(
+    lease: &Lease,
+    kind: CommandKind,
+    reply: Reply,
+) -> Result<Reply, GatewayError> {
+    // The record of a result has the process id under the same name.
+    let record = ProcessInstanceCreationRecord::from_bytes(&reply.value);
+    let process =
+        record.map_err(|error| GatewayError::Internal(error.to_string()))?.bpmn_process_id;
+    match lease.may_start(&process).await {
+        Ok(true) => Ok(reply),
+        Err(refusal) if refusal.is_unavailable() => Err(GatewayError::Broker {
+            code: ErrorCode::PartitionUnavailable,
+            message: refusal.grpc_message().to_owned(),
+        }),
+        Ok(false) | Err(_) => Err(GatewayError::Rejected {
+            intent: kind.intent_name(),
+            rejection: RejectionType::Forbidden,
+            reason: format!(
+                "Insufficient permissions to perform operation 'CREATE_PROCESS_INSTANCE' on resource \
+                 'PROCESS_DEFINITION', required resource identifiers are one of '[*, {process}]'"
+            ),
+        }),
+    }
 }
 
 /// Records the key of the created entity in the request log.

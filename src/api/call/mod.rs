@@ -14,6 +14,7 @@
 //! | Its names are not too long | [`NameLimit::check`] | `limits.name_length` |
 //! | The caller has quota left, and the gateway has capacity | [`SessionHandle`] | `quotas`, `limits.in_flight`, `limits.in_flight_per_session`, `limits.request_bytes` |
 //! | A partition can accept it now | `actors::dispatcher` | its leader, `limits.max_queue_time`, `limits.adaptive_concurrency`, `limits.in_flight_per_partition` |
+//! | With an idempotency key, the caller may still start the process | [`execute_with_key`] | `broker.authorizations` |
 //!
 //! [`RequestBytes`]: beegate_actors::gateway::RequestBytes
 //! [`SessionHandle`]: beegate_actors::gateway::SessionHandle

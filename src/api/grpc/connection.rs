@@ -182,8 +182,8 @@ impl Connection {
             Action::Command { translate, respond: answer, .. } => {
                 let command = input.translate(translate).await?;
                 self.common.name_limit.check(&command, gateway).map_err(|e| self.status(&e))?;
-                let reply =
-                    call::execute_with_key(session, command, call.head.idempotency_key()).await;
+                let key = call.head.idempotency_key();
+                let reply = call::execute_with_key(session, command, key, caller.lease()).await;
                 let message = reply.and_then(|reply| answer(&reply, compatibility));
                 Content::Message(message.map_err(|e| self.status(&e))?)
             }

@@ -249,8 +249,8 @@ impl Call<'_> {
         let command = self.translate(kind, translate).await?;
         self.frontend.name_limit.check(&command, self.gateway())?;
         let key = IDEMPOTENCY_KEYS.iter().find_map(|name| self.request.headers().get(name));
-        let reply =
-            execute_with_key(&self.session()?, command, key.map(HeaderValue::as_bytes)).await?;
+        let key = key.map(HeaderValue::as_bytes);
+        let reply = execute_with_key(&self.session()?, command, key, self.caller.lease()).await?;
         match respond {
             Some(respond) => self.json(|fields| respond(&reply, fields)),
             None => Ok(HttpResponse::NoContent().finish()),

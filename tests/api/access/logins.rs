@@ -116,6 +116,37 @@ async fn a_revocation_lasts_and_default_roles_keep_their_authorizations() {
     assert_eq!(status(&system.user("eve")).await, 401);
 }
 
+#[tokio::test]
+async fn an_idempotent_retry_needs_the_permission_again() {
+    let users = user("ann", &[]) + &user("pat", &[]);
+    let config =
+        format!("{ENFORCED}admin_users = [\"ann\"]\n[idempotency]\nenabled = true\n{users}");
+    let system = System::start(&config).await;
+    let ann = system.user("ann");
+    let process = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="t">
+        <process id="quick" isExecutable="true"><startEvent id="s"/></process></definitions>"#;
+    assert!(ann.upload("/v2/deployments", &[("resources", "quick.bpmn", process)]).await.is_ok());
+    let creation = "POST /v2/process-instances";
+    for (key, route, request) in [
+        ("a", creation, json!({"processDefinitionId": "quick"})),
+        ("b", creation, json!({"processDefinitionId": "quick", "awaitCompletion": true})),
+        ("c", "rpc CreateProcessInstance", json!({"bpmnProcessId": "quick", "version": -1})),
+    ] {
+        let permission = "PROCESS_DEFINITION CREATE_PROCESS_INSTANCE quick";
+        let authorization = ann.grant("USER", "pat", permission).await;
+        let mut pat = system.user("pat");
+        pat.idempotency_key = Some(key);
+        let first = pat.call(route, &request).await;
+        assert!(first.is_ok(), "{first:?}");
+        assert_eq!(pat.call(route, &request).await, first);
+        ann.must(&format!("DELETE /v2/authorizations/{authorization}"), "").await;
+        let retry = pat.call(route, &request).await;
+        assert_eq!(retry.status, 403, "{retry:?}");
+        assert!(retry.body.contains("CREATE_PROCESS_INSTANCE"), "{retry:?}");
+    }
+    assert_eq!(ann.search("process-instances", json!({})).await.len(), 3);
+}
+
 /// Tenant `a` with a process, and a role `starter` that may start and read it.
 async fn prepare(admin: &Client<'_>, member: &str) {
     admin.must("POST /v2/tenants", json!({"tenantId": "a", "name": "A"})).await;

@@ -44,6 +44,7 @@ pub fn load(text: &str) -> Config {
     let mut config = Config { authentication, multi_tenancy, broker, ..setup::config() };
     (config.broker.command_port, config.broker.internal_port) = (0, 0);
     config.authentication.timeout = TEST_TIMEOUT;
+    config.idempotency.enabled = loaded.idempotency.enabled;
     config.rest.reads_from = loaded.rest.reads_from;
     config
 }
@@ -73,7 +74,7 @@ impl Front {
 
     /// A client that sends this `authorization` header, or none if it is empty.
     pub fn with(&self, authorization: String) -> Client<'_> {
-        Client { front: self, authorization }
+        Client { front: self, authorization, idempotency_key: None }
     }
 }
 
@@ -137,12 +138,16 @@ impl From<Status> for Outcome {
 pub struct Client<'a> {
     front: &'a Front,
     authorization: String,
+    pub idempotency_key: Option<&'static str>,
 }
 
 impl Client<'_> {
     async fn send(&self, mut request: Request) -> Outcome {
         if !self.authorization.is_empty() {
             request = request.header("Authorization", &self.authorization);
+        }
+        if let Some(key) = self.idempotency_key {
+            request = request.header("Idempotency-Key", key);
         }
         let response = request.send(self.front.frontends.rest).await;
         Outcome { status: response.status, body: response.body }
@@ -191,6 +196,9 @@ impl Client<'_> {
         if !self.authorization.is_empty() {
             let value = self.authorization.parse().expect("ASCII");
             request.metadata_mut().insert("authorization", value);
+        }
+        if let Some(key) = self.idempotency_key {
+            request.metadata_mut().insert("idempotency-key", key.parse().expect("ASCII"));
         }
         request
     }
