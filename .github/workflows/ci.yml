@@ -19,12 +19,17 @@ concurrency:
 
 jobs:
   check:
+    name: ${{ matrix.group }}
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [core, clients, pages, packages]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
-    # .ci/run installs Debian packages. It needs privileges to start a systemd and pods in namespaces.
+    # .ci/run installs Debian packages. Only `packages` needs privileges, for a systemd and for pods.
     container:
       image: rust:1.95-trixie
-      options: --privileged --init --shm-size 1g
+      options: --init --shm-size 1g ${{ matrix.group == 'packages' && '--privileged' || '' }}
       volumes:
         - /usr/local/lib/android:/unused/android
         - /usr/share/dotnet:/unused/dotnet
@@ -50,9 +55,8 @@ jobs:
           path: |
             /cache/target
             /usr/local/cargo/registry
-          key: cargo-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml', 'xtask/zig-requirements.txt') }}
-      - name: Run cargo xtask checks, cargo test and all suites
-        run: .ci/run
+          key: cargo-${{ matrix.group }}-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml', 'xtask/zig-requirements.txt') }}
+      - run: .ci/run ${{ matrix.group }}
 
   advisories:
     runs-on: ubuntu-24.04
@@ -61,8 +65,10 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - run: rustup toolchain install --no-self-update
-      - run: cargo xtask advisories --live
+      - uses: EmbarkStudios/cargo-deny-action@v2
+        with:
+          command: check advisories
+          arguments: --workspace
 
   # A release's image skips the Dockerfile's build stage, so it is tested here.
   dockerfile:

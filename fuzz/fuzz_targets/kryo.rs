@@ -30,7 +30,7 @@ fuzz_target!(|bytes: &[u8]| {
         assert_eq!(configuration::decode(&payload).as_ref(), Ok(&topology));
         if let Some(topology) = topology {
             assert_eq!(topology.merge(&topology).as_ref(), Ok(&topology));
-            _ = (topology.active_partitions(), topology.correlation_partitions());
+            _ = (topology.partitions_count(), topology.correlation_partitions());
         }
     }
     if let Ok(message) = heartbeat::Message::decode(bytes) {

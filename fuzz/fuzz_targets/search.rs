@@ -33,6 +33,12 @@ thread_local! {
     static DATABASE: Connection = database().expect("an empty database");
 }
 
+/// The SQL functions that the broker registers. Their file needs the engine, so it is only read.
+fn function_names() -> impl Iterator<Item = &'static str> {
+    let source = include_str!("../../src/broker/search/schema.rs");
+    source.split("create_scalar_function(").skip(1).filter_map(|call| call.split('"').nth(1))
+}
+
 /// The tables without rows, so the results of the broker's SQL functions do not matter.
 fn database() -> rusqlite::Result<Connection> {
     let database = Connection::open_in_memory()?;
@@ -42,7 +48,7 @@ fn database() -> rusqlite::Result<Connection> {
     for (_, schema) in tables::AUXILIARY {
         database.execute_batch(schema)?;
     }
-    for name in ["error_hash", "has_phrase"] {
+    for name in function_names() {
         database.create_scalar_function(name, -1, FunctionFlags::SQLITE_UTF8, |_| Ok(0))?;
     }
     Ok(database)

@@ -3,21 +3,24 @@
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use xtask::conda;
 
+use crate::interop::npm_project;
 use crate::interop::tours::environment;
-use crate::{advisories, cargo, skipped};
+use crate::{cargo, skipped};
 
 const WORKFLOWS: [&str; 2] = [".github/workflows/ci.yml", ".github/workflows/release.yml"];
 
 /// Checks formatting, lints, documentation and dependencies.
 pub fn run() -> Result<()> {
     let bin = environment("lint-venv", "lint-requirements.txt")?;
-    scripts(&bin)?;
+    python(&bin)?;
+    javascript()?;
     workflows()?;
     dependencies(&bin)?;
     crate::run(cargo().args(["fmt", "--all", "--check"]))?;
+    crate::run(cargo().args(["fmt", "--manifest-path", "fuzz/Cargo.toml", "--check"]))?;
     crate::run(cargo().args(["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"]))?;
     crate::run(cargo().args(["test", "--quiet", "-p", "xtask", "-p", "gateway-bench"]))?;
     let simulated = ["clippy", "--features", "simulation", "--test", "turmoil"];
@@ -29,13 +32,23 @@ pub fn run() -> Result<()> {
     )
 }
 
-/// Lints the Python suites and the JavaScript of the pages and the tour.
-fn scripts(bin: &Path) -> Result<()> {
-    crate::run(Command::new(bin.join("ruff")).args(["check", "--no-cache", "."]))?;
-    let pages = ["src/api/assets", "src/api/admin/page", "src/api/http/page/assets"];
-    let tests = ["tests/interop/node-client", "tests/interop/page-reference"];
-    let scripts = pages.into_iter().chain(tests).chain(["examples/node"]);
-    crate::run(Command::new(bin.join("oxlint")).arg("--deny-warnings").args(scripts))
+/// Lints the Python suites.
+fn python(bin: &Path) -> Result<()> {
+    crate::run(Command::new(bin.join("ruff")).args(["check", "--no-cache", "."]))
+}
+
+/// Checks the format of all JavaScript with Prettier, and lints it with ESLint.
+fn javascript() -> Result<()> {
+    let Some(tools) = npm_project("lint")? else { return Ok(()) };
+    let bin = tools.join("node_modules/.bin");
+    let scripts = "{examples,src,tests}/**/*.{js,mjs}";
+    let mut prettier = Command::new(bin.join("prettier"));
+    crate::run(prettier.args(["--check", scripts])).with_context(|| {
+        format!("{} --write FILE formats a file", bin.join("prettier").display())
+    })?;
+    let mut eslint = Command::new(bin.join("eslint"));
+    eslint.arg("--config").arg(tools.join("eslint.config.mjs"));
+    crate::run(eslint.args(["--max-warnings", "0", scripts]))
 }
 
 /// Lints the GitHub workflows and the shell scripts.
@@ -51,15 +64,9 @@ fn workflows() -> Result<()> {
     crate::run(Command::new(shellcheck).arg(".ci/run").args(scripts))
 }
 
-/// Checks all crates against the current advisory database, and for yanked versions.
-pub fn live_advisories() -> Result<()> {
-    let bin = environment("lint-venv", "lint-requirements.txt")?;
-    crate::run(Command::new(bin.join("cargo-deny")).args(["--workspace", "check", "advisories"]))
-}
-
-/// Checks the licenses, sources and advisories of all crates.
+/// Checks the licenses and sources of all crates. Advisories need a network, so the workflow
+/// checks them.
 fn dependencies(bin: &Path) -> Result<()> {
     let check = ["check", "--hide-inclusion-graph", "bans", "licenses", "sources"];
-    crate::run(Command::new(bin.join("cargo-deny")).args(check))?;
-    advisories::check()
+    crate::run(Command::new(bin.join("cargo-deny")).args(check))
 }

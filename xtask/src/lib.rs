@@ -3,6 +3,7 @@
 pub mod cluster;
 pub mod dist;
 pub mod gateway;
+pub mod gateway_only;
 pub mod java;
 pub mod load;
 

@@ -1,12 +1,12 @@
 //! Development tasks: `cargo xtask <name>`.
 
-mod advisories;
 mod bench;
 mod checks;
 mod counts;
 mod crates;
 mod differential;
 mod forms;
+mod fuzz;
 mod guides;
 mod interop;
 mod metadata;
@@ -25,8 +25,7 @@ const USAGE: &str = "\
 cargo xtask <command>
 
   checks                    check formatting, clippy, documentation and dependencies
-  advisories --live         check dependencies against the current RustSec database; needs a network
-  advisories DIRECTORY      regenerate the advisory list from a checkout of RustSec's advisory-db
+  fuzz [TARGET...]          build the fuzz targets and run each on its seeds; needs a C++ compiler
   interop --embedded        test the shipped binary and its embedded broker with real clients
                             (pyzeebe, zeebe-rs, curl); installs pyzeebe into a virtual environment
   interop --examples        run the projects in examples/, each with several brokers at once
@@ -90,8 +89,7 @@ fn main() -> ExitCode {
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let done = match words.as_slice() {
         ["checks"] => checks::run(),
-        ["advisories", "--live"] => checks::live_advisories(),
-        ["advisories", database] => advisories::refresh(database.as_ref()),
+        ["fuzz", targets @ ..] => fuzz::run_seeds(targets),
         ["interop", words @ ..] => interop::run(words),
         ["forms"] => forms::run_suite(None),
         ["forms", folder] => forms::run_suite(Some(folder)),

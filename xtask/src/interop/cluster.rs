@@ -17,17 +17,19 @@ const PORTS: u16 = 28500;
 const JOIN_LIMIT: Duration = Duration::from_secs(2);
 const MEMBER: &str = "beegate-interop";
 
-/// Starts a cluster, runs the tours through a gateway, checks the brokers' membership logs, and
-/// then restarts gateways and brokers.
+/// Starts a cluster, runs the tours through the build without the broker, checks the brokers'
+/// membership logs, and then restarts gateways and brokers. Those gateways are the shipped binary,
+/// because they run under load.
 pub fn run(options: &[&str]) -> Result<()> {
     let (tours, libraries) = (Tours::prepare()?, Libraries::prepare()?);
     let binary = gateway::build()?;
+    let gateway_only = xtask::gateway_only::build()?;
     let shape = Shape { ports: PORTS, ..Shape::default() }.with_args(options)?;
     let cluster = Cluster::start(shape)?;
     let points = cluster.shape.contact_points();
     let log = cache()?.join("interop-cluster.log");
     let member = format!("cluster.member_id={MEMBER}");
-    let gateway = Gateway::start(&binary, Backend::Cluster(&points), &[&member], log)?;
+    let gateway = Gateway::start(&gateway_only, Backend::Cluster(&points), &[&member], log)?;
     let join = gateway.ready_after;
     println!("joined and ready after {:.1} ms", join.as_secs_f64() * 1000.0);
     ensure!(join < JOIN_LIMIT, "joining took {join:?}, more than {JOIN_LIMIT:?}");

@@ -5,7 +5,7 @@
 //! reorder fields, and a renamed variant needs `#[serde(rename)]`. A definition is written in full
 //! where it is added, and by key elsewhere.
 
-mod decoder;
+use serde::de::DeserializeOwned;
 
 use crate::engine::Engine;
 use crate::state::{Entity, EventBatch, KnownDefinitions, PartitionMessage, with_definitions};
@@ -18,7 +18,21 @@ pub enum CodecError {
     Write(#[from] rmp_serde::encode::Error),
     /// Decoding failed.
     #[error("cannot decode events: {0}")]
-    Read(#[from] decoder::ReadError),
+    Read(#[from] rmp_serde::decode::Error),
+    /// Bytes follow the last value.
+    #[error("cannot decode events: {0} bytes too many")]
+    Trailing(usize),
+}
+
+/// Decodes the first value, and advances `bytes` past it.
+fn read_next<T: DeserializeOwned>(bytes: &mut &[u8]) -> Result<T, CodecError> {
+    Ok(rmp_serde::from_read(bytes)?)
+}
+
+/// Decodes a value that spans all of `bytes`.
+fn read_all<T: DeserializeOwned>(mut bytes: &[u8]) -> Result<T, CodecError> {
+    let value = read_next(&mut bytes)?;
+    if bytes.is_empty() { Ok(value) } else { Err(CodecError::Trailing(bytes.len())) }
 }
 
 /// Encodes events for the log.
@@ -66,9 +80,7 @@ impl Restoration {
         with_definitions(definitions, || {
             let mut rest = bytes;
             while !rest.is_empty() {
-                let (entity, following) = decoder::first::<Entity>(rest)?;
-                engine.state.restore(entity);
-                rest = following;
+                engine.state.restore(read_next::<Entity>(&mut rest)?);
             }
             Ok(())
         })
@@ -80,7 +92,7 @@ impl Restoration {
     /// The bytes are malformed, or refer to a definition that was never added.
     pub fn history(&mut self, bytes: &[u8]) -> Result<(), CodecError> {
         let Self { engine, definitions } = self;
-        let history: Vec<EventBatch> = with_definitions(definitions, || decoder::all(bytes))?;
+        let history: Vec<EventBatch> = with_definitions(definitions, || read_all(bytes))?;
         history.into_iter().for_each(|batch| engine.replay(batch));
         Ok(())
     }
@@ -106,6 +118,30 @@ impl PartitionMessage {
     /// # Errors
     /// The bytes are malformed.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, CodecError> {
-        with_definitions(&mut KnownDefinitions::new(), || Ok(decoder::all(bytes)?))
+        with_definitions(&mut KnownDefinitions::new(), || read_all(bytes))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_trailing_field_gets_its_default() {
+        #[derive(Debug, PartialEq, serde::Deserialize)]
+        struct Newer(u8, #[serde(default)] u8);
+        assert_eq!(read_all::<Newer>(&[0x91, 1]).expect("decodes"), Newer(1, 0));
+    }
+
+    #[test]
+    fn nothing_stored_is_ignored() {
+        #[derive(Debug, serde::Deserialize)]
+        struct Older {
+            _first: u8,
+        }
+        assert!(read_all::<Older>(&[0x91, 1]).is_ok());
+        for damaged in [&[0x92, 1, 2][..], &[0x91, 1, 2], &[0x91]] {
+            assert!(read_all::<Older>(damaged).is_err(), "{damaged:?}");
+        }
     }
 }
