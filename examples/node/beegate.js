@@ -1,10 +1,14 @@
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
+import { setTimeout } from 'node:timers/promises';
+
+const BEEGATE = process.env.BEEGATE ?? 'beegate';
+const TIMEOUT_MS = 60_000;
 
 /** Starts a broker for one test, and resolves when it is ready. */
 export async function startBroker() {
-  const child = spawn(process.env.BEEGATE ?? 'beegate', ['dev', '--ephemeral'], { stdio: ['pipe', 'pipe', 'inherit'] });
+  const child = spawn(BEEGATE, ['dev', '--ephemeral'], { stdio: ['pipe', 'pipe', 'inherit'] });
   await once(child, 'spawn');
   const exited = once(child, 'exit');
   const { value: ready } = await createInterface(child.stdout)[Symbol.asyncIterator]().next();
@@ -21,6 +25,22 @@ export async function startBroker() {
         body: JSON.stringify({ offsetMilli: milliseconds }),
       });
       if (!response.ok) throw new Error(`the clock did not move: ${await response.text()}`);
+    },
+
+    /** Waits until an instance has completed. Fails at once on an incident, with the instance's description. */
+    async completed(key) {
+      const deadline = Date.now() + TIMEOUT_MS;
+      for (;;) {
+        const response = await fetch(`${addresses.rest}/v2/process-instances/${key}`);
+        if (!response.ok) throw new Error(await response.text());
+        const { state, hasIncident } = await response.json();
+        if (state === 'COMPLETED') return;
+        if (hasIncident || state !== 'ACTIVE' || Date.now() > deadline) {
+          const description = execFileSync(BEEGATE, ['instances', 'describe', key, '--address', addresses.grpc]);
+          throw new Error(`the instance ${hasIncident ? 'has an incident' : 'did not complete'}\n${description}`);
+        }
+        await setTimeout(20);
+      }
     },
 
     /** Closes the broker's standard input, which stops it. */

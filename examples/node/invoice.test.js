@@ -8,7 +8,7 @@ import { startWorker } from './worker.js';
 const DAY = 24 * 60 * 60 * 1000;
 
 /** Starts a broker, the worker and an instance. The first two stop when the test ends. */
-async function sendInvoice(t) {
+async function sendInvoice(t, variables = { invoiceId: 'i-1', amount: 100 }) {
   const broker = await startBroker();
   const client = createCamundaClient({ config: { CAMUNDA_REST_ADDRESS: broker.rest, CAMUNDA_AUTH_STRATEGY: 'NONE' } });
   const worker = startWorker(client);
@@ -17,15 +17,13 @@ async function sendInvoice(t) {
     await broker.stop();
   });
   await client.deployResourcesFromFiles([fileURLToPath(new URL('invoice.bpmn', import.meta.url))]);
-  const variables = { invoiceId: 'i-1', amount: 100 };
   const { processInstanceKey } = await client.createProcessInstance({ processDefinitionId: 'invoice', variables });
   return { broker, client, processInstanceKey };
 }
 
-/** Waits until the instance has completed. */
-async function finalAmount(client, processInstanceKey) {
-  const completed = { waitUpToMs: 60_000, pollIntervalMs: 50, predicate: ({ state }) => state === 'COMPLETED' };
-  await client.getProcessInstance({ processInstanceKey }, { consistency: completed });
+/** The amount when the instance has completed. */
+async function finalAmount(broker, client, processInstanceKey) {
+  await broker.completed(processInstanceKey);
   const filter = { processInstanceKey, name: 'amount' };
   const { items } = await client.searchVariables({ filter }, { consistency: { waitUpToMs: 0 } });
   return JSON.parse(items[0].value);
@@ -36,12 +34,17 @@ describe('an invoice', { concurrency: true }, () => {
     const { broker, client, processInstanceKey } = await sendInvoice(t);
     await broker.advance(13 * DAY);
     await client.correlateMessage({ name: 'payment', correlationKey: 'i-1' });
-    assert.equal(await finalAmount(client, processInstanceKey), 100);
+    assert.equal(await finalAmount(broker, client, processInstanceKey), 100);
   });
 
   test('gets a fee after 14 days', async (t) => {
     const { broker, client, processInstanceKey } = await sendInvoice(t);
     await broker.advance(14 * DAY);
-    assert.equal(await finalAmount(client, processInstanceKey), 105);
+    assert.equal(await finalAmount(broker, client, processInstanceKey), 105);
+  });
+
+  test('needs an id', async (t) => {
+    const { broker, processInstanceKey } = await sendInvoice(t, { amount: 100 });
+    await assert.rejects(broker.completed(processInstanceKey), /has an incident.*invoiceId/s);
   });
 });

@@ -28,7 +28,9 @@ cargo xtask <command>
   fuzz [TARGET...]          build the fuzz targets and run each on its seeds; needs a C++ compiler
   interop --embedded        test the shipped binary and its embedded broker with real clients
                             (pyzeebe, zeebe-rs, curl); installs pyzeebe into a virtual environment
-  interop --examples        run the projects in examples/, each with several brokers at once
+  interop --examples        run the projects in examples/, each with several brokers at once, and
+                            the following suite
+  interop --json-cases      run the JSON cases of `beegate test` through the Java library
   interop --newest          run only the newest SDKs with the API contract, and MCP
   interop --xds             run only the clients that balance load over a fleet with xDS
   interop --proxies         run only the tests with HAProxy and nginx
@@ -80,6 +82,7 @@ cargo xtask <command>
                             docs/development/benchmarks.md, which lists the sections; --write also
                             updates that page; needs Linux and nginx
   bench --compare BINARY    compare the CPU time per call of another binary with this one
+  bench --test              time `beegate test` beside the Java library; needs Java and Maven
   pgo                       build with profile-guided optimization; needs llvm-profdata
   counts [--guard | --keep] compare instruction counts of codecs and calls with benches/counts.txt;
                             --guard fails on growth above 5%, --keep saves them; needs valgrind";
@@ -111,6 +114,9 @@ fn main() -> ExitCode {
             .args(["run", "--quiet", "--package", "beegate-faults", "--"])
             .args(&arguments)),
         ["storage", seeds @ ..] => storage::run_faults(seeds),
+        ["bench", "--test"] => {
+            bench::release_binary().and_then(|binary| interop::benchmark_test(&binary))
+        }
         ["bench", arguments @ ..] => bench::run(arguments),
         ["pgo"] => pgo::build(),
         ["counts", options @ ..] => counts::run(options),

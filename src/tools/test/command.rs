@@ -80,7 +80,7 @@ fn java_options(
     let own = models::find_by(&[PathBuf::from(".")], |path| path.ends_with(PROPERTIES))?;
     let own = own.iter().map(|(path, _)| path).find(|path| path.parent().is_some_and(is_resources));
     let read = |path: &PathBuf| std::fs::read(path).map_err(|error| CallError::file(path, error));
-    let mut properties = own.map(read).transpose()?.unwrap_or_default();
+    let mut properties = without_placeholders(&own.map(read).transpose()?.unwrap_or_default());
     let Addresses { grpc, rest, .. } = addresses;
     let remote = format!(
         "\n\nruntimeMode=remote\nremote.client.mode=selfManaged\nremote.client.auth.method=none\n\
@@ -92,6 +92,12 @@ fn java_options(
     let mut options = std::env::var_os("JAVA_TOOL_OPTIONS").unwrap_or_default();
     options.push(format!(" \"-Xbootclasspath/a:{}\"", folder.display()));
     Ok(options)
+}
+
+/// Leaves out the lines that the build would have filled in, so that their defaults apply.
+fn without_placeholders(properties: &[u8]) -> Vec<u8> {
+    let lines = properties.split_inclusive(|byte| *byte == b'\n');
+    lines.filter(|line| !line.windows(2).any(|pair| pair == b"${")).flatten().copied().collect()
 }
 
 fn is_resources(folder: &Path) -> bool {
@@ -125,5 +131,14 @@ async fn supervise(mut command: Command) -> Result<ExitStatus, CallError> {
         if let Err(error) = kill_process(Pid::from_child(&child), received) {
             warn(format!("cannot pass on the signal: {error}"));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_finished_properties_are_kept() {
+        let kept = super::without_placeholders(b"a=1\r\nb=${project.build.directory}/c\nd=$2");
+        assert_eq!(kept, b"a=1\r\nd=$2");
     }
 }

@@ -4,6 +4,7 @@ mod cluster;
 mod contract;
 mod examples;
 mod fleet;
+mod json_cases;
 mod libraries;
 mod licences;
 mod load;
@@ -22,6 +23,7 @@ use anyhow::{Result, bail};
 
 use crate::cache;
 use crate::gateway::{self, Backend, Gateway};
+pub(crate) use json_cases::benchmark as benchmark_test;
 use libraries::Libraries;
 pub(crate) use libraries::{compiled, java_program, node, npm_project, require_program};
 use tours::{Target, Tours, url};
@@ -31,7 +33,13 @@ pub fn run(arguments: &[&str]) -> Result<()> {
     match arguments {
         ["--embedded"] => embedded(),
         ["--newest"] => newest::check(&Libraries::prepare()?, &gateway::build()?),
-        ["--examples"] => examples::check(&gateway::build()?),
+        ["--examples"] => {
+            let binary = gateway::build()?;
+            // The JSON cases mostly wait for the library's polls.
+            let suites = [examples::check, json_cases::check];
+            xtask::concurrently(suites, |check| check(&binary)).map(drop)
+        }
+        ["--json-cases"] => json_cases::check(&gateway::build()?),
         ["--proxies"] => proxies::alone(),
         ["--opensearch"] => opensearch::alone(),
         ["--recorded"] => recorded::alone(),
@@ -42,7 +50,7 @@ pub fn run(arguments: &[&str]) -> Result<()> {
         ["--fleet", brokers @ ..] => fleet::alone(brokers),
         other => {
             bail!(
-                "`interop` needs --embedded, --cluster, --examples, --newest, --opensearch, --proxies, --recorded, --restarts, --rolling HOST:PORT, --xds or \
+                "`interop` needs --embedded, --cluster, --examples, --json-cases, --newest, --opensearch, --proxies, --recorded, --restarts, --rolling HOST:PORT, --xds or \
                  --fleet, not {other:?}"
             )
         }
