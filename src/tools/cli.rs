@@ -31,7 +31,7 @@ Configuration keys come from the file, the JVM gateway's environment variables, 
 
 Examples:
   beegate dev --watch models/ --data ./data
-  beegate run order.bpmn --variables '{\"orderId\": 7}'
+  beegate run order.bpmn --variables '{\"orderId\": 7, \"amount\": 20}'
   beegate test
   beegate test -- mvn test
   beegate instances list --process order

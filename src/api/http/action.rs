@@ -343,6 +343,7 @@ impl Call<'_> {
         if half_close.is_eof() && !may_wait {
             deliveries.clear();
         }
+        deliveries.retain(|delivery| !delivery.time_left().is_zero());
         let tenant = self.gateway().group();
         let mut out = String::new();
         object(&mut out, self.style(), |fields| {
@@ -352,7 +353,7 @@ impl Call<'_> {
             })
         })?;
         let media_type = self.response_format.media_type;
-        let body = JobsBody::new(out, deliveries, self.request.version(), half_close).boxed();
+        let body = JobsBody::new(out, deliveries, half_close.is_eof()).boxed();
         Ok(HttpResponse::Ok().content_type(media_type).body(body))
     }
 }

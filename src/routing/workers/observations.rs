@@ -3,7 +3,6 @@
 //! Names are copied once per collection, so recording a job allocates nothing.
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
@@ -12,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::progress::JobTypeId;
 use super::report::{Client, JobCounts, JobTypeName, Mode};
+use super::table::id;
 use super::watch::Watch;
 use beegate_model::{Frontend, Key, Millis};
 
@@ -22,10 +22,6 @@ const TENANTS_MAX: usize = 16;
 /// Maximum number of names of each kind, and of jobs, between two collections.
 const NAMES_MAX: usize = 20_000;
 pub(super) const JOBS_MAX: usize = 100_000;
-
-pub(super) fn id(value: &impl Hash) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::new().hash_one(value)
-}
 
 fn shortened(name: &str) -> String {
     match name.len() {

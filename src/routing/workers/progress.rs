@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::observations::id;
 use super::report::LIMITS;
+use super::table::id;
 use beegate_model::Millis;
 
 /// How long a completion counts as progress.

@@ -2,8 +2,14 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use beegate_model::Millis;
+
+/// The id of the row with this name.
+pub(super) fn id(value: &impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new().hash_one(value)
+}
 
 #[derive(Debug)]
 pub(super) struct Row<T> {

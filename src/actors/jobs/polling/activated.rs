@@ -1,17 +1,12 @@
 //! The jobs of a partition's response, on their way to a client or a stream.
 
 use std::fmt::Debug;
-use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
-use super::actor::{ActivationParts, Progress};
-use crate::jobs::delivery::{ActivatedJob, Delivered, JobDelivery};
+use crate::jobs::delivery::ActivatedJob;
 use crate::jobs::job_return::{JobReturn, JobReturner, NOT_SENT, ReturnReason};
 use crate::jobs::lock::JobLock;
-use beegate_model::{ActivateJobs, Millis};
+use beegate_model::Millis;
 use beegate_routing::job_rules::{Permit, Slots};
-use beegate_routing::long_poll::PollId;
-use beegate_routing::workers::{Watch, WorkerRef};
 
 /// A job that was polled for a stream.
 #[derive(Debug)]
@@ -41,7 +36,8 @@ pub(super) struct Activated {
     pub(super) returner: JobReturner,
 }
 
-fn split_front<T>(items: &mut Vec<T>, count: usize) -> Vec<T> {
+/// Removes the first `count` items.
+pub(super) fn split_front<T>(items: &mut Vec<T>, count: usize) -> Vec<T> {
     let rest = items.split_off(count.min(items.len()));
     std::mem::replace(items, rest)
 }
@@ -59,38 +55,6 @@ impl Activated {
         let lock = self.lock;
         let polled = |job| PolledJob { job, lock, slots: slots.next().unwrap_or_default() };
         split_front(&mut self.jobs, count).into_iter().map(polled).collect()
-    }
-
-    /// Removes the next `count` jobs, for the client of a poll.
-    pub(super) fn for_client(
-        &mut self,
-        count: usize,
-        (poll, request): (PollId, &ActivateJobs),
-        parts: &Arc<ActivationParts>,
-    ) -> JobDelivery {
-        let jobs = split_front(&mut self.jobs, count);
-        let mut slots = split_front(&mut self.slots, count).into_iter();
-        let ActivateJobs { job_type, worker: name, .. } = request;
-        let worker = WorkerRef { physical_tenant: parts.shared.group(), job_type, name };
-        let watched = |job| (job, slots.next().and_then(|slots| Watch::new(None, slots)));
-        parts.shared.workers().activated(worker, jobs.iter().map(watched), self.lock.timeout);
-
-        let returns: Vec<_> = jobs.iter().map(|job| JobReturn::new(job, self.lock)).collect();
-        let owner = Arc::clone(parts);
-        let settle = move |delivered: Delivered| {
-            let is_gone = delivered == Delivered::Nothing;
-            let count = owner.returner.settle(&returns, delivered);
-            owner.gauges.delivered_jobs.fetch_add(count as u64, Relaxed);
-            if is_gone {
-                owner.mailbox.send(Progress::Gone { poll });
-            }
-        };
-        let of = jobs.len();
-        let mailbox = parts.mailbox.clone();
-        let taken = move |count| mailbox.send(Progress::Taken { poll, count, of });
-        JobDelivery::new(jobs, Box::new(settle))
-            .with_on_taken(Box::new(taken))
-            .until(self.lock.deliver_by(), parts.shared.clock())
     }
 }
 

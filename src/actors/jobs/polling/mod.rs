@@ -12,6 +12,7 @@
 mod activated;
 mod actor;
 mod batch;
+mod delivery;
 mod gauges;
 mod shards;
 mod wait;

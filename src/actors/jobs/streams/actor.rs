@@ -9,9 +9,9 @@ use bytes::Bytes;
 use rand::RngExt as _;
 use uuid::Uuid;
 
-use super::delivery::{ClientObserver, Pushed, Report, StreamJob};
-use super::feed::{Feed, Polled, is_covered};
+use super::feed::{Feed, is_covered};
 use super::ids::fresh_id;
+use super::job::{Polled, Pushed, Report, StreamJob};
 use super::messages::REMOVE_ALL;
 use super::published::Published;
 use crate::jobs::job_return::JobReturner;
@@ -198,7 +198,7 @@ impl JobStreamActor {
             return Vec::new();
         };
         let Open { stream: params, caller } = open;
-        let JobStreamParts { shared, shard, mailbox, .. } = &self.parts;
+        let JobStreamParts { shared, shard, .. } = &self.parts;
         let job_type = params.job_type.clone();
         let worker = params.worker.clone();
         let new = NewClient {
@@ -209,7 +209,7 @@ impl JobStreamActor {
         };
         let mut out = Vec::new();
         let id = self.streams.open(new, shared.clock().now(), &mut out);
-        let observer = Arc::new(ClientObserver { client: id, mailbox: mailbox.clone() });
+        let observer = self.observer(id);
         let client = Client { job_type, worker, caller, observer, _counted: counted };
         self.clients.insert(id, Box::new(client));
         out
@@ -225,8 +225,8 @@ impl JobStreamActor {
                 Effect::Remove { stream, broker } => self.remove(stream, broker),
                 Effect::Poll { stream, max_jobs } => {
                     let Some(params) = self.streams.params(stream) else { continue };
-                    let mailbox = self.parts.mailbox.clone();
-                    let feed = Feed::start(&self.parts.polls, (stream, params), max_jobs, mailbox);
+                    let feed =
+                        Feed::start(&self.parts.polls, params, max_jobs, self.poller(stream));
                     self.feeds.insert(stream, feed);
                 }
                 Effect::CancelPoll { stream } => drop(self.feeds.remove(&stream)),

@@ -2,22 +2,20 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use uuid::Uuid;
 
 use super::actor::{Effects, JobStreamActor};
+use super::job::{OpenPush, Polled, Pushed, Report, StreamJob};
 use super::messages::{REMOVE, blocked, encoded, failure};
 use crate::jobs::delivery::{ActivatedJob, Delivered, JobDelivery};
 use crate::jobs::job_return::{JobReturn, NOT_SENT, ReturnReason};
 use crate::jobs::lock::JobLock;
-use crate::jobs::polling::PolledJob;
+use crate::jobs::polling::{PolledJob, StreamPoller};
 use crate::runtime::mailbox::Mailbox;
 use beegate_model::{Key, Millis, StreamErrorCode};
-use beegate_net::Responder;
 use beegate_routing::job_rules::Slots;
 use beegate_routing::job_streams::ClientId;
 use beegate_routing::workers::{JobEnd, Observer, Watch, WorkerRef};
-use beegate_wire::record::JobPush;
 use beegate_wire::sbe::stream::{PushStreamResponse, RemoveStreamRequest};
 
 /// An older push is not accepted, because the broker waits only 5 s (cluster-protocol §8.5).
@@ -25,60 +23,11 @@ const PUSH_AGE_MAX: Millis = Millis(4_500);
 /// The size of a job without its variables and headers, roughly.
 const JOB_BYTES: usize = 400;
 
-/// A job that a broker pushed.
-#[derive(Debug)]
-pub(super) struct Pushed {
-    pub stream: Uuid,
-    pub job: JobPush,
-    /// Its encoded size.
-    pub bytes: usize,
-    pub responder: Responder,
-}
-
-/// A job that has reached its stream.
-#[derive(Debug)]
-pub(super) struct StreamJob {
-    job: ActivatedJob,
-    lock: JobLock,
-    bytes: usize,
-    slots: Slots,
-    /// `None` for a polled job.
-    push: Option<OpenPush>,
-}
-
-/// A push without a response. Dropping it, as a restart of the actor does, rejects the push.
-#[derive(Debug)]
-struct OpenPush(Option<Responder>);
-
-impl OpenPush {
-    fn reply(mut self, response: Bytes) {
-        self.0.take().into_iter().for_each(|responder| responder.reply(response.clone()));
-    }
-
-    fn is_closed(&self) -> bool {
-        self.0.as_ref().is_none_or(Responder::is_closed)
-    }
-}
-
-impl Drop for OpenPush {
-    fn drop(&mut self) {
-        self.0.take().into_iter().for_each(|responder| responder.reply(blocked(0)));
-    }
-}
-
-/// What became of a job that was sent to a client.
-pub(super) enum Report {
-    /// It has left the client's buffer.
-    Settled { client: ClientId, bytes: usize, is_delivered: bool },
-    /// It is no longer in progress.
-    Ended { client: ClientId, end: JobEnd, load: usize },
-}
-
 /// Tells the actor how the jobs of one client end.
 #[derive(Debug)]
-pub(super) struct ClientObserver {
-    pub client: ClientId,
-    pub mailbox: Mailbox<JobStreamActor>,
+struct ClientObserver {
+    client: ClientId,
+    mailbox: Mailbox<JobStreamActor>,
 }
 
 impl Observer for ClientObserver {
@@ -87,7 +36,34 @@ impl Observer for ClientObserver {
     }
 }
 
+/// Passes the jobs of a stream's poll to the actor.
+#[derive(Debug)]
+struct Reporter {
+    stream: Uuid,
+    mailbox: Mailbox<JobStreamActor>,
+}
+
+impl StreamPoller for Reporter {
+    fn deliver(&self, jobs: Vec<PolledJob>) {
+        self.mailbox.send(Polled::Jobs(self.stream, jobs));
+    }
+}
+
+impl Drop for Reporter {
+    fn drop(&mut self) {
+        self.mailbox.send(Polled::Ended(self.stream));
+    }
+}
+
 impl JobStreamActor {
+    pub(super) fn observer(&self, client: ClientId) -> Arc<dyn Observer> {
+        Arc::new(ClientObserver { client, mailbox: self.parts.mailbox.clone() })
+    }
+
+    pub(super) fn poller(&self, stream: Uuid) -> Box<dyn StreamPoller> {
+        Box::new(Reporter { stream, mailbox: self.parts.mailbox.clone() })
+    }
+
     pub(super) fn pushed(&mut self, pushed: Pushed, out: &mut Effects) {
         let Pushed { stream, job, bytes, mut responder } = pushed;
         self.pushed += 1;

@@ -1,10 +1,7 @@
 //! The poll that finds a stream's waiting jobs. It goes through the scheduler like any other, and
 //! so obeys the job rules.
 
-use uuid::Uuid;
-
-use super::actor::JobStreamActor;
-use crate::jobs::polling::{Activate, JobActivation, PolledJob, Poller, StreamPoller};
+use crate::jobs::polling::{Activate, JobActivation, Poller, StreamPoller};
 use crate::jobs::queue::{CallerLeft, DeliveryQueue, JobCaller};
 use crate::jobs::{polling, tenants};
 use crate::runtime::mailbox::Mailbox;
@@ -20,12 +17,6 @@ pub(super) fn is_covered(gate: &Gate, stream: &StreamJobs) -> bool {
     gate.restricts(job_type, &tenants::effective(tenant_ids, extra_properties, authorization))
 }
 
-/// What the poll of a stream reports.
-pub(super) enum Polled {
-    Jobs(Uuid, Vec<PolledJob>),
-    Ended(Uuid),
-}
-
 /// An open poll. Dropping it cancels the poll.
 #[derive(Debug)]
 pub(super) struct Feed {
@@ -36,15 +27,15 @@ pub(super) struct Feed {
 impl Feed {
     pub(super) fn start(
         polls: &polling::Shards,
-        (stream, params): (Uuid, &StreamJobs),
+        params: &StreamJobs,
         max_jobs: usize,
-        mailbox: Mailbox<JobStreamActor>,
+        poller: Box<dyn StreamPoller>,
     ) -> Self {
         let queue = DeliveryQueue::default();
         let actor = polls.of(&params.job_type).clone();
         actor.send(Activate {
             poll: request(params.clone(), max_jobs),
-            poller: Poller::Stream(Box::new(Reporter { stream, mailbox })),
+            poller: Poller::Stream(poller),
             caller: JobCaller::new(queue.clone(), 1, polling::KIND),
         });
         Self { queue, actor }
@@ -57,24 +48,6 @@ impl Drop for Feed {
         if !self.queue.is_finished() {
             self.actor.send(CallerLeft);
         }
-    }
-}
-
-#[derive(Debug)]
-struct Reporter {
-    stream: Uuid,
-    mailbox: Mailbox<JobStreamActor>,
-}
-
-impl StreamPoller for Reporter {
-    fn deliver(&self, jobs: Vec<PolledJob>) {
-        self.mailbox.send(Polled::Jobs(self.stream, jobs));
-    }
-}
-
-impl Drop for Reporter {
-    fn drop(&mut self) {
-        self.mailbox.send(Polled::Ended(self.stream));
     }
 }
 

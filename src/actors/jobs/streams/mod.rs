@@ -12,6 +12,7 @@ mod brokers;
 mod delivery;
 mod feed;
 mod ids;
+mod job;
 mod messages;
 mod published;
 mod shards;

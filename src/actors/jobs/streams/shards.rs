@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use bytes::Bytes;
 
 use super::actor::{JobStreamActor, JobStreamParts, KIND};
-use super::delivery::Pushed;
 use super::ids::shard_of;
+use super::job::Pushed;
 use super::messages::failure;
 use super::published::{Published, Totals};
 use crate::jobs::job_return::JobReturner;

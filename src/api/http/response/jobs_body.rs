@@ -2,14 +2,11 @@
 
 use std::io;
 use std::pin::Pin;
-use std::rc::Rc;
 use std::task::{Context, Poll};
 
 use actix_web::body::{BodySize, MessageBody};
-use actix_web::http::Version;
 use bytes::Bytes;
 
-use super::super::transport::connection::HalfClose;
 use beegate_actors::gateway::JobDelivery;
 
 /// The body is written in pieces, so that the last one is taken only when the others have been sent.
@@ -31,10 +28,9 @@ impl JobsBody {
     pub(in crate::http) fn new(
         json: String,
         deliveries: Vec<JobDelivery>,
-        _: Version,
-        half_close: Rc<HalfClose>,
+        is_half_closed: bool,
     ) -> Self {
-        Self { rest: json.into(), deliveries, probes: half_close.is_eof() }
+        Self { rest: json.into(), deliveries, probes: is_half_closed }
     }
 }
 
@@ -81,14 +77,7 @@ mod tests {
         let clock = Clock::system();
         let delivery = JobDelivery::new(Vec::new(), Box::new(move |d| sender.send(d).unwrap()));
         let delivery = delivery.until(clock.now() + Millis(1_000), clock);
-        let half_close = Rc::<HalfClose>::default();
-        if is_half_closed {
-            half_close.record_eof();
-        }
-        (
-            JobsBody::new("x".repeat(PIECE + 1), vec![delivery], Version::HTTP_11, half_close),
-            outcome,
-        )
+        (JobsBody::new("x".repeat(PIECE + 1), vec![delivery], is_half_closed), outcome)
     }
 
     fn poll(body: &mut JobsBody) -> Poll<Option<Result<usize, io::ErrorKind>>> {
