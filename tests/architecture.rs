@@ -26,6 +26,7 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
             "Refusal",
             "SharedSubject",
             "StartError",
+            "TenantChecks",
             "caller_header",
         ],
     ),

@@ -176,7 +176,11 @@ async fn the_openapi_document_describes_searches_that_work() {
                 };
                 for (name, schema) in resolve(filter)["properties"].as_object().expect("properties")
                 {
-                    let value = if schema["type"] == "array" { json!([]) } else { json!({}) };
+                    let value = match schema["type"].as_str() {
+                        Some("array") => json!([]),
+                        _ if name == "isLatestVersion" => json!(true),
+                        _ => json!({}),
+                    };
                     let response = post(to, path, json!({"filter": {name: value}})).await;
                     assert_eq!(response.status, 200, "{path} {name}: {response:?}");
                     checked += 1;

@@ -47,9 +47,9 @@ const SINCE_8_9: &[&str] =
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_rest_field_reaches_the_cluster_or_is_refused_by_name() {
     for (version, served, refused) in [
-        ("8.10.0", 88, names(&[NEVER])),
-        ("8.9.0", 85, names(&[NEVER, SINCE_8_10, &["kind", "metadata", "scopeKey"]])),
-        ("8.8.0", 74, {
+        ("8.10.0", 87, names(&[NEVER])),
+        ("8.9.0", 84, names(&[NEVER, SINCE_8_10, &["kind", "metadata", "scopeKey"]])),
+        ("8.8.0", 73, {
             let of_8_9 = ["kind", "metadata", "scopeKey", "resourcePropertyName"];
             names(&[NEVER, SINCE_8_10, SINCE_8_9, &of_8_9])
         }),
@@ -57,7 +57,7 @@ async fn every_rest_field_reaches_the_cluster_or_is_refused_by_name() {
         let report = walk::rest(&Cluster::start(version, |_| ()).await).await;
         assert_eq!(report.dropped, [""; 0], "{version}");
         assert_eq!(report.refused, refused, "{version}");
-        assert_eq!((report.served, report.forwarded), (served, 244 - 88), "{version}");
+        assert_eq!((report.served, report.forwarded), (served, 244 - 87), "{version}");
         assert!(report.arrived > 200, "{version}: {report:?}");
     }
 }

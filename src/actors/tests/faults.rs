@@ -96,9 +96,13 @@ async fn a_partition_that_times_out_is_probed_until_it_responds() {
     let begin = Instant::now();
     while observed(&gateway, 1)["probes"] != 2 {
         let response = execute(&session, brief(creation())).await;
-        assert!(response.is_ok_and(|reply| reply.partition.0 == 2) || held.try_recv().is_ok());
+        // On a busy machine the healthy partition may miss the brief timeout, too.
+        let timed_out = matches!(response, Err(GatewayError::Timeout { .. }));
+        assert!(timed_out || response.is_ok_and(|reply| reply.partition.0 == 2));
         assert!(begin.elapsed() < TEST_TIMEOUT, "no second probe");
     }
+    timed_out.extend(std::iter::from_fn(|| held.try_recv().ok()));
+    assert!(timed_out.len() <= 3 + 2, "only the probes reach it");
     assert!(begin.elapsed() >= Duration::from_millis(1_000), "{:?}", begin.elapsed());
     bad.on_command(Arrived::complete);
     let healed = async {

@@ -242,7 +242,11 @@ mod tests {
     fn search_is_a_name_but_no_key() {
         assert_eq!(find(Method::DELETE, "/v2/users/search"), Ok("/v2/users/{username}"));
         assert_eq!(find(Method::PUT, "/v2/roles/search"), Ok("/v2/roles/{roleId}"));
-        assert_eq!(find(Method::DELETE, "/v2/authorizations/search"), Err(Miss::NotFound));
+        let allowed = vec![Method::POST];
+        assert_eq!(
+            find(Method::DELETE, "/v2/authorizations/search"),
+            Err(Miss::Method { allowed })
+        );
     }
 
     #[test]

@@ -142,6 +142,7 @@ pub(super) enum Action {
         incident_selector: IncidentSelector,
     },
     SetTime {
+        #[serde(deserialize_with = "time")]
         time: Timestamp,
     },
     ThrowBpmnErrorFromJob {
@@ -418,4 +419,11 @@ impl ExpectedTask {
             Self::Failed => State::Failed,
         }
     }
+}
+
+/// Reads a time. The parser's own error does not say which text it failed on.
+fn time<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Timestamp, D::Error> {
+    let text = String::deserialize(deserializer)?;
+    let invalid = |_| format!("`{text}` is not a time such as 2030-01-31T06:00:00Z");
+    text.parse().map_err(invalid).map_err(serde::de::Error::custom)
 }

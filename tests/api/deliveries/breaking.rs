@@ -134,7 +134,8 @@ async fn a_job_stays_locked_when_its_connection_is_reset_after_the_last_byte() {
         read_and_reset(address, &request, job).await;
         eventually("the connection is closed", || fixture.sessions() == 0).await;
     }
-    assert_eq!((returned(&fixture), fixture.count("jobs_activated")), (0, 2));
+    eventually("both are locked", || fixture.count("jobs_activated") == 2).await;
+    assert_eq!(returned(&fixture), 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -146,9 +147,10 @@ async fn a_job_whose_message_is_cut_off_is_returned_with_its_retries() {
     stream.write_all(&grpc_poll()).await.expect("sends");
     stream.read_exact(&mut vec![0; WINDOW]).await.expect("the start of the message");
     drop(stream);
-    eventually("the job is back", || fixture.count("jobs_activated") == 0).await;
-    let jobs = take(&mut fixture.client().await, "t", 1).await;
-    assert_eq!(jobs.iter().map(|job| job.retries).collect::<Vec<_>>(), [3]);
+    // The job's lock outlasts this poll, so it gets only a job that was returned.
+    let response = fixture.client().await.activate_jobs(poll("t", 1, 600_000)).await;
+    let message = soon(response.expect("polls").into_inner().message()).await;
+    assert_eq!(message.expect("polls").expect("the job").jobs[0].retries, 3);
 }
 
 /// A stream that was not read while its jobs timed out and went to another worker.
@@ -173,7 +175,14 @@ async fn jobs_that_timed_out_in_the_gateway_are_not_returned() {
     let fixture = start().await;
     drop(overtaken_stream(&fixture).await);
     eventually("all connections are closed", || fixture.sessions() == 0).await;
-    assert_eq!((returned(&fixture), fixture.count("jobs_activated")), (0, 10));
+    let none_left = "beegate_jobs_maybe_lost_total 0\n";
+    let left_locked = || {
+        let mut scrape = beegate::metrics::Exposition::default();
+        fixture.gateway.metrics().expose(&mut scrape);
+        !scrape.finish().contains(none_left)
+    };
+    eventually("those beyond its window are left to their timeout", left_locked).await;
+    assert_eq!(returned(&fixture), 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -60,7 +60,10 @@ pub async fn grpc(cluster: &Cluster) -> Report {
             let request = tonic::Request::new(message.into());
             let mut stream = client.server_streaming(request, path, Raw).await?.into_inner();
             if name == "StreamActivatedJobs" {
-                let registered = || !cluster.received.lock().unwrap().commands.is_empty();
+                // The stream's poll is a command, too.
+                let is_registration = |command: &Value| command.get("@intent").is_none();
+                let registered =
+                    || cluster.received.lock().unwrap().commands.iter().any(is_registration);
                 eventually("the stream is registered", registered).await;
             } else {
                 while stream.message().await?.is_some() {}
