@@ -20,12 +20,13 @@ pub(super) async fn render(broker: &Broker, coverage: &Coverage<'_>) -> Result<S
     let mut imports = BTreeMap::new();
     let mut wanted = imported(SCRIPT);
     while let Some(name) = wanted.pop() {
-        if !imports.contains_key(&name) {
-            let module = page_file(broker, &name).await?;
-            wanted.extend(imported(&module));
-            let url = format!("data:text/javascript;base64,{}", STANDARD.encode(bare(&module)));
-            imports.insert(name, url);
+        if imports.contains_key(&name) {
+            continue;
         }
+        let module = page_file(broker, &name).await?;
+        wanted.extend(imported(&module));
+        let url = format!("data:text/javascript;base64,{}", STANDARD.encode(bare(&module)));
+        imports.insert(name, url);
     }
     let styles = page_file(broker, "page.css").await? + &page_file(broker, "diagram.css").await?;
     let models = coverage.models.iter();
