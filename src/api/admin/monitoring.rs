@@ -191,8 +191,8 @@ impl Monitoring {
         match path(request)? {
             "/actuator" => Some(index(request, self.management, self.secure)),
             "/actuator/info" => {
-                let exact = self.live.config().compatibility.exact;
-                Some(info(request, gateway_version(&self.gateway.view(), exact)))
+                let emulate_8_6 = self.live.config().compatibility.exact;
+                Some(info(request, gateway_version(&self.gateway.view(), emulate_8_6)))
             }
             "/actuator/prometheus" | "/metrics" => Some(self.metrics().await),
             "/health" | "/actuator/health" => {

@@ -14,7 +14,7 @@ use beegate_config::Config;
 pub(super) struct Overview {
     started: Instant,
     mode: &'static str,
-    exact: bool,
+    emulate_8_6: bool,
     cluster: String,
     processes_page: Option<Value>,
 }
@@ -34,7 +34,7 @@ impl Overview {
         Self {
             started: Instant::now(),
             mode,
-            exact: config.compatibility.exact,
+            emulate_8_6: config.compatibility.exact,
             cluster: config.cluster.name.clone(),
             processes_page: has_page.then_some(page),
         }
@@ -52,7 +52,7 @@ impl Overview {
         });
         json!({
             "version": env!("CARGO_PKG_VERSION"),
-            "gateway_version": gateway_version(&view, self.exact),
+            "gateway_version": gateway_version(&view, self.emulate_8_6),
             "mode": self.mode,
             "cluster": self.cluster,
             "processes_page": self.processes_page,

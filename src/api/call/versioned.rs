@@ -41,9 +41,9 @@ pub enum FieldError {
 }
 
 impl VersionedFields {
-    /// An empty set; `exact` is `compatibility.exact`.
-    pub(crate) fn new(exact: bool) -> Self {
-        Self { ignored: exact, fields: Vec::new(), route: None, invalid: None }
+    /// An empty set; `emulate_8_6` is `compatibility.exact`.
+    pub(crate) fn new(emulate_8_6: bool) -> Self {
+        Self { ignored: emulate_8_6, fields: Vec::new(), route: None, invalid: None }
     }
 
     /// Whether the fields are ignored instead of sent or refused.
@@ -192,8 +192,8 @@ mod tests {
 
     #[test]
     fn the_business_id_of_a_creation_selects_the_partition() {
-        let route = |exact, id: &str| {
-            let mut fields = VersionedFields::new(exact);
+        let route = |emulate_8_6, id: &str| {
+            let mut fields = VersionedFields::new(emulate_8_6);
             fields.business_id_of_creation(Some(id.to_owned()));
             fields.apply(command(), &cluster_of(&["8.9.0"])).expect("supported").route
         };

@@ -96,7 +96,7 @@ static RPCS: &[Rpc] = &[
     command(
         "UpdateJobPriority",
         Kind::UpdateJob,
-        |input| input.unless_exact()?.versioned(job::update_priority),
+        |input| input.after_8_6()?.versioned(job::update_priority),
         empty,
     ),
     command(
@@ -132,7 +132,7 @@ static RPCS: &[Rpc] = &[
     command(
         "EvaluateConditional",
         Kind::EvaluateConditional,
-        |input| input.unless_exact()?.command(decision::evaluate_conditional),
+        |input| input.after_8_6()?.command(decision::evaluate_conditional),
         |reply, _| decision::conditional_evaluated(reply).map(encoded),
     ),
     command(
@@ -166,7 +166,7 @@ static RPCS: &[Rpc] = &[
     command(
         "AssignProcessInstanceBusinessId",
         Kind::AssignBusinessId,
-        |input| input.unless_exact()?.command(process_instance::assign_business_id),
+        |input| input.after_8_6()?.command(process_instance::assign_business_id),
         empty,
     ),
 ];
@@ -284,7 +284,7 @@ impl Input<'_> {
 
     /// Hides an rpc that 8.6 does not have when `compatibility.exact` is set (gateway-behaviour
     /// §16).
-    fn unless_exact(&self) -> Result<&Self, Status> {
+    fn after_8_6(&self) -> Result<&Self, Status> {
         match self.compatibility.exact {
             true => Err(method_not_found(&format!("{PATH}{}", self.rpc))),
             false => Ok(self),

@@ -184,14 +184,18 @@ fn common(
     serving: watch::Receiver<bool>,
     shutdown: &CancellationToken,
 ) -> Result<Common, ServeError> {
-    let (fleet, exact) = (Fleet::new(config, &gateway), config.compatibility.exact);
+    let (fleet, emulate_8_6) = (Fleet::new(config, &gateway), config.compatibility.exact);
     let metrics = Arc::new(metrics());
     gateway.metrics().add(metrics.clone());
     Ok(Common {
         services: Services {
             health: HealthService::new(serving),
-            fleet: (!exact).then(|| fleet.clone()),
-            reflection: config.grpc.reflection.then(|| Reflection::new(!exact)).transpose()?,
+            fleet: (!emulate_8_6).then(|| fleet.clone()),
+            reflection: config
+                .grpc
+                .reflection
+                .then(|| Reflection::new(!emulate_8_6))
+                .transpose()?,
             xds: Xds::start(config, &gateway, shutdown.clone()),
             shutdown: shutdown.clone(),
         },

@@ -104,7 +104,7 @@ impl Call<'_> {
             caller: self.caller,
             cluster: &self.gateway().view(),
             id_pattern: &self.frontend.id_pattern,
-            exact: self.frontend.exact,
+            emulate_8_6: self.frontend.emulate_8_6,
             embedded: self.frontend.embedded,
         })
     }
@@ -121,7 +121,7 @@ impl Call<'_> {
         let (key, path, caller) = (self.key, self.named.clone(), self.caller.clone());
         let (body, parts, gateway) =
             (self.body.clone(), self.parts.clone(), self.gateway().clone());
-        let Frontend { exact, embedded, .. } = *self.frontend;
+        let Frontend { emulate_8_6, embedded, .. } = *self.frontend;
         let id_pattern = self.frontend.id_pattern.clone();
         let work = move || {
             translate(&Input {
@@ -133,7 +133,7 @@ impl Call<'_> {
                 caller: &caller,
                 cluster: &gateway.view(),
                 id_pattern: &id_pattern,
-                exact,
+                emulate_8_6,
                 embedded,
             })
         };
@@ -142,7 +142,7 @@ impl Call<'_> {
     }
 
     fn style(&self) -> Style {
-        let fields = user_agent::fields(self.request.headers(), self.frontend.exact);
+        let fields = user_agent::fields(self.request.headers(), self.frontend.emulate_8_6);
         Style { keys: self.response_format.keys, fields }
     }
 
@@ -173,7 +173,7 @@ impl Call<'_> {
             Action::CommandOf89 { kind, translate, respond } => {
                 let newer = self.response_format.keys == KeyForm::String;
                 let needed = user_agent::needs_content_of_8_9(self.request.headers(), newer);
-                let wanted = needed && !self.frontend.exact;
+                let wanted = needed && !self.frontend.emulate_8_6;
                 self.command(kind, translate, wanted.then_some(respond)).await
             }
             Action::Plain(plain) => self.plain(plain).await,
@@ -187,7 +187,7 @@ impl Call<'_> {
             Action::Topology => {
                 let (peer, cluster) = (self.peer(), self.gateway().view());
                 let view = self.frontend.fleet.topology(model::Frontend::Rest, peer, &cluster);
-                self.json(|fields| v2::topology::topology(&view, self.frontend.exact, fields))
+                self.json(|fields| v2::topology::topology(&view, self.frontend.emulate_8_6, fields))
             }
             Action::License => self.json(v2::topology::license),
             Action::CurrentUser => match self.caller.lease().and_then(Lease::current_user) {
@@ -289,7 +289,7 @@ impl Call<'_> {
     /// Sends the command to every partition; with `compatibility.exact`, to one, as 8.6 does.
     async fn everywhere(&self, command: Command) -> Result<(), Problem> {
         let view = self.gateway().view();
-        if self.frontend.exact || view.partitions.is_empty() {
+        if self.frontend.emulate_8_6 || view.partitions.is_empty() {
             execute(&self.session()?, command).await?;
             return Ok(());
         }

@@ -157,7 +157,7 @@ async fn guarded(
     if let Some(response) = frontend.cross_origin.preflight(request, methods) {
         return response;
     }
-    if !frontend.exact
+    if !frontend.emulate_8_6
         && let Some(page) = page::handle(request, &frontend.base)
     {
         return page;
@@ -168,7 +168,7 @@ async fn guarded(
     };
     // After routing, because `rest.forward_paths` may lead to the real applications.
     if matches!(route, Route::Local(None))
-        && !frontend.exact
+        && !frontend.emulate_8_6
         && let Some(redirect) = links::redirect(request, &frontend.base)
     {
         return redirect;
@@ -190,7 +190,7 @@ async fn guarded(
             .await;
     };
     let value = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
-    let caller = match is_public(&route) && !frontend.exact {
+    let caller = match is_public(&route) && !frontend.emulate_8_6 {
         true => Ok(Arc::clone(&frontend.anonymous)),
         false => guard.caller(value, client(request, frontend), physical_tenant.as_ref()).await,
     };
@@ -286,7 +286,7 @@ async fn serve(
     if let Some(running) = running {
         running.end(response.status().as_u16());
     }
-    if frontend.exact && closes_in_8_6(response.status()) {
+    if frontend.emulate_8_6 && closes_in_8_6(response.status()) {
         close_after(&mut response);
     }
     // A connection whose session failed is useless; the client's next one gets a new session.
@@ -331,7 +331,8 @@ async fn forward(
             return Ok(response);
         }
         let keys = frontend.keys(&frontend.gateway.view());
-        let style = Style { keys, fields: user_agent::fields(request.headers(), frontend.exact) };
+        let style =
+            Style { keys, fields: user_agent::fields(request.headers(), frontend.emulate_8_6) };
         Ok(members::for_client(response, target.operation.name, style).await?)
     };
     forwarded.await.unwrap_or_else(|error| match error {
@@ -392,7 +393,7 @@ async fn respond(
     let parts = match kind {
         Body::Multipart => match multipart::parts(request.headers(), body.clone()).await {
             Ok(parts) => parts,
-            Err(_) if frontend.exact => return filter_issue(path),
+            Err(_) if frontend.emulate_8_6 => return filter_issue(path),
             Err(error) => {
                 let detail = format!("Failed to parse multipart servlet request: {error}");
                 return Problem::bad_request(detail).response(path);
@@ -419,14 +420,14 @@ async fn respond(
 }
 
 fn failed(problem: Problem, frontend: &Frontend, path: &str) -> HttpResponse {
-    let problem = if frontend.exact { problem.exactly() } else { problem };
+    let problem = if frontend.emulate_8_6 { problem.as_in_8_6() } else { problem };
     problem.response(path)
 }
 
 fn unreadable(error: BodyError, kind: Body, frontend: &Frontend, path: &str) -> HttpResponse {
     let status = error.status();
     // The rest of the body is not read, so the connection cannot be used again.
-    if error == BodyError::TooLarge && kind == Body::Multipart && frontend.exact {
+    if error == BodyError::TooLarge && kind == Body::Multipart && frontend.emulate_8_6 {
         return HttpResponse::PayloadTooLarge().force_close().finish();
     }
     let detail = match error {

@@ -174,11 +174,11 @@ impl Endpoint {
     }
 
     /// Whether it accepts a body of this media type.
-    pub(super) fn accepts_type(&self, media_type: &str, exact: bool) -> bool {
+    pub(super) fn accepts_type(&self, media_type: &str, emulate_8_6: bool) -> bool {
         match self.body {
             Body::None | Body::Any => true,
             Body::Required | Body::Optional | Body::OptionalSince88 => {
-                media::is_json(media_type, exact)
+                media::is_json(media_type, emulate_8_6)
             }
             Body::Multipart | Body::Upload => media_type == MULTIPART,
         }

@@ -63,7 +63,7 @@ pub(super) struct Frontend {
     /// The bytes of variables after which a response with jobs accepts no more of them.
     pub(super) jobs_max: usize,
     /// Respond exactly as the JVM gateway of 8.6 does (`compatibility.exact`).
-    pub(super) exact: bool,
+    pub(super) emulate_8_6: bool,
     /// Whether the embedded broker serves the searches.
     pub(super) embedded: bool,
     pub(super) id_pattern: IdPattern,
@@ -106,7 +106,7 @@ impl Frontend {
         authenticator: Option<Authenticator>,
         lifecycle: Lifecycle,
     ) -> io::Result<Self> {
-        let exact = config.compatibility.exact;
+        let emulate_8_6 = config.compatibility.exact;
         let rows = |endpoints: &'static [Endpoint]| -> Vec<(&str, &str)> {
             endpoints.iter().map(|endpoint| (endpoint.method.as_str(), endpoint.path)).collect()
         };
@@ -120,7 +120,7 @@ impl Frontend {
             gateway,
             forwarder,
             lifecycle,
-            router: Router::new(ENDPOINTS.iter().chain(forward::ENDPOINTS), exact)
+            router: Router::new(ENDPOINTS.iter().chain(forward::ENDPOINTS), emulate_8_6)
                 .below(config.rest.base_path.clone()),
             base: config.rest.base_path.clone(),
             openapi: openapi::document::at(config.rest.base_path.clone()),
@@ -132,14 +132,14 @@ impl Frontend {
             body_max: config.rest.max_body_size,
             body_timeout: config.abuse.body_timeout,
             jobs_max: config.grpc.max_message_size,
-            exact,
+            emulate_8_6,
             embedded: config.rest.reads_embedded,
             id_pattern: config.rest.id_pattern.clone(),
             name_limit: NameLimit::new(config),
             disabled_apis: DisabledApis::new(config),
             // 8.6 has no string keys, and clients of the embedded broker expect numbers.
             keys: match config.rest.keys {
-                _ if exact => Keys::Number,
+                _ if emulate_8_6 => Keys::Number,
                 Keys::Auto if config.embedded_broker() => Keys::Number,
                 wanted => wanted,
             },

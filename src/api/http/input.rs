@@ -31,7 +31,7 @@ pub(super) struct Input<'a> {
     /// `rest.id_pattern`.
     pub(super) id_pattern: &'a IdPattern,
     /// `compatibility.exact`.
-    pub(super) exact: bool,
+    pub(super) emulate_8_6: bool,
     /// Whether the cluster is the embedded broker.
     pub(super) embedded: bool,
 }
@@ -70,7 +70,7 @@ impl<'a> Input<'a> {
 
     /// An empty set of fields that need a minimum broker version.
     pub(super) fn versioned(&self) -> VersionedFields {
-        VersionedFields::new(self.exact)
+        VersionedFields::new(self.emulate_8_6)
     }
 
     /// Adds those fields to a command, or refuses the first that the brokers do not support.

@@ -219,7 +219,7 @@ mod tests {
             caller: &Caller::anonymous(Frontend::Rest, false),
             cluster: &ClusterView::default(),
             id_pattern: &Config::defaults().rest.id_pattern,
-            exact: false,
+            emulate_8_6: false,
             embedded: false,
         })
     }

@@ -21,7 +21,7 @@ pub(crate) struct Problem {
     /// Seconds after which the client may retry.
     retry_after: Option<u32>,
     /// The status, title and detail of 8.6, if they differ.
-    exact: Option<(StatusCode, &'static str, Option<String>)>,
+    in_8_6: Option<(StatusCode, &'static str, Option<String>)>,
 }
 
 /// The title of errors that the JVM's web framework detects by itself.
@@ -34,7 +34,7 @@ impl Problem {
         title: impl Into<Cow<'static, str>>,
         detail: impl Into<Cow<'static, str>>,
     ) -> Self {
-        Self { status, title: title.into(), detail: detail.into(), retry_after: None, exact: None }
+        Self { status, title: title.into(), detail: detail.into(), retry_after: None, in_8_6: None }
     }
 
     /// The HTTP status.
@@ -58,12 +58,12 @@ impl Problem {
     }
 
     /// The problem as 8.6 reports it: without Retry-After, and with its own codes for backpressure.
-    pub(super) fn exactly(self) -> Self {
-        let Some((status, title, detail)) = self.exact else {
+    pub(super) fn as_in_8_6(self) -> Self {
+        let Some((status, title, detail)) = self.in_8_6 else {
             return Self { retry_after: None, ..self };
         };
         let detail = detail.map_or(self.detail, Cow::Owned);
-        Self { status, title: title.into(), detail, retry_after: None, exact: None }
+        Self { status, title: title.into(), detail, retry_after: None, in_8_6: None }
     }
 
     /// Writes the problem as fields of a larger response.
@@ -116,7 +116,7 @@ impl From<GatewayError> for Problem {
             whole.saturating_add(u32::from(after.subsec_nanos() > 0)).max(1)
         };
         let title = error.http_title();
-        let exact = match error.class() {
+        let in_8_6 = match error.class() {
             // 8.6 has no limits of its own; its brokers' are 429.
             ErrorClass::Overloaded => (StatusCode::TOO_MANY_REQUESTS, title, None),
             ErrorClass::TooLarge => {
@@ -138,7 +138,7 @@ impl From<GatewayError> for Problem {
             title: if overloaded { "RESOURCE_EXHAUSTED" } else { title }.into(),
             detail: error.http_detail().into(),
             retry_after: error.retry_after().map(seconds),
-            exact: Some(exact),
+            in_8_6: Some(in_8_6),
         }
     }
 }

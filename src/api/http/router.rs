@@ -14,7 +14,7 @@ use beegate_model::DEFAULT_GROUP;
 #[derive(Debug)]
 pub(super) struct Router {
     by_length: Vec<Vec<Row>>,
-    exact: bool,
+    emulate_8_6: bool,
     base: BasePath,
 }
 
@@ -52,10 +52,14 @@ pub(super) struct Found<'a> {
 
 impl Router {
     /// A router over these endpoints. A later one replaces an earlier one with the same method and
-    /// path. With `exact`, endpoints newer than 8.6 are omitted.
-    pub(super) fn new(endpoints: impl IntoIterator<Item = &'static Endpoint>, exact: bool) -> Self {
+    /// path. With `emulate_8_6`, endpoints newer than 8.6 are omitted.
+    pub(super) fn new(
+        endpoints: impl IntoIterator<Item = &'static Endpoint>,
+        emulate_8_6: bool,
+    ) -> Self {
         let mut by_length: Vec<Vec<Row>> = Vec::new();
-        let served = endpoints.into_iter().enumerate().filter(|(_, e)| !(exact && e.after_8_6));
+        let served =
+            endpoints.into_iter().enumerate().filter(|(_, e)| !(emulate_8_6 && e.after_8_6));
         for (index, endpoint) in served {
             let segments: Vec<Segment> = split(endpoint.path).map(segment).collect();
             if by_length.len() <= segments.len() {
@@ -73,7 +77,7 @@ impl Router {
         for rows in &mut by_length {
             rows.sort_by_key(|row| row.segments.iter().filter(|s| s.is_variable()).count());
         }
-        Self { by_length, exact, base: BasePath::default() }
+        Self { by_length, emulate_8_6, base: BasePath::default() }
     }
 
     /// Serves all paths below `base`.
@@ -88,7 +92,7 @@ impl Router {
 
     /// Splits a relative path into its physical tenant and the rest.
     fn split_tenant<'p>(&self, path: &'p str) -> (&'p str, &'p str) {
-        if self.exact { (DEFAULT_GROUP, path) } else { physical_tenant::split(path) }
+        if self.emulate_8_6 { (DEFAULT_GROUP, path) } else { physical_tenant::split(path) }
     }
 
     /// The physical tenant that a path addresses.
@@ -142,7 +146,7 @@ impl Router {
         if let Some(consumes) = found.endpoint.consumes() {
             let optional = match found.endpoint.body {
                 Body::Optional => true,
-                Body::OptionalSince88 => !self.exact,
+                Body::OptionalSince88 => !self.emulate_8_6,
                 _ => false,
             };
             let without = optional && !media::has_body(headers);
@@ -151,7 +155,7 @@ impl Router {
             }
         }
         let produced = found.endpoint.produces();
-        if !produced.is_empty() && !media::accepts(headers, produced, self.exact) {
+        if !produced.is_empty() && !media::accepts(headers, produced, self.emulate_8_6) {
             return Err(Miss::NotAcceptable { produces: produced.join(", ") });
         }
         Ok(found)
@@ -163,7 +167,7 @@ impl Router {
             return true;
         }
         let given = media::content_type(headers);
-        given.is_some_and(|given| endpoint.accepts_type(&given, self.exact))
+        given.is_some_and(|given| endpoint.accepts_type(&given, self.emulate_8_6))
     }
 }
 
@@ -261,8 +265,8 @@ mod tests {
 
     #[test]
     fn paths_may_name_a_physical_tenant() {
-        let found = |path, exact| {
-            let router = Router::new(ENDPOINTS, exact);
+        let found = |path, emulate_8_6| {
+            let router = Router::new(ENDPOINTS, emulate_8_6);
             router.find(&Method::GET, path, &HeaderMap::new()).map(|found| found.endpoint.path)
         };
         assert_eq!(found("/physical-tenants/default/v2/topology", false), Ok("/v2/topology"));
@@ -270,7 +274,7 @@ mod tests {
         assert_eq!(found("/physical-tenants/default/v2/status", false), Ok("/v2/status"));
         assert_eq!(found("/physical-tenants/other/v2/status", false), Err(Miss::NotFound));
         assert_eq!(found("/physical-tenants/default/v2/topology", true), Err(Miss::NotFound));
-        let tenant = |path, exact| Router::new(ENDPOINTS, exact).tenant(path);
+        let tenant = |path, emulate_8_6| Router::new(ENDPOINTS, emulate_8_6).tenant(path);
         assert_eq!(tenant("/physical-tenants/other/v2/topology", false), "other");
         assert_eq!(tenant("/v2/topology", false), DEFAULT_GROUP);
         assert_eq!(tenant("/physical-tenants/other/v2/topology", true), DEFAULT_GROUP);

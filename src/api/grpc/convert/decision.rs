@@ -69,11 +69,14 @@ pub fn conditional_evaluated(
 }
 
 /// EvaluateDecision's response. A failed evaluation is a success reply that names the failed
-/// decision and has no output. With `exact`, fields newer than 8.6 are omitted.
+/// decision and has no output. With `emulate_8_6`, fields newer than 8.6 are omitted.
 ///
 /// # Errors
 /// [`GatewayError::Internal`] when the reply cannot be read.
-pub fn evaluated(reply: &Reply, exact: bool) -> Result<pb::EvaluateDecisionResponse, GatewayError> {
+pub fn evaluated(
+    reply: &Reply,
+    emulate_8_6: bool,
+) -> Result<pb::EvaluateDecisionResponse, GatewayError> {
     let record: DecisionEvaluationRecord = read(reply)?;
     let failed = !record.failed_decision_id.is_empty();
     let decision_output = if failed { String::new() } else { json(&record.decision_output.0)? };
@@ -96,7 +99,7 @@ pub fn evaluated(reply: &Reply, exact: bool) -> Result<pb::EvaluateDecisionRespo
         tenant_id: record.tenant_id,
         decision_instance_key: reply.key.0,
         // Newer clients read the same key under this name (gateway-behaviour §16).
-        decision_evaluation_key: if exact { 0 } else { reply.key.0 },
+        decision_evaluation_key: if emulate_8_6 { 0 } else { reply.key.0 },
     })
 }
 

@@ -151,8 +151,11 @@ pub fn delete(
 ///
 /// # Errors
 /// As [`deployed`].
-pub fn deleted(reply: &Reply, exact: bool) -> Result<pb::DeleteResourceResponse, GatewayError> {
-    if exact {
+pub fn deleted(
+    reply: &Reply,
+    emulate_8_6: bool,
+) -> Result<pb::DeleteResourceResponse, GatewayError> {
+    if emulate_8_6 {
         return Ok(pb::DeleteResourceResponse::default());
     }
     let record: ResourceDeletionRecord = read(reply)?;

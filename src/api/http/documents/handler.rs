@@ -147,7 +147,7 @@ impl Call<'_> {
         let Some(name) = self.store.name() else { return Err(StoreError::None.into()) };
         match wanted.filter(|wanted| !wanted.is_empty() && *wanted != name) {
             None => Ok(()),
-            Some(_) if self.frontend.exact && action == DocumentAction::Read => {
+            Some(_) if self.frontend.emulate_8_6 && action == DocumentAction::Read => {
                 let detail = "Failed to get document content";
                 Err(Problem::new(StatusCode::INTERNAL_SERVER_ERROR, FETCH_FAILED, detail).into())
             }
@@ -233,12 +233,12 @@ impl Call<'_> {
         if o.older_names() {
             o.string("documentType", "camunda");
         }
-        if !o.exact() {
+        if !o.emulates_8_6() {
             o.string("camunda.document.type", "camunda");
         }
         o.string("storeId", self.store.name().unwrap_or_default());
         o.string("documentId", &stored.key.id);
-        if !o.exact() {
+        if !o.emulates_8_6() {
             o.string("contentHash", &stored.hash);
         }
         o.object("metadata", |o| {
@@ -252,7 +252,7 @@ impl Call<'_> {
     }
 
     fn style(&self) -> Style {
-        let members = user_agent::fields(self.request.headers(), self.frontend.exact);
+        let members = user_agent::fields(self.request.headers(), self.frontend.emulate_8_6);
         Style { keys: self.keys(), fields: members }
     }
 
@@ -355,11 +355,11 @@ impl Call<'_> {
 
     fn failed(&self, failure: Failure, action: DocumentAction) -> HttpResponse {
         let path = self.request.path();
-        let exact = self.frontend.exact;
+        let emulate_8_6 = self.frontend.emulate_8_6;
         let mut response =
             match failure {
                 Failure::Problem(problem) => problem.response(path),
-                Failure::Store(StoreError::TooLarge(_)) if exact => {
+                Failure::Store(StoreError::TooLarge(_)) if emulate_8_6 => {
                     HttpResponse::PayloadTooLarge().finish()
                 }
                 // 8.6 has no detail here, but the newer API requires one.
@@ -370,8 +370,8 @@ impl Call<'_> {
                 Failure::Store(error) => problem_of(error).response(path),
                 Failure::Upload(MultipartError::Payload(
                     actix_web::error::PayloadError::Overflow,
-                )) if exact => HttpResponse::PayloadTooLarge().finish(),
-                Failure::Upload(_) if exact => filter_issue(path),
+                )) if emulate_8_6 => HttpResponse::PayloadTooLarge().finish(),
+                Failure::Upload(_) if emulate_8_6 => filter_issue(path),
                 Failure::Upload(error) => {
                     upload::unreadable(&error, self.store.document_max()).response(path)
                 }

@@ -129,7 +129,7 @@ impl Object<'_> {
     }
 
     /// Whether fields that 8.6 does not have are omitted.
-    pub(in crate::http) fn exact(&self) -> bool {
+    pub(in crate::http) fn emulates_8_6(&self) -> bool {
         matches!(self.style.fields, Fields::Of8_6_0 | Fields::Of8_6_1)
     }
 
@@ -183,7 +183,7 @@ impl Object<'_> {
 
     /// A key field that 8.6 does not have; omitted for strict clients.
     pub(in crate::http) fn newer_key(&mut self, name: &'static str, value: i64) {
-        if !self.exact() {
+        if !self.emulates_8_6() {
             self.key(name, value);
         }
     }
@@ -213,7 +213,7 @@ impl Object<'_> {
 
     /// A string field that 8.6 does not have; omitted for strict clients.
     pub(in crate::http) fn newer_string(&mut self, name: &'static str, value: &str) {
-        if !self.exact() {
+        if !self.emulates_8_6() {
             self.string(name, value);
         }
     }

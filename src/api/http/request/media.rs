@@ -61,8 +61,8 @@ fn weight(range: &str) -> u16 {
 }
 
 /// Whether a body of this type is parsed as JSON.
-pub(in crate::http) fn is_json(media_type: &str, exact: bool) -> bool {
-    media_type == JSON || (!exact && keys_of(media_type).is_some())
+pub(in crate::http) fn is_json(media_type: &str, emulate_8_6: bool) -> bool {
+    media_type == JSON || (!emulate_8_6 && keys_of(media_type).is_some())
 }
 
 /// The format that a vendor media type selects (rest-v2 §2).
@@ -125,7 +125,7 @@ fn includes(range: &str, media_type: &str) -> bool {
         "application/*" => media_type.starts_with("application/"),
         "text/*" => media_type.starts_with("text/"),
         "application/*+json" => media_type.ends_with("+json"),
-        exact => exact == media_type,
+        literal => literal == media_type,
     }
 }
 
@@ -138,14 +138,14 @@ pub(in crate::http) fn prefers_plain(headers: &HeaderMap) -> bool {
     first.is_some_and(|range| range == PLAIN || range == "text/*")
 }
 
-/// Whether the client accepts one of these types. Unless `exact`, JSON includes the vendor types.
-pub(in crate::http) fn accepts(headers: &HeaderMap, produced: &[&str], exact: bool) -> bool {
+/// Whether the client accepts one of these types. JSON includes the vendor types, except in 8.6.
+pub(in crate::http) fn accepts(headers: &HeaderMap, produced: &[&str], emulate_8_6: bool) -> bool {
     // The common case needs no parsing.
     if !headers.contains_key(header::ACCEPT) {
         return true;
     }
     accepted(headers).iter().any(|range| {
-        let vendor = !exact && produced.contains(&JSON) && keys_of(range).is_some();
+        let vendor = !emulate_8_6 && produced.contains(&JSON) && keys_of(range).is_some();
         vendor || produced.iter().any(|p| includes(range, p))
     })
 }
@@ -202,9 +202,9 @@ mod tests {
 
     #[test]
     fn accept_ranges() {
-        let accepts = |value, exact| {
+        let accepts = |value, emulate_8_6| {
             let both = [JSON, PROBLEM];
-            super::accepts(&headers(header::ACCEPT, value), &both, exact)
+            super::accepts(&headers(header::ACCEPT, value), &both, emulate_8_6)
         };
         let ok = |value| accepts(value, false);
         assert!(ok("text/html, */*;q=0.8"));

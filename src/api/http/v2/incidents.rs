@@ -15,7 +15,7 @@ request! {
 /// 8.6 ignores the body; from 8.8 on it may have an operation reference.
 pub(super) fn resolve(input: &Input<'_>) -> Result<Command, Problem> {
     let request: ResolveRequest<'_> =
-        if input.exact { ResolveRequest::default() } else { input.optional()? };
+        if input.emulate_8_6 { ResolveRequest::default() } else { input.optional()? };
     let mut violations = Violations::default();
     violations.operation_reference(request.operation_reference);
     violations.check()?;

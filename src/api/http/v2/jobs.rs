@@ -114,7 +114,7 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
         }
         Some(_) => {}
     }
-    let filter = request.tenant_filter.filter(|_| !input.exact);
+    let filter = request.tenant_filter.filter(|_| !input.emulate_8_6);
     let filter = filter.map(|filter| constant(filter, ["PROVIDED", "ASSIGNED"]));
     let assigned = filter.as_deref() == Some("ASSIGNED");
     if let Some(other) = filter.filter(|filter| !assigned && filter != "PROVIDED") {
@@ -126,7 +126,7 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
     let properties = fields.properties(input.cluster)?;
     let tenant_ids = request.tenant_ids.unwrap_or_default();
     about(About::JobType, &job_type);
-    let (tenant_ids, authorization) = if input.exact {
+    let (tenant_ids, authorization) = if input.emulate_8_6 {
         (tenant_ids, input.caller.default_tenant_authorization())
     } else if assigned {
         (tenant_ids, input.caller.job_authorization())
@@ -211,7 +211,7 @@ fn user_task(o: &mut Object<'_>, task: &UserTask) -> Result<(), DecodeError> {
 pub(super) fn complete(input: &Input<'_>) -> Result<Command, Problem> {
     let request: CompleteRequest<'_> = input.optional()?;
     let mut fields = input.versioned();
-    if let Some(result) = request.result.filter(|_| !input.exact) {
+    if let Some(result) = request.result.filter(|_| !input.emulate_8_6) {
         fields.job_result(&job_result(result)?);
     }
     fields.business_id(Release::V8_10, request.business_id);
@@ -295,11 +295,11 @@ pub(super) fn update(input: &Input<'_>) -> Result<Command, Problem> {
     let request: UpdateRequest<'_> = input.required()?;
     let changes = request.changeset.unwrap_or_default();
     let mut violations = Violations::default();
-    let priority = changes.priority.filter(|_| !input.exact);
+    let priority = changes.priority.filter(|_| !input.emulate_8_6);
     if changes.retries.is_none() && changes.timeout.is_none() && priority.is_none() {
         violations.add("At least one of [retries, timeout] is required");
     }
-    let operation_reference = request.operation_reference.filter(|_| !input.exact);
+    let operation_reference = request.operation_reference.filter(|_| !input.emulate_8_6);
     violations.operation_reference(operation_reference);
     violations.check()?;
     let mut record = JobRecord::default();

@@ -115,7 +115,7 @@ pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
         [request.process_definition_id.is_some(), request.process_definition_key.is_some()],
     );
     violations.operation_reference(request.operation_reference);
-    let tag = request.process_definition_version_tag.filter(|_| !input.exact);
+    let tag = request.process_definition_version_tag.filter(|_| !input.emulate_8_6);
     if let Some(tag) = &tag {
         let is_numbered = request.process_definition_key.is_some()
             || request.process_definition_version.is_some_and(|version| version >= 0);
@@ -144,7 +144,7 @@ pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
         ..ProcessInstanceCreationRecord::default()
     };
     let mut fields = input.versioned();
-    let runtime = request.runtime_instructions.filter(|_| !input.exact).unwrap_or_default();
+    let runtime = request.runtime_instructions.filter(|_| !input.emulate_8_6).unwrap_or_default();
     let runtime = runtime.into_iter().map(runtime_instruction).collect::<Result<_, _>>()?;
     fields.list("runtimeInstructions", Release::V8_8, runtime);
     fields.list("tags", Release::V8_8, request.tags.unwrap_or_default());
@@ -152,7 +152,8 @@ pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
     fields.business_id_of_creation(request.business_id);
     let command = input.with(fields, input.unkeyed(Route::RoundRobin, &record))?;
     let kind = if awaited { CommandKind::CreateProcessInstanceWithResult } else { command.kind };
-    let timeout = request.request_timeout.filter(|_| awaited && !input.exact).unwrap_or_default();
+    let timeout =
+        request.request_timeout.filter(|_| awaited && !input.emulate_8_6).unwrap_or_default();
     let timeout = u64::try_from(timeout).ok().filter(|&millis| millis > 0);
     Ok(Command {
         kind,
@@ -273,7 +274,7 @@ pub(super) fn modify(input: &Input<'_>) -> Result<Command, Problem> {
         request.activate_instructions.ok_or_else(|| Problem::null("activateInstructions"))?;
     let terminate =
         request.terminate_instructions.ok_or_else(|| Problem::null("terminateInstructions"))?;
-    let by_element = !input.exact && terminate.iter().any(|one| one.element_id.is_some());
+    let by_element = !input.emulate_8_6 && terminate.iter().any(|one| one.element_id.is_some());
     let mut violations = Violations::default();
     if activate.iter().any(|a| a.element_id.as_deref().is_none_or(str::is_empty)) {
         violations.missing("elementId");
@@ -294,7 +295,7 @@ pub(super) fn modify(input: &Input<'_>) -> Result<Command, Problem> {
     violations.operation_reference(request.operation_reference);
     violations.check()?;
     let mut fields = input.versioned();
-    let moves = request.move_instructions.filter(|_| !input.exact).unwrap_or_default();
+    let moves = request.move_instructions.filter(|_| !input.emulate_8_6).unwrap_or_default();
     // Before their validation, because no correction would make older brokers support them.
     if !moves.is_empty() && !is_at_least(input.cluster, Release::V8_9) {
         return Err(

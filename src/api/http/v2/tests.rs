@@ -132,7 +132,7 @@ fn with_input(exchange: &Value, check: impl FnOnce(Action, Input<'_>)) {
         caller,
         cluster: &cluster,
         id_pattern: &config.rest.id_pattern,
-        exact: false,
+        emulate_8_6: false,
         embedded: false,
     };
     check(found.endpoint.action, input);

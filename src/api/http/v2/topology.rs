@@ -9,7 +9,7 @@ use beegate_wire::DecodeError;
 /// known.
 pub(in crate::http) fn topology(
     view: &ClusterView,
-    exact: bool,
+    emulate_8_6: bool,
     out: &mut Object<'_>,
 ) -> Result<(), DecodeError> {
     if !view.brokers.is_empty() {
@@ -20,7 +20,7 @@ pub(in crate::http) fn topology(
     out.int("clusterSize", view.cluster_size);
     out.int("partitionsCount", view.partitions_count);
     out.int("replicationFactor", view.replication_factor);
-    out.string("gatewayVersion", gateway_version(view, exact));
+    out.string("gatewayVersion", gateway_version(view, emulate_8_6));
     if out.all() {
         out.string_or_null("clusterId", view.cluster_id.as_deref().unwrap_or_default());
         let change = view.configuration.map_or(0, |configuration| configuration.last_change);
@@ -33,7 +33,7 @@ pub(in crate::http) fn topology(
 pub(in crate::http) fn license(out: &mut Object<'_>) -> Result<(), DecodeError> {
     out.bool("validLicense", false);
     out.string("licenseType", "unknown");
-    if !out.exact() {
+    if !out.emulates_8_6() {
         out.bool("isCommercial", false);
     }
     if out.all() {
