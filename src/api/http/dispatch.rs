@@ -420,7 +420,7 @@ async fn respond(
 }
 
 fn failed(problem: Problem, frontend: &Frontend, path: &str) -> HttpResponse {
-    let problem = if frontend.emulate_8_6 { problem.as_in_8_6() } else { problem };
+    let problem = if frontend.emulate_8_6 { problem.into_8_6() } else { problem };
     problem.response(path)
 }
 

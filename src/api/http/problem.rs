@@ -58,7 +58,7 @@ impl Problem {
     }
 
     /// The problem as 8.6 reports it: without Retry-After, and with its own codes for backpressure.
-    pub(super) fn as_in_8_6(self) -> Self {
+    pub(super) fn into_8_6(self) -> Self {
         let Some((status, title, detail)) = self.in_8_6 else {
             return Self { retry_after: None, ..self };
         };
