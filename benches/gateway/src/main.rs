@@ -68,7 +68,7 @@ impl<'a> Options<'a> {
         }
         let whole_tables =
             options.selected.iter().all(|&name| TABLES.iter().any(|t| t.name == name));
-        ensure!(!options.write || whole_tables, "--write needs whole tables, such as `goals`");
+        ensure!(!options.write || whole_tables, "--write needs whole tables, such as `costs`");
         let unpublished = options.smoke || options.compare.is_some();
         ensure!(!options.write || !unpublished, "--write excludes --smoke and --compare");
         Ok(options)
@@ -129,14 +129,14 @@ mod tests {
 
     #[test]
     fn a_name_selects_a_table_or_one_of_its_sections() {
-        let selects = |words: &[&str]| Options::parse(words).unwrap().selects("goals", "hop");
-        assert!(selects(&[]) && selects(&["goals"]) && selects(&["hop", "latency"]));
+        let selects = |words: &[&str]| Options::parse(words).unwrap().selects("costs", "hop");
+        assert!(selects(&[]) && selects(&["costs"]) && selects(&["hop", "latency"]));
         assert!(!selects(&["tls"]) && !selects(&["--compare", "other"]));
     }
 
     #[test]
     fn only_complete_measurements_are_written() {
-        assert!(Options::parse(&["--write", "goals", "latency"]).is_ok());
+        assert!(Options::parse(&["--write", "costs", "latency"]).is_ok());
         for words in [["--write", "hop"], ["--write", "--smoke"], ["--turns", "0"], ["hop", "x"]] {
             assert!(Options::parse(&words).is_err(), "{words:?}");
         }

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result};
 
-use crate::references::nginx_program;
+use crate::references::program;
 
 pub fn path() -> PathBuf {
     xtask::root().join("docs/development/benchmarks.md")
@@ -35,14 +35,17 @@ pub fn machine(binary: &Path) -> Result<String> {
     let kernel = kernel.trim().split('-').next().unwrap_or_default();
     let megabytes = std::fs::metadata(binary)?.len() as f64 / 1e6;
     let beegate = version(binary, "--version")?;
-    // Only some sections need nginx, and they report its absence.
-    let nginx = nginx_program().and_then(|nginx| version(&nginx, "-v"));
-    let nginx = nginx.unwrap_or_else(|_| "no nginx".to_owned());
+    // Only some sections need a proxy, and they report its absence.
+    let proxies = ["haproxy", "nginx"].map(|name| {
+        let line = program(name).and_then(|proxy| version(&proxy, "-v")).unwrap_or_default();
+        let number = line.split([' ', '/', '-']).find(|word| word.contains('.'));
+        format!("{name} {}", number.unwrap_or("is not installed"))
+    });
     Ok(format!(
         "- Machine: {cores} cores of {model}, Linux {kernel}\n\
          - Binary: {beegate}, {megabytes:.1} MB\n\
-         - Reference: {}",
-        nginx.trim_start_matches("nginx version: ")
+         - References: {}",
+        proxies.join(", ")
     ))
 }
 

@@ -1,4 +1,4 @@
-//! Starts the servers that beegate is compared with: the bare hop and nginx.
+//! Starts the servers that beegate is compared with: the bare hop, HAProxy and nginx.
 
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
@@ -30,6 +30,40 @@ impl Reference {
         let mut command = Command::new(std::env::current_exe()?);
         command.arg("--hop").arg(serde_json::to_string(&options)?);
         Self::start(&mut command, port, security, None)
+    }
+
+    /// HAProxy, which ends TLS and proxies gRPC to this port.
+    pub fn haproxy_for_grpc(upstream: u16, security: &Security) -> Result<Self> {
+        Self::haproxy(&format!("127.0.0.1:{upstream} proto h2"), security)
+    }
+
+    /// HAProxy, which ends TLS and proxies HTTP/1.1 to this port.
+    pub fn haproxy_for_rest(upstream: u16, security: &Security) -> Result<Self> {
+        Self::haproxy(&format!("127.0.0.1:{upstream}"), security)
+    }
+
+    /// By default, HAProxy uses every core and logs no requests.
+    fn haproxy(server: &str, security: &Security) -> Result<Self> {
+        let folder = TempDir::new()?;
+        let port = xtask::ports::free(1)?[0];
+        let identity = [std::fs::read(&security.certificate)?, std::fs::read(&security.key)?];
+        std::fs::write(folder.path().join("identity.pem"), identity.concat())?;
+        let config = format!(
+            "global
+               maxconn 1000
+             listen proxy
+               mode http
+               timeout connect 5s
+               timeout client 10m
+               timeout server 10m
+               http-reuse always
+               bind 127.0.0.1:{port} ssl crt identity.pem alpn h2,http/1.1
+               server origin {server}\n"
+        );
+        std::fs::write(folder.path().join("haproxy.cfg"), config)?;
+        let mut command = Command::new(program("haproxy")?);
+        command.args(["-db", "-q", "-f", "haproxy.cfg"]).current_dir(folder.path());
+        Self::start(&mut command, port, Some(security), Some(folder))
     }
 
     /// nginx, which ends TLS and proxies gRPC to this port.
@@ -68,7 +102,7 @@ impl Reference {
              }}"
         );
         std::fs::write(folder.path().join("nginx.conf"), config)?;
-        let mut command = Command::new(nginx_program()?);
+        let mut command = Command::new(program("nginx")?);
         command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(folder.path());
         let nginx = Self::start(&mut command, port, tls, Some(folder))?;
         let started = || Ok(usage::children(nginx.child.id())?.len() == workers);
@@ -111,10 +145,10 @@ impl Drop for Reference {
     }
 }
 
-/// Finds nginx. Debian installs it outside an ordinary user's `PATH`.
-pub fn nginx_program() -> Result<PathBuf> {
+/// Finds a proxy. Debian installs them outside an ordinary user's `PATH`.
+pub fn program(name: &str) -> Result<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let folders = std::env::split_paths(&path).chain([Path::new("/usr/sbin").to_owned()]);
-    let found = folders.map(|folder| folder.join("nginx")).find(|file| file.exists());
-    found.context("nginx is not installed")
+    let file = folders.map(|folder| folder.join(name)).find(|file| file.exists());
+    file.with_context(|| format!("{name} is not installed"))
 }

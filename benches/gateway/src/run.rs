@@ -92,11 +92,6 @@ pub fn rounded(value: f64) -> String {
     format!("{value:.decimals$}")
 }
 
-/// The cells for a goal, and for whether the value meets it.
-pub fn goal_cells(value: f64, goal: f64) -> String {
-    format!("{goal:?} | {}", if value <= goal { "yes" } else { "no" })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

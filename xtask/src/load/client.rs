@@ -3,7 +3,9 @@
 //! gRPC calls use h2 directly and send headers and message in one write, so that the gateway always
 //! does the same work.
 
-use anyhow::{Context as _, Result, bail, ensure};
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use harness::TEST_TIMEOUT;
 use http::HeaderValue;
@@ -13,6 +15,7 @@ use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use tokio::sync::Mutex;
 
 use super::request::{Call, Load, PUSHED_TYPE, Request};
 use super::security::Credentials;
@@ -35,16 +38,19 @@ pub struct Target {
     pub stub: Option<Stub>,
 }
 
-/// A client with at most one call in flight.
+/// A client with at most one call in flight. A clone shares its connection.
+#[derive(Clone)]
 pub struct Client {
     connection: Connection,
     request: Request,
     authorization: Option<HeaderValue>,
 }
 
+#[derive(Clone)]
 enum Connection {
     Grpc(h2::client::SendRequest<Bytes>),
-    Rest(http1::SendRequest<Full<Bytes>>),
+    /// HTTP/1.1 has one call at a time, so clones wait for each other.
+    Rest(Arc<Mutex<http1::SendRequest<Full<Bytes>>>>),
     /// The broker initiates the call, and a job stream receives the job.
     Push(Stub),
 }
@@ -61,7 +67,8 @@ impl Client {
             let socket = TokioIo::new(dial(target, target.rest, b"http/1.1").await?);
             let (sender, connection) = http1::handshake(socket).await?;
             tokio::spawn(connection);
-            return Ok(Self { connection: Connection::Rest(sender), request, authorization });
+            let connection = Connection::Rest(Arc::new(Mutex::new(sender)));
+            return Ok(Self { connection, request, authorization });
         }
         let mut http = h2::client::Builder::new();
         http.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
@@ -71,29 +78,18 @@ impl Client {
         if load.call != Call::Push {
             return Ok(client);
         }
-        let mut stream = client.share()?;
+        let mut stream = client.clone();
         tokio::spawn(async move { stream.exchange().await });
         let stub = target.stub.as_ref().context("only a gateway receives pushed jobs")?;
         Ok(Self { connection: Connection::Push(stub.with_new_connection()), ..client })
     }
 
-    /// Returns another client on the same connection.
-    pub fn share(&self) -> Result<Self> {
-        let connection = match &self.connection {
-            Connection::Grpc(sender) => Connection::Grpc(sender.clone()),
-            Connection::Push(stub) => Connection::Push(stub.clone()),
-            Connection::Rest(_) => bail!("HTTP/1.1 has one call per connection"),
-        };
-        let (request, authorization) = (self.request.clone(), self.authorization.clone());
-        Ok(Self { connection, request, authorization })
-    }
-
-    /// Makes one call and checks its response.
-    pub async fn call(&mut self) -> Result<()> {
+    /// Makes one call, checks its response, and returns the size of its body.
+    pub async fn call(&mut self) -> Result<usize> {
         tokio::time::timeout(TEST_TIMEOUT, self.exchange()).await.context("no response")?
     }
 
-    async fn exchange(&mut self) -> Result<()> {
+    async fn exchange(&mut self) -> Result<usize> {
         let Request { uri, body, min_bytes } = &self.request;
         let mut head = http::Request::post(uri);
         if let Some(authorization) = &self.authorization {
@@ -101,11 +97,11 @@ impl Client {
         }
         let received = match &mut self.connection {
             Connection::Grpc(sender) => rpc(sender.clone(), head, body.clone()).await?,
-            Connection::Rest(sender) => post(sender, head, body.clone()).await?,
-            Connection::Push(stub) => return stub.push(PUSHED_TYPE).await,
+            Connection::Rest(sender) => post(&mut *sender.lock().await, head, body.clone()).await?,
+            Connection::Push(stub) => return stub.push(PUSHED_TYPE).await.map(|()| 0),
         };
         ensure!(received >= *min_bytes, "{uri} returned {received} bytes, expected {min_bytes}");
-        Ok(())
+        Ok(received)
     }
 }
 

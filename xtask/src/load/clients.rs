@@ -31,10 +31,15 @@ impl Clients {
         for index in 0..load.in_flight {
             clients.push(match index.checked_sub(connections) {
                 None => runtime.block_on(Client::connect(target, load, request.clone()))?,
-                Some(earlier) => clients[earlier].share()?,
+                Some(earlier) => clients[earlier].clone(),
             });
         }
         Ok(Self { clients, pids: target.pids.clone(), runtime })
+    }
+
+    /// Makes one call, and returns the size of the response's body.
+    pub fn response_bytes(&mut self) -> Result<usize> {
+        self.runtime.block_on(self.clients[0].call())
     }
 
     /// Makes `calls` sequential calls with each client.
@@ -69,7 +74,7 @@ impl Clients {
         })
     }
 
-    /// Starts `rate` gRPC calls a second, whether or not earlier ones have ended, and returns their
+    /// Starts `rate` calls a second, whether or not earlier ones have ended, and returns their
     /// latencies in order. Each counts from the call's planned start, so a delay cannot hide itself
     /// by holding back the calls behind it.
     pub fn run_at(&self, rate: u32, duration: Duration) -> Result<Vec<Duration>> {
@@ -77,7 +82,7 @@ impl Clients {
         let planned = (0..).map(|n| began + interval * n).take_while(|at| *at < began + duration);
         let mut calls = Vec::new();
         for (at, client) in planned.zip(self.clients.iter().cycle()) {
-            let mut client = client.share()?;
+            let mut client = client.clone();
             // Tokio's timers would add up to a millisecond.
             std::thread::sleep(at.saturating_duration_since(Instant::now()));
             calls.push(self.runtime.spawn(async move {

@@ -18,9 +18,11 @@ pub const PUSHED_TYPE: &str = "pushed-0";
 pub enum Call {
     Topology,
     Create,
+    CreateWithResult,
     Complete,
     Activate,
     RestCreate,
+    RestCreateWithResult,
     RestActivate,
     Search,
     Push,
@@ -44,9 +46,11 @@ impl Call {
         match self {
             Self::Topology => "Topology",
             Self::Create => "CreateProcessInstance",
+            Self::CreateWithResult => "CreateProcessInstanceWithResult",
             Self::Complete => "CompleteJob",
             Self::Activate => "ActivateJobs, 32 jobs",
             Self::RestCreate => "POST /v2/process-instances",
+            Self::RestCreateWithResult => "POST /v2/process-instances, with the result",
             Self::RestActivate => "POST /v2/jobs/activation, 32 jobs",
             Self::Search => "POST /v2/process-instances/search",
             Self::Push => "a pushed job",
@@ -58,12 +62,16 @@ impl Call {
         match self {
             Self::Topology | Self::Search => 0,
             Self::Activate | Self::RestActivate => BATCH,
+            Self::CreateWithResult | Self::RestCreateWithResult => BATCH,
             Self::Create | Self::Complete | Self::RestCreate | Self::Push => 1,
         }
     }
 
     pub(super) fn is_rest(self) -> bool {
-        matches!(self, Self::RestCreate | Self::RestActivate | Self::Search)
+        matches!(
+            self,
+            Self::RestCreate | Self::RestCreateWithResult | Self::RestActivate | Self::Search
+        )
     }
 }
 
@@ -91,8 +99,8 @@ impl Load {
     /// Enough calls in flight to keep a small machine busy.
     pub fn full(call: Call) -> Self {
         let in_flight = match call {
-            Call::Activate => 16,
-            Call::RestCreate | Call::RestActivate | Call::Search => 32,
+            Call::Activate | Call::CreateWithResult => 16,
+            Call::RestCreate | Call::RestCreateWithResult | Call::RestActivate | Call::Search => 32,
             Call::Push => 64,
             Call::Topology | Call::Create | Call::Complete => 128,
         };
@@ -125,6 +133,18 @@ impl Request {
                 };
                 Self::grpc("CreateProcessInstance", &create, 20)
             }
+            Call::CreateWithResult => {
+                let create = pb::CreateProcessInstanceRequest {
+                    bpmn_process_id: "order".to_owned(),
+                    version: -1,
+                    ..Default::default()
+                };
+                let request = pb::CreateProcessInstanceWithResultRequest {
+                    request: Some(create),
+                    ..Default::default()
+                };
+                Self::grpc("CreateProcessInstanceWithResult", &request, batch_bytes)
+            }
             Call::Complete => {
                 let job_key = (i64::from(load.partition) << 51) + 1;
                 let complete = pb::CompleteJobRequest { job_key, variables, ..Default::default() };
@@ -152,6 +172,10 @@ impl Request {
             Call::RestCreate => {
                 let body = format!(r#"{{"processDefinitionId":"order","variables":{variables}}}"#);
                 Self::rest("/v2/process-instances", body, 30)
+            }
+            Call::RestCreateWithResult => {
+                let create = json!({"processDefinitionId": "order", "awaitCompletion": true});
+                Self::rest("/v2/process-instances", create.to_string(), batch_bytes)
             }
             Call::RestActivate => {
                 let poll = json!({

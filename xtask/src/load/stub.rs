@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use beegate_gossip::SwimConfig;
+use beegate_model::intent::process_instance_creation::CREATE_WITH_AWAITING_RESULT;
 use beegate_model::{
     BrokerId, Key, MemberId, PartitionHealth, PartitionId, PartitionRole, RecordType,
     RejectionType, ValueType,
@@ -16,7 +17,9 @@ use beegate_net::{
 };
 use beegate_wire::broker_info::{BrokerInfo, COMMAND_API, PROPERTY};
 use beegate_wire::msgpack::json::{JsonDialect, document_from_json};
-use beegate_wire::record::{JobBatchRecord, JobPush, JobRecord, Record as _};
+use beegate_wire::record::{
+    JobBatchRecord, JobPush, JobRecord, ProcessInstanceResultRecord, Record as _,
+};
 use beegate_wire::sbe::stream::{
     AddStreamRequest, AddStreamResponse, PushStreamRequest, PushStreamResponse,
     RemoveStreamResponse,
@@ -73,7 +76,9 @@ impl Stub {
         let messenger = Messenger::new(endpoint.clone(), Default::default());
         let (candidate, (added, streams)) = (Candidate::new(), watch::channel(Streams::new()));
         let stall = Stall::default();
-        let mut handlers = handlers(partitions, job(variables)?, added, stall.clone());
+        let job = job(variables)?;
+        let responses = Responses::new(&job, variables)?;
+        let mut handlers = handlers(partitions, job, responses, added, stall.clone());
         candidate.register(&mut handlers);
         tokio::spawn(listener.serve(
             endpoint,
@@ -138,22 +143,20 @@ impl Stub {
 fn handlers(
     partitions: u16,
     job: JobRecord,
+    responses: Responses,
     added: watch::Sender<Streams>,
     stall: Stall,
 ) -> Handlers {
     let mut handlers = Handlers::new();
-    let (job_keys, jobs) = (vec![KEY.0; BATCH], vec![job.clone(); BATCH]);
-    // Otherwise a gateway that combines several polls would consider the partition empty.
-    let batch = JobBatchRecord { job_keys, jobs, truncated: true, ..Default::default() }.to_bytes();
     for partition in 1..partitions {
-        let batch = batch.clone();
+        let responses = responses.clone();
         handlers.on(
             &format!("command-api-{partition}"),
-            replying(move |message| event(&message.payload, &batch)),
+            replying(move |message| responses.event(&message.payload)),
         );
     }
     let last = move |message: net::Message, responder: Responder| {
-        let response = event(&message.payload, &batch);
+        let response = responses.event(&message.payload);
         match stall.held().as_mut() {
             Some(held) => held.push((responder, response)),
             None => reply(responder, response),
@@ -186,22 +189,60 @@ fn reply(responder: Responder, response: Result<Bytes, DecodeError>) {
     }
 }
 
-/// Echoes a command's record as its event, or responds with `batch` to a poll that finds jobs.
-fn event(command: &Bytes, batch: &Bytes) -> Result<Bytes, DecodeError> {
-    let command = ExecuteCommandRequest::decode(command)?;
-    let value_type = ValueType::from_wire(command.value_type);
-    let finds_jobs = value_type == ValueType::JobBatch
-        && JobBatchRecord::from_bytes(&command.value)?.job_type != PUSHED_TYPE;
-    Ok(encoded(&ExecuteCommandResponse {
-        partition: command.partition,
-        key: KEY.0,
-        record_type: RecordType::Event,
-        value_type,
-        intent: command.intent + 1,
-        rejection_type: RejectionType::NullVal,
-        value: if finds_jobs { batch.clone() } else { command.value },
-        rejection_reason: String::new(),
-    }))
+/// The records that the stub responds with, instead of echoing a command's.
+#[derive(Clone)]
+struct Responses {
+    batch: Bytes,
+    /// An instance's result, with as many variables as a batch.
+    result: Bytes,
+}
+
+impl Responses {
+    fn new(job: &JobRecord, variables: &str) -> Result<Self> {
+        let batch = JobBatchRecord {
+            job_keys: vec![KEY.0; BATCH],
+            jobs: vec![job.clone(); BATCH],
+            // Otherwise a gateway that combines several polls would consider the partition empty.
+            truncated: true,
+            ..Default::default()
+        };
+        let orders = format!(r#"{{"orders":[{}]}}"#, [variables; BATCH].join(","));
+        let result = ProcessInstanceResultRecord {
+            variables: document_from_json(&orders, JsonDialect::Lenient)?,
+            ..Default::default()
+        };
+        Ok(Self { batch: batch.to_bytes(), result: result.to_bytes() })
+    }
+
+    /// The event that follows a command.
+    fn event(&self, command: &Bytes) -> Result<Bytes, DecodeError> {
+        let command = ExecuteCommandRequest::decode(command)?;
+        let mut value_type = ValueType::from_wire(command.value_type);
+        let mut intent = command.intent + 1;
+        let value = match value_type {
+            ValueType::JobBatch
+                if JobBatchRecord::from_bytes(&command.value)?.job_type != PUSHED_TYPE =>
+            {
+                self.batch.clone()
+            }
+            ValueType::ProcessInstanceCreation if command.intent == CREATE_WITH_AWAITING_RESULT => {
+                value_type = ValueType::ProcessInstanceResult;
+                intent = 0;
+                self.result.clone()
+            }
+            _ => command.value,
+        };
+        Ok(encoded(&ExecuteCommandResponse {
+            partition: command.partition,
+            key: KEY.0,
+            record_type: RecordType::Event,
+            value_type,
+            intent,
+            rejection_type: RejectionType::NullVal,
+            value,
+            rejection_reason: String::new(),
+        }))
+    }
 }
 
 fn job(variables: &str) -> Result<JobRecord> {

@@ -1,4 +1,4 @@
-//! The embedded broker: whole instances, the memory of waiting ones, and long loops.
+//! The embedded broker: whole instances, backlogs, the memory of waiting ones, and long loops.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,10 +15,12 @@ use xtask::cache;
 use xtask::gateway::{Backend, Gateway};
 use xtask::load::{Call, Load, Rig, Setup, usage};
 
-use super::goal::row;
+use super::cost::row;
 use crate::run::{Run, rounded};
 
 const IN_FLIGHT: usize = 64;
+/// The default of the official clients.
+const JOBS_PER_POLL: usize = 32;
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 type Client = GatewayClient<Channel>;
@@ -49,9 +51,8 @@ pub fn instances(run: &Run) -> Result<Vec<String>> {
             "instance of three tasks on the embedded broker, to a plain gRPC creation",
             &in_memory,
             &creation,
-            12.0,
         ),
-        row("the same with `--data`, to in memory", &persistent, &in_memory, 1.25),
+        row("the same with `--data`, to in memory", &persistent, &in_memory),
     ])
 }
 
@@ -74,7 +75,7 @@ fn instance_cost(run: &Run, persistent: bool) -> Result<f64> {
         };
         tokio::select! {
             before = instances => before,
-            ended = work(broker.client.clone()) => bail!("the worker stopped: {ended:?}"),
+            ended = work(broker.client.clone(), usize::MAX) => bail!("the worker stopped: {ended:?}"),
         }
     })?;
     broker.settle(run)?;
@@ -83,22 +84,44 @@ fn instance_cost(run: &Run, persistent: bool) -> Result<f64> {
     Ok(used.as_secs_f64() * 1e6 / count as f64)
 }
 
+/// A backlog that a worker drains through a stream, beside one that it drains by polls.
+pub fn backlog(run: &Run) -> Result<Vec<String>> {
+    let [stream, polls] = run.alternate(3, &mut [true, false], |&mut streams| {
+        let broker = Broker::start(run, false)?;
+        let jobs = run.count(30_000);
+        broker.start_instances(jobs)?;
+        broker.settle(run)?;
+        // Only this gateway counts, and not the broker's process.
+        let contact = [format!("127.0.0.1:{}", broker.gateway.internal)];
+        let log = broker.folder.path().join("gateway.log");
+        let gateway = Gateway::start(&run.binary, Backend::Cluster(&contact), &[], log)?;
+        let cpu = usage::CpuTimer::start(&[gateway.pid()])?;
+        let drain = async {
+            let client = Client::connect(format!("http://127.0.0.1:{}", gateway.grpc)).await?;
+            if streams { work(client, jobs).await } else { poll(client, jobs).await }
+        };
+        // A runtime of its own closes the connection when it is dropped.
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        runtime.block_on(async { tokio::time::timeout(TIMEOUT, drain).await })??;
+        let used = cpu.elapsed()?;
+        drop(runtime);
+        gateway.stop()?;
+        broker.stop()?;
+        Ok(used.as_secs_f64() * 1e6 / jobs as f64)
+    })?;
+    Ok(vec![row("job from a backlog and its completion, by a stream, to polls", &stream, &polls)])
+}
+
 /// The resident memory that each instance adds while it waits at its first task.
 pub fn memory(run: &Run) -> Result<Vec<String>> {
-    const GOAL_KB: f64 = 3.0;
     let (broker, count) = (Broker::start(run, false)?, run.count(100_000));
     let before = usage::resident(broker.gateway.pid())?;
-    broker.runtime.block_on(repeat(&broker.client, count, |mut client| async move {
-        let created = client.create_process_instance(three_tasks()).await?.into_inner();
-        ensure!(created.process_instance_key > 0, "no key in {created:?}");
-        Ok(())
-    }))?;
+    broker.start_instances(count)?;
     broker.settle(run)?;
     let each = (usage::resident(broker.gateway.pid())? - before) / count as f64 / 1e3;
     broker.stop()?;
-    let (size, met) = (rounded(each), if each <= GOAL_KB { "yes" } else { "no" });
     let name = "memory of a waiting instance with 1 KB of variables";
-    Ok(vec![format!("| {name} | {size} KB | | | {GOAL_KB} KB | {met} |")])
+    Ok(vec![format!("| {name} | {} KB | | |", rounded(each))])
 }
 
 /// One instance that counts in a loop, each time on a new broker.
@@ -115,7 +138,7 @@ pub fn long_loop(run: &Run) -> Result<Vec<String>> {
         broker.stop()?;
         Ok(used.as_secs_f64() * 1e6)
     })?;
-    Ok(vec![row("loop of 100,000 turns, to one of 10,000", &long, &short, 10.0)])
+    Ok(vec![row("loop of 100,000 turns, to one of 10,000", &long, &short)])
 }
 
 /// A gateway with its embedded broker and the deployed processes, and one connection to it.
@@ -123,7 +146,7 @@ struct Broker {
     gateway: Gateway,
     client: Client,
     runtime: Runtime,
-    _folder: TempDir,
+    folder: TempDir,
 }
 
 impl Broker {
@@ -136,9 +159,18 @@ impl Broker {
         let gateway = Gateway::start(&run.binary, Backend::Embedded, settings, log)?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let client = runtime.block_on(deploy(gateway.grpc))?;
-        let broker = Self { gateway, client, runtime, _folder: folder };
+        let broker = Self { gateway, client, runtime, folder };
         broker.settle(run)?;
         Ok(broker)
+    }
+
+    /// Starts instances that wait at the first of their three tasks.
+    fn start_instances(&self, count: usize) -> Result<()> {
+        self.runtime.block_on(repeat(&self.client, count, |mut client| async move {
+            let created = client.create_process_instance(three_tasks()).await?.into_inner();
+            ensure!(created.process_instance_key > 0, "no key in {created:?}");
+            Ok(())
+        }))
     }
 
     /// Waits until the broker is idle, so that work it has deferred counts, too.
@@ -214,8 +246,8 @@ where
     (0..IN_FLIGHT).map(caller).collect::<JoinSet<_>>().join_all().await.into_iter().collect()
 }
 
-/// Completes the jobs of a stream. Returns only if something fails.
-async fn work(mut client: Client) -> Result<()> {
+/// Completes `count` jobs of a stream.
+async fn work(mut client: Client, count: usize) -> Result<()> {
     let request = pb::StreamActivatedJobsRequest {
         r#type: "step".to_owned(),
         worker: "bench".to_owned(),
@@ -224,18 +256,52 @@ async fn work(mut client: Client) -> Result<()> {
     };
     let mut jobs = client.stream_activated_jobs(request).await?.into_inner();
     let mut completions = JoinSet::new();
-    loop {
+    let mut completed = 0;
+    while completed < count {
         tokio::select! {
             job = jobs.message() => {
-                let job_key = job?.context("the job stream ended")?.key;
-                let variables = r#"{"done":true}"#.to_owned();
-                let request = pb::CompleteJobRequest { job_key, variables, ..Default::default() };
-                let mut client = client.clone();
-                completions.spawn(async move { client.complete_job(request).await });
+                let job = job?.context("the job stream ended")?;
+                completions.spawn(complete(client.clone(), job.key));
             }
-            Some(completed) = completions.join_next() => drop(completed??),
+            Some(completion) = completions.join_next() => {
+                completion??;
+                completed += 1;
+            }
         }
     }
+    Ok(())
+}
+
+/// Completes `count` jobs, and polls whenever at most one poll's jobs are in progress.
+async fn poll(mut client: Client, count: usize) -> Result<()> {
+    let request = pb::ActivateJobsRequest {
+        r#type: "step".to_owned(),
+        worker: "bench".to_owned(),
+        timeout: 60_000,
+        max_jobs_to_activate: JOBS_PER_POLL.try_into()?,
+        ..Default::default()
+    };
+    let mut completions = JoinSet::new();
+    for _ in 0..count {
+        while completions.len() <= JOBS_PER_POLL {
+            let mut responses = client.activate_jobs(request.clone()).await?.into_inner();
+            while let Some(response) = responses.message().await? {
+                for job in response.jobs {
+                    completions.spawn(complete(client.clone(), job.key));
+                }
+            }
+        }
+        completions.join_next().await.context("no job is in progress")???;
+    }
+    Ok(())
+}
+
+async fn complete(mut client: Client, job_key: i64) -> Result<()> {
+    let variables = r#"{"done":true}"#.to_owned();
+    client
+        .complete_job(pb::CompleteJobRequest { job_key, variables, ..Default::default() })
+        .await?;
+    Ok(())
 }
 
 /// A job is pushed only if its stream is already registered, so the first instances may time out.

@@ -3,32 +3,44 @@
 use anyhow::Result;
 use xtask::load::{Call, JsonServer, Load, Rig, Security, Setup, search_result};
 
-use super::goal::row;
+use super::cost::row;
 use crate::references::Reference;
 use crate::run::Run;
 
-/// Calls with TLS and a token, beside the same calls without them and beside nginx.
+/// Calls with TLS and a token, beside the same calls without them and beside proxies that only
+/// end TLS.
 pub fn tls(run: &Run) -> Result<Vec<String>> {
     let security = Security::new()?;
     let plain = Rig::start(&run.binary, Setup::default())?;
     let secured = Rig::start(&run.binary, Setup { security: Some(&security), ..Setup::default() })?;
     let upstream = Reference::hop(None, None)?;
     let nginx = Reference::nginx_for_grpc(upstream.port, &security)?;
+    let haproxy = Reference::haproxy_for_grpc(upstream.port, &security)?;
 
     let load = Load::full(Call::Create);
-    let sides = [plain.clients(load)?, secured.clients(load)?, nginx.clients(load)?];
-    let [without, with, proxy] = run.costs(sides, None)?;
-    let mut rows = vec![
-        row("gRPC creation with TLS and token, to plain", &with, &without, 1.4),
-        row("the same, to nginx that only ends TLS and proxies", &with, &proxy, 0.3),
+    let sides = [
+        plain.clients(load)?,
+        secured.clients(load)?,
+        haproxy.clients(load)?,
+        nginx.clients(load)?,
     ];
-    for (call, name, goal) in [
-        (Call::RestCreate, "REST creation with TLS and token, to plain", 1.25),
-        (Call::RestActivate, "REST activation of 32 jobs with TLS and token, to plain", 1.15),
-    ] {
+    let [without, with, haproxy, nginx] = run.costs(sides, None)?;
+    let mut rows = vec![
+        row("gRPC creation with TLS and token, to plain", &with, &without),
+        row("the same, to HAProxy", &with, &haproxy),
+        row("the same, to nginx", &with, &nginx),
+    ];
+    for (call, name) in
+        [(Call::RestCreate, "REST creation"), (Call::RestActivate, "REST activation of 32 jobs")]
+    {
         let load = Load::full(call);
-        let [without, with] = run.costs([plain.clients(load)?, secured.clients(load)?], None)?;
-        rows.push(row(name, &with, &without, goal));
+        let mut clients = plain.clients(load)?;
+        let upstream = JsonServer::start(" ".repeat(clients.response_bytes()?))?;
+        let haproxy = Reference::haproxy_for_rest(upstream.port, &security)?;
+        let sides = [clients, secured.clients(load)?, haproxy.clients(load)?];
+        let [without, with, haproxy] = run.costs(sides, None)?;
+        rows.push(row(&format!("{name} with TLS and token, to plain"), &with, &without));
+        rows.push(row("the same, to HAProxy", &with, &haproxy));
     }
     plain.stop()?;
     secured.stop()?;
@@ -42,14 +54,14 @@ pub fn hop(run: &Run) -> Result<Vec<String>> {
     let creation = Load::full(Call::Create);
     let completion = Load { variables: 256, ..Load::full(Call::Complete) };
     let mut rows = Vec::new();
-    for (name, load, rate, goal) in [
-        ("creation under full load", creation, None, 0.35),
-        ("completion under full load", completion, None, 0.5),
-        ("creation at 500 calls a second", creation, Some(500), 1.0),
-        ("completion at 500 calls a second", completion, Some(500), 1.0),
+    for (name, load, rate) in [
+        ("creation under full load", creation, None),
+        ("completion under full load", completion, None),
+        ("creation at 500 calls a second", creation, Some(500)),
+        ("completion at 500 calls a second", completion, Some(500)),
     ] {
         let [gateway, bare] = run.costs([rig.clients(load)?, hop.clients(load)?], rate)?;
-        rows.push(row(&format!("{name}, to the bare hop"), &gateway, &bare, goal));
+        rows.push(row(&format!("{name}, to the bare hop"), &gateway, &bare));
     }
     rig.stop()?;
     Ok(rows)
@@ -64,5 +76,5 @@ pub fn search(run: &Run) -> Result<Vec<String>> {
     let load = Load::full(Call::Search);
     let [gateway, proxy] = run.costs([rig.clients(load)?, nginx.clients(load)?], None)?;
     rig.stop()?;
-    Ok(vec![row("forwarded search, to nginx `proxy_pass`", &gateway, &proxy, 1.0)])
+    Ok(vec![row("forwarded search, to nginx `proxy_pass`", &gateway, &proxy)])
 }

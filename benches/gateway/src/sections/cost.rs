@@ -1,28 +1,26 @@
-//! The rows of the table of goals.
+//! The rows of the table of costs.
 
-use crate::run::{goal_cells, median, ratios, rounded, spread};
+use crate::run::{median, ratios, rounded, spread};
 
 pub const HEADER: &str = "\
-| CPU time of | measured | reference | ratio | goal | met |
-|---|---:|---:|---:|---:|---|";
+| CPU time of | measured | reference | ratio |
+|---|---:|---:|---:|";
 
 /// A row for two CPU times in µs, with one value per turn.
-pub fn row(name: &str, measured: &[f64], reference: &[f64], goal: f64) -> String {
+pub fn row(name: &str, measured: &[f64], reference: &[f64]) -> String {
     let [time, reference_time] = [measured, reference].map(|turns| match median(turns) {
         micros @ ..10_000.0 => format!("{} µs", rounded(micros)),
         micros => format!("{} ms", rounded(micros / 1e3)),
     });
     let ratios = ratios(measured, reference);
-    let goal = goal_cells(median(&ratios), goal);
-    format!("| {name} | {time} | {reference_time} | {} | {goal} |", spread(&ratios))
+    format!("| {name} | {time} | {reference_time} | {} |", spread(&ratios))
 }
 
 #[cfg(test)]
 mod tests {
     #[test]
-    fn the_median_ratio_decides_whether_a_goal_is_met() {
-        let row = |goal| super::row("x", &[20.0, 30.0, 90.0], &[20.0, 20.0, 30.0], goal);
-        assert_eq!(row(1.5), "| x | 30.0 µs | 20.0 µs | 1.50 (1.00–3.00) | 1.5 | yes |");
-        assert!(row(1.4).ends_with("| 1.4 | no |"));
+    fn a_row_has_the_medians_and_the_ratios_of_the_turns() {
+        let row = super::row("x", &[20.0, 30.0, 90.0], &[20.0, 20.0, 30.0]);
+        assert_eq!(row, "| x | 30.0 µs | 20.0 µs | 1.50 (1.00–3.00) |");
     }
 }

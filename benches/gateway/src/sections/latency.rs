@@ -7,14 +7,12 @@ use anyhow::{Result, ensure};
 use xtask::load::{Call, Clients, Load, Rig, Security, Setup, Stub};
 
 use crate::references::Reference;
-use crate::run::{Run, goal_cells, median, percentile, ratios, rounded, spread};
+use crate::run::{Run, median, percentile, ratios, rounded, spread};
 
 pub const HEADER: &str = "\
-| calls a second | call | meanwhile | p50, ms | p99, ms | p99 to alone | goal | met |
-|---:|---|---|---:|---:|---:|---:|---|";
+| calls a second | call | meanwhile | p50, ms | p99, ms | p99 to alone |
+|---:|---|---|---:|---:|---:|";
 
-/// The most that a neighbour may multiply the p99 by.
-const GOAL: f64 = 2.0;
 /// The number of 1 MB payloads a second.
 const NEIGHBOUR_RATE: u32 = 20;
 
@@ -22,21 +20,23 @@ const NEIGHBOUR_RATE: u32 = 20;
 #[derive(Clone, Copy)]
 enum Meanwhile<'a> {
     Nothing,
-    /// These clients send large payloads.
+    /// These clients send or receive large payloads.
     Payloads(&'a Clients),
     /// These clients call a partition that does not respond.
     Stall(&'a Clients, &'a Stub),
 }
 
-/// A name, what happens, and whether the goal applies. It does not apply to controls.
-type Case<'a> = (&'a str, Meanwhile<'a>, bool);
+/// A name, and what happens.
+type Case<'a> = (&'a str, Meanwhile<'a>);
 
-const ALONE: Case = ("nothing", Meanwhile::Nothing, false);
+const ALONE: Case = ("nothing", Meanwhile::Nothing);
+const ELSEWHERE: &str = "the same at a second gateway";
 
 /// Payloads to a second gateway show what the shared cores and the broker contribute.
 pub fn rows(run: &Run) -> Result<Vec<String>> {
     let security = Security::new()?;
-    let setup = Setup { security: Some(&security), ..Setup::default() };
+    // A response has 32 documents.
+    let setup = Setup { security: Some(&security), variables: 32 << 10, ..Setup::default() };
     let rig = Rig::start(&run.binary, setup)?;
     let second = rig.with_another_gateway(&run.binary, setup)?;
     let hop = Reference::hop(Some(&rig.stub), Some(&security))?;
@@ -48,22 +48,51 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
     let stalled = rig.clients(Load { partition: setup.partitions, ..complete })?;
     let (hop_creations, hop_neighbour) = (hop.clients(create)?, hop.clients(large)?);
 
-    let payloads = format!("{NEIGHBOUR_RATE} payloads of 1 MB a second");
-    let beside = (payloads.as_str(), Meanwhile::Payloads(&neighbour), true);
-    let elsewhere = ("the same payloads to a second gateway", Meanwhile::Payloads(&distant), false);
-    let stall = ("another partition stalls", Meanwhile::Stall(&stalled, &rig.stub), true);
-    let beside_hop = (payloads.as_str(), Meanwhile::Payloads(&hop_neighbour), false);
+    let payloads = "gRPC creations of 1 MB";
+    let beside = (payloads, Meanwhile::Payloads(&neighbour));
+    let elsewhere = (ELSEWHERE, Meanwhile::Payloads(&distant));
+    let stall = ("another partition stalls", Meanwhile::Stall(&stalled, &rig.stub));
+    let beside_hop = (payloads, Meanwhile::Payloads(&hop_neighbour));
     let mut rows = Vec::new();
     for rate in [500, 2_000] {
         rows.extend(compare(run, rate, "creation", &creations, [ALONE, beside, elsewhere])?);
         rows.extend(compare(run, rate, "completion", &completions, [ALONE, stall])?);
         rows.extend(compare(run, rate, "creation, bare hop", &hop_creations, [ALONE, beside_hop])?);
     }
+    rows.extend(beside_other_payloads(run, &rig, &second, &creations)?);
     rows.push(String::new());
     rows.push(creations_during_a_stall(run, &creations, &rig.stub)?);
     drop((creations, completions, neighbour, distant, stalled));
     second.stop()?;
     rig.stop()?;
+    Ok(rows)
+}
+
+/// Creations beside large responses, and beside large REST requests.
+fn beside_other_payloads(
+    run: &Run,
+    rig: &Rig,
+    second: &Rig,
+    creations: &Clients,
+) -> Result<Vec<String>> {
+    let mut rows = Vec::new();
+    for (name, call) in [
+        ("REST creations of 1 MB", Call::RestCreate),
+        ("gRPC activations of 1 MB", Call::Activate),
+        ("REST activations of 1 MB", Call::RestActivate),
+        ("gRPC results of 1 MB", Call::CreateWithResult),
+        ("REST results of 1 MB", Call::RestCreateWithResult),
+    ] {
+        let load = Load { variables: (1 << 20) / call.documents(), ..Load::sequential(call) };
+        let neighbour = rig.clients(load)?;
+        let distant = second.clients(load)?;
+        let cases = [
+            ALONE,
+            (name, Meanwhile::Payloads(&neighbour)),
+            (ELSEWHERE, Meanwhile::Payloads(&distant)),
+        ];
+        rows.extend(compare(run, 500, "creation", creations, cases)?);
+    }
     Ok(rows)
 }
 
@@ -75,7 +104,7 @@ fn compare<const N: usize>(
     clients: &Clients,
     mut cases: [Case; N],
 ) -> Result<Vec<String>> {
-    for (_, meanwhile, _) in cases {
+    for (_, meanwhile) in cases {
         window(clients, rate, run.seconds(0.2), meanwhile)?;
     }
     // At least 1,000 calls, so that ten are slower than the p99.
@@ -85,11 +114,10 @@ fn compare<const N: usize>(
         turns[case].iter().map(|latencies| percentile(latencies, fraction)).collect()
     };
     let times = |case| [0.5, 0.99].map(|at| rounded(median(&per_turn(case, at)))).join(" | ");
-    let mut rows = vec![format!("| {rate} | {call} | {} | {} | | | |", cases[0].0, times(0))];
-    for (case, (name, _, has_goal)) in cases.into_iter().enumerate().skip(1) {
+    let mut rows = vec![format!("| {rate} | {call} | {} | {} | |", cases[0].0, times(0))];
+    for (case, (name, _)) in cases.into_iter().enumerate().skip(1) {
         let ratios = ratios(&per_turn(case, 0.99), &per_turn(0, 0.99));
-        let goal = if has_goal { goal_cells(median(&ratios), GOAL) } else { "|".to_owned() };
-        rows.push(format!("| | | {name} | {} | {} | {goal} |", times(case), spread(&ratios)));
+        rows.push(format!("| | | {name} | {} | {} |", times(case), spread(&ratios)));
     }
     Ok(rows)
 }

@@ -3,7 +3,7 @@
 mod broker;
 mod calls;
 pub mod compare;
-mod goal;
+mod cost;
 mod idle;
 mod latency;
 mod scaling;
@@ -24,13 +24,14 @@ pub struct Table {
 
 pub const TABLES: [Table; 4] = [
     Table {
-        name: "goals",
-        header: goal::HEADER,
+        name: "costs",
+        header: cost::HEADER,
         sections: &[
             ("tls", calls::tls),
             ("hop", calls::hop),
             ("search", calls::search),
             ("instances", broker::instances),
+            ("backlog", broker::backlog),
             ("memory", broker::memory),
             ("loop", broker::long_loop),
         ],
