@@ -195,6 +195,10 @@ impl Call<'_> {
                 None => self.json(|fields| v2::authentication::current_user(fields, self.caller)),
             },
             Action::Fleet => self.fleet(),
+            Action::JobTypes => {
+                let status = v2::job_types::status(self.gateway(), self.caller, &self.body).await?;
+                Ok(HttpResponse::Ok().json(status))
+            }
             Action::OpenApi => {
                 let document = self.frontend.openapi.clone();
                 Ok(HttpResponse::Ok().content_type(media::JSON).body(document))

@@ -83,6 +83,8 @@ pub(super) enum Action {
     CurrentUser,
     /// Lists the fleet, and the preferred gateway for each partition.
     Fleet,
+    /// Says why the jobs of some types wait.
+    JobTypes,
     /// Returns the OpenAPI document.
     OpenApi,
     /// Converts Markdown to HTML for the web page.
@@ -135,6 +137,7 @@ impl Endpoint {
             | Action::Status
             | Action::CurrentUser
             | Action::Fleet
+            | Action::JobTypes
             | Action::OpenApi
             | Action::Markdown
             | Action::Refuse(_) => CallKind::State,

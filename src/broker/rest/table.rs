@@ -77,6 +77,8 @@ pub static ROUTES: &[Route] = &[
     // Explanations. A message also needs `READ` on its name.
     Route::get("process-instances/{processInstanceKey}/explanation",
         READ_INSTANCE.on(&PROCESS_INSTANCES), Query(explanations::instance), Custom(describe::explanation)),
+    Route::get("process-instances/{processInstanceKey}/tree",
+        READ_INSTANCE.on(&PROCESS_INSTANCES), Query(explanations::tree), Custom(describe::tree)),
     Route::post("process-instances/{processInstanceKey}/missed-messages/search",
         READ_INSTANCE.on(&PROCESS_INSTANCES), Query(explanations::missed_messages), Custom(describe::missed_messages)),
     Route::get("element-instances/{elementInstanceKey}/visible-variables",

@@ -125,6 +125,7 @@ pub(in crate::http) static ENDPOINTS: &[Endpoint] = &[
     read(Method::POST, "/v2/authorizations/search"),
     // Explanations, which only the embedded broker has.
     read(Method::GET, "/v2/process-instances/{processInstanceKey}/explanation"),
+    read(Method::GET, "/v2/process-instances/{processInstanceKey}/tree"),
     read(Method::GET, "/v2/element-instances/{elementInstanceKey}/visible-variables"),
     read(Method::POST, "/v2/process-instances/{processInstanceKey}/missed-messages/search"),
     read(Method::POST, "/v2/published-messages/search"),

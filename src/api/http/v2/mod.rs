@@ -19,6 +19,7 @@ mod element_instances;
 mod expressions;
 mod identity;
 mod incidents;
+pub(super) mod job_types;
 pub(super) mod jobs;
 mod listeners;
 mod messages;
@@ -94,6 +95,11 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
                 (`fleet.internal_load_balancing` off), only the advertised listener is.")
             .query(&["client", "rack", "format"]).returns("Gateways")
             .outcome("The fleet as this gateway sees it.")),
+    extra(Method::POST, "/v2/job-types/status", Body::Required, Action::JobTypes,
+        doc("getJobTypeStatus",
+            "Get the reason why jobs of these types wait: a pause, a limit or their workers.")
+            .tag("jobs").takes("JobTypes").returns("JobTypeStatuses")
+            .outcome("The status of each type, as this gateway's fleet sees it.")),
     extra(Method::GET, "/v2/authentication/me", Body::None, Action::CurrentUser,
         doc("getAuthentication", "Get the current user.").tag("cluster").returns("Myself")
             .outcome("The caller; `anonymous` without authentication.")),

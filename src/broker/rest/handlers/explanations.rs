@@ -12,8 +12,15 @@ use crate::search::tables::{ELEMENT_INSTANCES, PROCESS_INSTANCES};
 /// All explanations of a process instance.
 pub fn instance(database: &Connection, call: &Call) -> ApiResult {
     let instance = Entity::of(&PROCESS_INSTANCES, call)?;
-    let explanation = explain::instance::explanation(database, call.key()?)?;
+    let explanation = explain::instance::explanation(database, call.key()?, call.request.now)?;
     explanation.map(ApiResponse::Json).ok_or_else(|| instance.not_found())
+}
+
+/// The tree of a process instance.
+pub fn tree(database: &Connection, call: &Call) -> ApiResult {
+    let instance = Entity::of(&PROCESS_INSTANCES, call)?;
+    let tree = explain::tree::tree(database, call.key()?, call.request.now)?;
+    tree.map(ApiResponse::Json).ok_or_else(|| instance.not_found())
 }
 
 /// The variables that an element instance saw.

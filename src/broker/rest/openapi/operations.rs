@@ -93,7 +93,13 @@ pub fn call_hierarchy(operation: &mut Operation<'_>) {
 
 /// The explanation of an instance.
 pub fn explanation(operation: &mut Operation<'_>) {
-    let summary = "Get the gateway choices, decisions, messages, timers and variable changes.";
+    let summary = "Get the tree, gateway choices, decisions, messages, timers and variable changes.";
+    operation.responds(summary, any_object());
+}
+
+/// The tree of an instance.
+pub fn tree(operation: &mut Operation<'_>) {
+    let summary = "Get the elements of an instance and of those that it called, with their waits.";
     operation.responds(summary, any_object());
 }
 

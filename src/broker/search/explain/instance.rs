@@ -4,14 +4,18 @@ use rusqlite::Connection;
 use rusqlite::types::Value;
 use serde_json::{Value as Json, json};
 
+use super::items::{array, key_of};
 use super::tables::{GATEWAY_EVALUATIONS, MESSAGES, TIMERS};
-use super::{reasons, variables};
+use super::{reasons, tree, variables};
 use crate::search::paging::{self, Rows};
 use crate::search::query::{Condition, QueryResult};
 use crate::search::tables::{DECISION_INSTANCES, ELEMENT_INSTANCES, PROCESS_INSTANCES};
+use beegate_model::Millis;
 
 /// Maximum number of items of each kind in the explanation of an instance.
 const ITEMS_MAX: usize = 200;
+/// Maximum number of called instances in it.
+const CALLED_MAX: usize = 20;
 
 /// A message that reached nobody, and that shares its name or its correlation key with a
 /// subscription of the instance. With only the name in common, it must not predate the instance.
@@ -42,14 +46,25 @@ pub fn messages(
     Ok(found)
 }
 
-/// All explanations of a process instance, oldest first; `None` if there is no such instance.
+/// The tree of a process instance, with its facts and those of the instances that it called. `None`
+/// if there is no such instance.
 ///
 /// # Errors
 /// A database error.
-pub fn explanation(database: &Connection, key: i64) -> QueryResult<Option<Json>> {
-    if paging::one(database, &PROCESS_INSTANCES, Value::Integer(key))?.is_none() {
-        return Ok(None);
-    }
+pub fn explanation(database: &Connection, key: i64, now: Millis) -> QueryResult<Option<Json>> {
+    let Some(tree) = tree::tree(database, key, now)? else { return Ok(None) };
+    let nodes = array(&tree["items"]).iter().skip(1);
+    let mut called: Vec<&Json> = nodes.filter(|node| node["type"] == "PROCESS").collect();
+    called.sort_by_key(|node| (node["hasIncident"] != true, !node["endDate"].is_null()));
+    let called = called.iter().take(CALLED_MAX).filter_map(|node| key_of(&node["key"]));
+    let mut all = facts(database, key)?;
+    all["calledInstances"] = called.map(|key| facts(database, key)).collect::<QueryResult<_>>()?;
+    all["tree"] = tree;
+    Ok(Some(all))
+}
+
+/// What was recorded about one process instance, oldest first.
+fn facts(database: &Connection, key: i64) -> QueryResult<Json> {
     let newest = |fields: &[&str]| {
         let sort = fields.iter().map(|field| json!({"field": field, "order": "DESC"}));
         json!({"sort": Json::from_iter(sort), "page": {"limit": ITEMS_MAX}}).to_string()
@@ -68,14 +83,14 @@ pub fn explanation(database: &Connection, key: i64) -> QueryResult<Option<Json>>
         *item = paging::one(database, &DECISION_INSTANCES, Value::Text(id))?.unwrap_or_default();
     }
     let missed = messages(database, newest(&["publishDate", "messageKey"]).as_bytes(), Some(key))?;
-    Ok(Some(json!({
+    Ok(json!({
         "processInstanceKey": key.to_string(),
         "gateways": own(all(&GATEWAY_EVALUATIONS), &["elementInstanceKey"])?,
         "decisions": decisions,
         "missedMessages": oldest_first(missed),
         "timers": own(all(&TIMERS), &["dueDate"])?,
         "variableChanges": own(variables::changes(), &["setDate", "revision", "variableKey"])?,
-    })))
+    }))
 }
 
 /// The variables that an element instance saw; `None` if there is no such instance.

@@ -1,13 +1,18 @@
-//! Explanations for developers, which a cluster does not have: the conditions of gateways, the
-//! history of variables, timers, and the fate of messages.
+//! Explanations for developers, which a cluster does not have: the tree of an instance with its
+//! waits, the conditions of gateways, the cells of decisions, the history of variables, timers,
+//! and the fate of messages.
 //!
 //! They are deleted with their process instance. Messages have a limit of their own.
 
 pub mod gateways;
 pub mod instance;
+mod items;
 pub mod messages;
+mod models;
 pub mod reasons;
 pub mod tables;
 pub mod text;
 pub mod timers;
+pub mod tree;
 pub mod variables;
+mod waits;

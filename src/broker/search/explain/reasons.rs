@@ -11,8 +11,10 @@ use serde_json::{Value as Json, json};
 
 use super::text;
 
-/// Maximum number of other correlation keys that a reason lists.
-const KEYS_MAX: i64 = 5;
+/// Maximum number of other correlation keys that a reason lists, the most similar first.
+const KEYS_MAX: usize = 5;
+/// Maximum number of keys from which they are chosen.
+const COMPARED_MAX: i64 = 200;
 
 /// A message that reached nobody.
 struct Missed {
@@ -68,11 +70,19 @@ fn reason(models: &mut Models<'_>, it: &Missed) -> rusqlite::Result<Reason> {
         return Ok(reason);
     }
     let Missed { name, correlation_key, tenant, .. } = it;
-    let others = "SELECT DISTINCT correlationKey FROM \"message-subscriptions\" WHERE messageName = ? \
-        AND tenantId = ? AND correlationKey <> ? AND processInstanceKey IS NOT NULL \
-        AND (messageSubscriptionState = 'CREATED' OR lastUpdatedDate >= ?) LIMIT ?";
-    let keys =
-        texts(database, others, params![name, tenant, correlation_key, it.published, KEYS_MAX])?;
+    // A subscription that was closed without a message keeps the date on which it was opened, so
+    // the end of its element tells whether it was still open.
+    let others = "SELECT DISTINCT correlationKey FROM \"message-subscriptions\" s \
+        WHERE messageName = ?1 AND tenantId = ?2 AND correlationKey <> ?3 \
+        AND processInstanceKey IS NOT NULL AND (messageSubscriptionState = 'CREATED' OR ?4 <= max( \
+          lastUpdatedDate, coalesce( \
+            (SELECT endDate FROM \"element-instances\" WHERE elementInstanceKey = s.elementInstanceKey), \
+            (SELECT endDate FROM \"process-instances\" WHERE processInstanceKey = s.elementInstanceKey), \
+            0))) LIMIT ?5";
+    let mut keys =
+        texts(database, others, params![name, tenant, correlation_key, it.published, COMPARED_MAX])?;
+    keys.sort_by_cached_key(|key| text::distance(correlation_key, key));
+    keys.truncate(KEYS_MAX);
     if !keys.is_empty() {
         let keys = keys.iter().map(|key| format!("'{key}'")).collect::<Vec<_>>().join(", ");
         let sentence = format!(

@@ -6,6 +6,8 @@ use beegate_wire::msgpack::json::msgpack_to_json;
 
 /// Maximum number of characters of a value in an explanation.
 pub const VALUE_CHARS: usize = 8191;
+/// Maximum number of characters of a name that are compared, which takes quadratic time.
+const NAME_CHARS: usize = 100;
 
 /// The JSON of a MsgPack value.
 pub fn json(value: &Bytes) -> String {
@@ -18,16 +20,24 @@ pub fn prefix(text: &str, limit: usize) -> &str {
     text.char_indices().nth(limit).map_or(text, |(end, _)| &text[..end])
 }
 
+/// The name of an element on one line, or its id if it has none.
+pub fn label(name: Option<&str>, id: &str) -> String {
+    let words: Vec<&str> = name.unwrap_or_default().split_whitespace().collect();
+    if words.is_empty() { id.to_owned() } else { words.join(" ") }
+}
+
 /// The candidate that `name` most probably misspells.
 pub fn similar<'a>(name: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    /// The comparison takes quadratic time.
-    const NAME_CHARS: usize = 100;
-    let fold = |text: &str| prefix(text, NAME_CHARS).to_lowercase();
-    let wanted = fold(name);
-    let allowed = wanted.chars().count() / 3;
+    let allowed = prefix(name, NAME_CHARS).chars().count() / 3;
     let others = candidates.filter(|candidate| *candidate != name);
-    let rated = others.map(|other| (strsim::osa_distance(&wanted, &fold(other)), other));
+    let rated = others.map(|other| (distance(name, other), other));
     rated.min().filter(|(distance, _)| *distance <= allowed).map(|(_, other)| other)
+}
+
+/// The number of typing errors between two names.
+pub fn distance(left: &str, right: &str) -> usize {
+    let fold = |text: &str| prefix(text, NAME_CHARS).to_lowercase();
+    strsim::osa_distance(&fold(left), &fold(right))
 }
 
 #[cfg(test)]

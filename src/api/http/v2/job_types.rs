@@ -1,0 +1,108 @@
+//! `POST /v2/job-types/status`: why the jobs of a type wait. Only gateways know the job rules and
+//! the workers. The response names no worker and no operator, because every caller may ask.
+
+use serde::{Deserialize, Serialize};
+
+use super::super::problem::Problem;
+use crate::call::Caller;
+use beegate_actors::gateway::{Gateway, JobTypeName, JobTypeReport, Rule, RuleKind};
+use beegate_model::DEFAULT_TENANT;
+
+/// Maximum number of types in a request.
+const TYPES_MAX: usize = 200;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Request {
+    job_types: Vec<String>,
+    tenant_id: Option<String>,
+}
+
+#[derive(Serialize)]
+pub(in crate::http) struct Response {
+    items: Vec<Status>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Status {
+    job_type: String,
+    state: State,
+    reason: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+enum State {
+    Paused,
+    NoWorker,
+    Limited,
+    Busy,
+    Ready,
+}
+
+pub(in crate::http) async fn status(
+    gateway: &Gateway,
+    caller: &Caller,
+    body: &[u8],
+) -> Result<Response, Problem> {
+    let Request { job_types, tenant_id } = serde_json::from_slice(body)
+        .map_err(|error| Problem::bad_request(format!("Failed to read request: {error}")))?;
+    if job_types.len() > TYPES_MAX {
+        return Err(Problem::bad_request(format!("There are more than {TYPES_MAX} job types")));
+    }
+    let tenant = tenant_id.unwrap_or_else(|| DEFAULT_TENANT.to_owned());
+    let tenant = caller.tenant("Get Job Type Status", Some(tenant))?;
+    let (fleet, _) = gateway.workers().report(true).await;
+    let rules = gateway.workers().rules();
+    let status = |job_type: String| {
+        let name = JobTypeName { job_type, physical_tenant: gateway.group().to_string() };
+        let unknown = JobTypeReport { name, ..JobTypeReport::default() };
+        let report = fleet.job_types.iter().find(|it| it.name == unknown.name).unwrap_or(&unknown);
+        let (state, reason) = judge(report, &rules, &tenant);
+        Status { job_type: unknown.name.job_type, state, reason }
+    };
+    Ok(Response { items: job_types.into_iter().map(status).collect() })
+}
+
+fn judge(report: &JobTypeReport, rules: &[Rule], tenant: &str) -> (State, String) {
+    let JobTypeName { job_type, physical_tenant } = &report.name;
+    let mut rules = rules.iter().filter(|Rule { scope, .. }| {
+        (&scope.job_type, &scope.physical_tenant) == (job_type, physical_tenant)
+            && scope.tenant.as_deref().is_none_or(|only| only == tenant)
+    });
+    if rules.clone().any(|rule| rule.kind() == RuleKind::Pause) {
+        let reason = format!("The job type '{job_type}' is paused, so no worker gets its jobs.");
+        return (State::Paused, reason);
+    }
+    if report.name.is_user_task() {
+        return (State::Ready, "These jobs are user tasks, which need no worker.".to_owned());
+    }
+    let jobs = format!("jobs of type '{job_type}'");
+    // A client that lists no tenants gets the jobs of those that are assigned to it.
+    let mut clients = report.workers.iter().flat_map(|worker| &worker.clients).filter(|it| {
+        it.client.tenants.is_empty() || it.client.tenants.iter().any(|known| known == tenant)
+    });
+    if report.is_unserved() || clients.clone().next().is_none() {
+        let reason = format!("No worker is asking beegate for {jobs}. Start one.");
+        return (State::NoWorker, reason);
+    }
+    let in_progress = report.jobs.in_progress;
+    let limit = rules.find_map(|rule| match (rule.jobs_per_second, rule.concurrent) {
+        (Some(rate), _) => Some(format!("{rate} per second")),
+        (_, Some(most)) if in_progress >= u64::from(most) => Some(format!("{most} at a time")),
+        _ => None,
+    });
+    if let Some(limit) = limit {
+        (State::Limited, format!("A rule limits {jobs} to {limit}."))
+    } else if clients.any(|client| client.open_calls > 0) {
+        (State::Ready, format!("A worker is connected for {jobs}."))
+    } else if in_progress > 0 {
+        let reason = format!(
+            "No worker is asking for more {jobs}. Those that took some are busy, or have stopped."
+        );
+        (State::Busy, reason)
+    } else {
+        (State::Ready, format!("A worker for {jobs} was connected a few seconds ago."))
+    }
+}
