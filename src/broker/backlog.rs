@@ -62,6 +62,10 @@ fn size(record: &Record) -> usize {
             let inputs: usize = inputs.map(|input| input.input_value.0.len()).sum();
             inputs + record.variables.as_msgpack().len() + record.decision_output.0.len()
         }
+        Change::DecisionTraced { traces, .. } => {
+            let reads = traces.iter().flat_map(|trace| &trace.reads);
+            reads.filter_map(|read| read.value.as_ref()).map(|value| value.len()).sum()
+        }
         _ => 0,
     }
 }

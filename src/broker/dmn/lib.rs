@@ -11,7 +11,7 @@ mod parse;
 
 pub use error::DmnError;
 pub use model::{Decision, DecisionRequirements};
-pub use outcome::{Evaluated, EvaluatedInput, EvaluatedOutput, Failure, MatchedRule, Outcome};
+pub use outcome::{Evaluated, EvaluatedInput, EvaluatedOutput, Failure, MatchedRule, Outcome, Trace};
 
 #[cfg(test)]
 mod tests;

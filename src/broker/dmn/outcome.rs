@@ -23,7 +23,7 @@ pub struct Failure {
 }
 
 /// One evaluated decision, or business knowledge model.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Evaluated {
     /// Its id.
     pub id: String,
@@ -37,6 +37,20 @@ pub struct Evaluated {
     pub inputs: Vec<EvaluatedInput>,
     /// The rules that matched.
     pub matched_rules: Vec<MatchedRule>,
+    /// How it came to its result.
+    pub trace: Trace,
+}
+
+/// What explains the result of a decision to a developer.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Trace {
+    /// The cells of its table that did not match, as the indices of the rule and of the input,
+    /// from 0. Each rule has its first one, or all of them if no rule matched.
+    pub failed_cells: Vec<(usize, usize)>,
+    /// The names that it read, each with its value if there is such a variable.
+    pub reads: Vec<(String, Option<Value>)>,
+    /// FEEL's warnings.
+    pub warnings: Vec<String>,
 }
 
 /// An input of a decision table.

@@ -42,7 +42,7 @@ pub use codec::{CodecError, Restoration, write as write_history};
 pub use command::authorize;
 pub use engine::Engine;
 pub use records::change::{Awaited, Change, Deployment, ElementRef, JobStep, Record, derived_key};
-pub use records::explanation::{Cause, FlowChoice, Origin, Read, Trace};
+pub use records::explanation::{Cause, DecisionTrace, FlowChoice, Origin, Read, Trace};
 pub use records::trigger::{StartStep, TriggerStep};
 pub use records::user_task::TaskStep;
 pub use state::{

@@ -97,6 +97,7 @@ fn content(at: Millis, change: &Change) -> Vec<Content> {
         Change::ProcessDeleted(_)
         | Change::ResourceDeleted(_)
         | Change::GatewayEvaluated { .. }
+        | Change::DecisionTraced { .. }
         | Change::MessageRejected(_)
         | Change::ItemCollected { .. }
         | Change::MessageAwaited { .. }

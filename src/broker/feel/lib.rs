@@ -16,6 +16,7 @@ mod model;
 mod parse;
 mod regex;
 mod timer;
+mod watched;
 
 pub use error::FeelError;
 pub use expression::{Expression, UnaryTests};
@@ -31,6 +32,7 @@ pub use timer::cron::Cron;
 pub use timer::interval::{
     Cycle, Interval, IntervalError, iso_date_time, lacks_offset, parse_due_date,
 };
+pub use watched::Watched;
 
 #[cfg(test)]
 mod tests;

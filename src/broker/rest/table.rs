@@ -83,6 +83,8 @@ pub static ROUTES: &[Route] = &[
         READ_INSTANCE.on(&PROCESS_INSTANCES), Query(explanations::missed_messages), Custom(describe::missed_messages)),
     Route::get("element-instances/{elementInstanceKey}/visible-variables",
         READ_INSTANCE.on(&ELEMENT_INSTANCES), Query(explanations::variables_seen), Custom(describe::variables_seen)),
+    Route::get("decision-evaluations/{decisionEvaluationKey}/explanation",
+        READ_EVALUATION.on(&DECISION_INSTANCES), Query(explanations::evaluation), Custom(describe::evaluation)),
     Route::post("published-messages/search",
         READ_INSTANCE, Query(explanations::published_messages), Schema::Search(&MESSAGES)),
     Route::post("variable-changes/search",

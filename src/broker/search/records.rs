@@ -7,7 +7,7 @@ use beegate_bpmn::{ElementKind, FlowIndex};
 
 use super::collections::PendingItems;
 use super::explain::text::json;
-use super::explain::{gateways, messages, timers, variables};
+use super::explain::{decisions, gateways, messages, timers, variables};
 use super::row::{PendingRows, Row};
 use super::tables::{
     CORRELATED_MESSAGES, DECISION_INSTANCES, ELEMENT_INSTANCES, INCIDENTS, JOBS,
@@ -152,6 +152,9 @@ fn write_one(
             })
         }
         Change::DecisionEvaluated { key, record } => evaluated(database, *key, at, record),
+        Change::DecisionTraced { key, traces, given } => {
+            decisions::write(database, *key, traces, given)
+        }
     }
 }
 

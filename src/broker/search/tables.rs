@@ -384,6 +384,7 @@ pub static DECISION_INSTANCES: Table = Table {
         text("tenantId"),
         json("evaluatedInputs").visibility(Visibility::Lookup),
         json("matchedRules").visibility(Visibility::Lookup),
+        json("trace").visibility(Visibility::Private),
     ],
     indices: &["processInstanceKey"],
 };

@@ -173,6 +173,7 @@ static CASES: &[Case] = &[
     case("POST /v2/decision-instances/{decisionEvaluationKey}/deletion", "", "DECISION_DEFINITION DELETE_DECISION_INSTANCE rate"),
     case("read /v2/decision-definitions/*", "", "DECISION_DEFINITION READ_DECISION_DEFINITION rate"),
     case("read /v2/decision-instances/*", "", "DECISION_DEFINITION READ_DECISION_INSTANCE rate"),
+    case("read /v2/decision-evaluations/*", "", "DECISION_DEFINITION READ_DECISION_INSTANCE rate"),
     case("read /v2/decision-requirements/*", "", "DECISION_REQUIREMENTS_DEFINITION READ rates"),
 
     case("POST /v2/documents", "?tenantId={tenant}", "DOCUMENT CREATE *"),

@@ -2,18 +2,21 @@
 
 use std::sync::Arc;
 
-use beegate_feel::{Budget, Context, Expression, FeelError, Scope, Value};
+use beegate_feel::{Budget, Context, Evaluation, Expression, FeelError, Scope, Value, Watched};
 use beegate_model::Millis;
 
 use super::knowledge;
 use super::scopes::{CachedScope, LocalScope, bind};
 use super::types;
 use crate::model::{Body, Decision, DecisionRequirements, Knowledge, Logic, Required};
-use crate::outcome::{Evaluated, Failure, Outcome};
+use crate::outcome::{Evaluated, Failure, Outcome, Trace};
 
 /// Maximum number of decisions per evaluation. A decision is evaluated once for each decision that
 /// requires it, so the count can double with every level of a graph.
 const MAX_EVALUATED: usize = 1_000;
+
+/// Maximum number of warnings of one decision.
+const MAX_WARNINGS: usize = 16;
 
 /// An evaluation in progress.
 pub(super) struct Run<'a> {
@@ -22,6 +25,10 @@ pub(super) struct Run<'a> {
     pub evaluated: Vec<Evaluated>,
     /// The input decisions of a decision service. The caller supplies their results.
     pub given: &'a [Arc<Decision>],
+    /// The warnings of the decision that is being evaluated.
+    warnings: Vec<String>,
+    /// The budget of work that only serves traces, which must not make a decision fail.
+    pub spare: Budget,
 }
 
 /// Converts an exceeded limit to the message of a failed decision.
@@ -40,14 +47,33 @@ impl DecisionRequirements {
     #[must_use]
     pub fn evaluate(&self, decision: &Decision, scope: &dyn Scope, now: Millis) -> Outcome {
         let mut budget = Budget::default();
-        let mut run = Run { now, budget: &mut budget, evaluated: Vec::new(), given: &[] };
+        let mut run = Run::new(now, &mut budget, &[]);
         let result = run.decision(decision, &CachedScope::new(scope));
         let evaluated = run.evaluated;
         Outcome { result, evaluated, steps: budget.used() }
     }
 }
 
-impl Run<'_> {
+impl<'a> Run<'a> {
+    pub fn new(now: Millis, budget: &'a mut Budget, given: &'a [Arc<Decision>]) -> Self {
+        let (evaluated, warnings) = (Vec::new(), Vec::new());
+        Run { now, budget, evaluated, given, warnings, spare: Budget::default() }
+    }
+
+    /// Keeps the warnings of an evaluation, and returns its value.
+    pub fn noted(&mut self, Evaluation { value, warnings }: Evaluation) -> Value {
+        for warning in warnings {
+            if self.warnings.len() == MAX_WARNINGS || self.spare.step().is_err() {
+                break;
+            }
+            let warning = warning.to_string();
+            if self.spare.spend(warning.len()).is_ok() && !self.warnings.contains(&warning) {
+                self.warnings.push(warning);
+            }
+        }
+        value
+    }
+
     /// Evaluates a decision and the decisions that it requires.
     pub fn decision(&mut self, decision: &Decision, scope: &dyn Scope) -> Result<Value, Failure> {
         let failed = |error: FeelError| failure(decision, error.to_string());
@@ -93,24 +119,31 @@ impl Run<'_> {
         if self.evaluated.len() == MAX_EVALUATED {
             return Err(format!("more than {MAX_EVALUATED} decisions were evaluated"));
         }
-        let (mut inputs, mut matched_rules) = (Vec::new(), Vec::new());
-        let mut result = match logic {
-            Logic::Table(table) => self.table(table, scope, &mut inputs, &mut matched_rules),
-            logic => self.logic(logic, scope),
-        };
         let mut evaluated = Evaluated {
             id: id.to_owned(),
             name: name.to_owned(),
             decision_type: logic.type_name(),
-            output: result.clone().unwrap_or_default(),
-            inputs,
-            matched_rules,
+            ..Evaluated::default()
         };
+        let (scope, outer_warnings) = (Watched::new(scope), std::mem::take(&mut self.warnings));
+        let mut result = match logic {
+            Logic::Table(table) => self.table(table, &scope, &mut evaluated),
+            logic => self.logic(logic, &scope),
+        };
+        evaluated.output = result.clone().unwrap_or_default();
+        evaluated.trace.warnings = std::mem::replace(&mut self.warnings, outer_warnings);
+        evaluated.trace.reads = scope.into_reads();
+        // They are serialized, and a value with shared parts can be far larger than its memory.
+        evaluated.trace.reads.retain(|(_, value)| match value {
+            Some(Value::Function(_)) => false,
+            value => value.as_ref().is_none_or(|value| self.spare.hold(value).is_ok()),
+        });
         if let Err(error) = hold_record(&evaluated, self.budget) {
             result = result.and(Err(error.to_string()));
             evaluated.output = Value::Null;
             evaluated.inputs.clear();
             evaluated.matched_rules.clear();
+            evaluated.trace = Trace::default();
         }
         self.evaluated.push(evaluated);
         result
@@ -134,7 +167,7 @@ impl Run<'_> {
 
     fn boxed(&mut self, logic: &Logic, scope: &dyn Scope) -> Result<Value, String> {
         match logic {
-            Logic::Table(table) => self.table(table, scope, &mut Vec::new(), &mut Vec::new()),
+            Logic::Table(table) => self.table(table, scope, &mut Evaluated::default()),
             Logic::Literal(expression) => self.expression(expression, scope),
             Logic::Context { entries, result } => self.context(entries, result.as_deref(), scope),
             Logic::List(items) => {
@@ -169,7 +202,7 @@ impl Run<'_> {
         scope: &dyn Scope,
     ) -> Result<Value, String> {
         let evaluation = expression.evaluate_within(scope, self.now, self.budget);
-        evaluation.map(|found| found.value).map_err(|error| expression.failure(&error))
+        evaluation.map(|found| self.noted(found)).map_err(|error| expression.failure(&error))
     }
 
     /// Each entry can refer to the entries before it.
@@ -271,8 +304,7 @@ impl Run<'_> {
         scope: &dyn Scope,
     ) -> Result<Value, String> {
         let mut results = Context::new();
-        let mut inner =
-            Run { now: self.now, budget: &mut *self.budget, evaluated: Vec::new(), given };
+        let mut inner = Run::new(self.now, self.budget, given);
         for decision in outputs {
             let value = inner.decision(decision, scope).map_err(|failure| failure.message)?;
             charged(bind(&mut results, None, &decision.result_name, value, inner.budget))?;

@@ -67,7 +67,7 @@ impl Callable for KnowledgeFunction {
         let mut locals = bind_arguments(parameters, arguments, budget)?;
         add_functions(&mut locals, required, budget)?;
         let names = LocalScope { locals: &locals, outer: scope };
-        let mut run = Run { now, budget, evaluated: Vec::new(), given: &[] };
+        let mut run = Run::new(now, budget, &[]);
         match body {
             Body::Logic(logic) => run.logic(logic, &names),
             Body::Service { outputs, given } => run.service(outputs, given, &names),
@@ -89,7 +89,7 @@ impl Callable for DefinedFunction {
         budget: &mut Budget,
     ) -> Result<Value, FeelError> {
         let locals = bind_arguments(&self.0.parameters, arguments, budget)?;
-        let mut run = Run { now, budget, evaluated: Vec::new(), given: &[] };
+        let mut run = Run::new(now, budget, &[]);
         run.logic(&self.0.body, &LocalScope { locals: &locals, outer: scope })
             .map_err(FeelError::Failed)
     }

@@ -5,31 +5,35 @@ use beegate_feel::{Budget, Context, Scope, Value};
 use super::decision::{Run, charged};
 use super::scopes::bind;
 use crate::model::{Aggregation, HitPolicy, Output, Table};
-use crate::outcome::{EvaluatedInput, EvaluatedOutput, MatchedRule};
+use crate::outcome::{Evaluated, EvaluatedInput, EvaluatedOutput, MatchedRule};
 
 /// Maximum number of different rows that the violation of the hit policy ANY lists.
 const MAX_LISTED: usize = 16;
+
+/// Maximum number of rules whose failed cells are recorded.
+const MAX_TRACED: usize = 200;
 
 /// The outputs of one rule, in the order of the columns.
 type Row = Vec<Value>;
 
 impl Run<'_> {
-    /// Evaluates a table, and records its inputs and matched rules.
+    /// Evaluates a table, and records its inputs, matched rules and failed cells.
     pub fn table(
         &mut self,
         table: &Table,
         scope: &dyn Scope,
-        inputs: &mut Vec<EvaluatedInput>,
-        matched: &mut Vec<MatchedRule>,
+        record: &mut Evaluated,
     ) -> Result<Value, String> {
+        let Evaluated { inputs, matched_rules: matched, trace, .. } = record;
         for input in &table.inputs {
             let value = self.expression(&input.expression, scope)?;
             charged(self.budget.read(input.id.len() + input.label.len()))?;
             let (id, label) = (input.id.clone(), input.label.clone());
             inputs.push(EvaluatedInput { id, label, value });
         }
-        let hits = self.hits(table, scope, inputs)?;
+        let hits = self.hits(table, scope, inputs, &mut trace.failed_cells)?;
         if hits.is_empty() {
+            self.add_later_cells(table, scope, inputs, &mut trace.failed_cells);
             return self.defaults(&table.outputs, scope);
         }
         let mut rows = Vec::with_capacity(hits.len());
@@ -56,20 +60,22 @@ impl Run<'_> {
         self.built(result)
     }
 
-    /// Returns the indices of the matching rules.
+    /// Returns the indices of the matching rules, and notes the first failed cell of the others.
     fn hits(
         &mut self,
         table: &Table,
         scope: &dyn Scope,
         inputs: &[EvaluatedInput],
+        failed: &mut Vec<(usize, usize)>,
     ) -> Result<Vec<usize>, String> {
         let mut hits = Vec::new();
         'rules: for (at, rule) in table.rules.iter().enumerate() {
             charged(self.budget.step().and_then(|()| self.budget.visit(rule.tests.len())))?;
-            for (tests, input) in rule.tests.iter().zip(inputs) {
+            for (column, (tests, input)) in rule.tests.iter().zip(inputs).enumerate() {
                 let found = tests.evaluate(&input.value, scope, self.now, self.budget);
                 let found = found.map_err(|error| error.to_string())?;
-                if found.value != Value::Bool(true) {
+                if self.noted(found) != Value::Bool(true) {
+                    failed.extend((at < MAX_TRACED).then_some((at, column)));
                     continue 'rules;
                 }
             }
@@ -79,6 +85,29 @@ impl Run<'_> {
             }
         }
         Ok(hits)
+    }
+
+    /// Tests the cells after each rule's first failed one, to show how far each is from a match.
+    fn add_later_cells(
+        &mut self,
+        table: &Table,
+        scope: &dyn Scope,
+        inputs: &[EvaluatedInput],
+        failed: &mut Vec<(usize, usize)>,
+    ) {
+        for (at, first) in std::mem::take(failed) {
+            failed.push((at, first));
+            let cells = table.rules.get(at).into_iter().flat_map(|rule| &rule.tests).zip(inputs);
+            for (column, (tests, input)) in cells.enumerate().skip(first + 1) {
+                let found = self.spare.step().and_then(|()| {
+                    tests.evaluate(&input.value, scope, self.now, &mut self.spare)
+                });
+                let Ok(found) = found else { break };
+                if self.noted(found) != Value::Bool(true) {
+                    failed.push((at, column));
+                }
+            }
+        }
     }
 
     /// The result when no rule matches: the default outputs, or null.

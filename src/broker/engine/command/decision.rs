@@ -26,8 +26,9 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         let code = if is_newer { RejectionType::NotFound } else { RejectionType::InvalidArgument };
         return reject(code, reason);
     };
-    let scope = CommandScope { tx, variables: &entries(&record.variables)?, scope: Key::NONE };
-    let evaluation = decision::evaluate(tx, &found, &scope);
+    let variables = entries(&record.variables)?;
+    let scope = CommandScope { tx, variables: &variables, scope: Key::NONE };
+    let (evaluation, traces) = decision::evaluate(tx, &found, &scope);
     let intent = match evaluation.failed_decision_id.is_empty() {
         true => decision_evaluation::EVALUATED,
         false => decision_evaluation::FAILED,
@@ -35,6 +36,8 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let key = tx.new_key();
     tx.emit(Event::KeyUsed { key });
     tx.evaluated(key, &evaluation);
+    let given = variables.iter().map(|(name, _)| name.0.to_string()).collect();
+    decision::explain(tx, key, traces, given);
     event(key, ValueType::DecisionEvaluation, intent, &evaluation)
 }
 

@@ -24,7 +24,7 @@ pub fn run(
         (binding, _) => binding,
     };
     let found = find(tx, context, &id, binding)?;
-    let record = decision::evaluate(tx, &found, &expression::visible(tx, context.key));
+    let (record, traces) = decision::evaluate(tx, &found, &expression::visible(tx, context.key));
     let key = tx.new_key();
     tx.emit(Event::KeyUsed { key });
     let exported = DecisionEvaluationRecord {
@@ -35,6 +35,7 @@ pub fn run(
         ..record.clone()
     };
     tx.evaluated(key, &exported);
+    decision::explain(tx, key, traces, Vec::new());
     if !record.failed_decision_id.is_empty() {
         let kind = IncidentKind::DecisionEvaluation;
         return Err(Failure::new(kind, record.evaluation_failure_message));

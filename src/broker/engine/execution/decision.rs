@@ -3,9 +3,12 @@
 use bytes::Bytes;
 
 use crate::execution::transaction::Transaction;
+use crate::records::change::Change;
+use crate::records::explanation::{DecisionTrace, Read};
 use crate::state::DeployedDecision;
-use beegate_dmn::{Evaluated, MatchedRule, Outcome};
+use beegate_dmn::{Evaluated, MatchedRule, Outcome, Trace};
 use beegate_feel::{Scope, Value};
+use beegate_model::Key;
 use beegate_wire::msgpack::Writer;
 use beegate_wire::record::{
     Binary, DecisionEvaluationRecord, EvaluatedDecision, EvaluatedInput, EvaluatedOutput,
@@ -20,15 +23,16 @@ fn bytes(value: &Value) -> Bytes {
 }
 
 /// Evaluates a decision and records every required decision too. A failure is reported in the
-/// record.
+/// record. The traces are for [`explain`].
 pub fn evaluate(
     tx: &Transaction<'_>,
     deployed: &DeployedDecision,
     scope: &dyn Scope,
-) -> DecisionEvaluationRecord {
+) -> (DecisionEvaluationRecord, Vec<Trace>) {
     let decision = deployed.decision();
-    let Outcome { result, evaluated, steps } = deployed.graph.evaluate(decision, scope, tx.now);
+    let Outcome { result, mut evaluated, steps } = deployed.graph.evaluate(decision, scope, tx.now);
     tx.spend(steps);
+    let traces = evaluated.iter_mut().map(|it| std::mem::take(&mut it.trace)).collect();
     let (key, version) = deployed.key_and_version();
     let mut record = DecisionEvaluationRecord {
         decision_key: key.0,
@@ -49,7 +53,20 @@ pub fn evaluate(
             record.failed_decision_id = failure.decision_id;
         }
     }
-    record
+    (record, traces)
+}
+
+/// Records the traces of an evaluation. `given` are the names of a client's variables.
+pub fn explain(tx: &Transaction<'_>, key: Key, traces: Vec<Trace>, given: Vec<String>) {
+    let encode = |Trace { failed_cells, reads, warnings }| DecisionTrace {
+        failed_cells,
+        reads: reads.into_iter().map(Read::new).collect(),
+        warnings,
+    };
+    tx.explain(|_| {
+        let traces = traces.into_iter().map(encode).collect();
+        Some(Change::DecisionTraced { key, traces, given })
+    });
 }
 
 fn describe(deployed: &DeployedDecision, it: Evaluated) -> EvaluatedDecision {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::records::explanation::{FlowChoice, Origin};
+use crate::records::explanation::{DecisionTrace, FlowChoice, Origin};
 use crate::records::trigger::TriggerStep;
 use crate::records::user_task::TaskStep;
 use crate::state::{
@@ -246,6 +246,15 @@ pub enum Change {
         key: Key,
         /// The evaluation, with all required decisions.
         record: Box<DecisionEvaluationRecord>,
+    },
+    /// How the decisions of an evaluation came to their results. It follows `DecisionEvaluated`.
+    DecisionTraced {
+        /// The evaluation's key.
+        key: Key,
+        /// One trace for each evaluated decision.
+        traces: Vec<DecisionTrace>,
+        /// The names of the variables that a client gave.
+        given: Vec<String>,
     },
 }
 

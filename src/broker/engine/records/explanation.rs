@@ -6,7 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use beegate_bpmn::FlowIndex;
+use beegate_feel::Value;
 use beegate_model::{CommandKind, Key};
+use beegate_wire::msgpack::Writer;
 
 /// The command that a transaction is executing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,6 +54,17 @@ pub struct Trace {
     pub warnings: Vec<String>,
 }
 
+/// The evaluation of one decision.
+#[derive(Clone, Debug)]
+pub struct DecisionTrace {
+    /// The cells of its table that did not match: the indices of the rule and of the input.
+    pub failed_cells: Vec<(usize, usize)>,
+    /// The variables that it read, in order.
+    pub reads: Vec<Read>,
+    /// FEEL's warnings.
+    pub warnings: Vec<String>,
+}
+
 /// A variable that an expression read.
 #[derive(Clone, Debug)]
 pub struct Read {
@@ -59,4 +72,15 @@ pub struct Read {
     pub name: String,
     /// Its value as MsgPack; `None` if there is no such variable.
     pub value: Option<Bytes>,
+}
+
+impl Read {
+    pub(crate) fn new((name, value): (String, Option<Value>)) -> Self {
+        let encode = |value: Value| {
+            let mut out = Writer::default();
+            value.to_msgpack(&mut out);
+            out.finish()
+        };
+        Self { name, value: value.map(encode) }
+    }
 }

@@ -1,13 +1,14 @@
 //! Explanations, which only the embedded broker has.
 
 use rusqlite::Connection;
+use serde_json::json;
 
 use super::searches;
 use crate::rest::call::Call;
 use crate::rest::entity::Entity;
 use crate::rest::request::{ApiResponse, ApiResult};
 use crate::search::explain;
-use crate::search::tables::{ELEMENT_INSTANCES, PROCESS_INSTANCES};
+use crate::search::tables::{DECISION_INSTANCES, ELEMENT_INSTANCES, PROCESS_INSTANCES};
 
 /// All explanations of a process instance.
 pub fn instance(database: &Connection, call: &Call) -> ApiResult {
@@ -21,6 +22,15 @@ pub fn tree(database: &Connection, call: &Call) -> ApiResult {
     let instance = Entity::of(&PROCESS_INSTANCES, call)?;
     let tree = explain::tree::tree(database, call.key()?, call.request.now)?;
     tree.map(ApiResponse::Json).ok_or_else(|| instance.not_found())
+}
+
+/// The decisions of an evaluation, with the cells that failed and the variables that they read.
+pub fn evaluation(database: &Connection, call: &Call) -> ApiResult {
+    let evaluation = Entity::of(&DECISION_INSTANCES, call)?;
+    match explain::decisions::of_evaluation(database, call.key()?)? {
+        items if items.is_empty() => Err(evaluation.not_found()),
+        items => Ok(ApiResponse::Json(json!({"items": items}))),
+    }
 }
 
 /// The variables that an element instance saw.

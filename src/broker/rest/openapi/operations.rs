@@ -103,6 +103,12 @@ pub fn tree(operation: &mut Operation<'_>) {
     operation.responds(summary, any_object());
 }
 
+/// The explanation of a decision evaluation.
+pub fn evaluation(operation: &mut Operation<'_>) {
+    let summary = "Get the decisions of an evaluation, with failed cells, variables and warnings.";
+    operation.responds(summary, any_object());
+}
+
 /// The variables of an element instance.
 pub fn variables_seen(operation: &mut Operation<'_>) {
     operation.responds("Get the variables that an element instance saw.", any_object());

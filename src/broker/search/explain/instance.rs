@@ -4,9 +4,9 @@ use rusqlite::Connection;
 use rusqlite::types::Value;
 use serde_json::{Value as Json, json};
 
-use super::items::{array, key_of};
+use super::items::{array, key_of, string};
 use super::tables::{GATEWAY_EVALUATIONS, MESSAGES, TIMERS};
-use super::{reasons, tree, variables};
+use super::{decisions, reasons, tree, variables};
 use crate::search::paging::{self, Rows};
 use crate::search::query::{Condition, QueryResult};
 use crate::search::tables::{DECISION_INSTANCES, ELEMENT_INSTANCES, PROCESS_INSTANCES};
@@ -77,11 +77,8 @@ fn facts(database: &Connection, key: i64) -> QueryResult<Json> {
     let all = |table| Rows::of(table, Condition::new("1", []));
     let by_evaluation = ["decisionEvaluationKey", "decisionEvaluationInstanceKey"];
     let mut decisions = own(all(&DECISION_INSTANCES), &by_evaluation)?;
-    for item in decisions["items"].as_array_mut().into_iter().flatten() {
-        // Only a lookup has the inputs and rules.
-        let id = item["decisionEvaluationInstanceKey"].as_str().unwrap_or_default().to_owned();
-        *item = paging::one(database, &DECISION_INSTANCES, Value::Text(id))?.unwrap_or_default();
-    }
+    let ids = array(&decisions["items"]).iter().map(|it| string(&it[DECISION_INSTANCES.key]));
+    decisions["items"] = decisions::explained(database, ids.map(str::to_owned).collect())?.into();
     let missed = messages(database, newest(&["publishDate", "messageKey"]).as_bytes(), Some(key))?;
     Ok(json!({
         "processInstanceKey": key.to_string(),

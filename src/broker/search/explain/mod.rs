@@ -4,11 +4,13 @@
 //!
 //! They are deleted with their process instance. Messages have a limit of their own.
 
+pub mod decisions;
 pub mod gateways;
 pub mod instance;
 mod items;
 pub mod messages;
 mod models;
+mod reads;
 pub mod reasons;
 pub mod tables;
 pub mod text;
