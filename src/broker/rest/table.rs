@@ -79,6 +79,8 @@ pub static ROUTES: &[Route] = &[
         READ_INSTANCE.on(&PROCESS_INSTANCES), Query(explanations::instance), Custom(describe::explanation)),
     Route::get("process-instances/{processInstanceKey}/tree",
         READ_INSTANCE.on(&PROCESS_INSTANCES), Query(explanations::tree), Custom(describe::tree)),
+    Route::get("process-instances/{processInstanceKey}/test-case",
+        READ_INSTANCE.on(&PROCESS_INSTANCES), Query(explanations::test_case), Custom(describe::test_case)),
     Route::post("process-instances/{processInstanceKey}/missed-messages/search",
         READ_INSTANCE.on(&PROCESS_INSTANCES), Query(explanations::missed_messages), Custom(describe::missed_messages)),
     Route::get("element-instances/{elementInstanceKey}/visible-variables",

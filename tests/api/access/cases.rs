@@ -92,6 +92,7 @@ static CASES: &[Case] = &[
     case("POST /v2/process-instances/{processInstanceKey}/incident-resolution", "", UPDATE),
     case("POST /v2/process-instances/{processInstanceKey}/deletion", "", "PROCESS_DEFINITION DELETE_PROCESS_INSTANCE quick").on("{endedKey}"),
     case("POST /v2/process-instances/{processInstanceKey}/missed-messages/search", "{}", "MESSAGE READ lost, PROCESS_DEFINITION READ_PROCESS_INSTANCE order"),
+    case("GET /v2/process-instances/{processInstanceKey}/test-case", "", "PROCESS_DEFINITION READ_PROCESS_INSTANCE quick").on("{endedKey}"),
     case("read /v2/process-instances/*", "", READ),
 
     case("POST /v2/process-instances/cancellation", ORDERS, "BATCH CREATE_BATCH_OPERATION_CANCEL_PROCESS_INSTANCE *"),

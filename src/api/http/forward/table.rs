@@ -126,6 +126,7 @@ pub(in crate::http) static ENDPOINTS: &[Endpoint] = &[
     // Explanations, which only the embedded broker has.
     read(Method::GET, "/v2/process-instances/{processInstanceKey}/explanation"),
     read(Method::GET, "/v2/process-instances/{processInstanceKey}/tree"),
+    read(Method::GET, "/v2/process-instances/{processInstanceKey}/test-case"),
     read(Method::GET, "/v2/decision-evaluations/{decisionEvaluationKey}/explanation"),
     read(Method::GET, "/v2/element-instances/{elementInstanceKey}/visible-variables"),
     read(Method::POST, "/v2/process-instances/{processInstanceKey}/missed-messages/search"),

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::searches;
 use crate::rest::call::Call;
 use crate::rest::entity::Entity;
-use crate::rest::request::{ApiResponse, ApiResult};
+use crate::rest::request::{ApiError, ApiResponse, ApiResult};
 use crate::search::explain;
 use crate::search::tables::{DECISION_INSTANCES, ELEMENT_INSTANCES, PROCESS_INSTANCES};
 
@@ -22,6 +22,15 @@ pub fn tree(database: &Connection, call: &Call) -> ApiResult {
     let instance = Entity::of(&PROCESS_INSTANCES, call)?;
     let tree = explain::tree::tree(database, call.key()?, call.request.now)?;
     tree.map(ApiResponse::Json).ok_or_else(|| instance.not_found())
+}
+
+/// A completed process instance as a test case.
+pub fn test_case(database: &Connection, call: &Call) -> ApiResult {
+    let instance = Entity::of(&PROCESS_INSTANCES, call)?;
+    let file = explain::test_case::of_instance(database, call.key()?, call.request.now)?;
+    file.ok_or_else(|| instance.not_found())?.map(ApiResponse::Json).map_err(|reason| {
+        ApiError::Conflict(format!("The instance cannot become a test case: {reason}"))
+    })
 }
 
 /// The decisions of an evaluation, with the cells that failed and the variables that they read.

@@ -103,6 +103,12 @@ pub fn tree(operation: &mut Operation<'_>) {
     operation.responds(summary, any_object());
 }
 
+/// An instance as a test case.
+pub fn test_case(operation: &mut Operation<'_>) {
+    let summary = "Get a completed instance as a JSON test case of Camunda Process Test.";
+    operation.responds(summary, any_object());
+}
+
 /// The explanation of a decision evaluation.
 pub fn evaluation(operation: &mut Operation<'_>) {
     let summary = "Get the decisions of an evaluation, with failed cells, variables and warnings.";

@@ -13,6 +13,7 @@ mod models;
 mod reads;
 pub mod reasons;
 pub mod tables;
+pub mod test_case;
 pub mod text;
 pub mod timers;
 pub mod tree;

@@ -1,0 +1,90 @@
+//! The variables that each step brought, found from the origins of their values.
+
+use std::collections::HashMap;
+
+use serde_json::{Value as Json, json};
+
+use super::super::items::string;
+use super::history::{Assignment, History, Unfit};
+use super::steps::Step;
+use beegate_bpmn::Element;
+
+/// Gives the steps their variables, and adds a step for each update of variables by a client.
+pub fn add<'a>(history: &History<'a>, steps: &mut Vec<Step<'a>>) -> Result<(), Unfit> {
+    let mut updates = Vec::<Step<'a>>::new();
+    let mut revisions = HashMap::new();
+    for it in &history.assignments {
+        let lost = || format!("the history of the variable '{}' is not stored in full", it.name);
+        let previous = revisions.insert((&it.scope, &it.name), it.revision).unwrap_or(0);
+        if it.next_key == 0 || it.revision != previous + 1 {
+            return Err(lost());
+        }
+        let Some(scope) = history.node(&it.scope) else { continue };
+        let step = if it.command.as_deref() == Some("SetVariables") && it.element.is_none() {
+            // It precedes whatever gets the next key.
+            let moment = (it.time, it.next_key - 1);
+            if updates.last().is_none_or(|last| (last.moment, last.node) != (moment, scope)) {
+                updates.push(Step::new(moment, scope, update(scope)));
+            }
+            updates.last_mut()
+        } else {
+            let earlier = |step: &&mut Step<'_>| step.moment.0 <= it.time && step.moment.1 < it.next_key;
+            let mut candidates = steps.iter_mut().rev().filter(earlier);
+            candidates.find(|step| brought(history, step, it, scope))
+        };
+        if let Some(step) = step {
+            step.variables.insert(it.name.clone(), it.value.clone().ok_or_else(lost)?);
+        }
+    }
+    steps.extend(updates);
+    Ok(())
+}
+
+fn update(scope: &Json) -> Json {
+    let instance = json!({"processDefinitionId": scope["processDefinitionId"]});
+    let mut instruction = json!({"type": "UPDATE_VARIABLES", "processInstanceSelector": instance});
+    if scope["type"] != "PROCESS" {
+        instruction["elementSelector"] = json!({"elementId": scope["elementId"]});
+    }
+    instruction
+}
+
+/// Whether a value can be part of a step's request, and not something that the engine computed.
+fn brought(history: &History<'_>, step: &Step<'_>, it: &Assignment, scope: &Json) -> bool {
+    if history.element(scope).is_some_and(|element| is_initial(element, it)) {
+        return false;
+    }
+    match string(&step.instruction["type"]) {
+        "INCREASE_TIME" => false,
+        "CREATE_PROCESS_INSTANCE" => it.element.is_none() && scope["key"] == step.node["key"],
+        // The variables of an error are local to the event that catches it.
+        "THROW_BPMN_ERROR_FROM_JOB" => {
+            history.element(scope).is_some_and(Element::catches_errors) && it.revision == 1
+        }
+        _ if it.element.as_deref() != step.node["elementId"].as_str() => false,
+        // With output mappings a request sets local variables, and the others are their results.
+        _ if history.element(step.node).is_some_and(|it| !it.io_mapping.outputs.is_empty()) => {
+            scope["key"] == step.node["key"]
+        }
+        _ => {
+            let mut scopes = std::iter::successors(Some(step.node), |node| history.parent(node));
+            !is_collected(history, step.node, it) && scopes.any(|node| node["key"] == scope["key"])
+        }
+    }
+}
+
+/// Whether it is the first value of a variable that an element gets when it starts.
+fn is_initial(element: &Element, it: &Assignment) -> bool {
+    let inputs = element.io_mapping.inputs.iter().filter_map(|input| input.target.first());
+    let of_loop = element.multi_instance.iter().flat_map(|repeat| {
+        let output = repeat.output.as_ref().and_then(|output| output.variable.as_deref());
+        [Some("loopCounter"), repeat.input_element.as_deref(), output]
+    });
+    it.revision == 1 && inputs.map(String::as_str).chain(of_loop.flatten()).any(|name| name == it.name)
+}
+
+/// Whether it is the list in which a multi-instance activity collects its outputs.
+fn is_collected(history: &History<'_>, node: &Json, it: &Assignment) -> bool {
+    let repeat = history.element(node).and_then(|element| element.multi_instance.as_ref());
+    repeat.and_then(|repeat| repeat.output.as_ref()).is_some_and(|output| output.collection == it.name)
+}
