@@ -232,9 +232,26 @@ pub fn locate(reason: &str, models: &[Model]) -> String {
         let id = element.map(|path| path.split(" > ").next().unwrap_or(path));
         let number = id.zip(current).and_then(|(id, model)| line_of(&model.content, id));
         line.extend(number.map(|number| format!(" (line {number})")));
-        lines.push(line);
+        lines.push(current.and_then(|model| xml_error(original, model)).unwrap_or(line));
     }
     lines.join("\n")
+}
+
+/// An error of the XML parser as `file:line: message`. Brokers use the words of the JVM's parser.
+fn xml_error(line: &str, model: &Model) -> Option<String> {
+    const STARTS: [&str; 3] =
+        ["Fatal Error: URI=null Line=", "Error: URI=null Line=", "Failed to parse DMN: line "];
+    let error = line.strip_prefix(&format!("'{}': ", model.name))?;
+    let rest = STARTS.iter().find_map(|start| error.strip_prefix(start))?;
+    let (number, message) = rest.split_once(": ")?;
+    let message = match message {
+        "Premature end of file." => "the file is empty",
+        "XML document structures must start and end within the same entity." => {
+            "the file ends in the middle of its XML"
+        }
+        other => other,
+    };
+    Some(format!("{}:{number}: {message}", model.file()))
 }
 
 /// The line on which the element with this id starts.
@@ -295,6 +312,21 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let found = names(folder.path(), &["a/x.bpmn", "b/x.bpmn"], &["a", "b", "a/../a/x.bpmn"]);
         assert_eq!(found, ["…/a/x.bpmn", "…/b/x.bpmn"]);
+    }
+
+    #[test]
+    fn xml_errors_have_the_form_of_a_compiler() {
+        let model = |name: &str| Model {
+            path: format!("m/{name}").into(),
+            name: name.into(),
+            content: "".into(),
+        };
+        let reason = "'a.bpmn': Fatal Error: URI=null Line=1: Premature end of file.\n\
+            'b.dmn': Failed to parse DMN: line 7: DOCTYPE is disallowed.";
+        assert_eq!(
+            locate(reason, &[model("a.bpmn"), model("b.dmn")]),
+            "m/a.bpmn:1: the file is empty\nm/b.dmn:7: DOCTYPE is disallowed."
+        );
     }
 
     #[test]

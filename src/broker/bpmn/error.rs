@@ -28,6 +28,12 @@ pub enum BpmnError {
         /// The error message.
         message: String,
     },
+    /// The model is invalid because it is for another engine.
+    #[error(
+        "This model is for Camunda 7. Convert it to Camunda 8, for example with Camunda's Diagram \
+         Converter."
+    )]
+    Camunda7,
     /// The model is invalid, or uses a feature that the engine does not support.
     #[error("{0}")]
     Invalid(Findings),

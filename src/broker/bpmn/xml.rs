@@ -7,6 +7,11 @@ pub(super) const BPMN: &str = "http://www.omg.org/spec/BPMN/20100524/MODEL";
 /// The namespace of Zeebe's extensions.
 const ZEEBE: &str = "http://camunda.org/schema/zeebe/1.0";
 
+/// The namespace of Camunda 7's extensions.
+const CAMUNDA_7: &str = "http://camunda.org/schema/1.0/bpmn";
+/// The namespace in which Modeler notes the engine that a file is for.
+const MODELER: &str = "http://camunda.org/schema/modeler/1.0";
+
 /// Maximum number of elements in the path of a finding. Extensions can nest without limit.
 const MAX_PATH: usize = 8;
 
@@ -21,6 +26,22 @@ pub(super) fn is_flow_node(tag: &str) -> bool {
         || matches!(tag, "subProcess" | "adHocSubProcess" | "callActivity")
         || tag.ends_with("Event")
         || tag.ends_with("Gateway")
+}
+
+/// Whether a file is for Camunda 7 and has nothing of Zeebe. One that is partly converted gets the
+/// findings of its elements instead.
+pub(super) fn is_for_camunda_7(root: Node<'_, '_>) -> bool {
+    let uses = |namespace| {
+        root.descendants().any(|node| {
+            node.tag_name().namespace() == Some(namespace)
+                || node.attributes().any(|attribute| attribute.namespace() == Some(namespace))
+        })
+    };
+    let is_marked = match root.attribute((MODELER, "executionPlatform")) {
+        Some(platform) => platform == "Camunda Platform",
+        None => uses(CAMUNDA_7),
+    };
+    is_marked && !uses(ZEEBE)
 }
 
 /// BPMN accessors for XML nodes.

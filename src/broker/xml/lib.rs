@@ -95,7 +95,8 @@ fn describe(text: &str, error: &roxmltree::Error) -> XmlError {
         Error::NoRootNode if root(text).is_none() => "Premature end of file.".to_owned(),
         // A root element was opened, even if its first tag never ends.
         Error::NoRootNode | Error::UnclosedRootNode | Error::UnexpectedEndOfStream => {
-            "XML document structures must start and end within the same entity.".to_owned()
+            let last = text.trim_end().lines().count() as u32;
+            return fatal(last, "XML document structures must start and end within the same entity.");
         }
         Error::DtdDetected => "DOCTYPE is disallowed.".to_owned(),
         Error::NodesLimitReached => format!("The document exceeds {MAX_NODES} nodes."),

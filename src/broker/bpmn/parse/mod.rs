@@ -16,7 +16,7 @@ use beegate_model::Release;
 use crate::error::{BpmnError, Findings};
 use crate::model::Process;
 use crate::validate;
-use crate::xml::NodeExt;
+use crate::xml::{NodeExt, is_for_camunda_7};
 use reader::{Definitions, Reader};
 
 /// Parses and validates the executable processes of a resource.
@@ -84,5 +84,9 @@ fn read(xml: &[u8], is_new: bool, release: Option<Release>) -> Result<Vec<Proces
     if ids.is_empty() {
         findings.add("definitions", "Must contain at least one executable process");
     }
-    if findings.is_empty() { Ok(processes) } else { Err(BpmnError::Invalid(findings)) }
+    match findings.is_empty() {
+        true => Ok(processes),
+        false if is_for_camunda_7(root) => Err(BpmnError::Camunda7),
+        false => Err(BpmnError::Invalid(findings)),
+    }
 }

@@ -42,6 +42,35 @@ fn rejections_match_the_recordings() {
 }
 
 #[test]
+fn a_truncated_file_is_rejected_at_its_last_line() {
+    assert!(rejection(b"<a>\n<b/>\n<c x='1").starts_with("Fatal Error: URI=null Line=3: "));
+    assert!(rejection(b"<a>\n<b/>\n").starts_with("Fatal Error: URI=null Line=2: "));
+}
+
+#[test]
+fn an_invalid_model_for_camunda_7_gets_one_line() {
+    let model = |platform: &str, task: &str| {
+        format!(
+            r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="t"
+                xmlns:c="http://camunda.org/schema/1.0/bpmn" xmlns:z="http://camunda.org/schema/zeebe/1.0"
+                xmlns:m="http://camunda.org/schema/modeler/1.0" {platform}>
+              <process id="p" isExecutable="true"><startEvent id="s"/>{task}</process></definitions>"#
+        )
+    };
+    let is_7 = |platform, task| {
+        rejection(model(platform, task).as_bytes()).starts_with("This model is for Camunda 7.")
+    };
+    let (bare, delegate) = (r#"<serviceTask id="t"/>"#, r#"<serviceTask id="t" c:class="A"/>"#);
+    let half_converted = r#"<serviceTask id="t" c:class="A">
+        <extensionElements><z:taskDefinition/></extensionElements></serviceTask>"#;
+    let (seven, eight) =
+        (r#"m:executionPlatform="Camunda Platform""#, r#"m:executionPlatform="Camunda Cloud""#);
+    assert!(is_7(seven, bare) && is_7("", delegate));
+    assert!(!is_7("", bare) && !is_7(eight, delegate) && !is_7(seven, half_converted));
+    assert!(parse(model(seven, "").as_bytes()).is_ok());
+}
+
+#[test]
 fn a_job_task_has_type_retries_and_headers() {
     let process = parse(JOB).expect("valid").remove(0);
     let index = process.find("task").expect("the element exists");

@@ -11,12 +11,16 @@ use super::xml::{attribute, child, children, text};
 /// The FEEL namespace of DMN 1.5.
 const FEEL_1_5: &str = "https://www.omg.org/spec/DMN/20230324/FEEL/";
 
-/// Returns the problems of a file. With a release, they include the use of our extensions.
-pub(super) fn problems(root: Node<'_, '_>, release: Option<Release>) -> Vec<String> {
+/// Returns the problems of a file, each with its place. With a release, they include the use of our
+/// extensions.
+pub(super) fn problems<'a, 'input>(
+    root: Node<'a, 'input>,
+    release: Option<Release>,
+) -> Vec<(Node<'a, 'input>, String)> {
     let namespace = root.tag_name().namespace();
     let all = || root.descendants().filter(move |node| node.tag_name().namespace() == namespace);
     let ids: HashSet<&str> = root.children().filter_map(|node| node.attribute("id")).collect();
-    let mut found: Vec<String> = all().filter_map(|node| invalid(node, &ids)).collect();
+    let mut found: Vec<_> = all().filter_map(|node| Some((node, invalid(node, &ids)?))).collect();
     if let Some(release) = release {
         let required = all().filter(|node| node.tag_name().name() == "requiredKnowledge");
         let required: HashSet<&str> = required.filter_map(target).collect();
@@ -24,9 +28,10 @@ pub(super) fn problems(root: Node<'_, '_>, release: Option<Release>) -> Vec<Stri
         let models = children(root, "businessKnowledgeModel").filter(is_required);
         let models: HashSet<&str> = models.filter_map(|node| node.attribute("name")).collect();
         let services = children(root, "decisionService").filter(is_required);
-        let unsupported = all().filter_map(|node| extension(node, &models, release));
-        for what in unsupported.chain(services.map(|_| "a decision service".to_owned())) {
-            found.push(format!("Camunda {release} does not support {what}"));
+        let unsupported = all().filter_map(|node| Some((node, extension(node, &models, release)?)));
+        let services = services.map(|node| (node, "a decision service".to_owned()));
+        for (node, what) in unsupported.chain(services) {
+            found.push((node, format!("Camunda {release} does not support {what}")));
         }
     }
     found

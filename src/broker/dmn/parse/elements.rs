@@ -80,7 +80,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
     fn decision(&mut self, element: &Element<'a, 'input>) -> Decision {
         let (node, id) = (element.node, element.id.to_owned());
         if id.is_empty() {
-            self.error("A decision must have an id.");
+            self.error_at(node, "A decision must have an id.");
         }
         let variable = child(node, "variable");
         let named = variable.and_then(|variable| variable.attribute("name"));
@@ -91,7 +91,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         let logic = match logic_of(node) {
             Some(logic) => self.logic(logic),
             None => {
-                self.error(format!("The decision '{id}' has no logic."));
+                self.error_at(node, format!("The decision '{id}' has no logic."));
                 Logic::Nothing
             }
         };

@@ -20,7 +20,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
     /// Parses a boxed expression.
     pub fn logic(&mut self, node: Node<'a, 'input>) -> Logic {
         if self.nesting == MAX_NESTING {
-            self.error(format!("Logic is nested more than {MAX_NESTING} levels deep."));
+            self.error_at(node, format!("Logic is nested more than {MAX_NESTING} levels deep."));
             return Logic::Nothing;
         }
         self.nesting += 1;
@@ -58,7 +58,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
                 Logic::Function(Arc::new(Definition { parameters, parameter_names, body }))
             }
             other => {
-                self.error(format!("unsupported decision expression '{other}'"));
+                self.error_at(node, format!("unsupported decision expression '{other}'"));
                 Logic::Nothing
             }
         };
@@ -73,7 +73,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             Some(logic) => self.logic(logic),
             None => {
                 let target = node.tag_name().name();
-                self.error(format!("The '{name}' of a boxed '{target}' has no logic."));
+                self.error_at(node, format!("The '{name}' of a boxed '{target}' has no logic."));
                 Logic::Nothing
             }
         })
@@ -85,12 +85,13 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         let is_feel = lower == "feel"
             || lower.contains("omg.org/spec") && FEEL_NAMESPACES.iter().any(|n| lower.contains(n));
         if !is_feel {
-            self.error(format!("Expression language '{language}' is not supported"));
+            self.error_at(node, format!("Expression language '{language}' is not supported"));
         }
     }
 
     fn parsed<T>(
         &mut self,
+        node: Node<'_, '_>,
         target: &str,
         text: &str,
         parse: impl Fn(&str) -> Result<T, FeelError>,
@@ -108,7 +109,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             None => parse(text),
         };
         parsed.unwrap_or_else(|error| {
-            self.error(format!("{target}: failed to parse expression '{text}': {error}"));
+            self.error_at(node, format!("{target}: failed to parse expression '{text}': {error}"));
             otherwise()
         })
     }
@@ -118,14 +119,14 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         self.language(node);
         let Some(text) = text(node) else {
             let id = node.attribute("id").unwrap_or("null");
-            self.error(format!("The expression '{id}' must not be empty."));
+            self.error_at(node, format!("The expression '{id}' must not be empty."));
             return Expression::fixed("");
         };
         let parse = match self.rules {
             Rules::Camunda(_) => Expression::parse_camunda,
             _ => Expression::parse_feel,
         };
-        self.parsed("FEEL expression", &text, parse, || Expression::fixed(""))
+        self.parsed(node, "FEEL expression", &text, parse, || Expression::fixed(""))
     }
 
     fn context(&mut self, node: Node<'a, 'input>) -> Logic {
@@ -137,7 +138,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             match name {
                 Some(name) => entries.push((name.to_owned(), logic)),
                 None if result.is_none() => result = Some(Box::new(logic)),
-                None => self.error("Only the last entry of a context may have no name."),
+                None => self.error_at(node, "Only the last entry of a context may have no name."),
             }
         }
         Logic::Context { entries, result }
@@ -151,7 +152,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             let cells: Vec<Logic> = logics(row).map(|cell| self.logic(cell)).collect();
             if cells.len() != columns.len() {
                 let (expected, found) = (columns.len(), cells.len());
-                self.error(format!("expected row with '{expected}' elements but found '{found}'"));
+                self.error_at(row, format!("expected row with '{expected}' elements but found '{found}'"));
             }
             rows.push(cells);
         }
@@ -167,7 +168,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             let parameter = child(binding, "parameter").map(|node| attribute(node, "name"));
             match (parameter, child(binding, "literalExpression")) {
                 (Some(name), Some(literal)) => bindings.push((name, self.literal(literal))),
-                _ => self.error("expected binding with literal expression"),
+                _ => self.error_at(binding, "expected binding with literal expression"),
             }
         }
         match (knowledge, called) {
@@ -179,7 +180,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
                 Logic::Call { function: self.literal(called), bindings }
             }
             _ => {
-                self.error(format!("no BKM found with name '{name}'"));
+                self.error_at(node, format!("no BKM found with name '{name}'"));
                 Logic::Nothing
             }
         }
@@ -191,12 +192,11 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         let hit_policy = self.hit_policy(node);
         if outputs.len() > 1 {
             if matches!(hit_policy, HitPolicy::Collect(Some(_))) {
-                self.error(
-                    "hit policy 'COLLECT' with aggregator is not defined for compound output",
+                self.error_at(node, "hit policy 'COLLECT' with aggregator is not defined for compound output",
                 );
             }
             for output in outputs.iter().filter(|output| output.name.is_empty()) {
-                self.error(format!("no output name defined for `{}`", output.label));
+                self.error_at(node, format!("no output name defined for `{}`", output.label));
             }
         }
         let inputs = children(node, "input").map(|input| self.input(input)).collect();
@@ -221,7 +221,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             "OUTPUT ORDER" => HitPolicy::OutputOrder,
             "COLLECT" => HitPolicy::Collect(aggregation),
             other => {
-                self.error(format!("unknown hit policy '{other}'"));
+                self.error_at(node, format!("unknown hit policy '{other}'"));
                 HitPolicy::Unique
             }
         }
@@ -233,7 +233,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             id: attribute(node, "id"),
             label: attribute(node, "label"),
             expression: expression.unwrap_or_else(|| {
-                self.error(format!("The input '{}' has no expression.", attribute(node, "id")));
+                self.error_at(node, format!("The input '{}' has no expression.", attribute(node, "id")));
                 Expression::fixed("")
             }),
         }
@@ -262,7 +262,7 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
                 Rules::Extended => UnaryTests::parse_strict,
                 Rules::Camunda(_) => UnaryTests::parse_camunda,
             };
-            tests.push(self.parsed("FEEL unary-tests", &text, parse, UnaryTests::any));
+            tests.push(self.parsed(entry, "FEEL unary-tests", &text, parse, UnaryTests::any));
         }
         let outputs = children(node, "outputEntry").map(|entry| self.literal(entry)).collect();
         Rule { id: attribute(node, "id"), tests, outputs }

@@ -81,7 +81,8 @@ impl DecisionRequirements {
             Rules::Extended => deployment::problems(roots[0], None),
             Rules::Camunda(release) => deployment::problems(roots[0], Some(release)),
         };
-        problems.into_iter().for_each(|problem| reader.error(problem));
+        reader.file = 0;
+        problems.into_iter().for_each(|(node, problem)| reader.error_at(node, problem));
         if !reader.errors.is_empty() {
             return Err(DmnError::Invalid(reader.errors.join("\n")));
         }

@@ -1,11 +1,14 @@
 //! State shared by the element parsers: the files, the elements parsed so far, and the errors.
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use beegate_model::Release;
+use roxmltree::Node;
 
 use super::files::{Elements, File};
 use super::names::Names;
+use super::xml::place;
 use crate::model::{DropOrder, Knowledge, Parsed};
 
 /// Maximum number of errors reported.
@@ -59,6 +62,15 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         let message = message.into();
         if self.errors.len() < MAX_ERRORS && !self.errors.contains(&message) {
             self.errors.push(message);
+        }
+    }
+
+    /// Reports an error, with the place of `node` in the model.
+    pub fn error_at(&mut self, node: Node<'_, '_>, message: impl Display) {
+        // Finding a line takes a pass over the file.
+        if self.errors.len() < MAX_ERRORS {
+            let file = if self.file == 0 { "" } else { " of an imported file" };
+            self.error(format!("{message} ({}{file})", place(node)));
         }
     }
 

@@ -33,3 +33,24 @@ pub(super) fn text(node: Node<'_, '_>) -> Option<String> {
     let text = child(node, "text")?;
     Some(text.children().filter_map(|part| part.text()).collect())
 }
+
+/// Where a node is, such as `decision 'risk', rule 3, input 2, line 42`.
+pub(super) fn place(node: Node<'_, '_>) -> String {
+    let part = |part: Node<'_, '_>| {
+        let tag = part.tag_name().name();
+        let number = || part.prev_siblings().filter(|it| it.tag_name().name() == tag).count();
+        Some(match tag {
+            "decision" => format!("decision '{}'", part.attribute("id")?),
+            "businessKnowledgeModel" => format!("knowledge model '{}'", part.attribute("id")?),
+            "rule" => format!("rule {}", number()),
+            "input" | "inputEntry" => format!("input {}", number()),
+            "output" | "outputEntry" => format!("output {}", number()),
+            _ => return None,
+        })
+    };
+    let line = node.document().text_pos_at(node.range().start).row;
+    let mut parts: Vec<String> = node.ancestors().filter_map(part).collect();
+    parts.reverse();
+    parts.push(format!("line {line}"));
+    parts.join(", ")
+}

@@ -364,6 +364,30 @@ fn model_errors_are_reported() {
 }
 
 #[test]
+fn an_error_names_its_decision_rule_and_line() {
+    let rules = table("", TWO, &[&["1", "1", "2"], &["2", "3", ""]]).replace("<rule ", "\n<rule ");
+    let error = DecisionRequirements::parse(definitions(&rules).as_bytes(), &[]).expect_err("empty");
+    assert!(error.to_string().ends_with(" (decision 'd', rule 2, output 2, line 4)"), "{error}");
+}
+
+#[test]
+fn a_table_records_the_first_failed_cells_or_all_without_a_match() {
+    let cell = |test: &str| format!("<inputEntry><text>{test}</text></inputEntry>");
+    let rule = |tests: [&str; 3]| {
+        let cells = tests.map(cell).concat();
+        format!("<rule>{cells}<outputEntry><text>1</text></outputEntry></rule>")
+    };
+    let input = "<input><inputExpression><text>x</text></inputExpression></input>".repeat(3);
+    let rules = [rule(["1", "-", "1"]), rule(["-", "2", "&gt; 1"])].concat();
+    let graph = parse(&format!(
+        "<decision id=\"d\" name=\"D\"><decisionTable>{input}{ONE}{rules}</decisionTable></decision>"
+    ));
+    let failed = |variables| run(&graph, variables).evaluated.remove(0).trace.failed_cells;
+    assert_eq!(failed("{x: 2}"), [(0, 0)]);
+    assert_eq!(failed("{x: 3}"), [(0, 0), (0, 2), (1, 1)]);
+}
+
+#[test]
 fn deep_and_wide_graphs_fail_at_the_limits() {
     let chain: String = (0..900)
         .map(|n| decision(&format!("n{n}"), &[&format!("n{}", n + 1)], &literal("1")))
