@@ -19,6 +19,7 @@ mod processes;
 mod reload;
 mod security;
 mod test_command;
+mod trees;
 mod verify;
 
 use harness::process;

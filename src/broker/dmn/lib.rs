@@ -11,7 +11,9 @@ mod parse;
 
 pub use error::DmnError;
 pub use model::{Decision, DecisionRequirements};
-pub use outcome::{Evaluated, EvaluatedInput, EvaluatedOutput, Failure, MatchedRule, Outcome, Trace};
+pub use outcome::{
+    Evaluated, EvaluatedInput, EvaluatedOutput, Failure, MatchedRule, Outcome, Trace,
+};
 
 #[cfg(test)]
 mod tests;

@@ -96,7 +96,10 @@ fn describe(text: &str, error: &roxmltree::Error) -> XmlError {
         // A root element was opened, even if its first tag never ends.
         Error::NoRootNode | Error::UnclosedRootNode | Error::UnexpectedEndOfStream => {
             let last = text.trim_end().lines().count() as u32;
-            return fatal(last, "XML document structures must start and end within the same entity.");
+            return fatal(
+                last,
+                "XML document structures must start and end within the same entity.",
+            );
         }
         Error::DtdDetected => "DOCTYPE is disallowed.".to_owned(),
         Error::NodesLimitReached => format!("The document exceeds {MAX_NODES} nodes."),

@@ -99,9 +99,10 @@ impl Run<'_> {
             failed.push((at, first));
             let cells = table.rules.get(at).into_iter().flat_map(|rule| &rule.tests).zip(inputs);
             for (column, (tests, input)) in cells.enumerate().skip(first + 1) {
-                let found = self.spare.step().and_then(|()| {
-                    tests.evaluate(&input.value, scope, self.now, &mut self.spare)
-                });
+                let found = self
+                    .spare
+                    .step()
+                    .and_then(|()| tests.evaluate(&input.value, scope, self.now, &mut self.spare));
                 let Ok(found) = found else { break };
                 if self.noted(found) != Value::Bool(true) {
                     failed.push((at, column));

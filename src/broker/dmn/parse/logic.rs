@@ -152,7 +152,10 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             let cells: Vec<Logic> = logics(row).map(|cell| self.logic(cell)).collect();
             if cells.len() != columns.len() {
                 let (expected, found) = (columns.len(), cells.len());
-                self.error_at(row, format!("expected row with '{expected}' elements but found '{found}'"));
+                self.error_at(
+                    row,
+                    format!("expected row with '{expected}' elements but found '{found}'"),
+                );
             }
             rows.push(cells);
         }
@@ -192,7 +195,9 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
         let hit_policy = self.hit_policy(node);
         if outputs.len() > 1 {
             if matches!(hit_policy, HitPolicy::Collect(Some(_))) {
-                self.error_at(node, "hit policy 'COLLECT' with aggregator is not defined for compound output",
+                self.error_at(
+                    node,
+                    "hit policy 'COLLECT' with aggregator is not defined for compound output",
                 );
             }
             for output in outputs.iter().filter(|output| output.name.is_empty()) {
@@ -233,7 +238,10 @@ impl<'a, 'input: 'a> Reader<'a, 'input> {
             id: attribute(node, "id"),
             label: attribute(node, "label"),
             expression: expression.unwrap_or_else(|| {
-                self.error_at(node, format!("The input '{}' has no expression.", attribute(node, "id")));
+                self.error_at(
+                    node,
+                    format!("The input '{}' has no expression.", attribute(node, "id")),
+                );
                 Expression::fixed("")
             }),
         }

@@ -366,7 +366,8 @@ fn model_errors_are_reported() {
 #[test]
 fn an_error_names_its_decision_rule_and_line() {
     let rules = table("", TWO, &[&["1", "1", "2"], &["2", "3", ""]]).replace("<rule ", "\n<rule ");
-    let error = DecisionRequirements::parse(definitions(&rules).as_bytes(), &[]).expect_err("empty");
+    let error =
+        DecisionRequirements::parse(definitions(&rules).as_bytes(), &[]).expect_err("empty");
     assert!(error.to_string().ends_with(" (decision 'd', rule 2, output 2, line 4)"), "{error}");
 }
 

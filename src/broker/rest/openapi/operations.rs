@@ -93,7 +93,8 @@ pub fn call_hierarchy(operation: &mut Operation<'_>) {
 
 /// The explanation of an instance.
 pub fn explanation(operation: &mut Operation<'_>) {
-    let summary = "Get the tree, gateway choices, decisions, messages, timers and variable changes.";
+    let summary =
+        "Get the tree, gateway choices, decisions, messages, timers and variable changes.";
     operation.responds(summary, any_object());
 }
 

@@ -33,7 +33,8 @@ pub fn write(
             let sql = "SELECT processInstanceKey, elementInstanceKey FROM \"decision-instances\" \
                 WHERE decisionEvaluationInstanceKey = ?";
             let mut select = database.prepare_cached(sql)?;
-            let scopes = select.query_row([&id], |row| Ok([row.get(0)?, row.get(1)?])).optional()?;
+            let scopes =
+                select.query_row([&id], |row| Ok([row.get(0)?, row.get(1)?])).optional()?;
             names = reads::variable_names(database, scopes.unwrap_or_default())?;
             names.extend_from_slice(given);
         }
@@ -137,7 +138,8 @@ impl Logic {
     }
 
     fn of(decision: Node<'_, '_>) -> Self {
-        let parts = |name| children(decision, "decisionTable").flat_map(move |it| children(it, name));
+        let parts =
+            |name| children(decision, "decisionTable").flat_map(move |it| children(it, name));
         let inputs = parts("input").flat_map(|input| children(input, "inputExpression"));
         let tests = |rule| children(rule, "inputEntry").map(text_of).collect();
         Self {

@@ -79,8 +79,11 @@ fn reason(models: &mut Models<'_>, it: &Missed) -> rusqlite::Result<Reason> {
             (SELECT endDate FROM \"element-instances\" WHERE elementInstanceKey = s.elementInstanceKey), \
             (SELECT endDate FROM \"process-instances\" WHERE processInstanceKey = s.elementInstanceKey), \
             0))) LIMIT ?5";
-    let mut keys =
-        texts(database, others, params![name, tenant, correlation_key, it.published, COMPARED_MAX])?;
+    let mut keys = texts(
+        database,
+        others,
+        params![name, tenant, correlation_key, it.published, COMPARED_MAX],
+    )?;
     keys.sort_by_cached_key(|key| text::distance(correlation_key, key));
     keys.truncate(KEYS_MAX);
     if !keys.is_empty() {

@@ -192,7 +192,8 @@ impl Details {
         let instances = items::list(places.filter(|it| it.is_process).map(|place| place.key));
         let mut rows = HashMap::new();
         for table in [&PROCESS_INSTANCES, &ELEMENT_INSTANCES] {
-            let within = Condition::new(format!("t.{} IN {}", table.key, items::LIST), [keys.clone()]);
+            let within =
+                Condition::new(format!("t.{} IN {}", table.key, items::LIST), [keys.clone()]);
             let found = paging::items(database, table, within)?;
             rows.extend(found.into_iter().filter_map(|row| Some((key_of(&row[table.key])?, row))));
         }
@@ -204,7 +205,9 @@ impl Details {
             let within = Condition::new(sql, [instances.clone(), keys.clone()]);
             let mut all = ByElement::new();
             for item in paging::items(database, table, within)? {
-                all.entry(key_of(&item["elementInstanceKey"]).unwrap_or(-1)).or_default().push(item);
+                all.entry(key_of(&item["elementInstanceKey"]).unwrap_or(-1))
+                    .or_default()
+                    .push(item);
             }
             QueryResult::Ok(all)
         };

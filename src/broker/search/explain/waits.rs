@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 
 use super::items::{array, key_of, string};
 use super::text;
-use beegate_bpmn::{Element, ElementKind, Process, Trigger};
+use beegate_bpmn::{Element, ElementIndex, ElementKind, Process, Trigger};
 use beegate_model::Millis;
 
 /// The type of the jobs that stand for user tasks.
@@ -152,7 +152,7 @@ fn timer(it: &Json) -> Json {
 
 /// The catch events that an instance of an element listens to.
 fn events<'a>(process: &'a Process, element: &'a Element, is_body: bool) -> Vec<&'a Element> {
-    let mut indices = Vec::new();
+    let mut indices = Vec::<&ElementIndex>::new();
     // The boundary events of a multi-instance activity belong to its body.
     if is_body == element.multi_instance.is_some() {
         indices.extend(&element.boundary_events);
@@ -247,7 +247,8 @@ fn joins(
             ElementKind::ParallelGateway => "a token",
             _ => "any token that can still arrive",
         };
-        let text = format!("{token} from {} at the gateway '{}'", missing.join(", "), label(gateway));
+        let text =
+            format!("{token} from {} at the gateway '{}'", missing.join(", "), label(gateway));
         waits.push(json!({"kind": "JOIN", "text": text, "elementId": gateway.id}));
     }
     Ok(waits)

@@ -76,3 +76,25 @@ async fn the_reason_of_a_message_describes_only_instances_that_the_caller_may_re
     assert!(!restricted.to_string().contains("o-1"), "{restricted}");
     assert_eq!(search(&[READ_ORDERS]).await, json!([]));
 }
+
+#[tokio::test]
+async fn a_tree_has_only_the_called_instances_that_the_caller_may_read() {
+    let call = r#"<zeebe:calledElement processId="secret" />"#;
+    let caller = PROCESS
+        .replace("serviceTask", "callActivity")
+        .replace(r#"<zeebe:taskDefinition type="charge" />"#, call);
+    let mut fixture = Fixture::new(10);
+    fixture.deploy(&PROCESS.replace(r#"process id="order""#, r#"process id="secret""#));
+    fixture.deploy(&caller);
+    fixture.create("o-1");
+    let filter = json!({"filter": {"processDefinitionId": "order"}});
+    let instance = fixture.items("process-instances/search", filter).await.remove(0);
+    let key = instance["processInstanceKey"].as_str().unwrap();
+    let path = format!("process-instances/{key}/explanation");
+    let read = ["PROCESS_DEFINITION", "READ_PROCESS_INSTANCE", "secret"];
+    let whole = seen(&fixture, &path, Json::Null, &[READ_ORDERS, read]).await;
+    assert_eq!(whole["tree"]["items"][3]["processDefinitionId"], "secret");
+    let restricted = seen(&fixture, &path, Json::Null, &[READ_ORDERS]).await;
+    assert_eq!(restricted["tree"]["items"][2]["waits"][0]["kind"], "CALLED");
+    assert!(!restricted.to_string().contains("secret"), "{restricted}");
+}

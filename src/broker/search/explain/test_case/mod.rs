@@ -84,7 +84,8 @@ fn assertions(history: &History<'_>, is_repeatable: bool) -> Vec<Json> {
     ];
     let variables = history.final_variables();
     if !variables.is_empty() {
-        let mut assertion = json!({"type": "ASSERT_VARIABLES", "processInstanceSelector": instance});
+        let mut assertion =
+            json!({"type": "ASSERT_VARIABLES", "processInstanceSelector": instance});
         match is_repeatable {
             true => assertion["variables"] = variables.into(),
             false => assertion["variableNames"] = variables.keys().cloned().collect(),
@@ -106,7 +107,10 @@ fn is_repeatable(database: &Connection, nodes: &[Json]) -> rusqlite::Result<bool
            (SELECT decisionRequirementsKey FROM \"decision-instances\" WHERE processInstanceKey IN {list}) \
          ), json_each(?) varying WHERE instr(xml, varying.value)"
     );
-    let values =
-        [keys("processDefinitionKey"), keys("processInstanceKey"), json!(VARYING).to_string().into()];
+    let values = [
+        keys("processDefinitionKey"),
+        keys("processInstanceKey"),
+        json!(VARYING).to_string().into(),
+    ];
     database.prepare_cached(&sql)?.exists(values).map(|varies| !varies)
 }

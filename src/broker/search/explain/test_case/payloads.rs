@@ -28,7 +28,8 @@ pub fn add<'a>(history: &History<'a>, steps: &mut Vec<Step<'a>>) -> Result<(), U
             }
             updates.last_mut()
         } else {
-            let earlier = |step: &&mut Step<'_>| step.moment.0 <= it.time && step.moment.1 < it.next_key;
+            let earlier =
+                |step: &&mut Step<'_>| step.moment.0 <= it.time && step.moment.1 < it.next_key;
             let mut candidates = steps.iter_mut().rev().filter(earlier);
             candidates.find(|step| brought(history, step, it, scope))
         };
@@ -80,11 +81,14 @@ fn is_initial(element: &Element, it: &Assignment) -> bool {
         let output = repeat.output.as_ref().and_then(|output| output.variable.as_deref());
         [Some("loopCounter"), repeat.input_element.as_deref(), output]
     });
-    it.revision == 1 && inputs.map(String::as_str).chain(of_loop.flatten()).any(|name| name == it.name)
+    it.revision == 1
+        && inputs.map(String::as_str).chain(of_loop.flatten()).any(|name| name == it.name)
 }
 
 /// Whether it is the list in which a multi-instance activity collects its outputs.
 fn is_collected(history: &History<'_>, node: &Json, it: &Assignment) -> bool {
     let repeat = history.element(node).and_then(|element| element.multi_instance.as_ref());
-    repeat.and_then(|repeat| repeat.output.as_ref()).is_some_and(|output| output.collection == it.name)
+    repeat
+        .and_then(|repeat| repeat.output.as_ref())
+        .is_some_and(|output| output.collection == it.name)
 }

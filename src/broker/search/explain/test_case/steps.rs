@@ -80,7 +80,8 @@ pub fn find<'a>(history: &History<'a>) -> Result<Vec<Step<'a>>, Unfit> {
     }
     if !is_started {
         let selector = json!({"processDefinitionId": root["processDefinitionId"]});
-        let create = json!({"type": "CREATE_PROCESS_INSTANCE", "processDefinitionSelector": selector});
+        let create =
+            json!({"type": "CREATE_PROCESS_INSTANCE", "processDefinitionSelector": selector});
         steps.push(Step::new(moment(&root["startDate"], &root["key"]), root, create));
     }
     steps.extend(clock(history, timers));
@@ -95,7 +96,9 @@ pub fn instructions(mut steps: Vec<Step<'_>>) -> Vec<Json> {
     // completed in the order of their creation.
     let mut by_selector = HashMap::<String, Vec<usize>>::new();
     for (index, Step { instruction, .. }) in steps.iter().enumerate() {
-        if let Some(selector) = instruction.get("jobSelector").or(instruction.get("userTaskSelector")) {
+        if let Some(selector) =
+            instruction.get("jobSelector").or(instruction.get("userTaskSelector"))
+        {
             by_selector.entry(selector.to_string()).or_default().push(index);
         }
     }
@@ -131,7 +134,10 @@ fn check_reached(history: &History<'_>, node: &Json, element: &Element) -> Resul
     }
     let has_child = || history.nodes.iter().any(|other| other["parentKey"] == node["key"]);
     if node["type"] == "CALL_ACTIVITY" && node["state"] == "COMPLETED" && !has_child() {
-        return Err(format!("the instance that '{}' called is gone, or hidden from you", element.id));
+        return Err(format!(
+            "the instance that '{}' called is gone, or hidden from you",
+            element.id
+        ));
     }
     Ok(())
 }
@@ -155,14 +161,19 @@ fn work(node: &Json) -> Result<Vec<Step<'_>>, Unfit> {
     let task = &node["userTask"];
     if task["state"] == "COMPLETED" {
         let instruction = json!({"type": "COMPLETE_USER_TASK", "userTaskSelector": selector});
-        steps.push(Step::new(moment(&task["completionDate"], &task["userTaskKey"]), node, instruction));
+        steps.push(Step::new(
+            moment(&task["completionDate"], &task["userTaskKey"]),
+            node,
+            instruction,
+        ));
     }
     Ok(steps)
 }
 
 /// Takes the oldest of the remaining correlations to this element.
 fn message(correlations: &mut Vec<&Json>, node: &Json) -> Result<Json, Unfit> {
-    let is_own = |it: &&Json| ["processInstanceKey", "elementId"].iter().all(|id| it[id] == node[id]);
+    let is_own =
+        |it: &&Json| ["processInstanceKey", "elementId"].iter().all(|id| it[id] == node[id]);
     let index = correlations.iter().position(is_own);
     let missing = || format!("the message of '{}' is not stored", string(&node["elementId"]));
     let it = correlations.remove(index.ok_or_else(missing)?);
