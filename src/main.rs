@@ -8,13 +8,14 @@ use beegate::tools::check::{self, CheckArguments};
 use beegate::tools::cli::{Arguments, Task};
 use beegate::tools::output::{escaped, print, warn};
 use beegate::{bootstrap, logging, tools};
-use clap::{CommandFactory as _, FromArgMatches as _};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    let arguments = match parse() {
+    // The version is set here, so that a commit rebuilds only this crate.
+    let version = env!("BEEGATE_VERSION_TEXT");
+    let arguments = match Arguments::read(std::env::args_os().collect(), version) {
         Ok(arguments) => arguments,
         Err(error) => return tools::usage(&error),
     };
@@ -47,13 +48,6 @@ fn main() -> ExitCode {
         _ if arguments.check_config => check::configuration(&CheckArguments::default(), &loaded),
         _ => serve(&arguments, loaded),
     }
-}
-
-/// Parses the command line. The version is set here, so that a commit rebuilds only this crate.
-fn parse() -> Result<Arguments, clap::Error> {
-    let mut command = Arguments::command().version(env!("BEEGATE_VERSION_TEXT"));
-    let matches = command.try_get_matches_from_mut(std::env::args_os())?;
-    Arguments::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
 }
 
 /// Loads and validates the configuration.

@@ -85,7 +85,7 @@ impl Seed {
             ));
         }
         if !config.data.is_empty() && beegate_broker::has_data(Path::new(&config.data)) {
-            log::info!("event=not_seeded cause=\"{} already has data\"", config.data);
+            log::warn!("event=not_seeded cause=\"{} already has data\"", config.data);
             return Ok(None);
         }
         let given = Path::new(&config.seed);

@@ -12,7 +12,7 @@ use super::error::BAD_CONFIGURATION;
 use super::features::{DRY_RUN, needs_broker};
 use super::hints::file_hint;
 use super::models::{self, Model};
-use super::output::{print, print_json, warn};
+use super::output::{print, print_json, printable, warn};
 use beegate_config::{CamundaVersion, Loaded, Loader};
 use beegate_runtime::clock::Clock;
 use beegate_tls as tls;
@@ -77,11 +77,17 @@ pub(super) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
     let rejection = dry_run(Clock::system().now(), version, resources.collect()).err();
     let rejection = rejection.map(|reason| models::locate(&reason, &models));
     let ok = rejection.is_none() && !(arguments.strict && models.iter().any(Model::is_plain));
-    if arguments.json {
-        let files: Vec<String> = models.iter().map(Model::file).collect();
-        print_json(&json!({"ok": ok, "files": files, "error": rejection}));
-    } else {
-        print(rejection.as_deref().unwrap_or("can be deployed"));
+    let files: Vec<String> = models.iter().map(Model::file).collect();
+    match (&rejection, &files[..]) {
+        _ if arguments.json => print_json(&json!({"ok": ok, "files": files, "error": rejection})),
+        (Some(rejection), _) => print(rejection),
+        (None, [file]) => print(format!("{} can be deployed", printable(file))),
+        (None, _) => print(format!("{} files can be deployed", files.len())),
+    }
+    // It may be deployed separately, so this does not fail `--strict`.
+    #[cfg(feature = "broker")]
+    if rejection.is_none() {
+        super::references::missing(&models).iter().for_each(|it| warn(format!("note: {it}")));
     }
     if ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

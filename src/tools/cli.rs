@@ -1,10 +1,11 @@
 //! The command line: the list of commands, and the options of serving. Doc comments here are the
 //! text of `--help`.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 
 use super::connection::{AdminClient, Client};
@@ -12,8 +13,9 @@ use super::error::CallError;
 use super::output::print;
 use super::search::Listing;
 use super::{
-    check, convert, deploy, dev, events, health, incidents, instances, job_types, jobs, password,
-    publish, resolve, run, start, status, tasks, verify, workers,
+    broadcast, check, clock, convert, decisions, definitions, deploy, dev, evaluate, events,
+    health, help, incidents, instances, job_types, jobs, password, publish, resolve, run, start,
+    status, tasks, timers, verify, workers,
 };
 use beegate_config::{Loader, Preset};
 
@@ -21,7 +23,8 @@ const ABOUT: &str = "A gateway for Zeebe: gRPC and REST in front of the brokers,
                      broker for development";
 
 const AFTER: &str = "\
-For development, start with `beegate dev`.
+For development, start with `beegate dev`. `beegate help connection` lists the options for addresses, TLS
+and credentials.
 
 Without a command, beegate serves until SIGTERM or SIGINT. Without a configuration, it runs an in-memory
 embedded broker: gRPC on 26500, REST on 8080, monitoring on 9600, admin on 127.0.0.1:9601.
@@ -119,21 +122,37 @@ pub enum Task {
     Deploy(deploy::DeployArguments),
     /// Starts a process instance and prints its key.
     Start(start::StartArguments),
-    /// Lists, describes and cancels process instances.
+    /// Lists the deployed processes.
+    #[command(alias = "process")]
+    Processes(Listing<definitions::ListArguments>),
+    /// Lists the deployed decisions, and evaluates one.
+    #[command(alias = "decision")]
+    Decisions(decisions::DecisionsArguments),
+    /// Lists, describes, changes, migrates and cancels process instances.
     #[command(alias = "instance", alias = "process-instances")]
     Instances(instances::InstancesArguments),
-    /// Lists incidents.
+    /// Lists incidents, one by one or in groups.
     #[command(alias = "incident")]
     Incidents(Listing<incidents::IncidentsArguments>),
-    /// Lists user tasks.
+    /// Lists and completes user tasks.
     #[command(alias = "task", alias = "user-tasks")]
-    Tasks(Listing<tasks::TasksArguments>),
-    /// Lists open jobs, or activates those of a type and completes or fails them.
+    Tasks(tasks::TasksArguments),
+    /// Lists open jobs, or activates, completes and fails them like a worker.
     Jobs(jobs::JobsArguments),
+    /// Lists and fires the timers of an embedded broker.
+    #[command(alias = "timer")]
+    Timers(timers::TimersArguments),
     /// Publishes a message.
     Publish(publish::PublishArguments),
-    /// Resolves an incident. With --job, sets that job's retries first.
+    /// Broadcasts a signal.
+    Broadcast(broadcast::BroadcastArguments),
+    /// Resolves an incident, and gives its job a retry if it has none.
     Resolve(resolve::ResolveArguments),
+    /// Pins the brokers' clock to a time, or resets it.
+    #[command(subcommand)]
+    Clock(clock::Action),
+    /// Evaluates a FEEL expression.
+    Evaluate(evaluate::EvaluateArguments),
     /// Streams the events of an embedded broker.
     Events(events::EventsArguments),
     /// Shows the brokers and partitions behind a gateway (beegate or the JVM gateway).
@@ -179,16 +198,21 @@ impl Task {
                 Client::run(&it.gateway, loader, async |c| deploy::run(it, c).await)
             }
             Self::Start(it) => Client::run(&it.gateway, loader, async |c| start::run(it, c).await),
-            Self::Instances(it) => {
-                Client::run(it.gateway(), loader, async |c| instances::run(it, c).await)
-            }
+            Self::Processes(listing) => definitions::PROCESSES.list(listing.arguments(), loader),
+            Self::Decisions(it) => decisions::run(it, loader),
+            Self::Instances(it) => instances::run(it, loader),
             Self::Incidents(listing) => {
                 let it = listing.arguments();
                 Client::run(&it.list.gateway, loader, async |c| incidents::run(it, c).await)
             }
-            Self::Tasks(listing) => {
-                let it = listing.arguments();
-                Client::run(&it.list.gateway, loader, async |c| tasks::run(it, c).await)
+            Self::Tasks(it) => tasks::run(it, loader),
+            Self::Timers(it) => timers::run(it, loader),
+            Self::Clock(it) => clock::run(it, loader),
+            Self::Broadcast(it) => {
+                Client::run(&it.gateway, loader, async |c| broadcast::run(it, c).await)
+            }
+            Self::Evaluate(it) => {
+                Client::run(&it.gateway, loader, async |c| evaluate::run(it, c).await)
             }
             Self::Jobs(it) => Client::run(&it.gateway, loader, async |c| jobs::run(it, c).await),
             Self::Publish(it) => {
@@ -253,6 +277,19 @@ fn key_and_value(argument: &str) -> Result<(String, String), String> {
 }
 
 impl Arguments {
+    /// Parses the command line of a beegate with this version.
+    ///
+    /// # Errors
+    /// The arguments are invalid, or ask for the help or the version.
+    pub fn read(mut arguments: Vec<OsString>, version: &'static str) -> Result<Self, clap::Error> {
+        if let Some(first) = arguments.get_mut(1).filter(|first| *first == "version") {
+            *first = "--version".into();
+        }
+        let mut command = help::arranged(Self::command().version(version));
+        let matches = command.try_get_matches_from_mut(arguments)?;
+        Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
+    }
+
     /// The arguments of `beegate dev`, if that is the command.
     #[must_use]
     pub fn dev(&self) -> Option<&dev::DevArguments> {
@@ -290,26 +327,49 @@ impl Arguments {
 mod tests {
     use super::*;
 
+    fn output(line: &str) -> String {
+        let arguments = line.split(' ').map(OsString::from).collect();
+        Arguments::read(arguments, "1.2.3").expect_err("no command runs").to_string()
+    }
+
+    #[test]
+    fn connection_options_are_shown_once() {
+        let topic = output("beegate help connection");
+        for command in ["start", "instances describe", "tasks list"] {
+            let help = output(&format!("beegate {command} --help"));
+            assert!(help.contains("--json") && help.contains("beegate help connection"), "{help}");
+            for option in ["--rest-address <", "--client-id <", "--port-offset <"] {
+                assert!(!help.contains(option) && topic.contains(option), "{option}: {help}");
+            }
+        }
+        assert!(output("beegate dev --help").contains("--data <"));
+        assert!(output("beegate run --help").contains("How long to follow"));
+        assert_eq!(output("beegate version"), "beegate 1.2.3\n");
+    }
+
     #[test]
     fn help_and_manual_name_every_command() {
-        let mut command = Arguments::command();
-        command.clone().debug_assert();
-        let help = command.render_help().to_string();
+        let command = Arguments::command();
+        help::arranged(command.clone()).debug_assert();
+        let help = output("beegate --help");
         let manual = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/cli.md");
         let manual = std::fs::read_to_string(manual).expect("the manual");
         for name in command.get_subcommands().map(clap::Command::get_name) {
-            assert!(help.contains(name), "{name} in {help}");
-            assert!(name == "help" || manual.contains(&format!("`beegate {name}")), "{name}");
+            assert!(help.contains(&format!("\n  {name}  ")), "{name} in {help}");
+            assert!(manual.contains(&format!("`beegate {name}")), "{name}");
         }
         assert!(help.lines().all(|line| line.chars().count() <= 120), "{help}");
     }
 
     #[test]
     fn global_options_work_before_and_after_the_command() {
-        for line in [["beegate", "--config", "a", "check"], ["beegate", "check", "--config", "a"]] {
-            let arguments = Arguments::try_parse_from(line).expect("valid");
-            assert_eq!(arguments.loader().path(), PathBuf::from("a"));
-            assert!(matches!(arguments.task, Some(Task::Check(_))));
+        for line in
+            ["--config a check", "check --config a", "--config a tasks", "tasks ls --config a"]
+        {
+            let words = ["beegate"].into_iter().chain(line.split(' ')).map(OsString::from);
+            let arguments = Arguments::read(words.collect(), "1").expect("valid");
+            assert_eq!(arguments.loader().path(), PathBuf::from("a"), "{line}");
+            assert!(arguments.task.is_some());
         }
         let data = Arguments::try_parse_from(["beegate", "--data", "here"]).expect("valid");
         assert_eq!(data.loader().load().expect("a configuration").config.broker.data, "here");

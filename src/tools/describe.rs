@@ -2,29 +2,19 @@
 
 use std::process::ExitCode;
 
-use clap::Args;
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use super::connection::{Client, GatewayOptions};
+use super::connection::Client;
 use super::error::CallError;
 use super::explanation;
 use super::output::{field, field_table, json_line, print, print_json, table};
 use super::search::{Search, not_ended, open_tasks};
+use super::tree::Tree;
 use super::variables;
 
 /// The maximum number of elements, variables, jobs and so on.
 const LIMIT: usize = 1000;
-
-/// Arguments of `beegate instances describe`.
-#[derive(Args, Debug)]
-pub(super) struct DescribeArguments {
-    /// The key of the process instance.
-    key: i64,
-
-    #[command(flatten)]
-    pub(super) gateway: GatewayOptions,
-}
 
 /// An instance. The items are those of the REST API.
 #[derive(Debug, Serialize)]
@@ -54,22 +44,38 @@ pub(super) struct Waits {
     pub(super) message_subscriptions: Vec<Value>,
 }
 
-pub(super) async fn run(
-    arguments: &DescribeArguments,
-    client: &Client,
-) -> Result<ExitCode, CallError> {
-    let description = Description::fetch(client, arguments.key).await?;
-    match client.json {
-        true => print_json(&description),
-        false => print(description.text()),
+pub(super) async fn run(key: i64, client: &Client) -> Result<ExitCode, CallError> {
+    let description = Description::fetch(client, key).await?;
+    if client.json {
+        print_json(&description);
+        return Ok(ExitCode::SUCCESS);
     }
+    let tree = match description.explanation.as_ref().map(|explanation| &explanation["tree"]) {
+        None | Some(Value::Null) => None,
+        Some(tree) => Some(Tree::new(client, tree).await),
+    };
+    print(description.text(tree.as_ref()));
     Ok(ExitCode::SUCCESS)
 }
 
+/// Looks up a process instance.
+pub(super) async fn instance(client: &Client, key: i64) -> Result<Value, CallError> {
+    let instance = client.get(&format!("/v2/process-instances/{key}")).await?;
+    if !instance.is_object() {
+        return Err(CallError::Failed("the response is not a process instance".to_owned()));
+    }
+    Ok(instance)
+}
+
 impl Waits {
-    pub(super) async fn fetch(client: &Client, key: i64) -> Result<Self, CallError> {
+    /// `instances` is the filter for the instances whose jobs, tasks and messages are wanted.
+    pub(super) async fn fetch(
+        client: &Client,
+        key: i64,
+        instances: &Value,
+    ) -> Result<Self, CallError> {
         let open = async |path: &str, sort: &str, field: &str, condition: Value| {
-            let filter = json!({"processInstanceKey": key.to_string(), field: condition});
+            let filter = json!({"processInstanceKey": instances, field: condition});
             Search { path, filter, sort, limit: LIMIT }.send(client).await.map(|found| found.items)
         };
         let path = &format!("process-instances/{key}/incidents/search");
@@ -92,7 +98,9 @@ impl Waits {
     fn write(&self, out: &mut String) {
         let element = ("element", "elementId");
         let (job, message) = (("job", "jobKey"), ("message", "errorMessage"));
-        let incident = [("incident", "incidentKey"), element, job, ("type", "errorType"), message];
+        let instance = ("instance", "processInstanceKey");
+        let incident =
+            [("incident", "incidentKey"), instance, element, job, ("type", "errorType"), message];
         field_table(out, incident, &self.incidents);
         let state = ("state", "state");
         let jobs = [job, element, ("type", "type"), state, ("retries", "retries")];
@@ -106,10 +114,7 @@ impl Waits {
 
 impl Description {
     pub(super) async fn fetch(client: &Client, key: i64) -> Result<Self, CallError> {
-        let instance = client.get(&format!("/v2/process-instances/{key}")).await?;
-        if !instance.is_object() {
-            return Err(CallError::Failed("the response is not a process instance".to_owned()));
-        }
+        let instance = instance(client, key).await?;
         let all = async |path: &str, sort: &str, what: &str| {
             let filter = json!({"processInstanceKey": key.to_string()});
             let found = Search { path, filter, sort, limit: LIMIT }.send(client).await?;
@@ -130,7 +135,7 @@ impl Description {
             Some(Value::Object(variables)) => variables,
             _ => Map::new(),
         };
-        let waits = Waits::fetch(client, key).await?;
+        let waits = Waits::fetch(client, key, &key.to_string().into()).await?;
         let explanation = explanation::fetch(client, key).await?;
         Ok(Self {
             instance,
@@ -142,7 +147,7 @@ impl Description {
         })
     }
 
-    fn text(&self) -> String {
+    fn text(&self, tree: Option<&Tree>) -> String {
         let of = |name| field(&self.instance, name);
         let process =
             [of("processDefinitionId"), of("processDefinitionVersion")].join(", version ");
@@ -158,26 +163,31 @@ impl Description {
         ];
         let facts = facts.iter().filter(|(_, value)| value != "-");
         let mut out: String = facts.map(|(name, value)| format!("{name:<12} {value}\n")).collect();
-        let columns = [
-            ("element", "elementId"),
-            ("name", "elementName"),
-            ("type", "type"),
-            ("state", "state"),
-            ("started", "startDate"),
-            ("key", "elementInstanceKey"),
-        ];
-        field_table(&mut out, columns, &self.element_instances);
-        self.waits.write(&mut out);
-        self.write_variables(&mut out);
+        if let Some(tree) = tree {
+            tree.write(&mut out);
+        } else {
+            let columns = [
+                ("element", "elementId"),
+                ("name", "elementName"),
+                ("type", "type"),
+                ("state", "state"),
+                ("started", "startDate"),
+                ("key", "elementInstanceKey"),
+            ];
+            field_table(&mut out, columns, &self.element_instances);
+            self.waits.write(&mut out);
+        }
+        self.write_variables(&mut out, tree);
         explanation::write(&mut out, self.explanation.as_ref());
         out
     }
 
-    fn write_variables(&self, out: &mut String) {
+    fn write_variables(&self, out: &mut String, tree: Option<&Tree>) {
         let local = self.local_variables.iter().filter_map(|(key, variables)| {
             let mut elements = self.element_instances.iter();
             let element = elements.find(|element| field(element, "elementInstanceKey") == *key);
             let scope = element.map_or_else(|| key.clone(), |element| field(element, "elementId"));
+            let scope = tree.and_then(|tree| tree.name_of(key)).unwrap_or(scope);
             Some((scope, variables.as_object()?))
         });
         let mut rows = Vec::new();

@@ -17,7 +17,8 @@ const DEFAULTS: [(&str, &str); 6] = [
     // What every client expects from 8.7 on.
     ("rest.keys", "string"),
     ("log.level", "warn"),
-    ("log.modules", "beegate::bootstrap::seed=info"),
+    // It logs an error when a client uses the wrong port or protocol, which the client reports.
+    ("log.modules", "actix_http::h1::dispatcher=off"),
     // A busy laptop or CI machine should slow requests down, not shed them.
     ("limits.max_queue_time", "0s"),
     ("drain.timeout", "2s"),
@@ -45,8 +46,8 @@ pub struct DevArguments {
     #[arg(long, value_name = "N")]
     pub(super) partitions: Option<u16>,
 
-    /// Deploys the models in this folder, and again whenever they change. Can be repeated.
-    #[arg(long, value_name = "FOLDER")]
+    /// Deploys the models in this file or folder, and again whenever they change. Can be repeated.
+    #[arg(long, value_name = "FILE|FOLDER")]
     pub watch: Vec<PathBuf>,
 
     /// For tests: uses free ports, prints them as one line of JSON, and exits when standard input
@@ -128,7 +129,7 @@ impl DevArguments {
             ("Page", rest.as_ref().map(|rest| format!("{rest}/"))),
             ("REST", rest.as_ref().map(|rest| format!("{rest}/v2"))),
             ("gRPC", Some(grpc)),
-            ("Monitoring", monitoring),
+            ("Monitoring", monitoring.map(|monitoring| format!("{monitoring}/actuator"))),
             ("Admin", admin),
             ("Data", Some(data)),
             ("Watching", Some(printable(&watched.join(", "))).filter(|list| !list.is_empty())),

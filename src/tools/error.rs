@@ -5,6 +5,9 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use http::StatusCode;
+use tonic::Code;
+
 use super::output::warn;
 use beegate_config::ConfigError;
 
@@ -12,6 +15,18 @@ use beegate_config::ConfigError;
 pub(super) const CALL_FAILED: u8 = 2;
 /// Exit code for an invalid configuration (`EX_CONFIG`).
 pub const BAD_CONFIGURATION: u8 = 78;
+
+const UNTRUSTED: &str = "pass the certificate of its authority with --ca-file";
+
+/// The next step for each cause of a failed connection, by a part of its text.
+const CONNECTION_ADVICE: [(&str, &str); 6] = [
+    ("Connection refused", "start `beegate dev`, or name your gateway with --address"),
+    ("UnknownIssuer", UNTRUSTED),
+    ("BadSignature", UNTRUSTED),
+    ("CaUsedAsEndEntity", "the gateway needs a certificate that is not an authority's own"),
+    ("CertificateRequired", "pass a client certificate with --cert-file and --key-file"),
+    ("received corrupt message", "it does not speak TLS: leave out --tls and `https`"),
+];
 
 /// Why a call gave no result.
 #[derive(Debug, thiserror::Error)]
@@ -28,21 +43,42 @@ pub(super) enum CallError {
     Unreachable { address: String, cause: String },
     #[error("{address} did not respond within {timeout:?} (--timeout)")]
     Timeout { address: String, timeout: Duration },
-    #[error(
-        "{0} speaks HTTP, not gRPC: it is a REST, monitoring or admin port; the default gRPC port is \
-         26500"
-    )]
-    Http(String),
+    /// The port belongs to another protocol.
+    #[error("{address} {}", found.mismatch())]
+    Protocol { address: String, found: Protocol },
     /// A gRPC error.
     #[error("the gateway returned {code:?}: {message}")]
-    Rejected { code: tonic::Code, message: String },
+    Rejected { code: Code, message: String },
     /// An HTTP error.
     #[error("the gateway returned {status}: {detail}")]
-    Status { status: http::StatusCode, detail: String },
+    Status { status: StatusCode, detail: String },
     #[error("{0}")]
     Failed(String),
     #[error("{0}")]
     System(#[from] io::Error),
+}
+
+/// What a port speaks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Protocol {
+    Http,
+    Grpc,
+    Tls,
+}
+
+impl Protocol {
+    const fn mismatch(self) -> &'static str {
+        match self {
+            Self::Http => {
+                "speaks HTTP, not gRPC: it is a REST, monitoring or admin port; the default gRPC \
+                 port is 26500"
+            }
+            Self::Grpc => {
+                "speaks gRPC, not HTTP/1.1; the default REST port is 8080, and the admin port 9601"
+            }
+            Self::Tls => "speaks TLS: pass --tls",
+        }
+    }
 }
 
 impl CallError {
@@ -50,9 +86,43 @@ impl CallError {
         Self::File { file: file.display().to_string(), cause: cause.to_string() }
     }
 
-    /// Prints the error and returns the exit code.
+    /// Whether the gateway says that what the call names does not exist.
+    pub(super) const fn is_not_found(&self) -> bool {
+        matches!(
+            self,
+            Self::Rejected { code: Code::NotFound, .. }
+                | Self::Status { status: StatusCode::NOT_FOUND, .. }
+        )
+    }
+
+    /// The reason for which a broker has rejected a command, without the codes before it.
+    pub(super) fn rejection(&self) -> Option<&str> {
+        let (Self::Rejected { message, .. } | Self::Status { detail: message, .. }) = self else {
+            return None;
+        };
+        Some(message.strip_prefix("Command '")?.split_once("': ")?.1)
+    }
+
+    /// The next step after a common mistake. TLS and socket errors arrive here only as text.
+    fn advice(&self) -> Option<&'static str> {
+        match self {
+            Self::Unreachable { cause, .. } => {
+                let advice = CONNECTION_ADVICE.iter().find(|(sign, _)| cause.contains(sign));
+                advice.map(|(_, advice)| *advice)
+            }
+            Self::Rejected { code: Code::Unauthenticated, .. }
+            | Self::Status { status: StatusCode::UNAUTHORIZED, .. } => Some(
+                "pass valid credentials with --user and --password-file, --token-file or \
+                 --client-id; see `beegate help connection`",
+            ),
+            _ => None,
+        }
+    }
+
+    /// Prints the error with the next step, and returns the exit code.
     pub(super) fn report(&self) -> ExitCode {
-        warn(self);
+        let problem = self.rejection().map_or_else(|| self.to_string(), str::to_owned);
+        warn(format!("{problem}\n{}", self.advice().unwrap_or_default()));
         let is_configuration = matches!(self, Self::Configuration(_));
         ExitCode::from(if is_configuration { BAD_CONFIGURATION } else { CALL_FAILED })
     }

@@ -158,7 +158,7 @@ fn describe(record: &Value) -> Option<String> {
         return Some(format!("(too slow: {count} events are missing here)"));
     }
     let (kind, key, value) = subject(record);
-    let what = describe_event(kind, string(record, "intent"), key, value)?;
+    let what = describe_event(kind, string(record, "intent"), key, value)?.replace('\n', " ");
     let at = jiff::Timestamp::from_millisecond(record["timestamp"].as_i64()?).ok()?;
     let at = at.strftime("%H:%M:%S%.3f");
     Some(match value["processInstanceKey"].as_i64() {

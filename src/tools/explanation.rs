@@ -1,22 +1,20 @@
 //! The embedded broker's explanations of a process instance, as text.
 
-use http::StatusCode;
 use serde_json::Value;
 
 use super::connection::Client;
 use super::error::CallError;
-use super::output::{field, field_table, table};
+use super::output::{field, list, table};
+use super::search::if_served;
 
 /// Maximum number of characters of a value in the history of variables.
 const VALUE_CHARS: usize = 60;
+/// Maximum number of failed cells of one decision.
+const CELLS_MAX: usize = 20;
 
 /// The explanations of an instance; `None` in front of a cluster, which has none.
 pub(super) async fn fetch(client: &Client, key: i64) -> Result<Option<Value>, CallError> {
-    const UNKNOWN_PATH: [StatusCode; 2] = [StatusCode::NOT_FOUND, StatusCode::NOT_IMPLEMENTED];
-    match client.get(&format!("/v2/process-instances/{key}/explanation")).await {
-        Err(CallError::Status { status, .. }) if UNKNOWN_PATH.contains(&status) => Ok(None),
-        found => found.map(Some),
-    }
+    if_served(client.get(&format!("/v2/process-instances/{key}/explanation")).await)
 }
 
 /// Appends the explanations.
@@ -25,12 +23,20 @@ pub(super) fn write(out: &mut String, explanation: Option<&Value>) {
         out.push_str("\nOnly the embedded broker explains gateways, messages and variables.\n");
         return;
     };
+    facts(out, all);
+    for called in list(&all["calledInstances"]) {
+        let mut text = String::new();
+        facts(&mut text, called);
+        if !text.is_empty() {
+            out.push_str(&format!("\ncalled instance {}", field(called, "processInstanceKey")));
+            out.extend(text.lines().map(|line| format!("  {line}").trim_end().to_owned() + "\n"));
+        }
+    }
+}
+
+/// Appends what is recorded about one instance. Its timers are in the tree.
+fn facts(out: &mut String, all: &Value) {
     let of = |kind: &str| list(&all[kind]["items"]);
-    field_table(
-        out,
-        [("timer", "timerKey"), ("element", "elementId"), ("due", "dueDate")],
-        of("timers"),
-    );
     of("gateways").iter().for_each(|it| gateway(out, it));
     of("decisions").iter().for_each(|it| decision(out, it));
     for message in of("missedMessages") {
@@ -41,7 +47,7 @@ pub(super) fn write(out: &mut String, explanation: Option<&Value>) {
     if !of("variableChanges").is_empty() {
         table(out, ["set at", "variable", "by", "value"], of("variableChanges").iter().map(change));
     }
-    for kind in ["timers", "gateways", "decisions", "missedMessages", "variableChanges"] {
+    for kind in ["gateways", "decisions", "missedMessages", "variableChanges"] {
         let (shown, total) = (of(kind).len() as u64, all[kind]["totalItems"].as_u64().unwrap_or(0));
         if shown < total {
             out.push_str(&format!("\n{kind}: the last {shown} of {total} are shown\n"));
@@ -49,16 +55,10 @@ pub(super) fn write(out: &mut String, explanation: Option<&Value>) {
     }
 }
 
-fn list(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
-}
-
 fn gateway(out: &mut String, it: &Value) {
-    out.push_str(&format!(
-        "\ngateway {} at {}\n",
-        field(it, "elementId"),
-        field(it, "evaluationDate")
-    ));
+    let [id, name, at] = ["elementId", "elementName", "evaluationDate"].map(|name| field(it, name));
+    let name = if name == "-" || name == id { id } else { format!("{name} ({id})") };
+    out.push_str(&format!("\ngateway {name} at {at}\n"));
     flows(out, it);
 }
 
@@ -75,27 +75,29 @@ pub(super) fn flows(out: &mut String, it: &Value) {
             _ => field(flow, "failure"),
         };
         out.push_str(&format!("  to {}, {verdict}: {why}\n", field(flow, "targetElementId")));
-        for read in list(&flow["variables"]) {
-            let name = field(read, "name");
-            let line = match (&read["value"], &read["similarName"]) {
-                (Value::Null, Value::Null) => format!("there is no variable {name}"),
-                (Value::Null, _) => {
-                    format!(
-                        "there is no variable {name}; did you mean {}?",
-                        field(read, "similarName")
-                    )
-                }
-                _ => format!("{name} = {}", field(read, "value")),
-            };
-            out.push_str(&format!("    {line}\n"));
-        }
-        for warning in list(&flow["warnings"]).iter().filter_map(Value::as_str) {
-            out.push_str(&format!("    {}\n", warning.replace('\n', " ")));
-        }
+        reads(out, flow, "    ");
     }
 }
 
-/// Appends a decision's result, inputs and matched rules.
+/// Appends the variables that an expression has read, and its warnings.
+fn reads(out: &mut String, it: &Value, indent: &str) {
+    for read in list(&it["variables"]) {
+        let name = field(read, "name");
+        let line = match (&read["value"], &read["similarName"]) {
+            (Value::Null, Value::Null) => format!("there is no variable {name}"),
+            (Value::Null, _) => {
+                format!("there is no variable {name}; did you mean {}?", field(read, "similarName"))
+            }
+            _ => format!("{name} = {}", field(read, "value")),
+        };
+        out.push_str(&format!("{indent}{line}\n"));
+    }
+    for warning in list(&it["warnings"]).iter().filter_map(Value::as_str) {
+        out.push_str(&format!("{indent}{}\n", warning.replace('\n', " ")));
+    }
+}
+
+/// Appends a decision's result, its inputs, and why rules matched or did not.
 pub(super) fn decision(out: &mut String, it: &Value) {
     let outcome = match it["evaluationFailure"].is_string() {
         true => format!("failed: {}", field(it, "evaluationFailure")),
@@ -116,6 +118,18 @@ pub(super) fn decision(out: &mut String, it: &Value) {
             field(rule, "ruleId")
         ));
     }
+    for cell in list(&it["failedCells"]).iter().take(CELLS_MAX) {
+        let [rule, input, value, test] =
+            ["ruleIndex", "inputName", "inputValue", "test"].map(|name| field(cell, name));
+        out.push_str(&format!("  rule {rule} did not match: {input} is {value}, not {test}\n"));
+    }
+    if let Some(more @ 1..) = list(&it["failedCells"]).len().checked_sub(CELLS_MAX) {
+        out.push_str(&format!("  {more} more cells did not match\n"));
+    }
+    if it["expression"].is_string() {
+        out.push_str(&format!("  its expression is {}\n", field(it, "expression")));
+    }
+    reads(out, it, "  ");
 }
 
 fn change(it: &Value) -> [String; 4] {

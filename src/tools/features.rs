@@ -11,6 +11,15 @@ pub(super) const DRY_RUN: Option<DryRun> = Some(beegate_broker::dry_run);
 #[cfg(not(feature = "broker"))]
 pub(super) const DRY_RUN: Option<DryRun> = None;
 
+/// The end of an error that suggests the candidate which `name` probably misspells; else empty.
+pub(super) fn did_you_mean(name: &str, candidates: &[String]) -> String {
+    #[cfg(feature = "broker")]
+    let similar = beegate_broker::similar(name, candidates.iter().map(String::as_str));
+    #[cfg(not(feature = "broker"))]
+    let similar = candidates.iter().find(|it| *it != name && it.eq_ignore_ascii_case(name));
+    similar.map(|other| format!("; did you mean {other}?")).unwrap_or_default()
+}
+
 /// The message for something that needs the embedded broker.
 pub(super) fn needs_broker(what: &str) -> String {
     format!(

@@ -1,41 +1,51 @@
-//! `beegate instances`: lists, describes and cancels process instances.
+//! `beegate instances`: its actions, of which this file has `list`, `cancel` and `test-case`.
 
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand, ValueEnum};
+use http::Method;
 use serde_json::json;
 
 use super::connection::{Client, GatewayOptions};
-use super::describe::{self, DescribeArguments};
 use super::error::CallError;
 use super::output::{print, print_json};
-use super::search::{ListOptions, Search};
+use super::search::{ListOptions, Listing, Search, if_served};
+use super::{describe, migrate, modify, rerun};
+use beegate_config::Loader;
 
 /// Arguments of `beegate instances`.
-#[derive(Args, Debug)]
-#[command(args_conflicts_with_subcommands = true)]
-pub struct InstancesArguments {
-    #[command(subcommand)]
-    action: Option<Action>,
-
-    #[command(flatten)]
-    list: ListArguments,
-}
+pub type InstancesArguments = Listing<ListArguments, Action>;
 
 #[derive(Debug, Subcommand)]
-enum Action {
-    /// Lists process instances, newest first; the default.
-    #[command(visible_alias = "ls")]
-    List(ListArguments),
-    /// Shows an instance: its elements, what it waits for, its incidents and variables.
+pub enum Action {
+    /// Shows an instance and those that it has called: elements, waits, incidents and variables.
     #[command(visible_alias = "get")]
-    Describe(DescribeArguments),
+    Describe(InstanceArguments),
+    /// Sets variables of an instance or of one of its elements.
+    Set(modify::SetArguments),
+    /// Terminates an active element and continues at another.
+    Move(modify::MoveArguments),
+    /// Runs the newest version with the variables that an instance was started with.
+    Rerun(rerun::RerunArguments),
+    /// Moves instances to the newest version of their process, mapping elements by id.
+    Migrate(migrate::MigrateArguments),
+    /// Prints a completed instance as a JSON test case for `beegate test`.
+    TestCase(InstanceArguments),
     /// Cancels instances, with the processes that they have called.
     Cancel(CancelArguments),
 }
 
 #[derive(Args, Debug)]
-struct ListArguments {
+pub struct InstanceArguments {
+    /// The key of the process instance.
+    key: i64,
+
+    #[command(flatten)]
+    gateway: GatewayOptions,
+}
+
+#[derive(Args, Debug)]
+pub struct ListArguments {
     /// Only those in this state.
     #[arg(long, ignore_case = true)]
     state: Option<State>,
@@ -58,7 +68,7 @@ enum State {
 }
 
 #[derive(Args, Debug)]
-struct CancelArguments {
+pub struct CancelArguments {
     /// The keys of the process instances.
     #[arg(required = true, value_name = "KEY")]
     keys: Vec<i64>,
@@ -67,26 +77,33 @@ struct CancelArguments {
     gateway: GatewayOptions,
 }
 
-impl InstancesArguments {
-    pub(super) fn gateway(&self) -> &GatewayOptions {
-        match &self.action {
-            None => &self.list.list.gateway,
-            Some(Action::List(arguments)) => &arguments.list.gateway,
-            Some(Action::Describe(arguments)) => &arguments.gateway,
-            Some(Action::Cancel(arguments)) => &arguments.gateway,
+pub(super) fn run(arguments: &InstancesArguments, loader: &Loader) -> ExitCode {
+    match arguments.action() {
+        None => {
+            let it = arguments.arguments();
+            Client::run(&it.list.gateway, loader, async |c| list(it, c).await)
         }
-    }
-}
-
-pub(super) async fn run(
-    arguments: &InstancesArguments,
-    client: &Client,
-) -> Result<ExitCode, CallError> {
-    match &arguments.action {
-        None => list(&arguments.list, client).await,
-        Some(Action::List(arguments)) => list(arguments, client).await,
-        Some(Action::Describe(arguments)) => describe::run(arguments, client).await,
-        Some(Action::Cancel(arguments)) => Ok(cancel(arguments, client).await),
+        Some(Action::Describe(it)) => {
+            Client::run(&it.gateway, loader, async |c| describe::run(it.key, c).await)
+        }
+        Some(Action::Set(it)) => {
+            Client::run(&it.gateway, loader, async |c| modify::set(it, c).await)
+        }
+        Some(Action::Move(it)) => {
+            Client::run(&it.gateway, loader, async |c| modify::move_token(it, c).await)
+        }
+        Some(Action::Rerun(it)) => {
+            Client::run(&it.gateway, loader, async |c| rerun::run(it, c).await)
+        }
+        Some(Action::Migrate(it)) => {
+            Client::run(&it.gateway, loader, async |c| Ok(migrate::run(it, c).await))
+        }
+        Some(Action::TestCase(it)) => {
+            Client::run(&it.gateway, loader, async |c| test_case(it.key, c).await)
+        }
+        Some(Action::Cancel(it)) => {
+            Client::run(&it.gateway, loader, async |c| Ok(cancel(it, c).await))
+        }
     }
 }
 
@@ -112,12 +129,21 @@ async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, Ca
     Ok(search.send(client).await?.print(client, "process instances", columns))
 }
 
+async fn test_case(key: i64, client: &Client) -> Result<ExitCode, CallError> {
+    describe::instance(client, key).await?;
+    let file = if_served(client.get(&format!("/v2/process-instances/{key}/test-case")).await)?;
+    let missing = || CallError::Failed("only the embedded broker writes test cases".to_owned());
+    print_json(&file.ok_or_else(missing)?);
+    Ok(ExitCode::SUCCESS)
+}
+
 /// Tries every key, even if one fails.
 async fn cancel(arguments: &CancelArguments, client: &Client) -> ExitCode {
     let mut code = ExitCode::SUCCESS;
     let mut canceled = Vec::new();
     for key in &arguments.keys {
-        match client.post(&format!("/v2/process-instances/{key}/cancellation"), &json!({})).await {
+        let path = format!("/v2/process-instances/{key}/cancellation");
+        match client.command(("active instance", *key), Method::POST, &path, &json!({})).await {
             Ok(_) if client.json => canceled.push(json!({"processInstanceKey": key.to_string()})),
             Ok(_) => print(format!("instance {key} is canceled")),
             Err(error) => code = error.report(),

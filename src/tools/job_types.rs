@@ -175,7 +175,7 @@ fn print_rules(body: &Value, client: &AdminClient, none: &str) {
         [type_name(rule), rule_effect(rule), ends, field(rule, "source"), field(rule, "reason")]
     };
     let mut out = String::new();
-    table(&mut out, ["JOB TYPE", "RULE", "ENDS", "SOURCE", "REASON"], rules.iter().map(row));
+    table(&mut out, ["job type", "rule", "ends", "source", "reason"], rules.iter().map(row));
     print(if rules.is_empty() { none } else { out.trim_start() });
 }
 

@@ -4,28 +4,39 @@
 //! reaches the gateway through `connection` and prints through [`output`]: results to standard
 //! output, errors to standard error.
 
+mod broadcast;
 pub mod check;
 pub mod cli;
+mod clock;
 mod connection;
 mod convert;
+mod decisions;
+mod definitions;
 mod deploy;
 mod describe;
 pub mod dev;
 mod error;
+mod evaluate;
 pub mod events;
 mod explanation;
 pub mod features;
 mod fleet;
 pub mod health;
+mod help;
 mod hints;
 mod incidents;
 mod instances;
 mod job_types;
 mod jobs;
+mod migrate;
 pub mod models;
+mod modify;
 pub mod output;
 mod password;
 mod publish;
+#[cfg(feature = "broker")]
+mod references;
+mod rerun;
 mod resolve;
 mod run;
 mod search;
@@ -34,6 +45,8 @@ mod status;
 mod tasks;
 #[cfg(feature = "broker")]
 mod test;
+mod timers;
+mod tree;
 mod variables;
 mod verify;
 pub mod watch;

@@ -38,6 +38,11 @@ pub fn warn(message: impl Display) {
     let _closed = writeln!(io::stderr(), "beegate: {}", lines.join("\n  "));
 }
 
+/// Prints the result of a command: as JSON if that is wanted, or else as a sentence.
+pub(super) fn print_result(is_json: bool, value: &Value, sentence: impl Display) {
+    print(if is_json { json(value) } else { sentence.to_string() });
+}
+
 /// Prints a JSON document.
 pub(super) fn print_json(value: &impl Serialize) {
     print(json(value));
@@ -86,6 +91,16 @@ pub(super) fn field(object: &Value, name: &str) -> String {
         Value::String(text) => printable(&text.replace('\n', " ")),
         other => json_line(other),
     }
+}
+
+/// The items of a JSON array; none if it is something else.
+pub(super) fn list(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// A number with its noun, such as `1 job` or `2 jobs`.
+pub(super) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Joins numbers with commas.

@@ -1,13 +1,14 @@
 //! `beegate run`: deploys models, starts an instance and follows it.
 //!
-//! It follows by polling the searches, which every cluster from 8.8 on has.
+//! It polls the embedded broker's tree of the instance, or else the searches, which every cluster from
+//! 8.8 on has.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use clap::Args;
+use clap::{Arg, Args};
 use http::StatusCode;
 use serde_json::{Value, json};
 use tonic::Code;
@@ -17,7 +18,8 @@ use super::describe::{Description, Waits};
 use super::error::CallError;
 use super::models::{self, Model};
 use super::output::{field, json_line, print, print_json, printable, warn};
-use super::search::Search;
+use super::search::{Search, with_called};
+use super::tree::{self, Progress, Tree};
 use super::{deploy, variables};
 use beegate_proto::gateway::deployment::Metadata;
 use beegate_proto::gateway::{
@@ -31,13 +33,18 @@ const PROPAGATION: Duration = Duration::from_secs(30);
 /// The maximum number of new elements that one poll prints.
 const ELEMENTS_PER_POLL: usize = 10_000;
 
+/// The end of the help of a command that follows an instance.
+pub(super) const EXIT_CODES: &str = "Exit codes: 0 if it completes, 1 if it is canceled or has an \
+                                     incident, 2 if a call failed or time ran out.";
+
+/// Describes `--timeout` for a command that follows an instance.
+pub(super) fn as_limit(timeout: Arg) -> Arg {
+    timeout.help("How long to follow the instance [default: until it ends]").help_heading(None)
+}
+
 /// Arguments of `beegate run`.
 #[derive(Args, Debug)]
-#[command(
-    after_help = "It follows the instance without a time limit, unless --timeout is given.\n\
-                        Exit codes: 0 if it completes, 1 if it is canceled or has an incident, 2 if a call \
-                        failed or time ran out."
-)]
+#[command(after_help = EXIT_CODES, mut_arg("timeout", as_limit))]
 pub struct RunArguments {
     /// The process, and other models or folders to deploy with it.
     #[arg(required = true)]
@@ -80,11 +87,21 @@ pub(super) async fn run(arguments: &RunArguments, client: &Client) -> Result<Exi
         tenant_id,
         ..CreateProcessInstanceRequest::default()
     };
+    start_and_follow(client, creation, arguments.gateway.timeout).await
+}
+
+/// Starts an instance, and prints its progress until it ends, has an incident or exceeds the limit.
+pub(super) async fn start_and_follow(
+    client: &Client,
+    creation: CreateProcessInstanceRequest,
+    limit: Option<Duration>,
+) -> Result<ExitCode, CallError> {
     let key = start(client, creation).await?;
-    let mut follower = Follower { client, key, cursor: None, waits: BTreeSet::new() };
+    let progress = Some(Progress::default());
+    let mut follower = Follower { client, key, progress, cursor: None, waits: BTreeSet::new() };
     follower.print(&format!("instance {key} is started"));
     let lost = |error| CallError::Failed(format!("cannot follow instance {key}: {error}"));
-    let outcome = follower.follow(arguments.gateway.timeout).await.map_err(lost)?;
+    let outcome = follower.follow(limit).await.map_err(lost)?;
     let description = Description::fetch(client, key).await.map_err(lost)?;
     if client.json {
         print_json(&description);
@@ -152,6 +169,8 @@ async fn start(client: &Client, creation: CreateProcessInstanceRequest) -> Resul
 struct Follower<'a> {
     client: &'a Client,
     key: i64,
+    /// What was printed of the tree. `None` in front of a cluster, for which the other fields are.
+    progress: Option<Progress>,
     /// The position after the last element that was printed.
     cursor: Option<Value>,
     /// The lines for what the instance was waiting for at the last poll.
@@ -182,10 +201,22 @@ impl Follower<'_> {
         }
     }
 
-    /// The elements are read last, so that they include those of the state and the waits.
     async fn poll(&mut self) -> Result<Option<Outcome>, CallError> {
+        if let Some(progress) = &mut self.progress
+            && let Some(tree) = Tree::fetch(self.client, self.key).await?
+        {
+            progress.advance(&tree).iter().for_each(|line| self.print(line));
+            return Ok(outcome(tree.root(), tree.root()["hasIncident"] == true));
+        }
+        self.progress = None;
+        self.poll_searches().await
+    }
+
+    /// The elements are read last, so that they include those of the state and the waits.
+    async fn poll_searches(&mut self) -> Result<Option<Outcome>, CallError> {
         let instance = self.client.get(&format!("/v2/process-instances/{}", self.key)).await?;
-        let waits = Waits::fetch(self.client, self.key).await?;
+        let instances = with_called(self.client, Some(self.key)).await?;
+        let waits = Waits::fetch(self.client, self.key, &instances).await?;
         let search = Search {
             path: "element-instances/search",
             filter: json!({"processInstanceKey": self.key.to_string()}),
@@ -194,18 +225,28 @@ impl Follower<'_> {
         };
         let elements = search.send_after(self.client, self.cursor.take()).await?;
         for element in &elements.items {
-            let kind = field(element, "type").to_lowercase().replace('_', " ");
-            self.print(&format!("  {} ({kind})", field(element, "elementId")));
+            let name = element["elementName"].as_str().filter(|name| !name.is_empty());
+            let name = field(element, if name.is_some() { "elementName" } else { "elementId" });
+            self.print(&format!("  {}", tree::heading(element, &name)));
         }
         self.cursor = elements.end;
-        let lines = wait_lines(&waits);
-        lines.difference(&self.waits).for_each(|line| self.print(&format!("    {line}")));
-        self.waits = lines;
-        Ok(match instance["state"].as_str() {
-            Some("COMPLETED") => Some(Outcome::Completed),
-            Some("TERMINATED" | "CANCELED") => Some(Outcome::Canceled),
-            _ => (!waits.incidents.is_empty()).then_some(Outcome::Incident),
-        })
+        let outcome = outcome(&instance, !waits.incidents.is_empty());
+        // New elements may have ended the waits, which were read before them.
+        let is_still = elements.items.is_empty() && outcome.is_none();
+        if is_still || matches!(outcome, Some(Outcome::Incident)) {
+            let lines = wait_lines(&waits);
+            lines.difference(&self.waits).for_each(|line| self.print(&format!("    {line}")));
+            self.waits = lines;
+        }
+        Ok(outcome)
+    }
+}
+
+fn outcome(instance: &Value, has_incident: bool) -> Option<Outcome> {
+    match instance["state"].as_str() {
+        Some("COMPLETED") => Some(Outcome::Completed),
+        Some("TERMINATED" | "CANCELED") => Some(Outcome::Canceled),
+        _ => has_incident.then_some(Outcome::Incident),
     }
 }
 

@@ -3,14 +3,17 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use http::StatusCode;
 use serde_json::{Value, json};
 
 use super::connection::{Client, GatewayOptions, TenantOption};
 use super::error::CallError;
-use super::output::{field_table, print, print_json, warn};
+use super::output::{field, field_table, list, print, print_json, warn};
 
 /// Items per request.
 const PAGE: usize = 100;
+/// The maximum number of called instances in a filter.
+const CALLED_MAX: usize = 500;
 
 /// The filter on `endTime` for jobs that are neither completed nor canceled. A list of states would
 /// not do: each release has more, and refuses those that it does not know.
@@ -21,6 +24,38 @@ pub(super) fn not_ended() -> Value {
 /// The filter for user tasks that are neither completed nor canceled.
 pub(super) fn open_tasks() -> Value {
     json!({"$in": ["CREATING", "CREATED", "ASSIGNING", "UPDATING", "COMPLETING", "CANCELING"]})
+}
+
+/// A key of a REST response, which a gateway writes as a string or as a number.
+pub(super) fn key(value: &Value) -> Option<i64> {
+    value.as_i64().or_else(|| value.as_str()?.parse().ok())
+}
+
+/// The result of a call that only the embedded broker serves; `None` in front of a cluster.
+pub(super) fn if_served<T>(result: Result<T, CallError>) -> Result<Option<T>, CallError> {
+    const UNKNOWN_PATH: [StatusCode; 3] =
+        [StatusCode::NOT_FOUND, StatusCode::METHOD_NOT_ALLOWED, StatusCode::NOT_IMPLEMENTED];
+    match result {
+        Err(CallError::Status { status, .. }) if UNKNOWN_PATH.contains(&status) => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// The filter on `processInstanceKey` for an instance and those that it has called, at any depth.
+pub(super) async fn with_called(client: &Client, key: Option<i64>) -> Result<Value, CallError> {
+    let Some(key) = key else { return Ok(Value::Null) };
+    let (mut keys, mut searched) = (vec![key.to_string()], 0);
+    while searched < keys.len() && keys.len() <= CALLED_MAX {
+        let filter = json!({"parentProcessInstanceKey": {"$in": keys[searched..]}});
+        searched = keys.len();
+        let (path, limit) = ("process-instances/search", CALLED_MAX + 1 - keys.len());
+        let called = Search { path, filter, sort: "-startDate", limit }.send(client).await?;
+        keys.extend(called.items.iter().map(|item| field(item, "processInstanceKey")));
+    }
+    if keys.len() > CALLED_MAX {
+        warn(format!("only {CALLED_MAX} of the instances that {key} has called are searched"));
+    }
+    Ok(if keys.len() == 1 { json!(keys[0]) } else { json!({"$in": keys}) })
 }
 
 /// The result of a search.
@@ -34,6 +69,7 @@ pub(super) struct Found {
 }
 
 /// A search request.
+#[derive(Clone)]
 pub(super) struct Search<'a> {
     /// The path below `/v2`, such as `jobs/search`.
     pub(super) path: &'a str,
@@ -47,7 +83,23 @@ pub(super) struct Search<'a> {
 impl Search<'_> {
     /// Fetches pages up to the limit.
     pub(super) async fn send(self, client: &Client) -> Result<Found, CallError> {
-        self.send_after(client, None).await
+        let mut found = Found::default();
+        let instances = list(&self.filter["processInstanceKey"]["$in"]);
+        match self.clone().send_after(client, None).await {
+            // Some searches of 8.8 take only a single key.
+            Err(CallError::Status { status: StatusCode::BAD_REQUEST, .. })
+                if !instances.is_empty() => {}
+            result => return result,
+        }
+        for instance in instances {
+            let mut search = self.clone();
+            search.filter["processInstanceKey"] = instance.clone();
+            let part = search.send_after(client, None).await?;
+            found.total += part.total;
+            found.items.extend(part.items);
+        }
+        found.items.truncate(self.limit);
+        Ok(found)
     }
 
     /// Continues after the end of an earlier result.
@@ -121,7 +173,7 @@ pub(super) struct ListOptions {
     #[arg(long, value_name = "ID")]
     pub(super) process: Option<String>,
 
-    /// The maximum number to list, newest first.
+    /// The maximum number to list.
     #[arg(long, value_name = "NUMBER", default_value_t = 50, value_parser = at_least_one())]
     pub(super) limit: usize,
 
@@ -132,30 +184,48 @@ pub(super) struct ListOptions {
     pub(super) gateway: GatewayOptions,
 }
 
-fn at_least_one() -> clap::builder::RangedU64ValueParser<usize> {
+pub(super) fn at_least_one() -> clap::builder::RangedU64ValueParser<usize> {
     clap::builder::RangedU64ValueParser::new().range(1..)
 }
 
-/// A command whose only action is `list`, which may be omitted.
+/// A command whose action is `list`, which may be omitted, or one of `A`.
 #[derive(Args, Debug)]
 #[command(args_conflicts_with_subcommands = true)]
-pub struct Listing<T: Args> {
+pub struct Listing<T: Args, A: Subcommand = NoAction> {
     #[command(subcommand)]
-    action: Option<ListAction<T>>,
+    action: Option<ListAction<T, A>>,
 
     #[command(flatten)]
     list: T,
 }
 
 #[derive(Debug, Subcommand)]
-enum ListAction<T: Args> {
+enum ListAction<T: Args, A: Subcommand> {
     /// Lists them; the default.
     #[command(visible_alias = "ls")]
     List(T),
+    #[command(flatten)]
+    Other(A),
 }
 
-impl<T: Args> Listing<T> {
-    pub(super) fn arguments(&self) -> &T {
-        self.action.as_ref().map_or(&self.list, |ListAction::List(arguments)| arguments)
+/// The other actions of a command that only lists.
+#[derive(Debug, Subcommand)]
+pub enum NoAction {}
+
+impl<T: Args, A: Subcommand> Listing<T, A> {
+    /// The arguments of `list`.
+    pub(super) const fn arguments(&self) -> &T {
+        match &self.action {
+            Some(ListAction::List(arguments)) => arguments,
+            _ => &self.list,
+        }
+    }
+
+    /// The action, unless it is `list`.
+    pub(super) const fn action(&self) -> Option<&A> {
+        match &self.action {
+            Some(ListAction::Other(action)) => Some(action),
+            _ => None,
+        }
     }
 }

@@ -8,7 +8,9 @@ use serde_json::json;
 use tonic::Code;
 
 use super::connection::{Client, GatewayOptions, TenantOption};
+use super::definitions::PROCESSES;
 use super::error::CallError;
+use super::models::has_model_ending;
 use super::output::{escaped, print, print_json, printable};
 use super::variables;
 use beegate_proto::gateway::{
@@ -33,7 +35,7 @@ pub struct StartArguments {
     #[arg(long = "process-version", value_name = "NUMBER")]
     version: Option<i32>,
 
-    /// Waits up to --timeout for the instance to complete, and prints its variables.
+    /// Waits up to --timeout (5s) for the instance to complete, and prints its variables.
     #[arg(long)]
     wait: bool,
 
@@ -55,9 +57,26 @@ pub(super) async fn run(
         tenant_id: arguments.tenant.id(),
         ..CreateProcessInstanceRequest::default()
     };
-    if arguments.wait {
-        return await_result(client, creation).await;
+    let started = match arguments.wait {
+        true => await_result(client, creation).await,
+        false => create(client, creation).await,
+    };
+    let process = &arguments.process;
+    match started {
+        Err(error) if error.is_not_found() && has_model_ending(process.as_ref()) => {
+            Err(CallError::Failed(format!(
+                "`start` takes a process id; `beegate run {process}` deploys and starts a file"
+            )))
+        }
+        Err(error) => Err(PROCESSES.unknown_id(client, error, process, &arguments.tenant).await),
+        started => started,
     }
+}
+
+async fn create(
+    client: &Client,
+    creation: CreateProcessInstanceRequest,
+) -> Result<ExitCode, CallError> {
     let created = client.call(client.gateway().await?.create_process_instance(creation)).await?;
     if client.json {
         print_json(&json!({

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::error::CallError;
 
@@ -20,8 +20,17 @@ pub(super) fn read(given: &str) -> Result<String, CallError> {
             }
             Ok(text)
         }
+        None if given.ends_with(".json") || Path::new(given).is_file() => Err(CallError::Failed(
+            format!("`{given}` is not a JSON object; write @{given} to read the file"),
+        )),
         None => Ok(given.to_owned()),
     }
+}
+
+/// Like [`read`], for a request of the REST API.
+pub(super) fn object(given: &str) -> Result<Map<String, Value>, CallError> {
+    serde_json::from_str(&read(given)?)
+        .map_err(|error| CallError::Failed(format!("the variables are not a JSON object: {error}")))
 }
 
 /// Parses a gateway's JSON. What is nested too deeply for that remains a string.

@@ -29,7 +29,7 @@ pub struct WorkersArguments {
     local: bool,
 
     /// Closes the connections on which this worker polls or streams. It may reconnect.
-    #[arg(long, value_name = "WORKER", value_parser = NonEmptyStringValueParser::new())]
+    #[arg(long, value_name = "worker", value_parser = NonEmptyStringValueParser::new())]
     disconnect: Option<String>,
 
     #[command(flatten)]
@@ -89,24 +89,24 @@ fn text(types: &[Value]) -> String {
     }
     let mut out = String::new();
     let header =
-        ["JOB TYPE", "STATE", "WORKERS", "OPEN", "IN PROGRESS", "OLDEST", "JOBS ANNOUNCED"];
+        ["job type", "state", "workers", "open", "in progress", "oldest", "jobs announced"];
     table(&mut out, header, types.iter().map(type_row));
     let workers =
         types.iter().flat_map(|one| items(one, "workers").iter().map(move |it| (one, it)));
     let rows: Vec<_> = workers.map(|(job_type, worker)| worker_row(job_type, worker)).collect();
     if !rows.is_empty() {
         let header = [
-            "JOB TYPE",
-            "WORKER",
-            "MODE",
-            "LAST SEEN",
-            "ACTIVATED",
-            "COMPLETED",
-            "FAILED",
-            "TIMED OUT",
-            "ADDRESS",
-            "CALLER",
-            "LIBRARY",
+            "job type",
+            "worker",
+            "mode",
+            "last seen",
+            "activated",
+            "completed",
+            "failed",
+            "timed out",
+            "address",
+            "caller",
+            "library",
         ];
         table(&mut out, header, rows.into_iter());
     }

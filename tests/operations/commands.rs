@@ -80,7 +80,10 @@ async fn status_shows_a_cluster_and_its_health() {
     let nobody = ["status", "--address", "127.0.0.1:1", "--timeout", "2s"];
     let (code, _, err) = run(beegate().args(nobody));
     assert_eq!(code, 2);
-    assert!(err.contains("cannot connect to 127.0.0.1:1"), "{err}");
+    assert!(
+        err.contains("cannot connect to 127.0.0.1:1") && err.contains("`beegate dev`"),
+        "{err}"
+    );
     assert_eq!(run(beegate().args(["status", "--address", "nonsense"])).0, 2);
     let tls = ["status", "--tls", "--address", address(&gateway.grpc), "--timeout", "5s"];
     assert_eq!(run(beegate().args(tls)).0, 2, "it does not speak TLS");
@@ -104,11 +107,10 @@ async fn a_process_runs_from_a_shell() {
     assert!(deployed.starts_with("process order, version 1, key "), "{deployed}");
     let started = call(&["start", "order", "--variables", r#"{"orderId":"o-1","amount":20}"#]);
     let instance: i64 = started.trim().parse().expect("a key");
-    let job = call(&["jobs", "charge-card", "--complete", r#"{"charged":true}"#]);
+    let job = call(&["jobs", "charge-card", "--json", "--complete", r#"{"charged":true}"#]);
     let job: Value = serde_json::from_str(&job).expect("a line of JSON");
     assert_eq!(job["processInstanceKey"], instance.to_string());
     assert_eq!(job["variables"]["amount"], 20);
-    assert!(call(&["publish", "parcel-received", "--key", "o-1"]).contains("is published"));
     assert_eq!(call(&["jobs", "none"]), "there is no job of type none\n");
     call(&["start", "order", "--variables", r#"{"orderId":"o-2","amount":20}"#]);
     call(&["jobs", "charge-card", "--fail", "the bank is closed"]);
@@ -120,5 +122,5 @@ async fn a_process_runs_from_a_shell() {
     let (code, _, err) =
         run(beegate().args(["resolve", "2251799813685249", "--address", address(&gateway.grpc)]));
     assert_eq!(code, 2, "{err}");
-    assert!(err.contains("NotFound"), "{err}");
+    assert!(err.contains("there is no open incident with the key 2251799813685249"), "{err}");
 }

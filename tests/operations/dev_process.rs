@@ -92,6 +92,13 @@ impl Dev {
         Self::of(beegate().args(["dev", "--ephemeral"]).args(arguments))
     }
 
+    /// With these models, each a file name and its content.
+    pub fn with(models: &[(&str, String)]) -> (Self, Folder) {
+        let folder = Folder::new();
+        models.iter().for_each(|(name, content)| drop(folder.write(name, content)));
+        (Self::start(&["--seed", folder.path()]), folder)
+    }
+
     pub fn of(command: &mut Command) -> Self {
         let process = Running::start(command);
         let addresses = serde_json::from_str(&process.out.until("")).expect("a line of JSON");
@@ -121,7 +128,27 @@ impl Dev {
         out
     }
 
-    /// The same with `--json`.
+    /// The errors of a command that must exit with this code.
+    #[track_caller]
+    pub fn fails(&self, arguments: &str, expected: i32) -> String {
+        let (code, out, err) = run(&mut self.command(arguments));
+        assert_eq!(code, expected, "{arguments}: {out}{err}");
+        err
+    }
+
+    /// Starts an instance and returns its key.
+    #[track_caller]
+    pub fn instance(&self, process: &str, variables: &str) -> String {
+        self.ok(&format!("start {process} --variables {variables}")).trim().to_owned()
+    }
+
+    /// A field of the first item of a list.
+    #[track_caller]
+    pub fn first(&self, list: &str, field: &str) -> String {
+        self.json(list)[0][field].as_str().expect("an item with this field").to_owned()
+    }
+
+    /// The output of a command that must succeed, with `--json`.
     #[track_caller]
     pub fn json(&self, arguments: &str) -> Value {
         serde_json::from_str(&self.ok(&format!("{arguments} --json"))).expect("JSON")
@@ -177,4 +204,17 @@ pub fn script(id: &str, expression: &str) -> String {
 /// A process that gets an incident, because its job type is not a string.
 pub fn failing(id: &str) -> String {
     model(id, "serviceTask", r#"<zeebe:taskDefinition type="=missing"/>"#)
+}
+
+/// The process `loan` and its decision `risk`.
+pub fn loan() -> [(&'static str, String); 2] {
+    [
+        ("loan.bpmn", include_str!("../interop/resources/page/loan.bpmn").to_owned()),
+        ("risk.dmn", include_str!("../interop/resources/page/risk.dmn").to_owned()),
+    ]
+}
+
+#[track_caller]
+pub fn assert_has(text: &str, expected: &str) {
+    assert!(text.contains(expected), "{expected:?} is not in:\n{text}");
 }

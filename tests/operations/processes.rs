@@ -12,12 +12,6 @@ use crate::process::{beegate, run};
 /// CSI, ESC and a right-to-left override. XML cannot have ESC.
 const HOSTILE: [char; 3] = ['\u{9b}', '\u{1b}', '\u{202e}'];
 
-fn started(models: &[(&str, String)]) -> (Dev, Folder) {
-    let folder = Folder::new();
-    models.iter().for_each(|(name, content)| drop(folder.write(name, content)));
-    (Dev::start(&["--seed", folder.path()]), folder)
-}
-
 fn fields(items: &Value, name: &str) -> Vec<String> {
     let items = items.as_array().expect("an array").iter();
     items.map(|item| item[name].as_str().expect("a string").to_owned()).collect()
@@ -29,7 +23,7 @@ async fn run_follows_an_instance_to_its_end() {
     let file = folder.write("a.bpmn", &service("a"));
     let mut running =
         Running::start(&mut dev.command(&format!("run {file} --variables {{\"x\":1}}")));
-    let before = running.out.until("step waits for a worker of type a (job ");
+    let before = running.out.until("step waits for a worker for its job of type 'a' (job ");
     assert!(
         before.contains("is started\n  start (start event)\n  step (service task)\n"),
         "{before}"
@@ -37,7 +31,7 @@ async fn run_follows_an_instance_to_its_end() {
     dev.ok("jobs a --complete {\"y\":2}");
     assert_eq!(running.ended().await, Some(0));
     let after = running.out.rest();
-    assert!(after.starts_with("  end (end event)\n"), "{after}");
+    assert!(after.contains("  end (end event)\ninstance "), "{after}");
     assert!(after.ends_with(" is completed\n{\"x\":1,\"y\":2}\n"), "{after}");
 
     let mut running = Running::start(&mut dev.command(&format!("run {file}")));
@@ -62,7 +56,7 @@ async fn run_follows_an_instance_to_its_end() {
 
 #[test]
 fn waiting_too_long_is_not_a_connection_error() {
-    let (dev, folder) = started(&[("a.bpmn", service("a"))]);
+    let (dev, folder) = Dev::with(&[("a.bpmn", service("a"))]);
     for arguments in ["start a --wait".to_owned(), format!("run {}", folder.path())] {
         let (code, _, err) = run(&mut dev.command(&format!("{arguments} --timeout 3s")));
         assert_eq!(code, 2, "{err}");
@@ -76,7 +70,7 @@ fn waiting_too_long_is_not_a_connection_error() {
 
 #[test]
 fn instances_are_listed_described_and_canceled() {
-    let (dev, folder) = started(&[("a.bpmn", service("a")), ("more/b.bpmn", script("b", "1"))]);
+    let (dev, folder) = Dev::with(&[("a.bpmn", service("a")), ("more/b.bpmn", script("b", "1"))]);
     assert_eq!(dev.ok("instances list"), "there are no process instances\n");
     let large = "x".repeat(70_000);
     let variables = folder.write("v.json", &json!({"large": large, "n": [1]}).to_string());
@@ -105,7 +99,7 @@ fn instances_are_listed_described_and_canceled() {
 #[test]
 fn long_lists_are_fetched_page_by_page() {
     let seed = json!({"start": [{"process": "a", "times": 230}]}).to_string();
-    let (dev, _folder) = started(&[("a.bpmn", service("a")), ("seed.json", seed)]);
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a")), ("seed.json", seed)]);
     let keys = fields(&dev.json("instances --limit 220"), "processInstanceKey");
     assert_eq!(keys.iter().collect::<std::collections::BTreeSet<_>>().len(), 220);
 }
@@ -115,7 +109,7 @@ fn incidents_tasks_and_jobs_are_listed_while_they_are_open() {
     let task =
         model("t", "userTask", r#"<zeebe:userTask/><zeebe:assignmentDefinition assignee="kim"/>"#);
     let (dev, _folder) =
-        started(&[("i.bpmn", failing("i")), ("j.bpmn", service("j")), ("t.bpmn", task)]);
+        Dev::with(&[("i.bpmn", failing("i")), ("j.bpmn", service("j")), ("t.bpmn", task)]);
     let keys = ["i", "j", "t"].map(|id| dev.ok(&format!("start {id}")).trim().to_owned());
     for (list, key) in ["incidents list", "jobs j --peek", "tasks --assignee kim"].iter().zip(&keys)
     {
@@ -136,7 +130,7 @@ fn incidents_tasks_and_jobs_are_listed_while_they_are_open() {
 
 #[tokio::test]
 async fn a_job_stays_listed_whatever_happens_to_it_before_its_end() {
-    let (dev, _folder) = started(&[("a.bpmn", service("a"))]);
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
     dev.ok("start a");
     let key = dev.json("jobs a --hold 1h")["key"].as_str().expect("a key").to_owned();
     let (client, job) = (reqwest::Client::new(), format!("{}/v2/jobs/{key}", dev.address("rest")));
@@ -156,7 +150,7 @@ fn deploy_and_check_take_the_same_folders_and_locate_errors() {
         folder.write(name, &service(id));
     }
     let (code, out, err) = run(beegate().args(["check", folder.path()]));
-    assert_eq!((code, out.as_str()), (0, "can be deployed\n"));
+    assert_eq!((code, out.as_str()), (0, "2 files can be deployed\n"));
     assert!(err.contains("/target is skipped"), "{err}");
     let deploy = format!("deploy {}", folder.path());
     assert_eq!(fields(&dev.json(&deploy)["deployments"], "id"), ["a", "b"]);
@@ -183,7 +177,7 @@ fn deploy_and_check_take_the_same_folders_and_locate_errors() {
 
 #[test]
 fn events_show_a_deployment_once() {
-    let (dev, folder) = started(&[("a.bpmn", script("a", "1"))]);
+    let (dev, folder) = Dev::with(&[("a.bpmn", script("a", "1"))]);
     let events = Running::start(beegate().args(["events", "--address", dev.address("admin")]));
     // The stream has only new events, so instances start until one shows that it is open.
     let began = Instant::now();
@@ -201,7 +195,7 @@ fn events_show_a_deployment_once() {
 
 #[test]
 fn no_command_lets_text_control_the_terminal() {
-    let (dev, folder) = started(&[("a.bpmn", service("a"))]);
+    let (dev, folder) = Dev::with(&[("a.bpmn", service("a"))]);
     let text = String::from_iter(HOSTILE);
     let variables = json!({ &text: text });
     let broken = folder.write(&format!("{text}.bpmn"), &script("b", "\u{9b}31m\u{202e}(("));
@@ -216,6 +210,11 @@ fn no_command_lets_text_control_the_terminal() {
         format!("start {text}"),
         format!("instances describe {}", key.trim()),
         format!("jobs {text}"),
+        format!("jobs {text} --complete {{}}"),
+        format!("publish {text} --key {text}"),
+        format!("evaluate \"{text}\""),
+        format!("decisions evaluate {text}"),
+        format!("instances move {} --from {text} --to end", key.trim()),
     ];
     let calls = calls.iter().flat_map(|call| [call.clone(), format!("{call} --json")]);
     let mut commands: Vec<_> = calls.map(|call| dev.command(&call)).collect();
@@ -243,7 +242,7 @@ fn no_command_lets_text_control_the_terminal() {
 
 #[test]
 fn one_address_from_any_source_is_enough() {
-    let (dev, folder) = started(&[("a.bpmn", service("a"))]);
+    let (dev, folder) = Dev::with(&[("a.bpmn", service("a"))]);
     let port = |name| dev.address(name).rsplit(':').next().expect("a port");
     folder.write(
         "here/config.toml",
@@ -311,7 +310,15 @@ fn commands_use_tls_client_certificates_and_credentials() {
         assert!(events.child.try_wait().expect("a child").is_none(), "{}", events.err.rest());
     }
     let (code, _, err) = run(command("instances").env("CAMUNDA_BASIC_AUTH_PASSWORD", "wrong"));
-    assert!(code == 2 && err.contains("Unauthenticated"), "{err}");
+    assert!(code == 2 && err.contains("Unauthenticated") && err.contains("--user"), "{err}");
+    let rest = dev.address("rest").replace("https", "http");
+    for arguments in ["status".to_owned(), format!("instances --rest-address {rest}")] {
+        let (_, _, err) = run(&mut dev.command(&arguments));
+        assert!(err.contains("speaks TLS: pass --tls"), "{arguments}: {err}");
+    }
+    let other = folder.write("other", &Authority::new("test").certificate);
+    let (_, _, err) = run(command("status").env("CAMUNDA_CA_CERTIFICATE_PATH", other));
+    assert!(err.contains("with --ca-file"), "{err}");
 }
 
 #[test]

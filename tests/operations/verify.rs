@@ -147,7 +147,7 @@ fn assert_deleted(gateway: &Process, verified: &Verified) {
         detail.split([' ', ',']).find(|word| word.starts_with("beegate-verify-")).expect("an id");
     let (_, _, err) =
         run(beegate().args(["start", id, "--timeout", "60s", "--address", address(&gateway.grpc)]));
-    assert!(err.contains("NotFound"), "{err}");
+    assert!(err.contains(&format!("no process with the id {id} is deployed")), "{err}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use http::header::AUTHORIZATION;
-use http::{HeaderValue, Method, Request, Response};
+use http::{HeaderValue, Method, Request, Response, StatusCode};
 use hyper::body::Incoming;
 use serde_json::Value;
 
@@ -60,7 +60,12 @@ impl AdminClient {
         body: Option<&Value>,
     ) -> Result<Value, CallError> {
         let url = format!("{}{path}", self.endpoint.url());
-        self.http.json(method, &url, self.authorization.clone(), body).await
+        match self.http.json(method, &url, self.authorization.clone(), body).await {
+            Err(error @ CallError::Status { status: StatusCode::UNAUTHORIZED, .. }) => {
+                Err(CallError::Failed(format!("{error}\npass the admin token with --token-file")))
+            }
+            result => result,
+        }
     }
 
     /// Opens an endless response, whatever its status.

@@ -5,7 +5,8 @@ use std::error::Error as _;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use http::{HeaderValue, Method};
+use bytes::Bytes;
+use http::{HeaderValue, Method, StatusCode};
 use rustls::ClientConfig;
 use serde_json::Value;
 use tokio::sync::OnceCell;
@@ -16,11 +17,14 @@ use super::credentials::Credentials;
 use super::grpc::{self, Metadata, Transport};
 use super::http::{HttpClient, tls_config};
 use super::options::{DEFAULT_TIMEOUT, GatewayOptions, TlsOptions};
+use super::probe;
 use super::target::{Endpoint, Sources, Target};
-use crate::error::{CallError, execute, root_cause};
+use crate::error::{CallError, Protocol, execute, root_cause};
 use beegate_config::{Config, Loader};
+use beegate_model::Key;
 use beegate_proto::fleet::GatewaysRequest;
 use beegate_proto::fleet::fleet_client::FleetClient;
+use beegate_proto::gateway::TopologyRequest;
 use beegate_proto::gateway::gateway_client::GatewayClient;
 
 /// How long credentials are reused. Long-running commands must outlive a token.
@@ -154,6 +158,50 @@ impl Client {
         self.request(self.rest().await?, method, path, Some(body)).await
     }
 
+    /// Requests the XML of a model.
+    pub(crate) async fn xml(&self, path: &str) -> Result<Bytes, CallError> {
+        let (url, accept) = (self.rest_url().await? + path, "text/xml, application/problem+json");
+        self.http().await?.fetch(Method::GET, &url, accept, self.authorization().await?, None).await
+    }
+
+    /// Rewrites the error of a command whose key belongs to no `what`. A mistyped key may also name
+    /// a partition that does not exist, which a gateway reports like an outage.
+    pub(crate) async fn unknown_key(&self, error: CallError, what: &str, key: i64) -> CallError {
+        let is_unavailable = matches!(
+            error,
+            CallError::Rejected { code: Code::Unavailable, .. }
+                | CallError::Status { status: StatusCode::SERVICE_UNAVAILABLE, .. }
+        );
+        let lacks_partition = async || {
+            let topology =
+                async { self.call(self.gateway().await?.topology(TopologyRequest {})).await };
+            // A gateway that has found no broker knows of no partitions.
+            let count = topology.await.map_or(0, |topology| i64::from(topology.partitions_count));
+            count > 0 && !(1..=count).contains(&Key(key).partition_number())
+        };
+        if error.is_not_found() || (is_unavailable && lacks_partition().await) {
+            return CallError::Failed(format!("there is no {what} with the key {key}"));
+        }
+        error
+    }
+
+    /// Sends a command for the `what` with this key to a path of the REST API.
+    pub(crate) async fn command(
+        &self,
+        (what, key): (&str, i64),
+        method: Method,
+        path: &str,
+        body: &Value,
+    ) -> Result<Value, CallError> {
+        match self.send(method, path, body).await {
+            // Only a broker's rejection is about the key: a path may be unknown too.
+            Err(error) if !error.is_not_found() || error.rejection().is_some() => {
+                Err(self.unknown_key(error, what, key).await)
+            }
+            result => result,
+        }
+    }
+
     /// The URL that `/v2` is appended to.
     pub(crate) async fn rest_url(&self) -> Result<String, CallError> {
         self.rest().await.map(Endpoint::url)
@@ -254,8 +302,13 @@ async fn await_call<T>(
         status.code(),
         Code::InvalidArgument | Code::NotFound | Code::FailedPrecondition | Code::DeadlineExceeded
     );
+    if !is_grpc
+        && !endpoint.tls
+        && let Some(found @ (Protocol::Http | Protocol::Tls)) = probe::protocol(&address).await
+    {
+        return Err(CallError::Protocol { address, found });
+    }
     Err(match status.source().map(root_cause) {
-        _ if !is_grpc && grpc::speaks_http(endpoint).await => CallError::Http(address),
         // Only a transport error has a source.
         Some(cause) => CallError::Unreachable { address, cause },
         None => status.into(),
@@ -267,7 +320,6 @@ mod tests {
     use std::io::Write as _;
 
     use super::*;
-    use beegate_proto::gateway::TopologyRequest;
 
     /// The error of a call to a server that sends `greeting` and leaves the connection open.
     async fn error(greeting: &'static [u8], timeout: Duration) -> String {

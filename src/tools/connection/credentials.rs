@@ -105,7 +105,10 @@ impl Credentials {
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
             .header(ACCEPT, "application/json");
         let client = HttpClient::new(trusting(options.token_ca_file.as_deref())?, timeout);
-        let response = client.send(request, form).await?;
+        // The advice for a gateway's errors would name the wrong options.
+        let failed =
+            |error| CallError::Failed(format!("the token endpoint (--token-url): {error}"));
+        let response = client.send(request, form).await.map_err(failed)?;
         let body: Value = serde_json::from_slice(response.body()).unwrap_or_default();
         body["access_token"].as_str().map(str::to_owned).ok_or_else(|| {
             let reason = body["error_description"].as_str().or(body["error"].as_str());

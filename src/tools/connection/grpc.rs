@@ -2,13 +2,11 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 use http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tonic::metadata::MetadataMap;
@@ -20,9 +18,6 @@ use tower::service_fn;
 
 use super::target::Endpoint;
 use crate::error::{CallError, root_cause};
-
-/// How long a server may take to reveal that it speaks HTTP/1.1.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A channel that adds the same metadata to every call.
 pub(crate) type Transport = InterceptedService<Channel, Metadata>;
@@ -74,16 +69,4 @@ pub(super) async fn connect(
         endpoint.connect().await
     };
     connected.map_err(|error| CallError::Unreachable { address, cause: root_cause(&error) })
-}
-
-/// Whether the address responds to HTTP/1.1, which no gRPC port does.
-pub(super) async fn speaks_http(endpoint: &Endpoint) -> bool {
-    let probe = async {
-        let mut stream = TcpStream::connect(endpoint.to_string()).await?;
-        stream.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").await?;
-        let mut start = [0; 7];
-        stream.read_exact(&mut start).await?;
-        Ok::<_, io::Error>(start == *b"HTTP/1.")
-    };
-    !endpoint.tls && matches!(tokio::time::timeout(PROBE_TIMEOUT, probe).await, Ok(Ok(true)))
 }

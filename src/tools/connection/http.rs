@@ -18,7 +18,8 @@ use serde_json::Value;
 
 use super::environment::{CA_FILE, CERT_FILE, Environment, KEY_FILE};
 use super::options::TlsOptions;
-use crate::error::{CallError, root_cause};
+use super::probe;
+use crate::error::{CallError, Protocol, root_cause};
 use beegate_tls::{self as tls, TlsError};
 
 /// The largest response body, in bytes.
@@ -46,9 +47,18 @@ impl HttpClient {
         let request: Request<_> = request
             .body(Full::new(body.into()))
             .map_err(|error| CallError::Failed(format!("cannot build the request: {error}")))?;
+        let is_plain = request.uri().scheme_str() == Some("http");
         match tokio::time::timeout(self.timeout, self.client.request(request)).await {
             Ok(Ok(response)) => Ok(response),
-            Ok(Err(error)) => Err(CallError::Unreachable { address, cause: root_cause(&error) }),
+            Ok(Err(error)) => {
+                if is_plain
+                    && let Some(found @ (Protocol::Grpc | Protocol::Tls)) =
+                        probe::protocol(&address).await
+                {
+                    return Err(CallError::Protocol { address, found });
+                }
+                Err(CallError::Unreachable { address, cause: root_cause(&error) })
+            }
             Err(_) => Err(CallError::Timeout { address, timeout: self.timeout }),
         }
     }
@@ -76,26 +86,40 @@ impl HttpClient {
         authorization: Option<HeaderValue>,
         body: Option<&Value>,
     ) -> Result<Value, CallError> {
+        let accept = "application/json, application/problem+json";
+        let body = self.fetch(method, url, accept, authorization, body).await?;
+        match serde_json::from_slice(&body) {
+            Ok(value) => Ok(value),
+            Err(_) if body.is_empty() => Ok(Value::Null),
+            Err(error) => Err(CallError::Failed(format!("{url} did not return JSON: {error}"))),
+        }
+    }
+
+    /// Like [`Self::json`], for a response of any type.
+    pub(super) async fn fetch(
+        &self,
+        method: Method,
+        url: &str,
+        accept: &str,
+        authorization: Option<HeaderValue>,
+        body: Option<&Value>,
+    ) -> Result<Bytes, CallError> {
         let mut request = Request::builder()
             .method(method)
             .uri(url)
-            .header(ACCEPT, "application/json, application/problem+json")
+            .header(ACCEPT, accept)
             .header(CONTENT_TYPE, "application/json");
         if let Some(authorization) = authorization {
             request = request.header(AUTHORIZATION, authorization);
         }
         let response = self.send(request, body.map(Value::to_string).unwrap_or_default()).await?;
-        let (status, body) = (response.status(), response.body());
-        match serde_json::from_slice::<Value>(body) {
-            parsed if !status.is_success() => {
-                let problem = parsed.unwrap_or_default();
-                let detail = problem["detail"].as_str().unwrap_or(url).to_owned();
-                Err(CallError::Status { status, detail })
-            }
-            Ok(value) => Ok(value),
-            Err(_) if body.is_empty() => Ok(Value::Null),
-            Err(error) => Err(CallError::Failed(format!("{url} did not return JSON: {error}"))),
+        let (status, body) = (response.status(), response.into_body());
+        if status.is_success() {
+            return Ok(body);
         }
+        let problem: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let detail = problem["detail"].as_str().unwrap_or(url).to_owned();
+        Err(CallError::Status { status, detail })
     }
 }
 

@@ -11,6 +11,7 @@ mod environment;
 mod grpc;
 mod http;
 mod options;
+mod probe;
 mod target;
 
 pub(crate) use admin::AdminClient;

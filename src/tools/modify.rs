@@ -1,0 +1,101 @@
+//! `beegate instances set` and `move`: changes to a running instance.
+
+use std::collections::BTreeSet;
+use std::process::ExitCode;
+
+use clap::Args;
+use http::Method;
+use serde_json::{Value, json};
+
+use super::connection::{Client, GatewayOptions};
+use super::error::CallError;
+use super::output::{counted, field, print_result, printable};
+use super::search::Search;
+use super::{describe, variables};
+
+/// How many active elements are read.
+const ACTIVE_MAX: usize = 1000;
+
+/// Arguments of `beegate instances set`.
+#[derive(Args, Debug)]
+pub struct SetArguments {
+    /// The key of the process instance, or of an active element instance.
+    key: i64,
+
+    /// A JSON object, or @FILE to read it from a file.
+    #[arg(long, value_name = "JSON")]
+    variables: String,
+
+    /// Sets them in the element's own scope, and not where they exist or else in the process.
+    #[arg(long)]
+    local: bool,
+
+    #[command(flatten)]
+    pub(super) gateway: GatewayOptions,
+}
+
+/// Arguments of `beegate instances move`.
+#[derive(Args, Debug)]
+pub struct MoveArguments {
+    /// The key of the process instance.
+    key: i64,
+
+    /// The id or key of the active element to terminate.
+    #[arg(long, value_name = "ELEMENT")]
+    from: String,
+
+    /// The id of the element to activate.
+    #[arg(long, value_name = "ELEMENT")]
+    to: String,
+
+    #[command(flatten)]
+    pub(super) gateway: GatewayOptions,
+}
+
+pub(super) async fn set(arguments: &SetArguments, client: &Client) -> Result<ExitCode, CallError> {
+    let (key, variables) = (arguments.key, variables::object(&arguments.variables)?);
+    let request = json!({"variables": variables, "local": arguments.local});
+    let path = format!("/v2/element-instances/{key}/variables");
+    client.command(("active instance or element", key), Method::PUT, &path, &request).await?;
+    let sentence = format!("{} set in {key}", counted(variables.len(), "variable"));
+    print_result(client.json, &json!({"elementInstanceKey": key.to_string()}), sentence);
+    Ok(ExitCode::SUCCESS)
+}
+
+pub(super) async fn move_token(
+    arguments: &MoveArguments,
+    client: &Client,
+) -> Result<ExitCode, CallError> {
+    let MoveArguments { key, from, to, .. } = arguments;
+    describe::instance(client, *key).await?;
+    let filter = json!({"processInstanceKey": key.to_string(), "state": "ACTIVE"});
+    let (path, sort) = ("element-instances/search", "elementInstanceKey");
+    let active = Search { path, filter, sort, limit: ACTIVE_MAX }.send(client).await?.items;
+    let source = source(&active, from).map_err(CallError::Failed)?;
+    let request = json!({
+        "activateInstructions": [{"elementId": to}],
+        "terminateInstructions": [{"elementInstanceKey": source}],
+    });
+    client.post(&format!("/v2/process-instances/{key}/modification"), &request).await?;
+    let sentence = printable(&format!("instance {key} has moved from {from} to {to}"));
+    print_result(client.json, &json!({"processInstanceKey": key.to_string()}), sentence);
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The key of the one active element with this id or key.
+fn source(active: &[Value], wanted: &str) -> Result<String, String> {
+    let active = active.iter().filter(|element| element["type"] != "PROCESS");
+    let active: Vec<_> =
+        active.map(|it| (field(it, "elementId"), field(it, "elementInstanceKey"))).collect();
+    let matches = active.iter().filter(|(id, key)| id == wanted || key == wanted);
+    let keys: Vec<&str> = matches.map(|(_, key)| key.as_str()).collect();
+    match keys[..] {
+        [key] => Ok(key.to_owned()),
+        [] if active.is_empty() => Err("the instance has no active element".to_owned()),
+        [] => {
+            let ids = BTreeSet::from_iter(active.iter().map(|(id, _)| id.as_str()));
+            Err(format!("{wanted} is not active; these are: {}", Vec::from_iter(ids).join(", ")))
+        }
+        _ => Err(format!("{wanted} is active several times; pass one of: {}", keys.join(", "))),
+    }
+}

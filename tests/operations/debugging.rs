@@ -1,0 +1,298 @@
+//! The commands that inspect, drive and repair instances.
+
+use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+
+use serde_json::json;
+
+use crate::dev_process::{Dev, Running, assert_has, failing, loan, model, script, service};
+use crate::process::{address, beegate, run};
+
+/// `parent` calls `child` once for each of its `items`, and `child` has a job.
+fn family() -> [(&'static str, String); 2] {
+    let each = r#"</extensionElements><multiInstanceLoopCharacteristics><extensionElements>
+        <zeebe:loopCharacteristics inputCollection="=items" inputElement="item"/>
+        </extensionElements></multiInstanceLoopCharacteristics>"#;
+    let parent = model("parent", "callActivity", r#"<zeebe:calledElement processId="child"/>"#)
+        .replace("</extensionElements>", each)
+        .replace(r#"id="step""#, r#"id="step" name="Pick""#);
+    [("parent.bpmn", parent), ("child.bpmn", service("child"))]
+}
+
+/// The URL of a proxy for the REST port that is like a cluster of 8.8: it lacks the embedded broker's
+/// own paths, and filters by a single instance.
+fn as_cluster(dev: &Dev) -> String {
+    const OWN: [&str; 6] =
+        ["/tree", "/explanation", "/test-case", "/timers", "/variable-changes", "/published-"];
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let url = format!("http://{}", listener.local_addr().expect("bound"));
+    let rest = address(dev.address("rest")).to_owned();
+    let relay = move |mut client: TcpStream| -> io::Result<()> {
+        let (mut reader, mut head) = (BufReader::new(client.try_clone()?), String::new());
+        while reader.read_line(&mut head)? > "\r\n".len() {}
+        let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
+        let mut body = vec![0; length.map_or(0, |length| length.parse().expect("a number"))];
+        reader.read_exact(&mut body)?;
+        if OWN.iter().any(|path| head.contains(path)) {
+            return client.write_all(b"HTTP/1.1 404 Not Found\r\nconnection: close\r\n\r\n");
+        }
+        if String::from_utf8_lossy(&body).contains(r#""processInstanceKey":{"$in""#) {
+            return client.write_all(b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n");
+        }
+        let mut server = TcpStream::connect(&rest)?;
+        server.write_all(head.replacen("\r\n", "\r\nconnection: close\r\n", 1).as_bytes())?;
+        server.write_all(&body)?;
+        io::copy(&mut server, &mut client).map(drop)
+    };
+    std::thread::spawn(move || {
+        for client in listener.incoming() {
+            // A command that is killed leaves in the middle of a request.
+            let _gone = relay(client.expect("a client"));
+        }
+    });
+    url
+}
+
+#[tokio::test]
+async fn run_and_describe_follow_calls_and_iterations() {
+    let (dev, folder) = Dev::with(&family());
+    let arguments =
+        format!(r#"run {}/parent.bpmn --variables {{"items":["pen","ink"]}}"#, folder.path());
+    let mut running = Running::start(&mut dev.command(&arguments));
+    let wait = "\n          step waits for a worker for its job of type 'child' (job ";
+    let seen = running.out.until("step waits") + &running.out.until("step waits");
+    assert_has(&seen, "\n  Pick (multi-instance body step)\n");
+    assert_has(
+        &seen,
+        "\n    Pick (call activity step) #2, item = \"ink\"\n      child (process), instance ",
+    );
+    assert_has(&seen, wait);
+
+    let parent = dev.first("instances --process parent", "processInstanceKey");
+    let job = dev.first(&format!("jobs --instance {parent}"), "jobKey");
+    dev.ok(&format!("jobs --key {job} --fail empty"));
+    assert_eq!(running.ended().await, Some(1));
+    let rest = running.out.rest();
+    assert_has(&rest, "    Pick (call activity step) #1, item = \"pen\", continued\n");
+    assert_has(&rest, "\n          step has incident ");
+
+    assert_eq!(dev.first(&format!("incidents --instance {parent}"), "jobKey"), job);
+    let text = dev.ok(&format!("instances describe {parent}"));
+    let lines = ["\n    Pick #1, item = \"pen\"  ", ": empty\n    Pick #2, item = \"ink\"  ", wait];
+    lines.iter().for_each(|line| assert_has(&text, line));
+}
+
+#[test]
+fn jobs_are_selected_by_instance() {
+    let (dev, _folder) = Dev::with(&family());
+    let [first, second] = [(); 2].map(|()| dev.instance("parent", r#"{"items":[1,2]}"#));
+    let child = dev.first(&format!("jobs --instance {first}"), "processInstanceKey");
+    assert_has(&dev.fails(&format!("instances rerun {child}"), 2), &format!("called by {first}"));
+    assert_eq!(
+        dev.ok(&format!("jobs child --instance {second} --complete {{}}")).lines().count(),
+        2
+    );
+    assert_eq!(
+        dev.first("instances --process parent --state completed", "processInstanceKey"),
+        second
+    );
+    assert_eq!(dev.first("instances --process parent --state active", "processInstanceKey"), first);
+}
+
+#[test]
+fn user_tasks_of_both_kinds_are_listed_and_completed() {
+    let assignee = r#"<zeebe:assignmentDefinition assignee="kim"/>"#;
+    let named = |xml: String| xml.replace(r#"id="step""#, r#"id="step" name="Review""#);
+    let (dev, _folder) = Dev::with(&[
+        ("a.bpmn", named(model("engine", "userTask", &format!("<zeebe:userTask/>{assignee}")))),
+        ("b.bpmn", named(model("job", "userTask", assignee))),
+        ("c.bpmn", model("caller", "callActivity", r#"<zeebe:calledElement processId="job"/>"#)),
+        ("d.bpmn", service("d")),
+    ]);
+    let instances = ["engine", "caller"].map(|process| dev.instance(process, "{}"));
+    assert_eq!(dev.ok("tasks --assignee kim").matches("Review  kim").count(), 2);
+    assert_eq!(dev.json("tasks --assignee lee"), json!([]));
+    assert_has(&dev.fails("tasks --limit 1", 0), "showing 1 of 2 user tasks");
+    for instance in instances {
+        let task = dev.first(&format!("tasks --instance {instance}"), "userTaskKey");
+        dev.ok(&format!(r#"tasks complete {task} --variables {{"ok":true}}"#));
+        let ended = dev.json(&format!("instances describe {instance}"));
+        assert_eq!(
+            (&ended["state"], &ended["variables"]),
+            (&json!("COMPLETED"), &json!({"ok": true}))
+        );
+    }
+    dev.instance("d", "{}");
+    let other = dev.fails(&format!("tasks complete {}", dev.first("jobs", "jobKey")), 2);
+    assert_has(&other, "there is no open user task");
+}
+
+#[tokio::test]
+async fn signals_timers_and_the_clock_end_waits() {
+    let (dev, folder) = Dev::with(&loan());
+    let variables = r#"{"loanId":"l-1","amount":1}"#;
+    let arguments = format!("run {} --process loan --variables {variables}", folder.path());
+    for (command, event) in [
+        ("broadcast rates-changed", "outdated"),
+        ("timers fire", "lapsed"),
+        ("clock pin 3h", "lapsed"),
+    ] {
+        let mut running = Running::start(&mut dev.command(&arguments));
+        running.out.until("Send the offer waits");
+        dev.ok("jobs send-offer --complete {}");
+        running.out.until("waits for the timer");
+        let timer = dev.first("timers --process loan", "timerKey");
+        dev.ok(&command.replace("fire", &format!("fire {timer}")));
+        assert_eq!(running.ended().await, Some(0), "{command}");
+        assert_has(&running.out.rest(), &format!("(intermediate catch event {event})"));
+    }
+    dev.ok("clock pin 2100-01-31T12:00:00Z");
+    assert_eq!(dev.ok("evaluate now().year"), "2100\n");
+    dev.ok("clock reset");
+    assert_eq!(dev.ok("evaluate now().year<2100"), "true\n");
+}
+
+#[test]
+fn decisions_and_expressions_are_evaluated() {
+    let (dev, _folder) = Dev::with(&loan());
+    assert_has(&dev.ok("decisions"), "\nrisk      Risk of a loan  1  ");
+    let text = dev.ok(r#"decisions evaluate risk --variables {"amount":200}"#);
+    assert!(text.starts_with("decision risk returned \"low\"\n  Amount = 200\n"), "{text}");
+    assert_has(
+        &text,
+        "  rule 2 (low) matched\n  rule 1 did not match: Amount is 200, not > 1000\n",
+    );
+    assert_has(
+        &dev.ok(r#"decisions evaluate risk --variables {"amuont":1}"#),
+        "did you mean amuont?",
+    );
+    assert_eq!(
+        dev.json(r#"decisions evaluate risk --variables {"amount":2000}"#)["output"],
+        "\"high\""
+    );
+
+    assert_eq!(dev.ok(r#"evaluate =a*2 --variables {"a":21}"#), "42\n");
+    assert_has(&dev.fails("evaluate amuont", 0), "warning: ");
+    let instance = dev.instance("loan", r#"{"loanId":"l-1","amount":1}"#);
+    assert_eq!(dev.ok(&format!("evaluate risk --instance {instance}")), "\"low\"\n");
+}
+
+#[test]
+fn incidents_are_counted_and_resolved_in_groups() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a")), ("b.bpmn", service("b"))]);
+    for (process, message) in [("a", "down"), ("a", "down"), ("b", "down"), ("a", "late")] {
+        dev.instance(process, "{}");
+        dev.ok(&format!("jobs {process} --fail {message}"));
+    }
+    let groups = dev.json("incidents --group");
+    let counts: Vec<_> = groups.as_array().expect("groups").iter().map(|it| &it["count"]).collect();
+    assert_eq!(counts, [2, 1, 1]);
+    let resolved =
+        dev.ok(&format!("resolve {} --group", dev.first("incidents --group", "incidentKey")));
+    assert_eq!(resolved.matches("is resolved").count(), 2);
+    assert_eq!(dev.first("incidents --process a", "errorMessage"), "late");
+    assert_eq!(dev.ok("jobs a --complete {}").lines().count(), 2);
+    assert_eq!(dev.first("incidents --process b", "errorMessage"), "down");
+}
+
+#[test]
+fn a_token_is_moved() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    let key = dev.instance("a", "{}");
+    let inactive = dev.fails(&format!("instances move {key} --from start --to end"), 2);
+    assert_eq!(inactive, "beegate: start is not active; these are: step\n");
+    dev.ok(&format!("instances move {key} --from step --to end"));
+    assert_eq!(dev.first("instances", "state"), "COMPLETED");
+}
+
+#[test]
+fn an_instance_runs_again_with_its_first_variables() {
+    let (dev, folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    let large = "x".repeat(10_000);
+    let key = dev.instance("a", &json!({"n": 1, "m": 2, "large": large}).to_string());
+    dev.ok(r#"jobs a --complete {"n":100,"later":true}"#);
+    dev.ok(&format!("deploy {}", folder.write("a.bpmn", &script("a", "n + m"))));
+    let again = dev.json(&format!(r#"instances rerun {key} --variables {{"m":5}}"#));
+    assert_eq!(again["variables"], json!({"n": 1, "m": 5, "large": large, "result": 6}));
+    assert_eq!(dev.json("processes")[0]["version"], 2);
+    assert_eq!(dev.ok("processes --all").lines().count(), 3);
+}
+
+#[test]
+fn an_instance_runs_again_with_the_variables_of_its_start_message() {
+    let (dev, folder) = Dev::with(&loan());
+    dev.ok(r#"publish audit-requested --variables {"year":2030}"#);
+    let key = dev.first("instances", "processInstanceKey");
+    dev.ok(&format!("deploy {}", folder.write("audit.bpmn", &script("audit", "year"))));
+    assert_eq!(dev.json(&format!("instances rerun {key}"))["variables"]["result"], 2030);
+}
+
+#[test]
+fn an_instance_is_migrated_by_element_id() {
+    let (dev, folder) = Dev::with(&loan());
+    let key = dev.instance("loan", r#"{"loanId":"l-1","amount":1}"#);
+    let migrate = format!("instances migrate {key}");
+    assert_has(&dev.fails(&migrate, 2), "already runs version 1");
+    let [(name, loan), _] = loan();
+    let deploy = |xml: String| dev.ok(&format!("deploy {}", folder.write(name, &xml)));
+    deploy(loan.replace("PT2H", "PT3H"));
+    assert_eq!(dev.ok(&migrate), format!("instance {key} is migrated to version 2\n"));
+
+    deploy(loan.replace("\"offer\"", "\"send\""));
+    assert_has(&dev.fails(&migrate, 2), "pass --map OLD=NEW; the new ids are: send\n");
+    dev.ok(&format!("{migrate} --map offer=send"));
+    assert_eq!(dev.first("jobs", "elementId"), "send");
+    dev.ok(&format!("{migrate} --process-version 1 --map send=offer"));
+    assert_eq!(dev.json("instances")[0]["processDefinitionVersion"], 1);
+}
+
+#[tokio::test]
+async fn commands_work_with_what_a_cluster_records() {
+    let [loan, risk] = loan();
+    let (dev, folder) =
+        Dev::with(&[loan, risk, ("a.bpmn", service("a")), ("b.bpmn", failing("b"))]);
+    let options = format!("--address {} --rest-address {}", dev.address("grpc"), as_cluster(&dev));
+    let line = |arguments: &str| format!("{arguments} {options}");
+
+    let arguments = line(&format!(r#"run {}/a.bpmn --variables {{"n":1}}"#, folder.path()));
+    let mut running = Running::start(&mut dev.command(&arguments));
+    assert_has(&running.out.until("step waits for a worker of type a"), "  step (service task)\n");
+    let key = dev.first("instances", "processInstanceKey");
+    assert_has(&dev.ok(&line(&format!("instances describe {key}"))), "Only the embedded broker");
+    dev.ok(&line(&format!(r#"jobs --instance {key} --complete {{"n":2}}"#)));
+    assert_eq!(running.ended().await, Some(0));
+    let (code, out, _) = run(&mut dev.command(&line(&format!("run {}/b.bpmn", folder.path()))));
+    assert!(code == 1 && out.contains("step has incident "), "{out}");
+
+    dev.ok(&format!("deploy {}", folder.write("a.bpmn", &script("a", "n"))));
+    let (_, out, err) = run(&mut dev.command(&line(&format!("instances rerun {key}"))));
+    assert_has(&out, r#"{"n":2,"result":2}"#);
+    assert_has(&err, "the current variables are used");
+
+    family().iter().for_each(|(name, xml)| drop(folder.write(&format!("family/{name}"), xml)));
+    let arguments = r#"--process parent --variables {"items":[1]}"#;
+    let running = Running::start(
+        &mut dev.command(&line(&format!("run {}/family {arguments}", folder.path()))),
+    );
+    running.out.until("step waits for a worker of type child");
+    let parent = dev.first("instances --process parent", "processInstanceKey");
+    assert_eq!(dev.first(&line(&format!("jobs --instance {parent}")), "type"), "child");
+
+    let decided = dev.ok(&line(r#"decisions evaluate risk --variables {"amount":200}"#));
+    assert_eq!(decided, "decision risk returned \"low\"\n  Amount = 200\n  rule 2 (low) matched\n");
+    assert_eq!(dev.fails(&line("publish nobody"), 0), "");
+    for command in ["timers".to_owned(), format!("instances test-case {key}")] {
+        assert_has(&dev.fails(&line(&command), 2), "only the embedded broker");
+    }
+}
+
+#[test]
+fn a_completed_instance_becomes_a_test_case() {
+    let (dev, folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    let key = dev.instance("a", r#"{"n":1}"#);
+    dev.fails(&format!("instances test-case {key}"), 2);
+    dev.ok(r#"jobs a --complete {"n":2}"#);
+    folder.write("a.test.json", &dev.ok(&format!("instances test-case {key}")));
+    let (code, out, err) = run(beegate().arg("test").current_dir(folder.path()));
+    assert_eq!(code, 0, "{out}{err}");
+}

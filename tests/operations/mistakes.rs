@@ -1,0 +1,138 @@
+//! Commands that achieve nothing say so, with the cause and the next step.
+
+use serde_json::json;
+
+use crate::dev_process::{Dev, Folder, assert_has, failing, loan, model, service};
+use crate::process::{beegate, run};
+
+#[test]
+fn jobs_says_why_it_did_nothing() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("charge"))]);
+    let instance = dev.instance("charge", "{}");
+    let job = dev.first("jobs list", "jobKey");
+    let misspelt = dev.fails("jobs charg --complete {}", 1);
+    assert_eq!(misspelt, "beegate: there is no job of type charg; did you mean charge?\n");
+
+    let admin = dev.address("admin");
+    dev.ok(&format!("job-types pause charge --address {admin}"));
+    assert_has(&dev.fails("jobs charge --fail no --json", 1), "is paused");
+    dev.ok(&format!("job-types resume charge --address {admin}"));
+
+    assert_eq!(dev.json("jobs charge --hold 1h")["key"], job);
+    let locked = dev.fails("jobs charge --complete {}", 1);
+    assert_has(&locked, &format!("job {job} is locked by the worker 'beegate jobs'"));
+
+    let failed = dev.ok(&format!("jobs --key {job} --fail closed"));
+    assert_has(
+        &failed,
+        &format!("job {job} of type charge at step in instance {instance} has failed"),
+    );
+    assert_has(&dev.fails("jobs charge --complete {}", 1), &format!("job {job} has an incident"));
+    let unknown = dev.fails("jobs --key 7 --complete {}", 1);
+    assert_eq!(unknown, "beegate: there is no open job with the key 7\n");
+}
+
+#[test]
+fn resolve_needs_one_key_and_keeps_retries_that_are_left() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    dev.instance("a", "{}");
+    let resolve = |options: &str| {
+        let key = dev.first("incidents", "incidentKey");
+        assert_eq!(dev.json(&format!("resolve {key}{options}")), json!({"incidentKey": key}));
+        dev.json("jobs")[0]["retries"].clone()
+    };
+    assert_has(&dev.fails("jobs a --throw UNCAUGHT", 0), "that raised incident ");
+    assert_eq!(resolve(""), 3);
+    dev.ok("jobs a --fail no");
+    assert_eq!(resolve(""), 1);
+    dev.ok("jobs a --fail no");
+    assert_eq!(resolve(" --retries 5"), 5);
+    dev.ok("jobs a --fail no");
+    assert_eq!(resolve(&format!(" --job {}", dev.first("jobs", "jobKey"))), 1);
+}
+
+#[test]
+fn resolve_reports_an_incident_that_recurs() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", failing("a"))]);
+    let instance = dev.instance("a", "{}");
+    let old = dev.first("incidents", "incidentKey");
+    let (code, out, err) = run(&mut dev.command(&format!("resolve {old}")));
+    let new = dev.first("incidents", "incidentKey");
+    assert_eq!((code, out.as_str()), (1, ""));
+    assert_has(&err, &format!("incident {old} was replaced at once by incident {new}: "));
+    assert_has(&dev.fails(&format!("resolve {old}"), 2), "there is no open incident");
+
+    dev.ok(&format!(r#"instances set {instance} --variables {{"missing":"found"}}"#));
+    assert_eq!(dev.ok(&format!("resolve {new}")), format!("incident {new} is resolved\n"));
+    assert_eq!(dev.first("jobs", "type"), "found");
+}
+
+#[test]
+fn publish_says_where_the_message_went() {
+    let folder = Folder::new();
+    loan().iter().for_each(|(name, content)| drop(folder.write(name, content)));
+    // On one partition, a subscription opens with its element.
+    let dev = Dev::start(&["--partitions", "1", "--seed", folder.path()]);
+    let instance = dev.instance("loan", r#"{"loanId":"l-1","amount":1}"#);
+    assert_has(&dev.fails("publish withdrawm --key l-1", 0), "Did you mean 'withdrawn'?");
+    assert_has(&dev.fails("publish withdrawn --key l1", 0), "'l-1'");
+    assert_has(&dev.fails("publish withdrawn", 0), "pass the correlation key with --key");
+    assert_has(&dev.ok("publish withdrawn --key l2"), "is published and buffered until ");
+    assert_has(&dev.ok("publish withdrawn --key l2 --ttl 0s"), "has reached no instance");
+    let (_, out, err) = run(&mut dev.command("publish withdrawn --key l-1"));
+    assert_has(&out, &format!("has reached instance {instance}"));
+    assert_eq!(err, "");
+}
+
+#[test]
+fn errors_name_the_cause_and_the_next_step() {
+    let (dev, _folder) = Dev::with(&loan());
+    let (grpc, rest) = (dev.address("grpc"), dev.address("rest"));
+    // The first keys name no partition, and the last names one.
+    for key in ["123", "92251799813685249", "2251799813689999"] {
+        for (command, what) in [
+            ("instances cancel", "active instance"),
+            ("instances set --variables {\"a\":1}", "active instance or element"),
+            ("resolve", "open incident"),
+            ("tasks complete", "open user task"),
+            ("timers fire", "pending timer"),
+        ] {
+            let expected = format!("beegate: there is no {what} with the key {key}\n");
+            assert_eq!(dev.fails(&format!("{command} {key}"), 2), expected);
+        }
+    }
+    for (arguments, expected) in [
+        ("start lona", "no process with the id lona is deployed; did you mean loan?"),
+        ("start lona --wait", "did you mean loan?"),
+        ("start loan --process-version 9", "version '9'"),
+        ("start loan.bpmn", "`beegate run loan.bpmn`"),
+        ("start loan --variables vars.json", "write @vars.json"),
+        ("decisions evaluate riks", "no decision with the id riks is deployed; did you mean risk?"),
+        ("decisions evaluate risk --variables [1]", "the variables are not a JSON object"),
+        (&format!("instances --rest-address {grpc}"), "speaks gRPC, not HTTP/1.1"),
+        (&format!("workers --address {grpc}"), "speaks gRPC, not HTTP/1.1"),
+        (&format!("status --address {rest}"), "speaks HTTP, not gRPC"),
+        ("status --tls", "leave out --tls"),
+    ] {
+        assert_has(&dev.fails(arguments, 2), expected);
+    }
+}
+
+#[test]
+fn check_notes_what_the_files_use_but_lack() {
+    let folder = Folder::new();
+    let call = |id| format!(r#"<zeebe:calledElement processId="{id}"/>"#);
+    let form = r#"<zeebe:userTask/><zeebe:formDefinition formId="review"/>"#;
+    let caller = folder.write("a.bpmn", &model("a", "callActivity", &call("chlid")));
+    let child = folder.write("b.bpmn", &model("child", "userTask", form));
+    folder.write("c.bpmn", &model("c", "callActivity", &call("=computed")));
+    folder.write("d.bpmn", &model("d", "callActivity", &call("child")));
+    let check = |path: &str| run(beegate().args(["check", "--strict", path]));
+    let misspelt = format!(
+        "beegate: note: {caller}:5: the process chlid is not in these files; did you mean child?\n"
+    );
+    let lacks_form = format!("beegate: note: {child}:5: the form review is not in these files\n");
+    assert_eq!(check(&child), (0, format!("{child} can be deployed\n"), lacks_form));
+    folder.write("e.form", r#"{"id": "review", "components": []}"#);
+    assert_eq!(check(folder.path()), (0, "5 files can be deployed\n".to_owned(), misspelt));
+}
