@@ -98,10 +98,10 @@ fn every_instruction_can_fail_and_says_why() {
     says("variables: misspelt", &["did you mean `amount`?"]);
     says("variables: another value", &["items[1].count = 2", "items[1].count = 1"]);
     says("decision: another rule", &["Amount = 20", "rule 1 (low) matched"]);
-    says("time: not enough", &["waits at `await` for timer `late`, due in PT1H"]);
+    says("time: not enough", &["waits at `await` for the timer 'late', due in PT1H"]);
     says(
         "mock: a misspelt job type",
-        &["did you mean `charge-card`?", "for a job of type `charge-card`"],
+        &["did you mean `charge-card`?", "its job of type 'charge-card'"],
     );
 }
 
@@ -222,7 +222,7 @@ fn a_command_gets_the_broker_and_its_failure_shows_what_was_open() {
     assert_has(purged, &["\"partitionsCount\":1", "Before purge 1:", "incident at `step`"]);
     assert_has(
         end,
-        &["waits at `step` for a job of type `works`", "60.0%   stuck", "100.0%   works"],
+        &["waits at `step` for a worker for its job of type 'works'", "60.0%   stuck", "100.0%   works"],
     );
     let (code, out, _) = exit("0");
     assert!(code == 0 && !out.contains("At the end"), "{out}");

@@ -6,17 +6,13 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Span, SpanRound, Timestamp, Unit};
 use serde_json::{Value, json};
 
-use super::broker::Broker;
+use super::broker::{Broker, parse};
 use super::failure::listed;
-use super::items::{
-    Element, Evaluation, Incident, Instance, Job, PublishedMessage, State, Subscription, Timer,
-    UserTask,
-};
+use super::items::{Evaluation, Incident, Instance, PublishedMessage, State, TreeNode};
 use super::project::ModelFile;
 use crate::error::CallError;
 use crate::explanation;
 use crate::output::printable;
-use crate::search::{not_ended, open_tasks};
 use beegate_broker::similar;
 
 /// Maximum number of instances, and of lines of each kind.
@@ -44,7 +40,7 @@ pub(super) async fn describe(broker: &Broker, extent: Extent) -> Result<Vec<Stri
     instances.sort_by_key(|instance| {
         (!stuck.contains(&instance.process_instance_key), instance.state != State::Active)
     });
-    let mut lines = Vec::new();
+    let (now, mut lines) = (broker.now().await?, Vec::new());
     for instance in instances.iter().take(SHOWN_MAX) {
         let Instance { process_instance_key: key, process_definition_id: id, state, .. } = instance;
         let caller = instances.iter().find(|other| {
@@ -53,9 +49,10 @@ pub(super) async fn describe(broker: &Broker, extent: Extent) -> Result<Vec<Stri
         let called =
             caller.map(|caller| format!(", called by `{}`,", caller.process_definition_id));
         lines.push(format!("`{id}`{} is {state}", called.unwrap_or_default()));
-        let mut details = position(broker, key).await?;
+        let mut all = broker.client.get(&format!("/v2/process-instances/{key}/explanation")).await?;
+        let mut details = position(parse(all["tree"]["items"].take())?, key, now);
         if extent == Extent::All || stuck.contains(key) {
-            details.extend(reasons(broker, key).await?);
+            details.extend(reasons(&all));
         }
         lines.extend(details.iter().map(|line| format!("  {line}")));
     }
@@ -74,63 +71,47 @@ pub(super) async fn describe(broker: &Broker, extent: Extent) -> Result<Vec<Stri
 }
 
 /// The path of an instance, its incidents and what it waits for.
-async fn position(broker: &Broker, key: &str) -> Result<Vec<String>, CallError> {
-    let own = |field: &str, condition: Value| json!({"processInstanceKey": key, field: condition});
-    let elements: Vec<Element> = broker.search(json!({"processInstanceKey": key})).await?;
-    let incidents: Vec<Incident> = broker.search(own("state", "ACTIVE".into())).await?;
-    let jobs: Vec<Job> = broker.search(own("endTime", not_ended())).await?;
-    let tasks: Vec<UserTask> = broker.search(own("state", open_tasks())).await?;
-    let messages: Vec<Subscription> =
-        broker.search(own("messageSubscriptionState", "CREATED".into())).await?;
-    let timers: Vec<Timer> = broker.search(json!({"processInstanceKey": key})).await?;
-    let now = broker.now().await?;
-
-    // Each wait with the key of its element instance.
-    let mut waits: Vec<(Option<String>, String)> = Vec::new();
-    let is_stuck = |job: &Job| {
-        incidents.iter().any(|incident| incident.job_key.as_ref() == Some(&job.job_key))
-    };
-    for job in jobs.into_iter().filter(|job| !is_stuck(job)) {
-        waits.push((job.element_instance_key, format!("a job of type `{}`", job.r#type)));
-    }
-    for task in tasks {
-        waits.push((
-            Some(task.element_instance_key),
-            format!("its user task, which is {}", task.state),
-        ));
-    }
-    for Subscription { element_instance_key, message_name, correlation_key } in messages {
-        let key = with_key(correlation_key.as_deref());
-        waits.push((element_instance_key, format!("message `{message_name}`{key}")));
-    }
-    for Timer { element_instance_key, element_id, due_date } in timers {
-        let due = remaining(now, due_date);
-        waits.push((element_instance_key, format!("timer `{element_id}`, due in {due}")));
-    }
-
-    let skipped = elements.len().saturating_sub(PATH_MAX);
-    let path = elements[skipped..].iter().map(|element| match element.state {
+fn position(mut nodes: Vec<TreeNode>, key: &str, now: Timestamp) -> Vec<String> {
+    nodes.retain(|node| node.process_instance_key == key);
+    // The keys of one instance have equal length, and order its elements in time.
+    nodes.sort_by(|left, right| left.key.cmp(&right.key));
+    let elements = nodes.get(1..).unwrap_or_default();
+    let shown = &elements[elements.len().saturating_sub(PATH_MAX)..];
+    let path = shown.iter().map(|element| match element.state {
         State::Completed => element.element_id.clone(),
         state => format!("{} ({state})", element.element_id),
     });
-    let start = if skipped > 0 { format!("{skipped} more, ") } else { String::new() };
+    let omitted: usize = nodes.iter().map(|node| node.omitted_children).sum();
+    let start = match elements.len() - shown.len() + omitted {
+        0 => String::new(),
+        skipped => format!("{skipped} more, "),
+    };
     let mut lines = vec![format!("path: {start}{}", listed(path, "nothing yet"))];
-    lines.extend(limited(incidents.iter().map(|incident| {
-        let Incident { element_id, error_type, error_message, .. } = incident;
-        format!("incident at `{element_id}`, {error_type}: {}", error_message.replace('\n', " "))
+    lines.extend(limited(nodes.iter().flat_map(|node| {
+        node.incidents.iter().map(move |Incident { error_type, error_message, .. }| {
+            format!("incident{}, {error_type}: {}", place(node), error_message.replace('\n', " "))
+        })
     })));
-    lines.extend(limited(waits.into_iter().map(|(owner, wait)| {
-        let element =
-            elements.iter().find(|element| Some(&element.element_instance_key) == owner.as_ref());
-        let place = element.map(|element| format!(" at `{}`", element.element_id));
-        format!("waits{} for {wait}", place.unwrap_or_default())
+    lines.extend(limited(nodes.iter().flat_map(|node| {
+        node.waits.iter().filter(|wait| wait.kind != "INCIDENT").map(move |wait| {
+            let due = wait.due_date.map(|due| format!(", due in {}", remaining(now, due)));
+            format!("waits{} for {}{}", place(node), wait.text, due.unwrap_or_default())
+        })
     })));
-    Ok(lines)
+    lines
 }
 
-/// The latest gateways and decisions of an instance.
-async fn reasons(broker: &Broker, key: &str) -> Result<Vec<String>, CallError> {
-    let all = broker.client.get(&format!("/v2/process-instances/{key}/explanation")).await?;
+/// Names an element, with its item if it is an iteration. The instance itself needs no name.
+fn place(node: &TreeNode) -> String {
+    match node.iteration.as_ref().and_then(|iteration| iteration.item.as_ref()) {
+        _ if node.key == node.process_instance_key => String::new(),
+        Some(item) => format!(" at `{}` of {item}", node.element_id),
+        None => format!(" at `{}`", node.element_id),
+    }
+}
+
+/// The latest gateways and decisions in the explanation of an instance.
+fn reasons(all: &Value) -> Vec<String> {
     let latest = |kind: &str| {
         let items = all[kind]["items"].as_array().map_or(&[][..], Vec::as_slice);
         &items[items.len().saturating_sub(SHOWN_MAX)..]
@@ -144,7 +125,7 @@ async fn reasons(broker: &Broker, key: &str) -> Result<Vec<String>, CallError> {
         explanation::flows(&mut text, gateway);
     }
     latest("decisions").iter().for_each(|decision| explanation::decision(&mut text, decision));
-    Ok(lines_of(&text))
+    lines_of(&text)
 }
 
 async fn decisions_without_instance(broker: &Broker) -> Result<Vec<String>, CallError> {
@@ -153,8 +134,11 @@ async fn decisions_without_instance(broker: &Broker) -> Result<Vec<String>, Call
         evaluation.process_instance_key.as_ref().is_none_or(|key| key.starts_with('-'))
     };
     let mut text = String::new();
-    for evaluation in evaluations.iter().filter(is_direct).take(SHOWN_MAX) {
-        explanation::decision(&mut text, &broker.evaluation(evaluation).await?);
+    let keys = evaluations.iter().filter(is_direct).map(|it| &it.decision_evaluation_key);
+    for key in BTreeSet::from_iter(keys).into_iter().take(SHOWN_MAX) {
+        let all = broker.client.get(&format!("/v2/decision-evaluations/{key}/explanation")).await?;
+        let decisions = all["items"].as_array().into_iter().flatten();
+        decisions.for_each(|decision| explanation::decision(&mut text, decision));
     }
     Ok(lines_of(&text))
 }

@@ -33,7 +33,6 @@ searches! {
     Correlation: "correlated-message-subscriptions/search" by "messageKey",
     Variable: "variables/search?truncateValues=false" by "name",
     Evaluation: "decision-instances/search" by "decisionEvaluationKey",
-    Timer: "timers/search" by "dueDate",
     PublishedMessage: "published-messages/search" by "messageKey",
 }
 
@@ -87,7 +86,6 @@ pub(super) struct Job {
     pub(super) r#type: String,
     pub(super) process_definition_id: String,
     pub(super) element_id: Option<String>,
-    pub(super) element_instance_key: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -96,7 +94,6 @@ pub(super) struct UserTask {
     pub(super) user_task_key: String,
     pub(super) process_definition_id: String,
     pub(super) element_id: String,
-    pub(super) element_instance_key: String,
     pub(super) name: Option<String>,
     pub(super) state: State,
     pub(super) assignee: Option<String>,
@@ -117,12 +114,7 @@ pub(super) struct Incident {
 }
 
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Subscription {
-    pub(super) element_instance_key: Option<String>,
-    pub(super) message_name: String,
-    pub(super) correlation_key: Option<String>,
-}
+pub(super) struct Subscription {}
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Correlation {}
@@ -138,6 +130,7 @@ pub(super) struct Variable {
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Evaluation {
+    pub(super) decision_evaluation_key: String,
     pub(super) decision_evaluation_instance_key: String,
     pub(super) decision_definition_id: String,
     pub(super) process_instance_key: Option<String>,
@@ -156,10 +149,29 @@ pub(super) struct MatchedRule {
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Timer {
-    pub(super) element_instance_key: Option<String>,
+pub(super) struct TreeNode {
+    pub(super) key: String,
+    pub(super) process_instance_key: String,
     pub(super) element_id: String,
-    pub(super) due_date: Timestamp,
+    pub(super) state: State,
+    pub(super) omitted_children: usize,
+    pub(super) iteration: Option<Iteration>,
+    pub(super) incidents: Vec<Incident>,
+    pub(super) waits: Vec<Wait>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Iteration {
+    /// JSON.
+    pub(super) item: Option<String>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Wait {
+    pub(super) kind: String,
+    pub(super) text: String,
+    pub(super) due_date: Option<Timestamp>,
 }
 
 #[derive(Debug, Deserialize)]
