@@ -222,7 +222,11 @@ fn a_command_gets_the_broker_and_its_failure_shows_what_was_open() {
     assert_has(purged, &["\"partitionsCount\":1", "Before purge 1:", "incident at `step`"]);
     assert_has(
         end,
-        &["waits at `step` for a worker for its job of type 'works'", "60.0%   stuck", "100.0%   works"],
+        &[
+            "waits at `step` for a worker for its job of type 'works'",
+            "60.0%   stuck",
+            "100.0%   works",
+        ],
     );
     let (code, out, _) = exit("0");
     assert!(code == 0 && !out.contains("At the end"), "{out}");

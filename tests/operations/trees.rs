@@ -244,6 +244,28 @@ async fn a_tree_has_iterations_called_instances_and_their_waits() {
 }
 
 #[tokio::test]
+async fn an_idle_ad_hoc_sub_process_waits_for_an_activation() {
+    let shop = Shop::start();
+    let elements = r#"<startEvent id="start"/>
+        <adHocSubProcess id="tools"><userTask id="ask"/></adHocSubProcess>"#;
+    let file = shop.folder.write("help.bpmn", &model("help", elements, "start>tools"));
+    shop.dev.ok(&format!("deploy {file}"));
+    let help = shop.dev.ok("start help").trim().to_owned();
+    assert_eq!(
+        shop.outline(&help).await,
+        "help\n  tools\n  - one of its elements to be activated\n"
+    );
+    let tools = text(&shop.of(&help, "tree").await["items"][2]["key"]);
+    let path = format!("element-instances/ad-hoc-activities/{tools}/activation");
+    shop.post(&path, json!({"elements": [{"elementId": "ask"}]})).await;
+    let outline = shop.outline(&help).await;
+    assert!(
+        outline.ends_with("- a user to complete it\n") && !outline.contains("activated"),
+        "{outline}"
+    );
+}
+
+#[tokio::test]
 async fn a_large_tree_keeps_its_incidents() {
     let shop = Shop::start();
     let order = shop.order("o-1", Value::from_iter(0..300)).await;

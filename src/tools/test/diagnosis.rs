@@ -49,7 +49,8 @@ pub(super) async fn describe(broker: &Broker, extent: Extent) -> Result<Vec<Stri
         let called =
             caller.map(|caller| format!(", called by `{}`,", caller.process_definition_id));
         lines.push(format!("`{id}`{} is {state}", called.unwrap_or_default()));
-        let mut all = broker.client.get(&format!("/v2/process-instances/{key}/explanation")).await?;
+        let mut all =
+            broker.client.get(&format!("/v2/process-instances/{key}/explanation")).await?;
         let mut details = position(parse(all["tree"]["items"].take())?, key, now);
         if extent == Extent::All || stuck.contains(key) {
             details.extend(reasons(&all));

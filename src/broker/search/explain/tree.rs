@@ -73,6 +73,8 @@ pub fn tree(database: &Connection, key: i64, now: Millis) -> QueryResult<Option<
     for parent in kept.iter().filter_map(|it| it.place.parent) {
         *shown_children.entry(parent).or_default() += 1;
     }
+    let running = kept.iter().filter(|it| !matches!(it.place.rank, Rank::Ended(_)));
+    let busy: HashSet<i64> = running.filter_map(|it| it.place.parent).collect();
     let mut processes = Processes::new(database);
     let mut nodes = Vec::with_capacity(kept.len());
     for Kept { place, children } in &kept {
@@ -90,6 +92,7 @@ pub fn tree(database: &Connection, key: i64, now: Millis) -> QueryResult<Option<
                 subscriptions: of(&details.subscriptions, place.key),
                 timers: of(&details.timers, place.key),
                 has_children: *children > 0,
+                has_running_children: busy.contains(&place.key),
                 now,
             };
             node["waits"] = waits::of(database, &facts)?.into();

@@ -27,13 +27,16 @@ pub struct Facts<'a> {
     pub timers: &'a [Json],
     /// Whether the caller sees anything inside it.
     pub has_children: bool,
+    /// Whether something inside it is running.
+    pub has_running_children: bool,
     /// The broker's time.
     pub now: Millis,
 }
 
 /// The waits of a node: first the work that it needs, then the events that it listens to.
 pub fn of(database: &Connection, facts: &Facts<'_>) -> rusqlite::Result<Vec<Json>> {
-    let Facts { node, process, subscriptions, timers, has_children, now } = *facts;
+    let Facts { node, process, subscriptions, timers, has_children, has_running_children, now } =
+        *facts;
     let incidents = array(&node["incidents"]);
     let has_incident = |job: &Json| incidents.iter().any(|it| it["jobKey"] == job["jobKey"]);
     let jobs = array(&node["jobs"]).iter().filter(|job| job["endTime"].is_null());
@@ -50,6 +53,9 @@ pub fn of(database: &Connection, facts: &Facts<'_>) -> rusqlite::Result<Vec<Json
     }
     if node["type"] == "CALL_ACTIVITY" && !has_children && waits.is_empty() {
         waits.push(json!({"kind": "CALLED", "text": "a called instance that you may not read"}));
+    }
+    if node["type"] == "AD_HOC_SUB_PROCESS" && !has_running_children && waits.is_empty() {
+        waits.push(json!({"kind": "ACTIVATION", "text": "one of its elements to be activated"}));
     }
     waits.extend(subscriptions.iter().filter(|it| is_open(it, process)).map(message));
     waits.extend(timers.iter().map(timer));
