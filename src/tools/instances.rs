@@ -1,4 +1,4 @@
-//! `beegate instances`: its actions, of which this file has `list`, `cancel` and `test-case`.
+//! `beegate instances`: its actions, of which this file has `list`, `test-case` and the changes of state.
 
 use std::process::ExitCode;
 
@@ -23,7 +23,7 @@ pub enum Action {
     Describe(InstanceArguments),
     /// Sets variables of an instance or of one of its elements.
     Set(modify::SetArguments),
-    /// Terminates an active element and continues at another.
+    /// Terminates an active element and continues at another, or adds a token.
     Move(modify::MoveArguments),
     /// Runs the newest version with the variables that an instance was started with.
     Rerun(rerun::RerunArguments),
@@ -32,7 +32,11 @@ pub enum Action {
     /// Prints a completed instance as a JSON test case for `beegate test`.
     TestCase(InstanceArguments),
     /// Cancels instances, with the processes that they have called.
-    Cancel(CancelArguments),
+    Cancel(KeysArguments),
+    /// Stops instances until they are resumed.
+    Suspend(KeysArguments),
+    /// Continues suspended instances.
+    Resume(KeysArguments),
 }
 
 #[derive(Args, Debug)]
@@ -68,7 +72,7 @@ enum State {
 }
 
 #[derive(Args, Debug)]
-pub struct CancelArguments {
+pub struct KeysArguments {
     /// The keys of the process instances.
     #[arg(required = true, value_name = "KEY")]
     keys: Vec<i64>,
@@ -101,9 +105,9 @@ pub(super) fn run(arguments: &InstancesArguments, loader: &Loader) -> ExitCode {
         Some(Action::TestCase(it)) => {
             Client::run(&it.gateway, loader, async |c| test_case(it.key, c).await)
         }
-        Some(Action::Cancel(it)) => {
-            Client::run(&it.gateway, loader, async |c| Ok(cancel(it, c).await))
-        }
+        Some(Action::Cancel(it)) => change_state(it, "cancellation", "canceled", loader),
+        Some(Action::Suspend(it)) => change_state(it, "suspension", "suspended", loader),
+        Some(Action::Resume(it)) => change_state(it, "resumption", "resumed", loader),
     }
 }
 
@@ -138,19 +142,27 @@ async fn test_case(key: i64, client: &Client) -> Result<ExitCode, CallError> {
 }
 
 /// Tries every key, even if one fails.
-async fn cancel(arguments: &CancelArguments, client: &Client) -> ExitCode {
-    let mut code = ExitCode::SUCCESS;
-    let mut canceled = Vec::new();
-    for key in &arguments.keys {
-        let path = format!("/v2/process-instances/{key}/cancellation");
-        match client.command(("active instance", *key), Method::POST, &path, &json!({})).await {
-            Ok(_) if client.json => canceled.push(json!({"processInstanceKey": key.to_string()})),
-            Ok(_) => print(format!("instance {key} is canceled")),
-            Err(error) => code = error.report(),
+fn change_state(
+    arguments: &KeysArguments,
+    operation: &str,
+    state: &str,
+    loader: &Loader,
+) -> ExitCode {
+    Client::run(&arguments.gateway, loader, async |client| {
+        let (mut code, mut changed) = (ExitCode::SUCCESS, Vec::new());
+        for key in &arguments.keys {
+            let path = format!("/v2/process-instances/{key}/{operation}");
+            match client.command(("active instance", *key), Method::POST, &path, &json!({})).await {
+                Ok(_) if client.json => {
+                    changed.push(json!({"processInstanceKey": key.to_string()}))
+                }
+                Ok(_) => print(format!("instance {key} is {state}")),
+                Err(error) => code = error.report(),
+            }
         }
-    }
-    if client.json {
-        print_json(&canceled);
-    }
-    code
+        if client.json {
+            print_json(&changed);
+        }
+        Ok(code)
+    })
 }

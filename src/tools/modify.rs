@@ -40,9 +40,9 @@ pub struct MoveArguments {
     /// The key of the process instance.
     key: i64,
 
-    /// The id or key of the active element to terminate.
+    /// The id or key of the active element to terminate. Without it, a token is added.
     #[arg(long, value_name = "ELEMENT")]
-    from: String,
+    from: Option<String>,
 
     /// The id of the element to activate.
     #[arg(long, value_name = "ELEMENT")]
@@ -67,17 +67,21 @@ pub(super) async fn move_token(
     client: &Client,
 ) -> Result<ExitCode, CallError> {
     let MoveArguments { key, from, to, .. } = arguments;
-    describe::instance(client, *key).await?;
-    let filter = json!({"processInstanceKey": key.to_string(), "state": "ACTIVE"});
-    let (path, sort) = ("element-instances/search", "elementInstanceKey");
-    let active = Search { path, filter, sort, limit: ACTIVE_MAX }.send(client).await?.items;
-    let source = source(&active, from).map_err(CallError::Failed)?;
-    let request = json!({
-        "activateInstructions": [{"elementId": to}],
-        "terminateInstructions": [{"elementInstanceKey": source}],
+    let mut request = json!({"activateInstructions": [{"elementId": to}]});
+    if let Some(from) = from {
+        describe::instance(client, *key).await?;
+        let filter = json!({"processInstanceKey": key.to_string(), "state": "ACTIVE"});
+        let (path, sort) = ("element-instances/search", "elementInstanceKey");
+        let active = Search { path, filter, sort, limit: ACTIVE_MAX }.send(client).await?.items;
+        let source = source(&active, from).map_err(CallError::Failed)?;
+        request["terminateInstructions"] = json!([{"elementInstanceKey": source}]);
+    }
+    let path = format!("/v2/process-instances/{key}/modification");
+    client.command(("active instance", *key), Method::POST, &path, &request).await?;
+    let sentence = printable(&match from {
+        Some(from) => format!("instance {key} has moved from {from} to {to}"),
+        None => format!("instance {key} has a new token at {to}"),
     });
-    client.post(&format!("/v2/process-instances/{key}/modification"), &request).await?;
-    let sentence = printable(&format!("instance {key} has moved from {from} to {to}"));
     print_result(client.json, &json!({"processInstanceKey": key.to_string()}), sentence);
     Ok(ExitCode::SUCCESS)
 }

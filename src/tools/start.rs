@@ -15,6 +15,7 @@ use super::output::{escaped, print, print_json, printable};
 use super::variables;
 use beegate_proto::gateway::{
     CreateProcessInstanceRequest, CreateProcessInstanceWithResultRequest,
+    ProcessInstanceCreationStartInstruction,
 };
 use beegate_runtime::clock::whole_millis;
 
@@ -35,6 +36,10 @@ pub struct StartArguments {
     #[arg(long = "process-version", value_name = "NUMBER")]
     version: Option<i32>,
 
+    /// Starts before this element instead of at the start event. Can be repeated.
+    #[arg(long, value_name = "ELEMENT")]
+    at: Vec<String>,
+
     /// Waits up to --timeout (5s) for the instance to complete, and prints its variables.
     #[arg(long)]
     wait: bool,
@@ -50,7 +55,9 @@ pub(super) async fn run(
     arguments: &StartArguments,
     client: &Client,
 ) -> Result<ExitCode, CallError> {
+    let before = |id: &String| ProcessInstanceCreationStartInstruction { element_id: id.clone() };
     let creation = CreateProcessInstanceRequest {
+        start_instructions: arguments.at.iter().map(before).collect(),
         bpmn_process_id: arguments.process.clone(),
         version: arguments.version.unwrap_or(-1),
         variables: variables::read(&arguments.variables)?,

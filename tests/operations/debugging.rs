@@ -196,13 +196,42 @@ fn incidents_are_counted_and_resolved_in_groups() {
 }
 
 #[test]
-fn a_token_is_moved() {
+fn tokens_are_moved_and_added() {
     let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
     let key = dev.instance("a", "{}");
     let inactive = dev.fails(&format!("instances move {key} --from start --to end"), 2);
     assert_eq!(inactive, "beegate: start is not active; these are: step\n");
     dev.ok(&format!("instances move {key} --from step --to end"));
     assert_eq!(dev.first("instances", "state"), "COMPLETED");
+
+    let key = dev.ok("start a --at step").trim().to_owned();
+    assert_eq!(
+        dev.json(&format!("instances get {key}"))["elementInstances"][0]["elementId"],
+        "step"
+    );
+    dev.ok(&format!("instances move {key} --to step"));
+    let ambiguous = dev.fails(&format!("instances move {key} --from step --to end"), 2);
+    assert_has(&ambiguous, "step is active several times; pass one of: ");
+    let element = dev.first("jobs", "elementInstanceKey");
+    dev.ok(&format!("instances move {key} --from {element} --to end"));
+    assert_eq!(dev.ok("jobs a --complete {}").lines().count(), 1);
+}
+
+#[test]
+fn instances_are_suspended_and_resumed() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    let key = dev.instance("a", "{}");
+    assert_eq!(
+        dev.ok(&format!("instances suspend {key}")),
+        format!("instance {key} is suspended\n")
+    );
+    assert_has(
+        &dev.fails("jobs a --complete {}", 1),
+        &format!("`beegate instances describe {key}`"),
+    );
+    assert_has(&dev.ok(&format!("instances describe {key}")), "it is suspended");
+    dev.ok(&format!("instances resume {key}"));
+    dev.ok("jobs a --complete {}");
 }
 
 #[test]

@@ -66,6 +66,7 @@ fn the_banner_is_followed_only_by_what_needs_attention() {
     let banner = dev.out.until("Ctrl-C");
     assert!(banner.starts_with("beegate dev is ready, with the API of Camunda 8.10"), "{banner}");
     assert!(banner.contains("  Page        http://127.0.0.1:"), "{banner}");
+    assert!(banner.contains("/actuator\n"), "the monitoring port has no page at /: {banner}");
     let grpc = banner.lines().find_map(|line| line.strip_prefix("  gRPC")).expect("an address");
     // Only `--ephemeral` reads standard input.
     drop(dev.child.stdin.take());
@@ -74,7 +75,7 @@ fn the_banner_is_followed_only_by_what_needs_attention() {
         0
     );
     let log = dev.err.until(" a: incident ");
-    assert!(log.lines().all(|line| !line.contains(" INFO ") || line.contains("=seeded")), "{log}");
+    assert!(!log.contains(" INFO ") && !log.contains('?'), "{log}");
 }
 
 #[test]
