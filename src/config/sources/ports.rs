@@ -53,8 +53,8 @@ impl Merge {
 pub fn bind_error(table: &str, name: &str, cause: &Error) -> String {
     let help = match cause.kind() {
         ErrorKind::AddrInUse => format!(
-            "; the port is in use: --set {table}.{name}=N uses port N, --set port_offset=1 \
-             moves all ports by {STEP}"
+            "; the port is in use, perhaps by another beegate: --port-offset 1 moves all ports by \
+             {STEP}, --set {table}.{name}=N only this one"
         ),
         ErrorKind::PermissionDenied => {
             format!("; ports below 1024 need privileges: --set {table}.{name}=8080 uses another")
@@ -102,7 +102,7 @@ mod tests {
     fn a_bind_error_suggests_alternatives() {
         let message = bind_error("grpc", "port", &ErrorKind::AddrInUse.into());
         assert!(
-            message.contains("--set grpc.port=N") && message.contains("port_offset=1"),
+            message.contains("--set grpc.port=N") && message.contains("--port-offset 1"),
             "{message}"
         );
         assert!(!message.contains('\n'));
