@@ -41,7 +41,7 @@ impl Backlog {
 }
 
 /// The size of the parts of a record that clients can make large.
-fn size(record: &Record) -> usize {
+pub fn size(record: &Record) -> usize {
     match &record.change {
         Change::ProcessDeployed(definition) => definition.resource.len(),
         Change::ResourceDeployed(resource) => resource.content.len(),

@@ -90,8 +90,9 @@ fn engines(config: &config::Broker) -> Engines<Engine> {
     let keep_history = !config.data.is_empty();
     let keep_records = config.records_events();
     let release = version::release(config.camunda_version);
+    let max_variable_bytes = config.variables_size / usize::from(partitions.max(1));
     Arc::new(move |id| {
-        let config = EngineConfig::new(id, partitions);
+        let config = EngineConfig { max_variable_bytes, ..EngineConfig::new(id, partitions) };
         Engine::new(EngineConfig { keep_history, keep_records, release, ..config })
     })
 }

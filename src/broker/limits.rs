@@ -23,7 +23,8 @@ pub struct Limits {
     pub connections: usize,
     /// Registered job streams.
     pub job_streams: usize,
-    /// Concurrent job pushes. Further jobs become activatable again immediately.
+    /// Concurrent job pushes, of which a large job counts as several. Further jobs become
+    /// activatable again immediately.
     pub pushes: usize,
     /// Members of the cluster.
     pub members: usize,

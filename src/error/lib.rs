@@ -87,7 +87,8 @@ pub enum GatewayError {
     #[error(
         "Expected to execute the command on one of the partitions, but all failed; there are no \
          more partitions available to retry. Please try again. If the error persists contact your \
-         zeebe operator"
+         zeebe operator{}",
+        embedded_limit(attempts)
     )]
     AllPartitionsFailed {
         /// The failures, in the order of the attempts.
@@ -207,6 +208,15 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The JVM gateway's message, followed by the cause if that names the partition.
 fn with_partition(recorded: &str, cause: &str) -> String {
     if cause.contains("partition") { format!("{recorded}: {cause}") } else { recorded.to_owned() }
+}
+
+/// The first failure that names a setting of the embedded broker, since retrying alone does not help.
+fn embedded_limit(attempts: &[GatewayError]) -> String {
+    let cause = attempts.iter().find_map(|attempt| match attempt {
+        GatewayError::Broker { message, .. } if message.contains("`broker.") => Some(message),
+        _ => None,
+    });
+    cause.map_or_else(String::new, |cause| format!(": {cause}"))
 }
 
 fn advice(partition: Option<PartitionId>) -> &'static str {

@@ -136,3 +136,19 @@ async fn the_first_request_after_the_start_finds_the_partitions() {
         assert_eq!(status, 200);
     }
 }
+
+#[tokio::test]
+async fn a_client_learns_that_variables_fill_the_broker() {
+    let gateway = Process::embedded("variables_size = \"3KB\"\n").await;
+    let call = |arguments: &[&str]| {
+        run(beegate().args(arguments).args(["--address", address(&gateway.grpc)]))
+    };
+    assert_eq!(call(&["deploy", MODEL]).0, 0);
+    let variables = format!(r#"{{"orderId":"{}","amount":1}}"#, "x".repeat(2_000));
+    let start = ["start", "order", "--variables", &variables];
+    for _partition in 1..=3 {
+        assert_eq!(call(&start).0, 0);
+    }
+    let refused = format!("{:?}", call(&start));
+    assert!(refused.contains("share of `broker.variables_size` is 1024"), "{refused}");
+}

@@ -10,7 +10,7 @@ use crate::jobs::streams::Streams;
 use crate::partitions::remote;
 use crate::records;
 use crate::records::change::Record;
-use crate::state::{Event, EventBatch, Incident, State, UserTask};
+use crate::state::{Event, EventBatch, Incident, State, UserTask, WrittenValues};
 use crate::{command, jobs};
 use beegate_model::Millis;
 
@@ -22,6 +22,8 @@ pub struct Engine {
     streams: Streams,
     history: Vec<EventBatch>,
     records: Vec<Record>,
+    /// The values that the next events in the log can refer to.
+    pub(crate) logged: WrittenValues,
 }
 
 impl Engine {
@@ -35,6 +37,7 @@ impl Engine {
             streams: Streams::default(),
             history: Vec::new(),
             records: Vec::new(),
+            logged: WrittenValues::default(),
         }
     }
 
@@ -47,7 +50,7 @@ impl Engine {
             Arc::make_mut(&mut self.config.cluster_wide).apply(&change);
             return;
         }
-        let Self { config, state, streams, history, records } = self;
+        let Self { config, state, streams, history, records, .. } = self;
         let first = records.len();
         let operation_reference = match &input {
             Input::Command(command) => command.operation_reference,

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use super::mode::ExportingMode;
 use super::progress::{self, Exported, Progress};
 use super::target::Target;
-use crate::backlog::Backlog;
+use crate::backlog::{self, Backlog};
 use beegate_config::SecretUrl;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
@@ -20,6 +20,8 @@ use beegate_model::PartitionId;
 const PAUSE: Duration = Duration::from_millis(500);
 /// Number of queued engine records that are exported together.
 const BATCH: usize = 1000;
+/// Size of the records that are converted to JSON at a time. In the queue they share their variables.
+const BATCH_BYTES: usize = 8 << 20;
 
 /// Work for an exporter.
 pub enum Queued {
@@ -130,10 +132,18 @@ impl Worker {
     /// Delivers the records and returns the new progress; `None` if the broker shuts down first.
     fn export(&mut self, all: &[Queued]) -> Option<Progress> {
         let (mut progress, mut exported) = (self.progress.clone(), Vec::new());
+        let mut bytes = 0;
         for queued in all {
             match queued {
                 Queued::Records(partition, records) => {
-                    exported.extend(progress.number(*partition, records));
+                    for of_event in records.chunk_by(|one, next| one.position == next.position) {
+                        exported.extend(progress.number(*partition, of_event));
+                        bytes += of_event.iter().map(backlog::size).sum::<usize>();
+                        if bytes > BATCH_BYTES {
+                            self.deliver(&std::mem::take(&mut exported)).then_some(())?;
+                            bytes = 0;
+                        }
+                    }
                 }
                 Queued::Checkpoint(partition, position, _) => {
                     progress.advance(*partition, *position)

@@ -35,6 +35,8 @@ use beegate_wire::sbe::{Header, Message as _};
 const PUSH_SUBJECT: &str = "stream-push";
 /// How long a gateway may take to accept a job.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(5);
+/// The size of variables that counts as one more push, because each push has its own copy.
+const PUSH_BYTES: usize = 4 << 10;
 
 /// Delivers the engines' jobs to gateways.
 #[derive(Debug)]
@@ -213,7 +215,9 @@ impl Jobs {
         job: Box<JobRecord>,
     ) {
         let Some(partition) = self.partitions.get(from).cloned() else { return };
-        let Ok(permit) = Arc::clone(&self.pushes).try_acquire_owned() else {
+        let weight = 1 + job.variables.as_msgpack().len() / PUSH_BYTES;
+        let weight = u32::try_from(weight).unwrap_or(u32::MAX);
+        let Ok(permit) = Arc::clone(&self.pushes).try_acquire_many_owned(weight) else {
             log::debug!("event=job_push_refused key={key} reason=\"too many pushes in flight\"");
             return partition.push_failed(key);
         };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::store::StoredState;
 use crate::time::since_2024;
 use beegate_engine::{
-    CodecError, Engine, EngineStats, Input, Output, Record, Restoration, Supervisor, write_history,
+    CodecError, Engine, EngineStats, Input, Output, Record, Restoration, Supervisor,
 };
 use beegate_model::{Millis, PartitionId};
 
@@ -46,7 +46,7 @@ pub trait Processor: Sized + Send + 'static {
     ///
     /// # Errors
     /// It cannot be encoded.
-    fn snapshot(&self) -> Result<Vec<u8>, CodecError>;
+    fn snapshot(&mut self) -> Result<Vec<u8>, CodecError>;
 }
 
 impl Processor for Engine {
@@ -85,10 +85,7 @@ impl Processor for Engine {
     }
 
     fn history(&mut self) -> Result<Vec<u8>, CodecError> {
-        match self.take_history() {
-            nothing if nothing.is_empty() => Ok(Vec::new()),
-            history => write_history(&history),
-        }
+        self.encode_history()
     }
 
     fn purge(&mut self) {
@@ -103,7 +100,7 @@ impl Processor for Engine {
         Engine::record_all(self, now);
     }
 
-    fn snapshot(&self) -> Result<Vec<u8>, CodecError> {
+    fn snapshot(&mut self) -> Result<Vec<u8>, CodecError> {
         Engine::snapshot(self)
     }
 }

@@ -23,8 +23,8 @@ use beegate_engine::CodecError;
 use beegate_model::PartitionId;
 
 /// The format version. Increase it when older releases cannot read the file, and keep reading the
-/// old format in [`Store::open`].
-const FORMAT: u32 = 2;
+/// old format in [`Store::open`]. Format 3 has the tables of 2, but may refer to variables by number.
+const FORMAT: u32 = 3;
 /// The SQLite application id of a broker's database (`bgat`).
 const APPLICATION: u32 = 0x6267_6174;
 const TABLES: &str = "
@@ -229,7 +229,7 @@ impl Store {
     /// Whether it has format 1, which cannot be written before [`Store::upgrade`].
     #[must_use]
     pub const fn is_outdated(&self) -> bool {
-        self.format < FORMAT
+        self.format < 2
     }
 
     /// Converts format 1 to the current one, atomically with these first entries.
@@ -267,6 +267,9 @@ impl Store {
         )?;
         self.checkpoint_if_due()?;
         let change = self.database.transaction_with_behavior(TransactionBehavior::Immediate)?;
+        if self.format < FORMAT {
+            change.pragma_update(None, "user_version", FORMAT)?;
+        }
         let (mut history_bytes, mut snapshot_bytes) = (self.history_bytes, self.snapshot_bytes);
         for write in writes {
             match write {
@@ -286,6 +289,7 @@ impl Store {
             }
         }
         change.commit()?;
+        self.format = FORMAT;
         (self.history_bytes, self.snapshot_bytes) = (history_bytes, snapshot_bytes);
         Ok(())
     }

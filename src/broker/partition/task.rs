@@ -426,7 +426,7 @@ impl<P: Processor> PartitionTask<P> {
 
     /// The engine's state; `None` without a log, or if the partition fails.
     fn take_snapshot(&mut self) -> Option<Snapshot> {
-        let processor = &self.leader.as_ref().filter(|leader| leader.log.is_some())?.processor;
+        let processor = &mut self.leader.as_mut().filter(|leader| leader.log.is_some())?.processor;
         let position = processor.position();
         let state = processor.snapshot().map_err(|error| self.fail(&error.to_string())).ok()?;
         Some(Snapshot { state, position, later: 0 })

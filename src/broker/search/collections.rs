@@ -1,4 +1,4 @@
-//! Indexing of long output collections, whose records hold single items.
+//! Indexing of output collections, whose records hold single items.
 
 use std::collections::BTreeMap;
 
@@ -7,6 +7,7 @@ use rusqlite::{Connection, OptionalExtension as _, params};
 use serde_json::value::RawValue;
 
 use super::explain::text::json;
+use super::values::{self, StoredValue, WHOLE};
 use beegate_engine::{Change, Name, Record};
 use beegate_model::Key;
 
@@ -43,12 +44,14 @@ fn set(
     (scope, name): (Key, &Name),
     items: &[(usize, &Bytes)],
 ) -> rusqlite::Result<()> {
-    let select = "SELECT value FROM variables WHERE scopeKey = ? AND name = ?";
-    let mut select = database.prepare_cached(select)?;
+    let select = format!("SELECT {WHOLE} FROM variables WHERE scopeKey = ? AND name = ?");
+    let mut select = database.prepare_cached(&select)?;
     let stored = select.query_row(params![scope.0, &*name.0], |row| row.get::<_, String>(0));
     if let Some(list) = stored.optional()?.and_then(|list| with_items(&list, items)) {
-        let update = "UPDATE variables SET value = ? WHERE scopeKey = ? AND name = ?";
-        database.prepare_cached(update)?.execute(params![list, scope.0, &*name.0])?;
+        let StoredValue { preview, full } = values::store(database, list)?;
+        let update =
+            "UPDATE variables SET value = ?, fullValueKey = ? WHERE scopeKey = ? AND name = ?";
+        database.prepare_cached(update)?.execute(params![preview, full, scope.0, &*name.0])?;
     }
     Ok(())
 }

@@ -67,12 +67,21 @@ pub struct Column {
     pub visibility: Visibility,
     /// The SQL expression of a computed column, in which `t` is the row.
     pub computed: Option<&'static str>,
+    /// Whether the table has a column of this name.
+    pub is_stored: bool,
     /// Whether the rows are stored in its order. Neither it nor the key has an index then.
     pub is_clustered: bool,
 }
 
 const fn column(kind: Kind, name: &'static str) -> Column {
-    Column { name, kind, visibility: Visibility::Always, computed: None, is_clustered: false }
+    Column {
+        name,
+        kind,
+        visibility: Visibility::Always,
+        computed: None,
+        is_stored: true,
+        is_clustered: false,
+    }
 }
 
 /// A key column.
@@ -125,6 +134,12 @@ impl Column {
     /// Makes it a computed column. In `sql`, `t` is the row.
     #[must_use]
     pub const fn computed(self, sql: &'static str) -> Self {
+        Self { computed: Some(sql), is_stored: false, ..self }
+    }
+
+    /// Makes queries read it through `sql`, because the stored column has only a part.
+    #[must_use]
+    pub const fn completed(self, sql: &'static str) -> Self {
         Self { computed: Some(sql), ..self }
     }
 
@@ -182,9 +197,9 @@ impl Table {
         columns.find(|column| column.name.eq_ignore_ascii_case(field))
     }
 
-    /// The columns that are not computed.
+    /// The columns that the table has.
     pub fn stored_columns(&self) -> impl Iterator<Item = &Column> {
-        self.columns.iter().filter(|column| column.computed.is_none())
+        self.columns.iter().filter(|column| column.is_stored)
     }
 
     /// The SQL that creates it if it is missing.

@@ -9,6 +9,7 @@ use super::incidents;
 use super::phrases::{Like, error_message};
 use super::query::{Condition, Invalid, property};
 use super::tables::PROCESS_INSTANCES;
+use super::values;
 
 /// The operators that compare numbers, with their SQL.
 const SIGNS: [(&str, &str); 5] =
@@ -117,9 +118,8 @@ fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid
     match (table.name, name) {
         ("global-task-listeners", "eventTypes") => return event_types(requested),
         ("cluster-variables", "metadata") => return metadata(requested),
-        ("variables" | "cluster-variables", "value") => {
-            return variable_value("t.value", requested);
-        }
+        ("variables", "value") => return variable_value(values::WHOLE, requested),
+        ("cluster-variables", "value") => return variable_value("t.value", requested),
         ("incidents", "errorMessage") => {
             return error_message("t.errorMessage", requested, Like::Word);
         }
@@ -207,7 +207,7 @@ fn variables(joined: &str, requested: &Json) -> Result<Condition, Invalid> {
         Ok(exists(
             "variables v",
             joined,
-            Condition::and([named, variable_value("v.value", value)?]),
+            Condition::and([named, variable_value(values::WHOLE, value)?]),
         ))
     };
     let all = requested.as_array().ok_or("variables must be a list")?;

@@ -42,6 +42,7 @@ pub mod statistics;
 pub mod tables;
 #[cfg(test)]
 mod tests;
+mod values;
 pub mod visibility;
 pub mod waits;
 pub mod writer;

@@ -83,8 +83,7 @@ pub fn search(
     let mut count = database.prepare_cached(&sql)?;
     let values = from.values.iter().chain(&requested.values);
     let total: i64 = count.query_row(params_from_iter(values), |row| row.get(0))?;
-    let has_values = [VARIABLES.name, CLUSTER_VARIABLES.name].contains(&table.name);
-    let detail = if has_values && !full_values { Detail::Shortened } else { Detail::Whole };
+    let detail = if has_whole_values(table) && !full_values { Detail::Shortened } else { Detail::Whole };
     let rows = page(database, &Rows { table, from, within: requested }, &order, detail)?;
     let end = |row: Option<&Item>| row.map(|(_, by)| cursor(by));
     Ok(json!({
@@ -129,6 +128,11 @@ pub fn items(database: &Connection, table: &Table, within: Condition) -> QueryRe
     let order = SearchRequest::default().order(table)?.unlimited();
     let found = page(database, &Rows::of(table, within), &order, Detail::Whole)?;
     Ok(found.into_iter().map(|(item, _)| item.into()).collect())
+}
+
+/// Whether queries read whole values from the table. The history of variables has only previews.
+fn has_whole_values(table: &Table) -> bool {
+    [VARIABLES.name, CLUSTER_VARIABLES.name].contains(&table.name)
 }
 
 /// `isTruncated` describes the value in the response, not the stored one.
@@ -183,7 +187,7 @@ fn page(
         let by = (columns.len()..width).map(|at| row.get(at)).collect::<Result<Vec<_>, _>>()?;
         if detail == Detail::Shortened {
             shorten(&mut item)
-        } else {
+        } else if has_whole_values(table) {
             mark_whole(&mut item)
         }
         let sorted_by = by.iter().map(|it| if let Value::Text(text) = it { text.len() } else { 0 });

@@ -13,6 +13,7 @@ use super::tables::{
     CORRELATED_MESSAGES, DECISION_INSTANCES, ELEMENT_INSTANCES, INCIDENTS, JOBS,
     MESSAGE_SUBSCRIPTIONS, PROCESS_INSTANCES, SEQUENCE_FLOWS, USER_TASKS,
 };
+use super::values::KnownValues;
 use super::{deployments, waits};
 use beegate_engine::{
     Change, ElementRef, Incident, Job, JobStep, MessageWait, Record, Subscription, TaskStep,
@@ -63,13 +64,13 @@ const MERGED: usize = 20_000;
 
 /// Indexes records, each with its partition.
 pub fn write(database: &Connection, records: &[(PartitionId, &Record)]) -> Written {
-    let mut items = PendingItems::default();
+    let (mut items, mut values) = (PendingItems::default(), KnownValues::default());
     for records in records.chunks(MERGED) {
         // For process instances, elements and jobs, which only a deletion reads here.
         let mut rows = PendingRows::default();
         for (partition, record) in records {
             items.take(database, record)?;
-            write_one(database, &mut rows, *partition, record)?;
+            write_one(database, (&mut rows, &mut values), *partition, record)?;
         }
         rows.write(database)?;
     }
@@ -78,7 +79,7 @@ pub fn write(database: &Connection, records: &[(PartitionId, &Record)]) -> Writt
 
 fn write_one(
     database: &Connection,
-    rows: &mut PendingRows,
+    (rows, values): (&mut PendingRows, &mut KnownValues),
     partition: PartitionId,
     record: &Record,
 ) -> Written {
@@ -125,7 +126,7 @@ fn write_one(
         }
         Change::FlowTaken { scope, flow, .. } => flow_taken(scope, *flow).put(database),
         Change::VariablesSet { scope, entries, are_new, origin } => {
-            variables::write(database, at, scope, (entries, are_new), origin)
+            variables::write(database, values, at, scope, (entries, are_new), origin)
         }
         Change::GatewayEvaluated { element_ref, choices } => {
             gateways::write(database, at, element_ref, choices)

@@ -1,6 +1,6 @@
 //! Creates the search tables and upgrades those of earlier releases.
 //!
-//! A file gets the tables, columns and indices that it lacks, and keeps its rows. The additions are
+//! A file gets the tables, columns, indices and triggers that it lacks, and keeps its rows. The additions are
 //! listed in `unfilled` until [`fill`] has given them the values that the logs can still provide.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,12 +9,12 @@ use std::path::Path;
 use rusqlite::functions::FunctionFlags;
 use rusqlite::{Connection, params};
 
-use super::{columns, like, phrases, records, tables};
+use super::{columns, like, phrases, records, tables, values};
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
-/// The format version of the tables.
-pub const FORMAT: u32 = 1;
+/// The format version of the tables. Since 2, the row of a variable may have only a preview.
+pub const FORMAT: u32 = 2;
 
 /// The bookkeeping tables, and the indices that queries across rows rely on. `told` has the position
 /// up to which each partition is indexed.
@@ -85,6 +85,7 @@ fn create(database: &Connection) -> rusqlite::Result<()> {
     for schema in schemas.chain(tables::AUXILIARY.map(|(_, schema)| schema.to_owned())) {
         database.execute_batch(&schema)?;
     }
+    database.execute_batch(values::SCHEMA)?;
     database.execute_batch(EXTRA)
 }
 
@@ -126,8 +127,9 @@ fn upgrade(database: &Connection) -> rusqlite::Result<()> {
             added.push((table.clone(), Some(column)));
         }
     }
-    for index in strings(&model, names, ["index"])?.iter().filter(|name| !known.contains(*name)) {
-        copy(index)?;
+    for kind in ["index", "trigger"] {
+        let all = strings(&model, names, [kind])?;
+        all.iter().filter(|name| !known.contains(*name)).try_for_each(|name| copy(name))?;
     }
     for (table, column) in added.iter().filter(|(table, _)| table != "unfilled") {
         database.execute("INSERT INTO unfilled VALUES (?, ?)", params![table, column])?;

@@ -4,6 +4,7 @@ use super::columns::{
     Column, Table, Visibility, constant, date, flag, json, key, number, opaque_key, text,
 };
 use super::explain::tables::{EARLIER_VALUES, GATEWAY_EVALUATIONS, MESSAGES, TIMERS};
+use super::values;
 use super::{constants, incidents};
 
 pub use super::directory_tables::{
@@ -147,8 +148,8 @@ pub static VARIABLES: Table = Table {
     columns: &[
         key("variableKey"),
         text("name"),
-        text("value"),
-        flag("isTruncated").computed("length(t.value) > 8191"),
+        text("value").completed(values::WHOLE),
+        flag("isTruncated").computed("t.fullValueKey IS NOT NULL OR length(t.value) > 8191"),
         key("scopeKey"),
         key("processInstanceKey"),
         ROOT,
@@ -159,6 +160,7 @@ pub static VARIABLES: Table = Table {
         text("setByCommand").visibility(Visibility::Never),
         text("setByCaller").visibility(Visibility::Never),
         key("setBeforeKey").visibility(Visibility::Never),
+        key("fullValueKey").visibility(Visibility::Private),
     ],
     indices: &["processInstanceKey"],
 };

@@ -46,6 +46,25 @@ async fn the_file_has_every_record_in_order_across_a_restart() {
     assert!(wrong.contains("`broker.export_to` has `tape:1`: it must start with file:"), "{wrong}");
 }
 
+#[tokio::test]
+async fn a_queue_that_is_exported_in_parts_loses_and_repeats_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("events.jsonl");
+    let (mut config, cluster) = broker_config();
+    config.data = dir.path().join("data").display().to_string();
+    let broker = start(&config, &cluster).unwrap();
+    deploy(&broker).await;
+    for _ in 0..10 {
+        create(&broker, 2, &"x".repeat(1 << 20)).await;
+    }
+    broker.stop();
+    // A new exporter gets the whole log at once.
+    config.export_to = vec![format!("file:{}", file.display()).into()];
+    start(&config, &cluster).unwrap().stop();
+    let text = std::fs::read_to_string(&file).unwrap();
+    assert_eq!(text.lines().filter(|line| line.len() > 1 << 20).count(), 10);
+}
+
 /// Creates instances until one is refused. Returns their number and the reason.
 pub async fn create_until_refused(broker: &BrokerHandle) -> (usize, String) {
     let kind = CommandKind::CreateProcessInstance;

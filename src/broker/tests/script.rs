@@ -146,7 +146,7 @@ impl Processor for Script {
 
     fn record_all(&mut self, _: Millis) {}
 
-    fn snapshot(&self) -> Result<Vec<u8>, CodecError> {
+    fn snapshot(&mut self) -> Result<Vec<u8>, CodecError> {
         Ok(Vec::new())
     }
 }

@@ -21,6 +21,8 @@ pub struct Broker {
     pub finished_instances: u32,
     #[serde(with = "value::size")]
     pub finished_size: usize,
+    #[serde(with = "value::size")]
+    pub variables_size: usize,
     pub export_to: Vec<SecretUrl>,
     pub seed: String,
     pub authorizations: bool,

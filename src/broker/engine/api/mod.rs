@@ -43,6 +43,9 @@ pub struct EngineConfig {
     /// Maximum number of active elements in the partition. Commands that would start more are
     /// refused.
     pub max_elements: usize,
+    /// Size of the partition's variables at which commands that would start more are refused. At
+    /// twice this size, elements that would add variables get an incident.
+    pub max_variable_bytes: usize,
     /// Maximum number of timers, deadlines and back-offs that one tick fires.
     pub max_due: usize,
     /// Milliseconds after which an unacknowledged message to another partition is resent.
@@ -74,6 +77,7 @@ impl EngineConfig {
             max_instance_elements: 100_000,
             max_call_depth: 1000,
             max_elements: 2_000_000,
+            max_variable_bytes: usize::MAX,
             max_due: 1024,
             resend_after_ms: 5_000,
             keep_history: false,

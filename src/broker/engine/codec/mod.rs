@@ -3,12 +3,18 @@
 //! Everything is MsgPack through serde: variants by name, structs as arrays of their fields. A
 //! later release may add variants, and trailing fields with a default. It must not remove or
 //! reorder fields, and a renamed variant needs `#[serde(rename)]`. A definition is written in full
-//! where it is added, and by key elsewhere.
+//! where it is added, and by key elsewhere. A long variable is written once, and by number later.
 
 use serde::de::DeserializeOwned;
 
 use crate::engine::Engine;
-use crate::state::{Entity, EventBatch, KnownDefinitions, PartitionMessage, with_definitions};
+use crate::state::{
+    Entity, EventBatch, KnownDefinitions, PartitionMessage, ReadValues, WrittenValues,
+    with_definitions,
+};
+
+/// The size of the values that the log remembers for later events to refer to. They stay in memory.
+const REMEMBERED_BYTES: usize = 8 << 20;
 
 /// An encoding or decoding error.
 #[derive(Debug, thiserror::Error)]
@@ -35,24 +41,43 @@ fn read_all<T: DeserializeOwned>(mut bytes: &[u8]) -> Result<T, CodecError> {
     if bytes.is_empty() { Ok(value) } else { Err(CodecError::Trailing(bytes.len())) }
 }
 
-/// Encodes events for the log.
+/// Encodes events that refer to no value of earlier ones.
 ///
 /// # Errors
 /// A value has no MsgPack representation.
 pub fn write(history: &[EventBatch]) -> Result<Vec<u8>, CodecError> {
-    Ok(rmp_serde::to_vec(history)?)
+    Ok(WrittenValues::default().with(|| rmp_serde::to_vec(history))?)
 }
 
 impl Engine {
+    /// Takes the events since the last call and encodes them; empty if there are none. They can be
+    /// read only after all others since the last snapshot.
+    ///
+    /// # Errors
+    /// A value has no MsgPack representation.
+    pub fn encode_history(&mut self) -> Result<Vec<u8>, CodecError> {
+        let history = self.take_history();
+        if history.is_empty() {
+            return Ok(Vec::new());
+        }
+        let bytes = self.logged.with(|| rmp_serde::to_vec(&history));
+        if self.logged.bytes() > REMEMBERED_BYTES {
+            self.logged = WrittenValues::default();
+        }
+        Ok(bytes?)
+    }
+
     /// Encodes the whole state, for [`Restoration::snapshot`].
     ///
     /// # Errors
     /// A value has no MsgPack representation.
-    pub fn snapshot(&self) -> Result<Vec<u8>, CodecError> {
+    pub fn snapshot(&mut self) -> Result<Vec<u8>, CodecError> {
+        // Later events follow either this snapshot or, if it is abandoned, the earlier events. So
+        // they must refer to the values of neither.
+        self.logged = WrittenValues::default();
         let mut bytes = Vec::new();
-        for entity in self.state.entities() {
-            rmp_serde::encode::write(&mut bytes, &entity)?;
-        }
+        let write = |entity| rmp_serde::encode::write(&mut bytes, &entity);
+        WrittenValues::default().with(|| self.state.entities().try_for_each(write))?;
         Ok(bytes)
     }
 }
@@ -62,13 +87,14 @@ impl Engine {
 pub struct Restoration {
     engine: Engine,
     definitions: KnownDefinitions,
+    values: ReadValues,
 }
 
 impl Restoration {
     /// Starts with an engine that has an empty state.
     #[must_use]
     pub fn new(engine: Engine) -> Self {
-        Self { engine, definitions: KnownDefinitions::new() }
+        Self { engine, definitions: KnownDefinitions::new(), values: ReadValues::default() }
     }
 
     /// Loads the output of [`Engine::snapshot`].
@@ -76,23 +102,25 @@ impl Restoration {
     /// # Errors
     /// The bytes are not a snapshot.
     pub fn snapshot(&mut self, bytes: &[u8]) -> Result<(), CodecError> {
-        let Self { engine, definitions } = self;
-        with_definitions(definitions, || {
+        let Self { engine, definitions, .. } = self;
+        let restore = || {
             let mut rest = bytes;
             while !rest.is_empty() {
                 engine.state.restore(read_next::<Entity>(&mut rest)?);
             }
             Ok(())
-        })
+        };
+        ReadValues::default().with(|| with_definitions(definitions, restore))
     }
 
-    /// Replays the output of [`write()`].
+    /// Replays the output of [`Engine::encode_history`] or [`write()`].
     ///
     /// # Errors
     /// The bytes are malformed, or refer to a definition that was never added.
     pub fn history(&mut self, bytes: &[u8]) -> Result<(), CodecError> {
-        let Self { engine, definitions } = self;
-        let history: Vec<EventBatch> = with_definitions(definitions, || read_all(bytes))?;
+        let Self { engine, definitions, values } = self;
+        let history: Vec<EventBatch> =
+            values.with(|| with_definitions(definitions, || read_all(bytes)))?;
         history.into_iter().for_each(|batch| engine.replay(batch));
         Ok(())
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::context::{Context, Failure};
 use super::{expression, lifecycle, linked, process};
 use crate::execution::transaction::Transaction;
-use crate::state::{Definition, Entries, IncidentKind, Phase, entries};
+use crate::state::{Definition, Entries, IncidentKind, Phase};
 use crate::variables::scope;
 use beegate_bpmn::{BUSINESS_ID_CHARS_MAX, Binding, CallActivity, ElementIndex, ElementKind};
 use beegate_feel::Value;
@@ -108,8 +108,7 @@ pub fn start(
     business_id: String,
 ) {
     let variables = if call.propagate_all_parent_variables {
-        // A document built from the state is always readable.
-        entries(&scope::collect(tx.state, context.key, &[])).unwrap_or_default()
+        scope::visible(tx.state, context.key)
     } else {
         tx.state.variables.local_entries(context.key)
     };

@@ -12,9 +12,6 @@ use beegate_feel::{Budget, Evaluation, Expression, FeelError, Number, Scope, Val
 use beegate_model::{DEFAULT_TENANT, Key};
 use beegate_wire::msgpack::{Reader, Writer};
 
-/// Number of variable bytes whose decoding costs as much as one evaluation step.
-const BYTES_PER_STEP: usize = 4;
-
 /// The variables visible in a scope, as FEEL sees them.
 struct Visible<'a> {
     tx: &'a Transaction<'a>,
@@ -48,7 +45,7 @@ impl Scope for Visible<'_> {
 
 impl Visible<'_> {
     fn decode(&self, bytes: &Bytes) -> Result<Value, FeelError> {
-        self.tx.spend(bytes.len() / BYTES_PER_STEP);
+        self.tx.spend_bytes(bytes.len());
         Value::from_msgpack(&mut Reader::new(bytes))
     }
 

@@ -7,7 +7,9 @@ use super::{
     throw_event, user_task,
 };
 
-use crate::state::{ElementInstance, Entries, Event, ListenerEvent, Occurrence, Part, Phase, Step};
+use crate::state::{
+    ElementInstance, Entries, Event, IncidentKind, ListenerEvent, Occurrence, Part, Phase, Step,
+};
 
 use crate::execution::overload;
 
@@ -15,7 +17,7 @@ use crate::execution::incident;
 use crate::execution::suspension;
 use crate::execution::transaction::Transaction;
 use crate::variables::scope;
-use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex, Throw, Trigger};
+use beegate_bpmn::{Element, ElementIndex, ElementKind, FlowIndex, Throw, Trigger};
 use beegate_model::Key;
 
 /// Activates an element in a scope. `carried` holds the variables of the triggering event, if any.
@@ -72,6 +74,11 @@ pub fn prepare(tx: &mut Transaction<'_>, key: Key) {
 
 /// Evaluates before it emits, so a failure leaves no partial state.
 fn try_prepare(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failure> {
+    if let Some(reason) = overload::too_many_variables(tx)
+        && adds_variables(context.element())
+    {
+        return Err(Failure::new(IncidentKind::Unknown, reason));
+    }
     if let (Part::Body, Some(model)) = (context.part, &context.element().multi_instance) {
         if listener::next(tx, context, ListenerEvent::BeforeAll)? {
             return Ok(());
@@ -92,6 +99,14 @@ fn try_prepare(tx: &mut Transaction<'_>, context: &Context) -> Result<(), Failur
         return Ok(());
     }
     start_behaviour(tx, context)
+}
+
+/// Whether an element computes or copies variables by itself.
+fn adds_variables(element: &Element) -> bool {
+    use ElementKind::{CallActivity, DecisionTask, ScriptTask};
+    matches!(element.kind, CallActivity(_) | DecisionTask(_) | ScriptTask(_))
+        || element.multi_instance.is_some()
+        || !(element.io_mapping.inputs.is_empty() && element.io_mapping.outputs.is_empty())
 }
 
 /// Activates an element according to its kind.

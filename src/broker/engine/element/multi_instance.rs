@@ -3,8 +3,6 @@
 //! The activity's body contains an inner instance for each item of the input collection. Boundary
 //! events belong to the body; mappings and listeners belong to the inner instances.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 
 use super::context::{Context, Failure};
@@ -25,7 +23,10 @@ pub fn prepare(
     model: &MultiInstance,
 ) -> Result<(), Failure> {
     let collection = expression::evaluate(tx, context.key, &model.input_collection)?;
-    let items: Arc<[Bytes]> = collection.list()?.iter().map(expression::bytes).collect();
+    collection.list()?;
+    let mut items = expression::bytes(&collection.value);
+    tx.state.variables.share(&mut items);
+    let items = tx.state.loops.shared_input(&items).cloned().unwrap_or(items);
     subscriptions::subscribe(tx, context)?;
     let key = context.key;
     tx.emit(Event::ElementActivated { key });
@@ -55,12 +56,14 @@ fn activate_next(tx: &mut Transaction<'_>, body: Key) -> bool {
         return false;
     };
     let index = progress.begun;
-    let Some(item) = progress.items.get(index).filter(|_| !progress.cut).cloned() else {
+    let Some(item) = progress.item(index).filter(|_| !progress.cut) else {
         lifecycle::check_scope(tx, body);
         return false;
     };
     let process_instance = container.process_instance;
-    if let Some(reason) = overload::reason(tx, process_instance) {
+    if let Some(reason) =
+        overload::reason(tx, process_instance).or_else(|| overload::too_many_variables(tx))
+    {
         let message = format!("{reason}; the collection continues after this incident is resolved");
         overload::hold(tx, body, process_instance, message);
         return false;

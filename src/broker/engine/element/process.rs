@@ -6,7 +6,7 @@ use super::context::Context;
 use super::{jump, lifecycle, message_start};
 use crate::api::Response;
 use crate::state::{
-    Definition, ElementInstance, Entries, Entry, Event, Labels, Occurrence, Phase, Step, entries,
+    Definition, ElementInstance, Entries, Entry, Event, Labels, Occurrence, Phase, Step,
 };
 use crate::variables::scope;
 
@@ -168,9 +168,7 @@ pub fn completed(tx: &mut Transaction<'_>, context: &Context) {
     }
     let caller = tx.state.elements.get(key).and_then(|process| process.caller);
     if let Some(caller) = caller {
-        // A document built from the state is always readable.
-        let variables = entries(&scope::collect(tx.state, key, &[])).unwrap_or_default();
-        tx.push(Step::Return { key: caller, variables });
+        tx.push(Step::Return { key: caller, variables: scope::visible(tx.state, key) });
     }
     tx.emit(Event::ElementCompleted { key });
     message_start::instance_ended(tx, key);

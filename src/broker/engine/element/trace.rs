@@ -16,7 +16,7 @@ pub fn condition(
     let visible = expression::visible(tx, scope);
     let watched = Watched::new(&visible);
     let evaluated = expression::evaluate_in(tx, &watched, condition);
-    let reads = watched.into_reads().into_iter().map(Read::new).collect();
+    let reads = watched.into_reads().into_iter().map(|read| Read::new(tx.state, read)).collect();
     match evaluated {
         Ok(evaluated) => {
             let warnings = evaluated.warnings.iter().map(Warning::to_string).collect();

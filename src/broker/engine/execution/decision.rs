@@ -60,7 +60,7 @@ pub fn evaluate(
 pub fn explain(tx: &Transaction<'_>, key: Key, traces: Vec<Trace>, given: Vec<String>) {
     let encode = |Trace { failed_cells, reads, warnings }| DecisionTrace {
         failed_cells,
-        reads: reads.into_iter().map(Read::new).collect(),
+        reads: reads.into_iter().map(|read| Read::new(tx.state, read)).collect(),
         warnings,
     };
     tx.explain(|_| {

@@ -24,7 +24,6 @@ pub fn refuses(tx: &Transaction<'_>, kind: CommandKind) -> Option<Response> {
             ),
         });
     }
-    let (count, limit) = (tx.state.elements.len(), tx.config.max_elements);
     let starts = matches!(
         kind,
         CommandKind::CreateProcessInstance
@@ -32,11 +31,34 @@ pub fn refuses(tx: &Transaction<'_>, kind: CommandKind) -> Option<Response> {
             | CommandKind::PublishMessage
             | CommandKind::CorrelateMessage
             | CommandKind::BroadcastSignal
+            | CommandKind::EvaluateConditional
     );
-    (starts && count >= limit).then(|| Response::Error {
-        code: ErrorCode::ResourceExhausted,
-        message: format!("{count} elements are active in this partition, which is the limit"),
-    })
+    let message = starts.then(|| full(tx))??;
+    Some(Response::Error { code: ErrorCode::ResourceExhausted, message })
+}
+
+/// The reason why the partition has no room for new work, if any.
+fn full(tx: &Transaction<'_>) -> Option<String> {
+    let count = tx.state.elements.len();
+    if count >= tx.config.max_elements {
+        return Some(format!("{count} elements are active in this partition, which is the limit"));
+    }
+    (tx.state.variable_bytes() >= tx.config.max_variable_bytes).then(|| over_budget(tx))
+}
+
+/// The reason why running process instances must not add variables, if any. They have more room than
+/// new work, so that they can finish and free memory.
+pub fn too_many_variables(tx: &Transaction<'_>) -> Option<String> {
+    (tx.state.variable_bytes() / 2 >= tx.config.max_variable_bytes).then(|| over_budget(tx))
+}
+
+fn over_budget(tx: &Transaction<'_>) -> String {
+    format!(
+        "variables take {} bytes in this partition, whose share of `broker.variables_size` is {}; \
+         finish or cancel process instances, or raise the limit",
+        tx.state.variable_bytes(),
+        tx.config.max_variable_bytes
+    )
 }
 
 /// The reason why this process instance must not fork now, if any.

@@ -15,6 +15,8 @@ use beegate_wire::record::{DecisionEvaluationRecord, JobRecord, Record as _};
 
 /// Number of expression evaluation steps that cost as much as one engine step.
 const EVALUATION_STEPS_PER_STEP: usize = 256;
+/// Number of variable bytes that cost as much as one evaluation step.
+const BYTES_PER_EVALUATION_STEP: usize = 4;
 
 /// The processing of one input. Reads state freely, changes it through [`Transaction::emit`] only.
 pub struct Transaction<'a> {
@@ -172,6 +174,11 @@ impl<'a> Transaction<'a> {
     pub fn spend(&self, evaluation_steps: usize) {
         let taken = evaluation_steps / EVALUATION_STEPS_PER_STEP;
         self.left.set(self.left.get().saturating_sub(taken));
+    }
+
+    /// Charges the decoding or copying of variables to the step budget.
+    pub fn spend_bytes(&self, bytes: usize) {
+        self.spend(bytes / BYTES_PER_EVALUATION_STEP);
     }
 
     /// Schedules the steps that earlier transactions postponed.

@@ -43,6 +43,7 @@ fn push(tx: &mut Transaction<'_>, key: Key, stream: &JobStream) {
     if size > tx.config.max_record_bytes {
         return block_oversized(tx, key, size);
     }
+    tx.spend_bytes(size);
     let token = stream.with_lease.then(|| record.job_lease_token.clone());
     let leases = token.into_iter().collect();
     tx.emit(Event::JobsActivated { keys: vec![key], worker, deadline, leases });

@@ -157,7 +157,8 @@ pub enum Change {
         /// Their names.
         names: Vec<Name>,
     },
-    /// An item of a long output collection was set. A short one is recorded as a whole.
+    /// An item of an output collection was set. The whole list is recorded when its activity begins
+    /// and ends.
     ItemCollected {
         /// The scope of the collection.
         scope: Key,

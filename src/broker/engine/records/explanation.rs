@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::state::State;
 use beegate_bpmn::FlowIndex;
 use beegate_feel::Value;
 use beegate_model::{CommandKind, Key};
@@ -75,11 +76,13 @@ pub struct Read {
 }
 
 impl Read {
-    pub(crate) fn new((name, value): (String, Option<Value>)) -> Self {
+    pub(crate) fn new(state: &State, (name, value): (String, Option<Value>)) -> Self {
         let encode = |value: Value| {
             let mut out = Writer::default();
             value.to_msgpack(&mut out);
-            out.finish()
+            let mut bytes = out.finish();
+            state.variables.share(&mut bytes);
+            bytes
         };
         Self { name, value: value.map(encode) }
     }

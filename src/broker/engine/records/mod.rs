@@ -14,8 +14,8 @@ use self::explanation::Origin;
 use self::trigger::TriggerStep;
 use self::user_task::TaskStep;
 use crate::state::{
-    ConditionWait, ElementInstance, Entity, Event, JobState, Loop, Name, Part, Repetition,
-    SignalWait, State, Timer,
+    ConditionWait, ElementInstance, Entity, Event, JobState, Name, Part, Repetition, SignalWait,
+    State, Timer,
 };
 use beegate_bpmn::{ElementIndex, ElementKind};
 use beegate_model::{Key, Millis};
@@ -128,35 +128,22 @@ fn migration(state: &State, key: Key, mut push: impl FnMut(Change)) {
     }
 }
 
-/// The longest output collection that is recorded as a whole after each item. The cost of that is
-/// quadratic, so a longer one is recorded item by item, and as a whole when its activity ends.
-const MAX_TRACKED_ITEMS: usize = 1_000;
-/// Maximum product of the items and the bytes of such a collection.
-const MAX_TRACKED_BYTES: usize = 4 << 20;
-
-/// Whether recording an output collection as a whole after each of its items would cost too much.
-fn is_long(progress: &Loop) -> bool {
-    let items = progress.output_len();
-    items > MAX_TRACKED_ITEMS || items * progress.output_bytes() > MAX_TRACKED_BYTES
-}
-
-/// The record of an item, if its collection is too long to be recorded as a whole.
+/// The record of an item of an output collection. Recording the whole list for each item would take
+/// quadratic time and space.
 fn item_collected(state: &State, scope: Key, index: usize, value: &bytes::Bytes) -> Option<Change> {
-    let found = state.loops.get(scope).filter(|progress| is_long(progress))?;
+    let found = state.loops.get(scope)?;
     let (name, index) = (found.output_name()?.clone(), index.min(found.output_len()));
     Some(Change::ItemCollected { scope, name, index, value: value.clone() })
 }
 
-/// The activity whose output collection must be recorded after an event, and whether it is new.
+/// The activity whose output collection is recorded as a whole after an event, and whether it is new.
 fn changed_collection(state: &State, event: &Event) -> Option<(Key, bool)> {
-    let is_long = |key: &Key| state.loops.get(*key).is_some_and(is_long);
     match event {
         Event::LoopBegun { key, .. } | Event::AdHocBegun { key, .. } => Some((*key, true)),
-        Event::LoopCollected { key, .. } if !is_long(key) => Some((*key, false)),
-        Event::ElementCompleting { key } | Event::ElementTerminating { key, .. }
-            if is_long(key) =>
-        {
-            Some((*key, false))
+        Event::ElementCompleting { key } | Event::ElementTerminating { key, .. } => {
+            let found = state.loops.get(*key).filter(|found| found.output_len() > 0)?;
+            let is_overwritten = state.variables.get(*key, found.output_name()?).is_some();
+            (!is_overwritten).then_some((*key, false))
         }
         _ => None,
     }

@@ -64,6 +64,7 @@ pub struct Occurrence {
     /// The event: a boundary event, a start event, or one that follows an event-based gateway.
     pub event: ElementIndex,
     /// Its variables.
+    #[serde(with = "super::stored_values")]
     pub variables: Entries,
 }
 

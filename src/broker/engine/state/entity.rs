@@ -55,7 +55,7 @@ pub enum Entity {
     /// The progress of a multi-instance activity or an ad-hoc sub-process.
     Loop(Key, Loop),
     /// The variables of a scope.
-    Variables(Key, Entries),
+    Variables(Key, #[serde(with = "super::stored_values")] Entries),
     /// A job.
     Job(Box<Job>),
     /// A user task.

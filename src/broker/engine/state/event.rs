@@ -150,8 +150,9 @@ pub enum Event {
     LoopBegun {
         /// The key of its body.
         key: Key,
-        /// The items of the collection, as MsgPack values.
-        items: Arc<[Bytes]>,
+        /// The collection, as a MsgPack list.
+        #[serde(with = "super::stored_values::value")]
+        items: Bytes,
         output: Option<Name>,
     },
     /// An ad-hoc sub-process was entered.
@@ -188,7 +189,11 @@ pub enum Event {
     TokensDropped { scope: Key },
 
     /// Variables of one scope were set.
-    VariablesSet { scope: Key, entries: Entries },
+    VariablesSet {
+        scope: Key,
+        #[serde(with = "super::stored_values")]
+        entries: Entries,
+    },
 
     /// A job was created.
     JobCreated { job: Box<Job> },

@@ -1,4 +1,4 @@
-//! The variables of one scope, in one buffer.
+//! The short variables of one scope, in one buffer.
 //!
 //! Most variables are a few bytes long. With their own allocations, they would take several times
 //! the memory of their content, for as long as the process instance waits.
@@ -48,6 +48,11 @@ impl Locals {
     /// The number of variables.
     pub fn len(&self) -> usize {
         self.slots.len()
+    }
+
+    /// The size of the variables and their slots.
+    pub fn bytes(&self) -> usize {
+        self.used + self.slots.len() * size_of::<Slot>()
     }
 
     /// The value of a variable.

@@ -1,14 +1,14 @@
 //! The progress and output collections of multi-instance activities and ad-hoc sub-processes.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::variables::Name;
+use super::shared::SharedValues;
+use super::variables::{Name, list};
 use beegate_model::Key;
-use beegate_wire::msgpack::{Reader, Writer};
+use beegate_wire::msgpack::Reader;
 
 /// When a loop is over, unless its completion condition ends it early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,8 +25,9 @@ enum LoopKind {
 /// The progress of a multi-instance activity.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Loop {
-    /// The input collection, as MsgPack values.
-    pub items: Arc<[Bytes]>,
+    /// The input collection, as a MsgPack list. It is shared with the loops over an equal one.
+    #[serde(with = "super::stored_values::value")]
+    items: Bytes,
     /// When it is over.
     kind: LoopKind,
     /// The number of started inner instances.
@@ -36,15 +37,32 @@ pub struct Loop {
     /// Whether the completion condition was met.
     pub cut: bool,
     collected: Option<(Name, Vec<Bytes>)>,
+    /// Where each item of the input collection starts.
+    #[serde(skip)]
+    starts: Vec<usize>,
 }
 
 impl Loop {
+    fn new(items: Bytes, kind: LoopKind, output: Option<Name>) -> Self {
+        const NIL: Bytes = Bytes::from_static(&[0xc0]);
+        let len = Reader::new(&items).array().unwrap_or_default();
+        let collected = output.map(|name| (name, vec![NIL; len]));
+        Self { items, kind, begun: 0, completed: 0, cut: false, collected, starts: Vec::new() }
+    }
+
+    /// An item of the input collection.
+    #[must_use]
+    pub fn item(&self, index: usize) -> Option<Bytes> {
+        let end = self.starts.get(index + 1).copied().unwrap_or(self.items.len());
+        Some(self.items.slice(*self.starts.get(index)?..end))
+    }
+
     /// Whether no more inner instances will start.
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.cut
             || match self.kind {
-                LoopKind::Items => self.begun == self.items.len(),
+                LoopKind::Items => self.begun == self.starts.len(),
                 LoopKind::Open => false,
                 LoopKind::UntilEmpty => self.begun > 0,
             }
@@ -55,10 +73,7 @@ impl Loop {
     #[must_use]
     pub fn output(&self) -> Option<(&Name, Bytes)> {
         let (name, values) = self.collected.as_ref()?;
-        let mut out = Writer::with_capacity(self.output_bytes() + 5);
-        out.array(values.len());
-        values.iter().for_each(|value| out.raw(value));
-        Some((name, out.finish()))
+        Some((name, list(values)))
     }
 
     /// The number of items in the output collection.
@@ -67,10 +82,10 @@ impl Loop {
         self.collected.as_ref().map_or(0, |(_, values)| values.len())
     }
 
-    /// The size of the items in the output collection.
-    #[must_use]
-    pub fn output_bytes(&self) -> usize {
-        self.collected.iter().flat_map(|(_, values)| values).map(Bytes::len).sum()
+    /// Its memory without the input collection.
+    fn bytes(&self) -> usize {
+        let output = self.collected.iter().flat_map(|(_, values)| values);
+        size_of_val(&*self.starts) + output.map(size).sum::<usize>()
     }
 
     /// The name of the output collection.
@@ -80,10 +95,28 @@ impl Loop {
     }
 }
 
+/// Where the items of a MsgPack list start. The engine has encoded it, so it is readable.
+fn starts(list: &Bytes) -> Vec<usize> {
+    let mut input = Reader::new(list);
+    let mut starts = vec![0; input.array().unwrap_or_default()];
+    for start in &mut starts {
+        *start = input.position();
+        input.skip().expect("a list of the engine");
+    }
+    starts
+}
+
+/// The memory of an item.
+fn size(item: &Bytes) -> usize {
+    item.len() + size_of::<Bytes>()
+}
+
 /// All multi-instance activities of a partition, by the key of their body.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Loops {
     by_body: BTreeMap<Key, Loop>,
+    inputs: SharedValues,
+    bytes: usize,
 }
 
 impl Loops {
@@ -93,22 +126,27 @@ impl Loops {
         self.by_body.get(&body)
     }
 
+    /// The memory of their input and output collections.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.bytes + self.inputs.bytes()
+    }
+
+    /// The equal input collection of a running loop, if there is one.
+    #[must_use]
+    pub fn shared_input(&self, items: &Bytes) -> Option<&Bytes> {
+        self.inputs.get(items)
+    }
+
     /// Adds a loop over `items` that collects into the variable `output`.
-    pub fn insert(&mut self, body: Key, items: Arc<[Bytes]>, output: Option<Name>) {
-        const NIL: Bytes = Bytes::from_static(&[0xc0]);
-        let collected = output.map(|name| (name, vec![NIL; items.len()]));
-        let kind = LoopKind::Items;
-        let new = Loop { items, kind, begun: 0, completed: 0, cut: false, collected };
-        self.by_body.insert(body, new);
+    pub fn insert(&mut self, body: Key, items: Bytes, output: Option<Name>) {
+        self.restore(body, Loop::new(items, LoopKind::Items, output));
     }
 
     /// Adds an ad-hoc sub-process that collects into the variable `output`.
     pub fn insert_ad_hoc(&mut self, key: Key, output: Option<Name>, ends_when_empty: bool) {
         let kind = if ends_when_empty { LoopKind::UntilEmpty } else { LoopKind::Open };
-        let collected = output.map(|name| (name, Vec::new()));
-        let items = Arc::from([]);
-        let new = Loop { items, kind, begun: 0, completed: 0, cut: false, collected };
-        self.by_body.insert(key, new);
+        self.restore(key, Loop::new(list(&[]), kind, output));
     }
 
     /// All loops, by the key of their body.
@@ -116,8 +154,12 @@ impl Loops {
         self.by_body.iter().map(|(body, found)| (*body, found))
     }
 
-    /// Restores a loop from a snapshot.
-    pub fn restore(&mut self, body: Key, found: Loop) {
+    /// Adds a loop as it is, such as one of a snapshot.
+    pub fn restore(&mut self, body: Key, mut found: Loop) {
+        self.remove(body);
+        found.items = self.inputs.acquire(&found.items);
+        found.starts = starts(&found.items);
+        self.bytes += found.bytes();
         self.by_body.insert(body, found);
     }
 
@@ -135,26 +177,28 @@ impl Loops {
         let Some((_, values)) = found.filter(|(known, _)| known == name) else { return false };
         let mut input = Reader::new(value);
         let items = input.array().and_then(|len| (0..len).map(|_| input.raw()).collect());
-        match items {
-            Ok(items) => *values = items,
-            Err(_) => return false,
-        }
+        let Ok(items) = items else { return false };
+        self.bytes -= values.iter().map(size).sum::<usize>();
+        *values = items;
+        self.bytes += values.iter().map(size).sum::<usize>();
         true
     }
 
     /// Sets an output element, or appends it if `index` is past the end.
     pub fn collect(&mut self, body: Key, index: usize, value: Bytes) {
-        self.update(body, |found| {
-            let Some((_, values)) = &mut found.collected else { return };
-            match values.get_mut(index) {
-                Some(slot) => *slot = value,
-                None => values.push(value),
-            }
-        });
+        let found = self.by_body.get_mut(&body).and_then(|found| found.collected.as_mut());
+        let Some((_, values)) = found else { return };
+        self.bytes += size(&value);
+        match values.get_mut(index) {
+            Some(slot) => self.bytes -= size(&std::mem::replace(slot, value)),
+            None => values.push(value),
+        }
     }
 
     /// Removes a loop.
     pub fn remove(&mut self, body: Key) {
-        self.by_body.remove(&body);
+        let Some(found) = self.by_body.remove(&body) else { return };
+        self.bytes -= found.bytes();
+        self.inputs.release(found.items);
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::schedule::{Deadline, Schedule};
+use super::shared::SharedValues;
 use crate::api::request::RequestId;
 use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::record::Document;
@@ -40,6 +41,7 @@ pub struct Message {
     /// Unique per address while the message is buffered; may be empty.
     pub message_id: String,
     /// Its variables.
+    #[serde(with = "super::stored_values::document")]
     pub variables: Document,
     /// When it expires. `None` means that it is removed once its publication is processed.
     pub expires: Option<Millis>,
@@ -100,6 +102,7 @@ pub struct Messages {
     by_address: BTreeMap<Address, Mailbox>,
     ids: BTreeSet<(Address, String)>,
     held_requests: usize,
+    documents: SharedValues,
     subscriptions: BTreeMap<Key, Subscription>,
     subscriptions_by_id: BTreeMap<SubscriptionId, Key>,
     free: BTreeMap<Address, Free>,
@@ -149,14 +152,22 @@ impl Messages {
         self.held_requests
     }
 
+    /// The size of the messages' variables.
+    #[must_use]
+    pub fn variable_bytes(&self) -> usize {
+        self.documents.bytes()
+    }
+
     /// Adds a message.
-    pub fn insert(&mut self, message: Message, schedule: &mut Schedule) {
+    pub fn insert(&mut self, mut message: Message, schedule: &mut Schedule) {
         if let Some(expires) = message.expires {
             schedule.add(expires, Deadline::MessageExpiry(message.key));
         }
         if !message.message_id.is_empty() {
             self.ids.insert((message.address.clone(), message.message_id.clone()));
         }
+        let shared = self.documents.acquire(message.variables.as_msgpack());
+        message.variables = Document::from_msgpack(shared).expect("equal to a document");
         self.held_requests += usize::from(message.request.is_some());
         self.by_address.entry(message.address.clone()).or_default().keys.insert(message.key);
         self.by_key.insert(message.key, message);
@@ -208,6 +219,7 @@ impl Messages {
         if let Some(expires) = message.expires {
             schedule.remove(expires, Deadline::MessageExpiry(key));
         }
+        self.documents.release(message.variables.as_msgpack().clone());
         self.held_requests -= usize::from(message.request.is_some());
         if let Some(mailbox) = self.by_address.get_mut(&message.address) {
             mailbox.keys.remove(&key);

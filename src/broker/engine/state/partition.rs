@@ -90,6 +90,13 @@ impl State {
             || self.loops.get(scope).and_then(|found| found.output_name()) == Some(name)
     }
 
+    /// The memory that variables take: those of scopes and of buffered messages, and the input and
+    /// output collections.
+    #[must_use]
+    pub fn variable_bytes(&self) -> usize {
+        self.variables.bytes() + self.messages.variable_bytes() + self.loops.bytes()
+    }
+
     /// The deleted definitions that still have running instances on this partition.
     pub fn draining(&self) -> impl Iterator<Item = &Arc<Definition>> {
         let in_use = self.elements.definitions();

@@ -110,6 +110,7 @@ pub struct BroadcastCommand {
     /// The signal's name.
     pub name: Arc<str>,
     /// The signal's variables.
+    #[serde(with = "super::stored_values::document")]
     pub variables: Document,
     /// The ids of the processes that the sender may start; `None` for all.
     #[serde(default)]
@@ -144,5 +145,6 @@ pub struct CorrelateCommand {
     /// The receiving process.
     pub process_id: Arc<str>,
     /// The message's variables.
+    #[serde(with = "super::stored_values::document")]
     pub variables: Document,
 }

@@ -59,6 +59,7 @@ pub enum Step {
         /// The key of the call activity.
         key: Key,
         /// The variables of the process.
+        #[serde(with = "super::stored_values")]
         variables: Entries,
     },
     /// Check whether a scope can complete.
@@ -92,6 +93,7 @@ pub enum Step {
         /// The element instance.
         key: Key,
         /// Its result.
+        #[serde(with = "super::stored_values")]
         variables: Entries,
     },
     /// Release more throttled steps. Those before it may have sent nothing, so that no

@@ -257,12 +257,14 @@ fn each_inner_instance_of_a_receive_task_waits_for_its_own_message() {
 }
 
 #[test]
-fn the_output_collection_is_recorded_as_a_variable_of_the_body() {
+fn the_output_collection_is_recorded_as_a_whole_when_its_body_begins_and_ends() {
     let mut cluster = Cluster::configured(1, |config| config.keep_records = true);
     cluster.deploy(&process(&service(""), &marker(true, COLLECT, ""), ""));
     cluster.create(1, "p", json!({"items": ["a", "b"]}));
-    let (job, _) = cluster.take(1, "work");
-    cluster.complete(job, json!({"result": 7}));
+    for result in [7, 8] {
+        let (job, _) = cluster.take(1, "work");
+        cluster.complete(job, json!({ "result": result }));
+    }
     let of_body = |record: crate::Record| match record.change {
         crate::Change::VariablesSet { scope, entries, are_new, .. } if scope.is_body => {
             let document =
@@ -274,7 +276,7 @@ fn the_output_collection_is_recorded_as_a_variable_of_the_body() {
     let set: Vec<_> = cluster.engines[0].take_records().into_iter().filter_map(of_body).collect();
     assert_eq!(
         set,
-        [(json!({"results": [null, null]}), true), (json!({"results": [7, null]}), false)]
+        [(json!({"results": [null, null]}), true), (json!({"results": [7, 8]}), false)]
     );
 }
 

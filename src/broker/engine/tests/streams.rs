@@ -2,9 +2,10 @@
 
 use serde_json::json;
 
-use super::harness::{Cluster, json as to_json};
-use super::models::one_task;
+use super::harness::{Cluster, creation, json as to_json};
+use super::models::{flows, for_each, one_task, process, repeated, start, task};
 use crate::{Access, Input, JobStream, StreamId};
+use beegate_model::CommandKind;
 
 fn stream(id: u64, worker: &str) -> JobStream {
     JobStream {
@@ -78,4 +79,16 @@ fn streams_of_other_tenants_get_nothing() {
     cluster.create(1, "p", json!({}));
     assert!(cluster.pushed.is_empty());
     assert_eq!(cluster.available, ["work"]);
+}
+
+#[test]
+fn one_input_pushes_only_a_few_large_jobs() {
+    let mut cluster = streaming(vec![stream(1, "w1")]);
+    let each = repeated(&task("t", "work"), &for_each("for i in 1..20 return i", false));
+    cluster.deploy(&process("p", &[start("s"), each, flows("s>t")].concat()));
+    let creation = creation("p", json!({"a": "x".repeat(1 << 20)}));
+    cluster.send_raw(1, CommandKind::CreateProcessInstance, &creation);
+    assert_eq!(cluster.pushed.len(), 4);
+    cluster.settle();
+    assert_eq!(cluster.pushed.len(), 20);
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use crate::execution::transaction::Transaction;
-use crate::state::{ConditionWait, Entries, Event, Name, State, VariableUpdate, document};
+use crate::state::{ConditionWait, Entries, Event, Loop, Name, State, VariableUpdate, document};
 use crate::trigger::condition;
 use beegate_model::Key;
 use beegate_wire::msgpack::{Kind, Reader};
@@ -14,7 +14,8 @@ use beegate_wire::record::Document;
 
 /// A local variable of a scope.
 pub fn own(state: &State, scope: Key, name: &Name) -> Option<Bytes> {
-    value(state, scope, name).map(|value| value.into_owned().into())
+    let collection = || collected(state, scope, |known| known == &*name.0);
+    state.variables.value(scope, name).or_else(|| Some(collection()?.1.into_owned().into()))
 }
 
 fn value<'a>(state: &'a State, scope: Key, name: &Name) -> Option<Cow<'a, [u8]>> {
@@ -41,18 +42,34 @@ pub fn lookup(state: &State, scope: Key, name: &Name) -> Option<Bytes> {
 }
 
 /// The variables visible in a scope, innermost first. A non-empty `fetch` selects them by name.
-pub fn collect<'a>(state: &'a State, scope: Key, fetch: &[String]) -> Document {
-    let mut seen = BTreeSet::new();
-    let mut is_wanted = |name: &'a str| {
-        (fetch.is_empty() || fetch.iter().any(|fetched| fetched == name)) && seen.insert(name)
-    };
-    let mut entries = Vec::new();
+pub fn collect(state: &State, scope: Key, fetch: &[String]) -> Document {
+    let mut entries: Vec<(&str, Cow<'_, [u8]>)> = Vec::new();
+    // The names in the scopes further in.
+    let mut hidden = BTreeSet::new();
     for key in state.elements.enclosing(scope) {
-        let local = state.variables.local(key).filter(|&(name, _)| is_wanted(name));
-        entries.extend(local.map(|(name, value)| (name, Cow::from(value))));
-        entries.extend(collected(state, key, &mut is_wanted));
+        hidden.extend(entries[hidden.len()..].iter().map(|(name, _)| *name));
+        let is_wanted = |name: &str| {
+            (fetch.is_empty() || fetch.iter().any(|it| it == name)) && !hidden.contains(name)
+        };
+        let local = || state.variables.local(key).filter(|(name, _)| is_wanted(name));
+        entries.extend(local().map(|(name, value)| (name, Cow::from(value))));
+        let is_visible = |name| is_wanted(name) && local().all(|(other, _)| other != name);
+        entries.extend(collected(state, key, is_visible));
     }
     document(entries)
+}
+
+/// All variables visible in a scope, innermost first, to pass them to another process instance.
+pub fn visible(state: &State, scope: Key) -> Entries {
+    let mut entries = Entries::new();
+    for key in state.elements.enclosing(scope) {
+        entries.extend(state.variables.local_entries(key));
+        let output = state.loops.get(key).and_then(Loop::output);
+        entries.extend(output.map(|(name, value)| (name.clone(), value)));
+    }
+    let mut seen = BTreeSet::new();
+    entries.retain(|(name, _)| seen.insert(name.clone()));
+    entries
 }
 
 /// Sets the variables of a client's command.
@@ -101,6 +118,7 @@ fn set(tx: &mut Transaction<'_>, by: Key, scope: Key, mut entries: Entries) -> V
     if entries.is_empty() {
         return Vec::new();
     }
+    entries.iter_mut().for_each(|(_, value)| tx.state.variables.share(value));
     let names = entries.iter().map(|(name, _)| (name, tx.state.has_local(scope, name)));
     let affected = condition::affected(tx, scope, names);
     tx.emit_variables(by, Event::VariablesSet { scope, entries });
@@ -118,7 +136,7 @@ pub fn collect_output(tx: &mut Transaction<'_>, key: Key, index: usize, value: B
 /// The MsgPack type of the value that replaced a scope's output collection, if it is not a list.
 pub fn overwritten_output(state: &State, scope: Key) -> Option<&'static str> {
     let name = state.loops.get(scope)?.output_name()?;
-    let value = Bytes::copy_from_slice(state.variables.get(scope, name)?);
+    let value = state.variables.value(scope, name)?;
     Some(match Reader::new(&value).kind().ok()? {
         Kind::Nil => "NIL",
         Kind::Bool => "BOOLEAN",

@@ -4,10 +4,11 @@
 use rusqlite::{Connection, params};
 use serde_json::{Value as Json, json};
 
-use super::text::{self, VALUE_CHARS};
+use super::text::VALUE_CHARS;
 use crate::search::columns::{Table, Visibility, date, derived, flag, key, number, text};
 use crate::search::paging::Rows;
 use crate::search::query::Condition;
+use crate::search::values::{KnownValues, StoredValue};
 use beegate_engine::{ElementRef, Entries, Origin};
 use beegate_model::Millis;
 
@@ -37,8 +38,8 @@ static CHANGES: Table = derived(
 const ALL: &str = "\
     SELECT variableKey || '-' || coalesce(revision, 1) AS place, variableKey, name, \
       coalesce(revision, 1) AS revision, substr(value, 1, 8191) AS value, \
-      length(value) > 8191 AS isTruncated, setDate, setByElementId, setByCommand, setByCaller, \
-      scopeKey, processInstanceKey, tenantId FROM variables \
+      fullValueKey IS NOT NULL OR length(value) > 8191 AS isTruncated, setDate, setByElementId, \
+      setByCommand, setByCaller, scopeKey, processInstanceKey, tenantId FROM variables \
     UNION ALL SELECT e.variableKey || '-' || e.revision, e.variableKey, v.name, e.revision, e.value, \
       e.isTruncated, e.setDate, e.setByElementId, e.setByCommand, e.setByCaller, e.scopeKey, \
       e.processInstanceKey, v.tenantId \
@@ -54,6 +55,7 @@ pub fn changes() -> Rows<'static> {
 /// Stores the values of variables. A value that equals the current one changes nothing.
 pub fn write(
     database: &Connection,
+    values: &mut KnownValues,
     at: Millis,
     scope: &ElementRef,
     (entries, are_new): (&Entries, &[bool]),
@@ -61,23 +63,24 @@ pub fn write(
 ) -> rusqlite::Result<()> {
     let mut put = database.prepare_cached(
         "INSERT INTO variables (scopeKey, name, value, processInstanceKey, tenantId, setDate, \
-           setByElementId, setByCommand, setByCaller, setBeforeKey, revision) \
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, 1) ON CONFLICT (scopeKey, name) DO UPDATE \
+           setByElementId, setByCommand, setByCaller, setBeforeKey, fullValueKey, revision) \
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, 1) \
+         ON CONFLICT (scopeKey, name) DO UPDATE \
          SET value = ?3, setDate = ?6, setByElementId = ?7, setByCommand = ?8, setByCaller = ?9, \
-           setBeforeKey = ?10, revision = coalesce(revision, 0) + 1 \
-         WHERE value <> ?3 OR revision IS NULL",
+           setBeforeKey = ?10, fullValueKey = ?11, revision = coalesce(revision, 0) + 1 \
+         WHERE value <> ?3 OR fullValueKey IS NOT ?11 OR revision IS NULL",
     )?;
     let command = origin.cause.as_ref().map(|cause| format!("{:?}", cause.command));
     let caller = origin.cause.as_ref().and_then(|cause| cause.caller.as_deref());
     for ((name, value), is_new) in entries.iter().zip(are_new) {
-        let value = text::json(value);
+        let value = values.store(database, value)?;
         if !is_new {
             archive(database, scope, &name.0, &value)?;
         }
         put.execute(params![
             scope.key.0,
             &*name.0,
-            value,
+            value.preview,
             scope.process_instance.0,
             &*scope.definition.tenant,
             // Records of the whole state do not know the time.
@@ -86,6 +89,7 @@ pub fn write(
             command,
             caller,
             origin.next_key.map(|key| key.0),
+            value.full,
         ])?;
     }
     Ok(())
@@ -96,13 +100,15 @@ fn archive(
     database: &Connection,
     scope: &ElementRef,
     name: &str,
-    next: &str,
+    next: &StoredValue,
 ) -> rusqlite::Result<()> {
     let copy = "INSERT OR REPLACE INTO \"earlier-values\" SELECT variableKey, revision, \
-        scopeKey, processInstanceKey, substr(value, 1, ?4), length(value) > ?4, setDate, \
-        setByElementId, setByCommand, setByCaller, setBeforeKey \
-        FROM variables WHERE scopeKey = ?1 AND name = ?2 AND value <> ?3 AND revision IS NOT NULL";
-    database.prepare_cached(copy)?.execute(params![scope.key.0, name, next, VALUE_CHARS as i64])?;
+        scopeKey, processInstanceKey, substr(value, 1, ?4), \
+        fullValueKey IS NOT NULL OR length(value) > ?4, setDate, setByElementId, setByCommand, \
+        setByCaller, setBeforeKey FROM variables WHERE scopeKey = ?1 AND name = ?2 \
+        AND (value <> ?3 OR fullValueKey IS NOT ?5) AND revision IS NOT NULL";
+    let values = params![scope.key.0, name, next.preview, VALUE_CHARS as i64, next.full];
+    database.prepare_cached(copy)?.execute(values)?;
     let prune = "DELETE FROM \"earlier-values\" WHERE (variableKey, revision) = \
         (SELECT variableKey, revision - ?3 FROM variables WHERE scopeKey = ?1 AND name = ?2)";
     database.prepare_cached(prune)?.execute(params![scope.key.0, name, EARLIER_MAX]).map(drop)
@@ -115,7 +121,9 @@ const SEEN_BY: &str = "\
       SELECT e.elementInstanceScopeKey, distance + 1 FROM \"element-instances\" e \
       JOIN scopes ON e.elementInstanceKey = key) \
     SELECT v.name, \
-      iif(distance = 0 OR coalesce(v.setBeforeKey, 0) <= ?1, v.value, iif(e.isTruncated, NULL, e.value)), \
+      iif(distance = 0 OR coalesce(v.setBeforeKey, 0) <= ?1, \
+        coalesce((SELECT content FROM \"full-values\" WHERE id = v.fullValueKey), v.value), \
+        iif(e.isTruncated, NULL, e.value)), \
       distance = 0 OR coalesce(v.setBeforeKey, 0) <= ?1 OR e.revision IS NOT NULL OR v.revision > ?2 + 1 \
     FROM scopes JOIN variables v ON v.scopeKey = key \
     LEFT JOIN \"earlier-values\" e ON e.variableKey = v.variableKey AND e.revision = ( \

@@ -13,6 +13,7 @@ mod rebuilds;
 mod requests;
 mod statistics;
 mod tenants;
+mod values;
 mod waits;
 
 use rusqlite::Connection;
@@ -287,6 +288,7 @@ fn every_search_and_filter_produces_valid_sql() {
                 columns::Kind::Json => continue,
             };
             let sort: Json = match column.visibility {
+                columns::Visibility::Private => continue,
                 columns::Visibility::Never => json!([]),
                 _ => json!([{"field": column.name}]),
             };
@@ -381,9 +383,8 @@ async fn an_endless_loop_retains_only_its_newest_elements() {
 async fn instances_with_large_variables_are_pruned_sooner() {
     let mut fixture = Fixture::new(1_000);
     fixture.search = Search::open(None, Retention { finished: 1_000, bytes: 8 << 20 }).unwrap();
-    let large = "x".repeat(1 << 20);
-    for _ in 0..20 {
-        fixture.create(&large);
+    for letter in 'a'..='t' {
+        fixture.create(&letter.to_string().repeat(1 << 20));
     }
     let running = fixture.items("process-instances/search", json!({})).await;
     assert_eq!(running.len(), 20, "what runs stays");

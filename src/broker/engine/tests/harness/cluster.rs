@@ -244,8 +244,8 @@ impl Cluster {
     }
 
     /// Like [`Self::check_replay`], but through the log's encoding, and from a snapshot too.
-    pub fn check_restart(&self) {
-        for (engine, log) in self.engines.iter().zip(&self.logs) {
+    pub fn check_restart(&mut self) {
+        for (engine, log) in self.engines.iter_mut().zip(&self.logs) {
             let mut replayed = Restoration::new(Engine::new(engine.config.clone()));
             for history in log.chunks(3) {
                 let bytes = write_history(history).expect("the history can be written");

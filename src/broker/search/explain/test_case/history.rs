@@ -11,6 +11,7 @@ use super::super::models::Processes;
 use crate::search::paging;
 use crate::search::query::{Condition, QueryResult};
 use crate::search::tables::{CORRELATED_MESSAGES, INCIDENTS, PROCESS_INSTANCES, SEQUENCE_FLOWS};
+use crate::search::values::WHOLE;
 use beegate_bpmn::{Element, Process};
 
 /// Why an instance cannot be replayed. It completes "The instance cannot become a test case: ".
@@ -146,8 +147,8 @@ fn assignments(
 ) -> rusqlite::Result<Option<Vec<Assignment>>> {
     let list = items::LIST;
     let sql = format!(
-        "SELECT name, value, revision, scopeKey, setDate, setByElementId, setByCommand, setBeforeKey \
-           FROM variables WHERE processInstanceKey IN {list} \
+        "SELECT name, {WHOLE}, revision, scopeKey, setDate, setByElementId, setByCommand, \
+           setBeforeKey FROM variables WHERE processInstanceKey IN {list} \
          UNION ALL SELECT v.name, iif(e.isTruncated, NULL, e.value), e.revision, e.scopeKey, \
            e.setDate, e.setByElementId, e.setByCommand, e.setBeforeKey \
            FROM \"earlier-values\" e JOIN variables v USING (variableKey) \
