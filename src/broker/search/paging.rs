@@ -83,7 +83,8 @@ pub fn search(
     let mut count = database.prepare_cached(&sql)?;
     let values = from.values.iter().chain(&requested.values);
     let total: i64 = count.query_row(params_from_iter(values), |row| row.get(0))?;
-    let detail = if has_whole_values(table) && !full_values { Detail::Shortened } else { Detail::Whole };
+    let detail =
+        if has_whole_values(table) && !full_values { Detail::Shortened } else { Detail::Whole };
     let rows = page(database, &Rows { table, from, within: requested }, &order, detail)?;
     let end = |row: Option<&Item>| row.map(|(_, by)| cursor(by));
     Ok(json!({
