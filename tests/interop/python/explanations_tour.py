@@ -11,19 +11,21 @@ import urllib.request
 import pages
 from browser import Browser
 from pages import ARTIFACTS, HOSTILE, Page, check, eventually
-from processes_tour import DROP, MODELS, REST, looks, press, write
+from processes_tour import DROP, MODELS, REST, looks, press, select, write
 
 # Responds to the embedded broker's own paths as a cluster would.
 AS_CLUSTER = """
 const send = window.fetch;
-const own = /timers|published-messages|missed-messages|gateway-evaluations|variable-changes|visible-variables/;
+const own = /timers|-messages|gateway-evaluations|variable-changes|visible-variables|tree$|explanation$|test-case$/;
 window.fetch = async (url, request) => (own.test(url) ? new Response('{}', { status: 404 }) : send(url, request));
 """
 
-# The buttons of the current view that are outside the window's width.
+# The buttons of the current view that are outside the window's width, or outside a part that scrolls.
 OUT_OF_VIEW = """
 return [...document.querySelectorAll('main button')].filter((one) => one.checkVisibility())
-  .filter((one) => one.getBoundingClientRect().right > innerWidth).map((one) => one.textContent);
+  .filter((one) => [document.documentElement, one.closest('#pane, .scroll')]
+    .some((part) => part && one.getBoundingClientRect().right > part.getBoundingClientRect().right + 0.5))
+  .map((one) => one.textContent);
 """
 
 VISIBLE_BUTTONS = """
@@ -146,7 +148,7 @@ def starts_by_events(page: Page) -> None:
     press(page, "dialog", "Continue")
     press(page, "dialog", "Publish")
     has(page, "a message starts an instance", "waits-rows", "Inspect the books")
-    press(page, "instance-about", "Audit, version 1")
+    press(page, "instance-about", "Version 1")
     eventually("which is listed", lambda: len(listed(page)) == 1)
     press(page, "process", "Start…")
     eventually("there is a choice", lambda: "Signal “year-ended”" in page.text("dialog"))
@@ -167,10 +169,10 @@ def explains(page: Page) -> None:
     post("messages/publication", {"name": "offer-accepted", "correlationKey": HOSTILE, "timeToLive": 3600000})
     go(page, f"#instances/{instance}")
     waits = [
-        "“offer-accepted” with the key “e-1”",
-        "“Two hours”, due",
-        "the signal “rates-changed”",
-        "the message “withdrawn”",
+        "'offer-accepted' with the key 'e-1'",
+        "'Two hours', due",
+        "the signal 'rates-changed'",
+        "the message 'withdrawn'",
     ]
     has(page, "every event of the gateway and the event sub-process is listed", "waits-rows", *waits)
     conditions = [
@@ -182,11 +184,11 @@ def explains(page: Page) -> None:
     ]
     has(page, "the gateway shows its conditions", "gateways", *conditions)
     has(page, "the decision shows its table", "decided", "When Amount", "200", "> 1000", "2, matched", "1 of 2 rules")
-    has(page, "a message with another key is explained", "missed-rows", HOSTILE, "other keys", "'e-1'")
+    has(page, "a message with another key is explained", "missed", HOSTILE, "other keys", "'e-1'")
     looks(page, "explained")
     page.browser.size(390, 800)
     check(page.browser.run(OUT_OF_VIEW) == [], "all actions are in view at 390 px", page.browser.run(OUT_OF_VIEW))
-    page.browser.size(1400, 900)
+    page.browser.size(1440, 900)
 
     press(page, "variables-rows", "History…")
     has(
@@ -203,14 +205,18 @@ def explains(page: Page) -> None:
     evaluate(page, "amount * 2")
     has(page, "an expression sees the current variables", "expression-result", "Result: 500")
     go(page, f"#instances/{instance}?element=route")
-    eventually(
-        "an element narrows the view",
-        lambda: page.rows("history-rows") == 1 and "What next?" in page.text("expression"),
-    )
+    has(page, "an element has its own explanation", "pane", "exclusive gateway", "amuont = 1000")
+    check(page.text("decided") == "", "and not those of others")
     evaluate(page, "[amount, nothing]")
     has(page, "and an ended element those of its time", "expression-result", "[200,null]", "'nothing'")
+    select(page, "Loan Request")
+    press(page, "instance", "Run again…")
+    has(page, "it can run again", "dialog", "This starts version 1.")
+    offered = json.loads(page.browser.run("return document.querySelector('#dialog textarea').value"))
+    check(offered == {"amount": 200, "loanId": "e-1"}, "without the values that its elements set", offered)
+    press(page, "dialog", "Close")
     press(page, "waits-rows", "Fire now")
-    has(page, "the timer fires alone", "waits-rows", "the instance has completed")
+    has(page, "the timer fires alone", "waits-rows", "it has completed")
 
     go(page, "#messages?state=buffered")
     has(page, "buffered messages are listed", "messages-rows", "offer-accepted", HOSTILE)
@@ -228,7 +234,7 @@ def never_misleads(page: Page) -> None:
         page,
         "an incident of the process is what it waits for",
         "waits-rows",
-        "The process",
+        "Loan Request",
         "its incident to be resolved",
     )
     check("Cancel…" in page.browser.run(VISIBLE_BUTTONS), "a running instance can be canceled")
@@ -252,7 +258,7 @@ def leaves_out_what_a_cluster_lacks(page: Page) -> None:
         "does not report when timers are due",
         "not the conditions of gateways",
     )
-    has(page, "the timer comes from the model", "waits-rows", "“Two hours” (PT2H)")
+    has(page, "the timer comes from the model", "waits-rows", "'Two hours' (PT2H)")
     has(page, "decisions are still explained", "decided", "2, matched")
     check(not {"Fire now", "History…"} & set(page.browser.run(VISIBLE_BUTTONS)), "its missing actions are not offered")
     go(page, "#messages")
@@ -263,7 +269,7 @@ def main() -> None:
     ARTIFACTS.mkdir(parents=True, exist_ok=True)
     with Browser(ARTIFACTS / "chromedriver.log") as browser:
         page = Page(browser, "explanations")
-        browser.size(1400, 900)
+        browser.size(1440, 900)
         browser.open(f"{REST}/")
         try:
             for step in (

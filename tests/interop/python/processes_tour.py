@@ -53,6 +53,18 @@ def marked(page: Page, element: str, state: str) -> bool:
     return page.browser.run("return Boolean(document.querySelector(arguments[0]))", selector)
 
 
+def tree(page: Page) -> list[str]:
+    """The visible nodes of the instance's tree."""
+    return page.browser.run("return [...document.querySelectorAll('#tree .name')].map((one) => one.innerText.trim())")
+
+
+def select(page: Page, name: str) -> None:
+    """Selects the first node of the tree that starts with this text."""
+    index = eventually(f"the tree has '{name}'", lambda: [i for i, one in enumerate(tree(page)) if one.startswith(name)])
+    page.focus(f"#tree > :nth-child({index[0] + 1})")
+    page.browser.press("ENTER")
+
+
 def deploys(page: Page) -> None:
     page.live()
     eventually("without processes it shows instructions", lambda: "Drop a BPMN file" in page.text("processes-rows"))
@@ -100,21 +112,21 @@ def completes_a_task(page: Page) -> None:
     page.browser.press("SPACE")
     press(page, "task", "Complete")
     eventually("it can be completed", lambda: "is completed" in page.text("notice"))
-    eventually("the page returns to the tasks", lambda: page.focused() == "tasks-h")
-    press(page, "notice", "See its instance")
+    eventually("the page returns to the instance", lambda: page.focused() == "instance-h")
     eventually("the instance continues", lambda: marked(page, "pay", "active"))
-    eventually("it shows the job type that it waits for", lambda: "jobs of type “pay-claim”" in page.text("waits-rows"))
+    eventually("it shows the job type that it waits for", lambda: "job of type 'pay-claim'" in page.text("waits-rows"))
 
 
 def resolves_an_incident(page: Page) -> None:
     press(page, "waits-rows", "Fail…")
+    eventually("the dialog opens", lambda: "Fail the job of" in page.text("dialog"))
     write(page, "#dialog label:last-child input", "the bank is closed")
     press(page, "dialog", "Fail the job")
     eventually("a job that failed is an incident", lambda: marked(page, "pay", "incidents"))
-    eventually("whose message is shown", lambda: "the bank is closed" in page.text("incidents-rows"))
+    eventually("whose message is shown", lambda: "the bank is closed" in page.text("waits-rows"))
     page.quiet("after an incident")
     looks(page)
-    press(page, "incidents-rows", "Retry")
+    press(page, "waits-rows", "Retry")
     eventually("a retry resolves it", lambda: not marked(page, "pay", "incidents"))
     press(page, "waits-rows", "Complete…")
     press(page, "dialog", "Complete")
@@ -142,7 +154,7 @@ def looks(page: Page, view: str = "instance") -> None:
     wide = browser.run(OVERFLOW)
     check(not wide, "nothing is wider than 360 px", wide)
     page.shoot(f"{view}-narrow")
-    browser.size(1400, 900)
+    browser.size(1440, 900)
     browser.prefer(color_scheme="light")
 
 
@@ -152,13 +164,15 @@ def walks_the_diagram(page: Page) -> None:
     at = "return document.activeElement.dataset.id"
     check(page.browser.run(at) == "check", "arrows lead from element to element")
     page.browser.press("ENTER")
-    eventually("Enter shows one element's history alone", lambda: page.rows("history-rows") == 1)
-    press(page, "instance", "Only Check the claim ×")
-    eventually("and again that of all", lambda: page.rows("history-rows") == 5)
+    eventually("Enter shows the element's details", lambda: "adjusters" in page.text("details"))
+    selected = "return document.querySelector('#tree [aria-selected=true] .name').innerText.trim()"
+    check(page.browser.run(selected) == "Check the claim", "and selects it in the tree")
+    page.browser.press("ENTER")
+    eventually("and again the instance", lambda: page.text("selected-h") == "Insurance claim")
 
 
 def explains_jobs(page: Page) -> None:
-    press(page, "instance-about", "Insurance claim, version 1")
+    press(page, "instance-about", "Version 1")
     page.browser.open(f"{REST}/#jobs")
     page.live()
     eventually("without jobs it explains how they are created", lambda: "No jobs are waiting" in page.text("jobs-rows"))
@@ -168,7 +182,7 @@ def main() -> None:
     ARTIFACTS.mkdir(parents=True, exist_ok=True)
     with Browser(ARTIFACTS / "chromedriver.log") as browser:
         page = Page(browser, "processes")
-        browser.size(1400, 900)
+        browser.size(1440, 900)
         browser.open(f"{REST}/")
         try:
             for step in (

@@ -19,7 +19,7 @@ from pages import ARTIFACTS, Page, eventually
 
 ROOT = Path(__file__).resolve().parents[3]
 CLAIMS = ROOT / "tests/interop/resources/page"
-WIDTH = 1120
+WIDTH = 1280
 BOTTOM = "return document.querySelector(arguments[0]).getBoundingClientRect().bottom + scrollY"
 
 
@@ -50,7 +50,7 @@ def shoot(page: Page, name: str, url: str, shown: dict[str, str], last: str) -> 
     page.browser.run("document.activeElement.blur()")
     page.quiet(name)
     # Twice the pixels keep text sharp on dense displays.
-    clip = {"x": 0, "y": 0, "width": WIDTH, "height": round(page.browser.run(BOTTOM, last)) + 12, "scale": 2}
+    clip = {"x": 0, "y": 0, "width": WIDTH, "height": round(page.browser.run(BOTTOM, last)) + 8, "scale": 2}
     shot = page.browser.devtools("Page.captureScreenshot", clip=clip)
     (ARTIFACTS / f"{name}.png").write_bytes(base64.b64decode(shot["data"]))
 
@@ -60,13 +60,13 @@ def orders(page: Page, broker: Gateway) -> None:
     work(broker, "charge-card")
     work(broker, "insure-parcel")
     shown = {"waits-rows": "parcel-received", "instance-diagram": "Charge card"}
-    shoot(page, "instance", f"{broker.rest}/#instances/{waiting}", shown, "#waits-rows")
+    shoot(page, "instance", f"{broker.rest}/#instances/{waiting}", shown, "#instance")
 
     failed = start(broker, "order", orderId="o-1043", amount=480)
     work(broker, "charge-card")
     work(broker, "insure-parcel", "failure", retries=0, errorMessage="the insurer is closed")
-    shown = {"incidents-rows": "the insurer is closed", "instance-diagram": "Charge card"}
-    shoot(page, "incident", f"{broker.rest}/#instances/{failed}", shown, "#instance-diagram")
+    shown = {"waits-rows": "the insurer is closed", "instance-diagram": "Charge card"}
+    shoot(page, "incident", f"{broker.rest}/#instances/{failed}", shown, "#instance")
 
 
 def task(page: Page, broker: Gateway) -> None:
@@ -91,10 +91,12 @@ def main() -> None:
     ARTIFACTS.mkdir(parents=True, exist_ok=True)
     with gateway() as broker, tempfile.TemporaryDirectory() as logs, Browser(Path(logs, "driver.log")) as browser:
         deploy(broker, ROOT / "docs/tour/order.bpmn", CLAIMS / "claim.bpmn", CLAIMS / "claim-check.form")
-        browser.size(WIDTH, 1400)
         browser.prefer(color_scheme="light", reduced_motion="reduce")
         page = Page(browser, "manual")
+        # The page of an instance fills the window.
+        browser.size(WIDTH, 760)
         orders(page, broker)
+        browser.size(WIDTH, 1400)
         task(page, broker)
         admin(page, broker, float(sys.argv[1]))
 

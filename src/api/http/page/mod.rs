@@ -20,13 +20,15 @@ const PAGE: Page = Page(files!(
     // Finding instances, and explanations.
     "address.js", "find.js", "instances.js", "instance-list.js", "selection.js", "triggers.js",
     "events.js", "embedded.js", "why.js", "blocks.js", "gateways.js", "decision.js", "decisions.js",
-    "messages.js", "expression.js",
+    "messages.js", "expression.js", "try-decision.js", "reads.js",
+    // The view of one instance.
+    "instance.css", "instance.js", "cluster-tree.js", "details.js", "nodes.js", "reruns.js",
+    "resolution.js", "tree.js", "variables.js", "waits.js",
     // The views.
     "processes.css", "main.js", "api.js", "bpmn.js", "changes.js", "deploy.js",
-    "diagram.js", "dialog.js", "form.js", "heading.js", "history.js", "icons.js", "incidents.js",
-    "instance.js", "jobs.js", "json.js", "layout.js", "live.js", "models.js", "notice.js", "pager.js",
-    "process.js", "processes.js", "start.js", "states.js", "task.js", "tasks.js", "times.js",
-    "variables.js", "waits.js"
+    "diagram.js", "dialog.js", "form.js", "heading.js", "icons.js", "incidents.js",
+    "job-types.js", "jobs.js", "json.js", "layout.js", "live.js", "models.js", "notice.js", "pager.js",
+    "process.js", "processes.js", "start.js", "states.js", "task.js", "tasks.js", "times.js"
 ));
 
 /// The page or one of its files; `None` for any other request.
@@ -42,6 +44,6 @@ pub(super) fn handle(request: &HttpRequest, base: &BasePath) -> Option<HttpRespo
 mod tests {
     #[test]
     fn the_page_is_complete_and_small() {
-        crate::assets::check(&super::PAGE, 300_000);
+        crate::assets::check(&super::PAGE, 340_000);
     }
 }

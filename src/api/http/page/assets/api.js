@@ -20,7 +20,7 @@ function httpError(status, problem) {
   return new HttpError(status, problem.detail ?? problem.title ?? `HTTP status ${status}`);
 }
 
-async function call(method, path, { body, signal, accept = 'application/json' } = {}) {
+async function call(method, path, { body, signal, accept = 'application/json', as = 'json' } = {}) {
   const headers = { accept, ...authHeaders() };
   if (typeof body === 'string') headers['content-type'] = 'application/json';
   const deadline = AbortSignal.timeout(TIMEOUT);
@@ -33,7 +33,7 @@ async function call(method, path, { body, signal, accept = 'application/json' } 
   };
   const response = await fetch(new URL(path, ROOT), request);
   if (!response.ok) throw httpError(response.status, await response.json().catch(() => ({})));
-  return response.status === 204 ? null : response.json();
+  return response.status === 204 ? null : response[as]();
 }
 
 /** The `tenantId` of a command about an entity. Without multi-tenancy there must be none. */
@@ -41,6 +41,9 @@ export const tenantOf = ({ tenantId }) => (tenantId === '<default>' ? {} : { ten
 
 /** Fetches a resource. Returns null for an empty response. */
 export const get = (path, signal) => call('GET', path, { signal });
+
+/** Fetches a resource without parsing it, so that large numbers keep their digits. */
+export const getText = (path) => call('GET', path, { as: 'text' });
 
 /** Sends a read-only request that has a body. */
 export const query = (path, request, signal) => call('POST', path, { body: JSON.stringify(request), signal });

@@ -28,6 +28,18 @@ export const row = (kind, first, ...rest) =>
 /** A value or an expression. */
 export const literal = (value) => make('code', { class: 'pre' }, value);
 
+function variable({ name, value, isTruncated, similarName }) {
+  if (value !== null) return make('div', {}, literal(`${name} = ${value}${isTruncated ? '…' : ''}`));
+  const similar = similarName ? ` Did you mean “${similarName}”?` : '';
+  return make('div', { class: 'warn' }, `There is no variable “${name}”.${similar}`);
+}
+
+/** The variables that an expression read, and its warnings. */
+export const valuesRead = ({ variables = [], warnings = [] }) => [
+  ...variables.map(variable),
+  ...warnings.map((warning) => make('div', { class: 'warn' }, warning)),
+];
+
 /**
  * Updates a container to the given blocks, `{ key, summary, fill }`. A block stays as it is while
  * its key is present. `fill` returns its content when it is first opened; the first block starts open.

@@ -1,25 +1,45 @@
 // User actions on a process instance. Most open a dialog for their input first.
 
 import { get, send, tenantOf, withJson } from './api.js';
+import { ancestors, child } from './bpmn.js';
 import { openDialog, field, nameField, note } from './dialog.js';
 import { make } from './dom.js';
 import { indented, jsonField } from './json.js';
+import { modelOf } from './models.js';
 
 const VARIABLES_LABEL = 'Variables, as JSON';
 
 /** Completes a job in place of a worker. */
-export function complete({ jobKey, type }) {
+export function complete({ jobKey }, { name }) {
   const variables = jsonField(VARIABLES_LABEL, '{}');
-  openDialog(`Complete the job “${type}”`, 'Complete', [variables], () =>
+  openDialog(`Complete the job of “${name}”`, 'Complete', [variables], () =>
     send('POST', `jobs/${jobKey}/completion`, withJson({}, 'variables', variables.read())),
   );
 }
 
+/** The error codes that boundary events and event sub-processes around an element catch. */
+function errorCodes({ elements }, id) {
+  const scopes = [id, ...ancestors(elements, id)];
+  const scopeOf = (event) => event.host ?? (event.kind === 'startEvent' && elements.get(event.inside)?.inside);
+  const codes = [...elements.values()]
+    .filter((event) => event.event === 'error' && scopes.includes(scopeOf(event)))
+    .map((event) => elements.get(child(event.xml, 'errorEventDefinition').getAttribute('errorRef')))
+    .map((error) => error?.xml.getAttribute('errorCode'));
+  return [...new Set(codes.filter(Boolean))];
+}
+
 /** Fails a job or throws a BPMN error, in place of a worker. */
-export function fail({ jobKey, type }) {
+export async function fail({ jobKey }, node) {
+  const codes = errorCodes(await modelOf(node.process), node.elementId);
   const code = field('BPMN error code; leave it empty to fail the job and raise an incident');
+  const choices = make('p', { class: 'bar' }, ...(codes.length > 0 ? ['The model catches'] : []));
+  for (const one of codes) {
+    const button = make('button', { type: 'button' }, one);
+    button.addEventListener('click', () => code.write(one));
+    choices.append(button);
+  }
   const message = field('Message');
-  openDialog(`Fail the job “${type}”`, 'Fail the job', [code, message], () =>
+  openDialog(`Fail the job of “${node.name}”`, 'Fail the job', [code, choices, message], () =>
     code.read()
       ? send('POST', `jobs/${jobKey}/error`, { errorCode: code.read(), errorMessage: message.read() })
       : send('POST', `jobs/${jobKey}/failure`, { retries: 0, errorMessage: message.read() }),
@@ -39,8 +59,8 @@ export function publish(subscription) {
 }
 
 /** Broadcasts a signal in the tenant of `owner`, then calls `done`. */
-export function broadcast(owner, name, done) {
-  const [signal, variables] = [nameField('Signal name', name), jsonField(VARIABLES_LABEL, '{}')];
+export function broadcast(owner, name, done, json = '{}') {
+  const [signal, variables] = [nameField('Signal name', name), jsonField(VARIABLES_LABEL, indented(json))];
   openDialog(
     `Broadcast the signal “${name}”`,
     'Broadcast',
@@ -56,12 +76,6 @@ export function broadcast(owner, name, done) {
   );
 }
 
-/** Resolves an incident. If it belongs to a job, that job first gets one retry. */
-export async function resolveIncident({ incidentKey, jobKey }) {
-  if (jobKey) await send('PATCH', `jobs/${jobKey}`, { changeset: { retries: 1 } });
-  await send('POST', `incidents/${incidentKey}/resolution`);
-}
-
 export async function change({ variableKey, name, value, isTruncated, scopeKey }) {
   const fullValue = isTruncated ? (await get(`variables/${variableKey}`)).value : value;
   const input = jsonField('Value, as JSON', indented(fullValue), false);
@@ -74,10 +88,11 @@ export async function change({ variableKey, name, value, isTruncated, scopeKey }
   );
 }
 
-export function setVariables(instance) {
+/** Sets each variable in the nearest scope that has it, or else in the process. */
+export function setVariables(scope) {
   const variables = jsonField(VARIABLES_LABEL, '{\n  "name": "value"\n}');
   openDialog('Set variables', 'Set', [variables], () =>
-    send('PUT', `element-instances/${instance}/variables`, withJson({}, 'variables', variables.read())),
+    send('PUT', `element-instances/${scope}/variables`, withJson({}, 'variables', variables.read())),
   );
 }
 
@@ -119,23 +134,41 @@ export function cancel(instance) {
   );
 }
 
+/** Whether a token can be put on an element. */
+export const isTarget = (one) =>
+  /(Task|^task|Event|Gateway|[aA]ctivity|[sS]ubProcess)$/.test(one.kind) &&
+  !one.host &&
+  !one.ofEvent &&
+  one.kind !== 'startEvent';
+
+/** Activates an element with variables for the process, and terminates others. */
+function modify(instance, elementId, variables, terminateInstructions) {
+  const instructions = JSON.stringify(JSON.parse(variables)) === '{}' ? '[]' : `[{"variables":${variables}}]`;
+  const activation = withJson({ elementId }, 'variableInstructions', instructions);
+  return send(
+    'POST',
+    `process-instances/${instance}/modification`,
+    withJson({ terminateInstructions }, 'activateInstructions', `[${activation}]`),
+  );
+}
+
 /** Terminates an element and activates another instead. */
-export function move({ elementInstanceKey, elementId, processInstanceKey }, model) {
+export function move({ key, elementId, name, processInstanceKey }, model) {
   const targets = [...model.elements.values()].filter(
-    (one) =>
-      model.own(one.id) &&
-      one.id !== elementId &&
-      /(Task|^task|Event|Gateway|[aA]ctivity|[sS]ubProcess)$/.test(one.kind) &&
-      !one.host &&
-      !one.ofEvent &&
-      one.kind !== 'startEvent',
+    (one) => model.own(one.id) && one.id !== elementId && isTarget(one),
   );
   const select = make('select', {}, ...targets.map((one) => make('option', { value: one.id }, one.name || one.id)));
-  const name = model.elements.get(elementId)?.name || elementId;
-  openDialog(`Move from “${name}”`, 'Move', [make('label', { class: 'line' }, 'Continue at', select)], () =>
-    send('POST', `process-instances/${processInstanceKey}/modification`, {
-      activateInstructions: [{ elementId: select.value }],
-      terminateInstructions: [{ elementInstanceKey }],
-    }),
+  const variables = jsonField('Variables to set, as JSON', '{}');
+  openDialog(`Move from “${name}”`, 'Move', [make('label', { class: 'line' }, 'Continue at', select), variables], () =>
+    modify(processInstanceKey, select.value, variables.read(), [{ elementInstanceKey: key }]),
+  );
+}
+
+/** Adds a token to an element. */
+export function activate({ processInstanceKey }, { id, name }) {
+  const variables = jsonField('Variables to set, as JSON', '{}');
+  const remark = note('This adds a token. The elements that are active now stay active.');
+  openDialog(`Activate “${name || id}”`, 'Activate', [remark, variables], () =>
+    modify(processInstanceKey, id, variables.read(), []),
   );
 }

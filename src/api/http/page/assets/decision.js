@@ -1,18 +1,20 @@
-// The explanation of an evaluated decision: its table, its inputs and the rules that matched.
+// The explanation of an evaluated decision: its table, its inputs, the rules that matched and the cells
+// that failed.
 
 import { make } from './dom.js';
 import { get, getXml } from './api.js';
-import { literal, row, table } from './blocks.js';
+import { literal, row, table, valuesRead } from './blocks.js';
+import { hasExplanations, ifSupported } from './embedded.js';
 import { count } from './format.js';
 import { when } from './times.js';
 
 /** Maximum number of rules that are shown besides the matched ones. */
 const RULES_MAX = 200;
 
-const parts = (xml, name) => [...(xml?.children ?? [])].filter((one) => one.localName === name);
-const textOf = (xml) => parts(xml, 'text')[0]?.textContent.trim() ?? '';
+export const parts = (xml, name) => [...(xml?.children ?? [])].filter((one) => one.localName === name);
+export const textOf = (xml) => parts(xml, 'text')[0]?.textContent.trim() ?? '';
 
-function ruleTable(xml, { evaluatedInputs, matchedRules }) {
+function ruleTable(xml, { evaluatedInputs, matchedRules, failedCells = [] }) {
   const [inputs, outputs, rules] = ['input', 'output', 'rule'].map((name) => parts(xml, name));
   const matched = new Map(matchedRules.map((rule) => [rule.ruleIndex, rule]));
   const head = [
@@ -28,6 +30,11 @@ function ruleTable(xml, { evaluatedInputs, matchedRules }) {
     ...inputs.map((input, index) => literal(valueOf(input, index) ?? '–')),
     ...outputs.map(() => ''),
   );
+  const failed = new Set(failedCells.map((cell) => `${cell.ruleIndex} ${cell.inputIndex}`));
+  const test = (entry, rule, input) =>
+    failed.has(`${rule} ${input}`)
+      ? make('span', { class: 'bad failed', role: 'group', 'aria-label': 'not satisfied' }, literal(textOf(entry)))
+      : literal(textOf(entry) || '-');
   const body = rules.flatMap((rule, index) => {
     const match = matched.get(index + 1);
     if (!match && index >= RULES_MAX) return [];
@@ -40,7 +47,7 @@ function ruleTable(xml, { evaluatedInputs, matchedRules }) {
       row(
         match && 'matched',
         number,
-        ...parts(rule, 'inputEntry').map((entry) => literal(textOf(entry) || '-')),
+        ...parts(rule, 'inputEntry').map((entry, at) => test(entry, index + 1, at + 1)),
         ...results,
       ),
     ];
@@ -48,25 +55,40 @@ function ruleTable(xml, { evaluatedInputs, matchedRules }) {
   const policy = [xml.getAttribute('hitPolicy') || 'UNIQUE', xml.getAttribute('aggregation')].filter(Boolean).join(' ');
   const hidden =
     body.length < rules.length ? ` Of those after rule ${RULES_MAX}, only the matched ones are shown.` : '';
-  return table(`Hit policy ${policy}. ${count(matched.size)} of ${count(rules.length)} rules matched.${hidden}`, head, [
-    given,
-    ...body,
-  ]);
+  const marked = failed.size > 0 ? ' Marked cells do not accept their input.' : '';
+  return table(
+    `Hit policy ${policy}. ${count(matched.size)} of ${count(rules.length)} rules matched.${marked}${hidden}`,
+    head,
+    [given, ...body],
+  );
 }
 
-async function details({ decisionEvaluationInstanceKey: id, decisionDefinitionKey: key, decisionDefinitionId }) {
-  const [evaluation, xml] = await Promise.all([
-    get(`decision-instances/${id}`),
-    getXml(`decision-definitions/${key}/xml`),
-  ]);
-  const decision = parts(xml.documentElement, 'decision').find(
-    (one) => one.getAttribute('id') === decisionDefinitionId,
-  );
+/** The `decision` element with this id in a DMN document. */
+export const decisionIn = (xml, id) =>
+  parts(xml.documentElement, 'decision').find((one) => one.getAttribute('id') === id);
+
+/** The decisions of an evaluation with their failed cells and the values that they read; null on a cluster. */
+export async function explained(decisionEvaluationKey) {
+  if (!(await hasExplanations())) return null;
+  return (await ifSupported(get(`decision-evaluations/${decisionEvaluationKey}/explanation`)))?.items;
+}
+
+async function details({ decisionEvaluationInstanceKey: id, decisionEvaluationKey, decisionDefinitionKey: key }) {
+  const [all, xml] = await Promise.all([explained(decisionEvaluationKey), getXml(`decision-definitions/${key}/xml`)]);
+  const evaluation =
+    all?.find((one) => one.decisionEvaluationInstanceKey === id) ?? (await get(`decision-instances/${id}`));
+  return explanation(evaluation, xml);
+}
+
+/** Renders an evaluated decision of the DMN document `xml`. */
+export function explanation(evaluation, xml) {
+  const decision = decisionIn(xml, evaluation.decisionDefinitionId);
   const [[rules], [expression]] = [parts(decision, 'decisionTable'), parts(decision, 'literalExpression')];
   return [
     evaluation.evaluationFailure ? make('p', { class: 'bad pre' }, evaluation.evaluationFailure) : '',
     rules ? ruleTable(rules, evaluation) : '',
     expression ? make('p', {}, 'Expression: ', literal(textOf(expression))) : '',
+    make('div', { class: 'values' }, ...valuesRead(evaluation)),
     evaluation.evaluationFailure ? '' : make('p', {}, 'Result: ', literal(evaluation.result)),
   ];
 }

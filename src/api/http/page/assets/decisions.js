@@ -1,17 +1,45 @@
-// The view of all evaluated decisions, including those outside a process.
+// The view of the deployed decisions and of all evaluations, including those outside a process.
 
-import { $ } from './dom.js';
+import { $, buttons, code, free, num, rows } from './dom.js';
 import { filterValue, timeRange, wireFilter } from './address.js';
 import { search } from './api.js';
 import { blocks } from './blocks.js';
 import { decisionBlock } from './decision.js';
 import { heading } from './heading.js';
 import { reload } from './live.js';
+import { buttonAction } from './notice.js';
 import { pager } from './pager.js';
+import { tryDecision } from './try-decision.js';
 
 const pages = pager($('decisions-pager'), 20);
+const deployed = pager($('deployed-pager'), 10);
+/** Maximum number of versions of all decisions. Not every cluster can filter for the latest. */
+const VERSIONS_MAX = 1000;
 
-async function refresh(signal) {
+async function drawDeployed(signal) {
+  const request = { sort: [{ field: 'decisionDefinitionKey', order: 'DESC' }], page: { limit: VERSIONS_MAX } };
+  const { items } = await search('decision-definitions', request, signal);
+  const nameOf = (one) => one.name || one.decisionDefinitionId;
+  const latest = [...Map.groupBy(items, (one) => `${one.tenantId} ${one.decisionDefinitionId}`).values()]
+    .map(([newest]) => newest)
+    .sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
+  rows(
+    $('deployed-rows'),
+    deployed.slice(latest).map((one) => ({
+      key: one.decisionDefinitionKey,
+      cells: [
+        free(nameOf(one)),
+        code(one.decisionDefinitionId),
+        num(one.version),
+        free(one.decisionRequirementsName || one.decisionRequirementsId),
+        buttons(['Try…', buttonAction(() => tryDecision(one))]),
+      ],
+    })),
+    'No decision is deployed. Drop a DMN file on this page, or choose Deploy files.',
+  );
+}
+
+async function drawEvaluations(signal) {
   const filter = { state: filterValue('state') || undefined, evaluationDate: timeRange() };
   const found = await search(
     'decision-instances',
@@ -34,5 +62,6 @@ wireFilter($('decisions-form'), () => {
 export function open() {
   heading('decisions-h', 'Decisions');
   pages.reset();
-  return refresh;
+  deployed.reset();
+  return (signal) => Promise.all([drawDeployed(signal), drawEvaluations(signal)]);
 }

@@ -36,7 +36,7 @@ function depth({ kind, holds }, shape) {
   return { participant: 0, lane: 1, boundaryEvent: 4 }[kind] ?? (holds && shape.open ? 2 : 3);
 }
 
-/** The button at the corner of a collapsed sub-process that opens it. */
+/** The button at the corner of a collapsed sub-process or a call activity that opens it. */
 function opener(element, shape) {
   const bounds = {
     x: shape.x + shape.width - OPENER / 2,
@@ -62,7 +62,7 @@ function opener(element, shape) {
 }
 
 /** Renders one drawing. `stops` are the parts that the arrow keys visit, from left to right. */
-function picture({ shapes, edges }, { elements, drawings, own }) {
+function picture({ shapes, edges }, { elements, drawings, own }, entrances) {
   const rank = (shape) => depth(elements.get(shape.id), shape);
   const ordered = shapes.toSorted(
     (a, b) => rank(a) - rank(b) || (rank(a) < 3 ? b.width * b.height - a.width * a.height : 0),
@@ -79,7 +79,7 @@ function picture({ shapes, edges }, { elements, drawings, own }) {
   }));
   const labels = [...shapes, ...edges].map((part) => drawLabel(elements.get(part.id), part, elements)).filter(Boolean);
   const openers = shapes
-    .filter(({ id }) => drawings.some(({ of }) => of === id))
+    .filter(({ id }) => entrances.has(id) || drawings.some(({ of }) => of === id))
     .map((shape) => opener(elements.get(shape.id), shape));
   const nodes = drawn.filter(({ id }) => own(id) && isFlowNode(elements.get(id)));
   for (const { id, group } of nodes) {
@@ -115,6 +115,7 @@ class Diagram {
   #chosen = null;
   #counts = new Map();
   #taken = new Set();
+  #entrances = new Map();
   #parts = svg('g');
   #badges = svg('g', { 'aria-hidden': true });
   #trail = make('div', { class: 'trail' });
@@ -150,11 +151,15 @@ class Diagram {
     return this.#model.drawings.find(({ shapes, edges }) => [...shapes, ...edges].some((part) => part.id === id));
   }
 
-  #open(drawing) {
-    this.#drawing = drawing;
-    this.#picture = picture(drawing, this.#model);
+  #render() {
+    this.#picture = picture(this.#drawing, this.#model, this.#entrances);
     this.#parts.replaceChildren(...this.#picture.all.map((one) => one.group));
     this.#picture.stops[0]?.group.setAttribute('tabindex', 0);
+  }
+
+  #open(drawing) {
+    this.#drawing = drawing;
+    this.#render();
     const { elements, drawings } = this.#model;
     const path = drawings.filter(
       (one) => one === drawings[0] || one === drawing || ancestors(elements, drawing.of).includes(one.of),
@@ -188,7 +193,8 @@ class Diagram {
 
   #activate(target) {
     const { id, opens } = target.closest('[data-id], [data-opens]')?.dataset ?? {};
-    if (opens) {
+    if (this.#entrances.has(opens)) this.#entrances.get(opens)();
+    else if (opens) {
       this.#open(this.#model.drawings.find(({ of }) => of === opens));
       this.#focus(this.#picture.stops[0]);
     } else if (id) {
@@ -257,6 +263,15 @@ class Diagram {
   mark(states, taken = []) {
     this.#counts = new Map(states.map((one) => [one.elementId, one]));
     this.#taken = new Set(taken);
+    this.#paint();
+  }
+
+  /** Gives call activities a button that opens the called instance. `entrances` has their actions by id. */
+  setEntrances(entrances) {
+    const isSame = [...entrances.keys()].join() === [...this.#entrances.keys()].join();
+    this.#entrances = entrances;
+    if (isSame) return;
+    this.#render();
     this.#paint();
   }
 

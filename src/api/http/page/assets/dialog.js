@@ -25,7 +25,10 @@ export function openDialog(title, action, fields, submit) {
 /** A labelled field for one value. */
 export function field(label, attributes = {}) {
   const input = make('input', { autocomplete: 'off', spellcheck: 'false', ...attributes });
-  return { element: make('label', { class: 'line' }, label, input), read: () => input.value.trim() };
+  const write = (value) => {
+    input.value = value;
+  };
+  return { element: make('label', { class: 'line' }, label, input), read: () => input.value.trim(), write };
 }
 
 /** A field for the name of a message or signal. An expression must be replaced with its result. */

@@ -1,43 +1,28 @@
-// The form that evaluates a FEEL expression in the scope of an element instance.
+// The form that evaluates a FEEL expression in the scope of the selected node.
 
 import { $, make, text } from './dom.js';
 import { get, send, tenantOf, withJson } from './api.js';
 import { literal } from './blocks.js';
-import { when } from './times.js';
+import { isProcess } from './nodes.js';
 
-/** The offered scopes by key: the instance and the element instances in its history. */
-let scopes = new Map();
+let current = null;
 
-export function resetExpression() {
-  scopes = new Map();
-  $('expression-scope').replaceChildren();
-  $('expression-result').replaceChildren();
-}
-
-/** Offers the scopes. One that has ended needs the history of variables, which a cluster lacks. */
-export function offerScopes(instance, { explains, element, reached }) {
-  const own = { ...instance, elementInstanceKey: instance.processInstanceKey };
-  const all = (element ? [...reached, own] : [own, ...reached]).filter((one) => explains || !one.endDate);
-  const select = $('expression-scope');
-  const before = scopes;
-  scopes = new Map(all.map((one) => [one.elementInstanceKey, one]));
-  $('expression').hidden = all.length === 0;
-  if ([...before.keys()].join() === [...scopes.keys()].join()) return;
-  const chosen = select.value;
-  const label = (one) =>
-    one === own ? 'the instance' : `${one.elementName || one.elementId}, ${when(one.startDate).text}`;
-  select.replaceChildren(...all.map((one) => make('option', { value: one.elementInstanceKey }, label(one))));
-  if (scopes.has(chosen) && !element) select.value = chosen;
+/** A scope that has ended needs the history of variables, which a cluster lacks. */
+export function offerScope({ node, explains }) {
+  const scope = node.key ? node : node.process;
+  if (scope.key !== current?.key) $('expression-result').replaceChildren();
+  current = scope;
+  $('expression').hidden = Boolean(scope.endDate) && !explains;
 }
 
 /** The request for a scope, and a sentence on the variables that it uses. */
 async function request(expression, scope) {
   const common = { expression: expression.startsWith('=') ? expression : `=${expression}`, ...tenantOf(scope) };
-  if (!scope.endDate) return [{ ...common, scopeKey: scope.elementInstanceKey }, 'With the current variables.'];
-  const { items } = await get(`element-instances/${scope.elementInstanceKey}/visible-variables`);
+  if (!scope.endDate) return [{ ...common, scopeKey: scope.key }, 'With the current variables.'];
+  const { items } = await get(`element-instances/${scope.key}/visible-variables`);
   const known = items.filter((one) => one.value !== null).map(({ name, value }) => `${JSON.stringify(name)}:${value}`);
   const lost = items.filter((one) => one.value === null).map(({ name }) => name);
-  const moment = scope.elementId ? 'when the element started, and its last local ones' : 'when the instance ended';
+  const moment = isProcess(scope) ? 'when the instance ended' : 'when the element started, and its last local ones';
   const without = lost.length > 0 ? ` The values of ${lost.join(', ')} are no longer stored.` : '';
   return [withJson(common, 'variables', `{${known}}`), `With the variables as they were ${moment}.${without}`];
 }
@@ -45,12 +30,12 @@ async function request(expression, scope) {
 $('expression-form').addEventListener('submit', async (event) => {
   event.preventDefault();
   const output = $('expression-result');
-  const scope = scopes.get($('expression-scope').value);
+  const scope = current;
   text(output, '…');
   try {
     const [body, sentence] = await request($('expression-text').value.trim(), scope);
     const { result, warnings } = await send('POST', 'expression/evaluation', body);
-    if (!scopes.has(scope.elementInstanceKey)) return;
+    if (scope.key !== current.key) return;
     output.replaceChildren(
       make('p', {}, 'Result: ', literal(JSON.stringify(result))),
       ...warnings.map((one) => make('p', { class: 'warn' }, one.message ?? one)),

@@ -1,17 +1,19 @@
 // The search box: turns a text into a view or into a filter for process instances.
 
 import { $ } from './dom.js';
-import { HttpError, search } from './api.js';
+import { HttpError, get, search } from './api.js';
 
 const PAGE = 1000;
 /** Maximum number of processes whose names are compared with a text. */
 const PROCESSES_MAX = 10000;
-/** Maximum number of process ids or business ids in one filter. */
-export const MATCHES_MAX = 100;
+/** Maximum number of process ids, business ids or keys in one filter. */
+const MATCHES_MAX = 100;
 const KEY_MAX = 2n ** 63n;
 
+const escaped = (text) => text.replace(/[\\*?]/g, '\\$&');
 const isKey = (text) => /^\d+$/.test(text) && BigInt(text) < KEY_MAX;
-const ofInstance = (one) => (one.processInstanceKey > 0 ? `#instances/${one.processInstanceKey}` : null);
+const ofInstance = ({ processInstanceKey: key, elementInstanceKey: node }) =>
+  key > 0 ? `#instances/${key}${node ? `?node=${node}` : ''}` : null;
 
 /** The collections in which a key is looked up, each with its key field and the view of an item. */
 const KEYED = [
@@ -46,7 +48,7 @@ export async function viewOfKey(text, signal) {
   return found.find(Boolean);
 }
 
-/** The latest version of every process, by id. */
+/** The latest version of every process, by name. */
 export async function latestProcesses(signal) {
   const all = [];
   for (let after; all.length < PROCESSES_MAX;) {
@@ -60,8 +62,19 @@ export async function latestProcesses(signal) {
     if (items.length < PAGE) break;
     after = page.endCursor;
   }
-  return all;
+  const nameOf = (one) => one.name || one.processDefinitionId;
+  return all.sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
 }
+
+/** The newest active incidents, as a search response. */
+export function activeIncidents(signal) {
+  const sort = [{ field: 'creationTime', order: 'DESC' }];
+  return search('incidents', { filter: { state: 'ACTIVE' }, sort, page: { limit: PAGE } }, signal);
+}
+
+/** The incidents whose message contains a text, in any case. */
+export const withMessage = (incidents, text) =>
+  incidents.filter((one) => one.errorMessage.toLowerCase().includes(text.toLowerCase()));
 
 /** The processes whose name or id contains a text, in any case. Searches compare exact case only. */
 export function named(processes, text) {
@@ -73,7 +86,7 @@ export function named(processes, text) {
 
 /** The business ids that equal a text in any case. In the pattern, each letter is a wildcard. */
 async function businessIds(text, signal) {
-  const $like = text.replace(/[\\*?]/g, '\\$&').replace(/\p{L}/gu, '?');
+  const $like = escaped(text).replace(/\p{L}/gu, '?');
   const spellings = { $in: [text, text.toLowerCase(), text.toUpperCase()] };
   const found = await Promise.all(
     [
@@ -100,12 +113,36 @@ function spellings(value) {
   return [...all];
 }
 
+/** The variables that have a value at a path such as `applicant.name`. */
+async function withNestedValue(path, value, signal) {
+  const [name, ...fields] = path.split('.');
+  if (fields.length === 0) return [];
+  const wanted = spellings(value);
+  const containing = (json) => {
+    const filter = { name, value: { $like: `*${escaped(`${JSON.stringify(fields.at(-1))}:${json}`)}*` } };
+    return itemsOrNone('variables', { filter, page: { limit: MATCHES_MAX } }, signal);
+  };
+  const found = (await Promise.all(wanted.map(containing))).flat();
+  const whole = await Promise.all(
+    found.map((one) => (one.isTruncated ? get(`variables/${one.variableKey}`, signal) : one)),
+  );
+  const valueAt = (json) => fields.reduce((outer, field) => outer?.[field], JSON.parse(json));
+  const texts = wanted.map((json) => JSON.stringify(JSON.parse(json)));
+  return whole.filter((one) => texts.includes(JSON.stringify(valueAt(one.value))));
+}
+
 /** The alternatives of a filter for the instances that match a text; empty if none can. */
 export async function alternatives(text, processes, signal) {
   const ids = [...new Set(named(processes, text).map((one) => one.processDefinitionId))].slice(0, MATCHES_MAX);
-  const business = await businessIds(text, signal);
   const [, name, value] = text.match(/^([^=]+?)\s*=\s*(.*)$/s) ?? [];
+  const [business, incidents, nested] = await Promise.all([
+    businessIds(text, signal),
+    activeIncidents(signal),
+    name ? withNestedValue(name, value, signal) : [],
+  ]);
+  const keys = [...new Set([...nested, ...withMessage(incidents.items, text)].map((one) => one.processInstanceKey))];
   return [
+    keys.length > 0 && { processInstanceKey: { $in: keys.slice(0, MATCHES_MAX) } },
     ids.length > 0 && { processDefinitionId: { $in: ids } },
     business.length > 0 && { businessId: { $in: business.slice(0, MATCHES_MAX) } },
     name && { variables: [{ name, value: { $in: spellings(value) } }] },

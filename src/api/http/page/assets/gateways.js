@@ -2,7 +2,7 @@
 
 import { $, make } from './dom.js';
 import { search } from './api.js';
-import { blocks, literal, row, table } from './blocks.js';
+import { blocks, literal, row, table, valuesRead } from './blocks.js';
 import { pager } from './pager.js';
 import { when } from './times.js';
 
@@ -11,16 +11,6 @@ const pages = pager($('gateways-pager'), 10);
 export const resetGateways = () => pages.reset();
 
 const target = (flow) => flow.targetElementName || flow.targetElementId;
-
-function variable({ name, value, isTruncated, similarName }) {
-  if (value !== null) return make('div', {}, literal(`${name} = ${value}${isTruncated ? '…' : ''}`));
-  return make(
-    'div',
-    { class: 'warn' },
-    `There is no variable “${name}”.`,
-    similarName ? ` Did you mean “${similarName}”?` : '',
-  );
-}
 
 function outcome({ isTaken, isDefault, result, failure }, isAnyTaken) {
   if (isTaken) return make('span', { class: 'good' }, isDefault ? 'taken, because no condition is true' : 'taken');
@@ -35,18 +25,14 @@ function conditions({ flows }) {
   return [
     table(
       'Outgoing flows, in the order of evaluation',
-      ['To', 'Condition', 'Values read', 'Result', 'Outcome'],
+      ['To', 'Condition', 'Values read', 'Result'],
       flows.map((flow) =>
         row(
           flow.isTaken && 'matched',
           target(flow),
           flow.condition === null ? (flow.isDefault ? 'default flow' : 'none') : literal(flow.condition),
-          [
-            ...flow.variables.map(variable),
-            ...flow.warnings.map((warning) => make('div', { class: 'muted' }, warning)),
-          ],
-          flow.result === null ? '–' : literal(flow.result),
-          outcome(flow, isAnyTaken),
+          valuesRead(flow),
+          [flow.result === null ? '' : make('div', {}, literal(flow.result)), outcome(flow, isAnyTaken)],
         ),
       ),
       'stacks',
@@ -66,9 +52,8 @@ function summary(gateway) {
   ];
 }
 
-/** Renders the gateways of an instance, or those of one element. Returns their number. */
-export async function drawGateways(processInstanceKey, element, signal) {
-  const filter = { processInstanceKey, ...(element && { elementId: element }) };
+/** Renders the gateways that match a filter. Returns their number. */
+export async function drawGateways(filter, signal) {
   const found = await search(
     'gateway-evaluations',
     { filter, sort: [{ field: 'elementInstanceKey', order: 'DESC' }], page: pages.wanted() },

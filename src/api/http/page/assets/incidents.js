@@ -1,41 +1,88 @@
-// The incidents of an instance and of the instances that it called.
+// The view of active incidents, grouped by message and element.
 
-import { $, buttons, link, num, rows } from './dom.js';
-import { search } from './api.js';
-import { resolveIncident } from './changes.js';
-import { buttonAction } from './notice.js';
-import { pager } from './pager.js';
+import { $, buttons, link, make, num, rows, text } from './dom.js';
+import { filterValue, wireFilter } from './address.js';
+import { note, openDialog } from './dialog.js';
+import { activeIncidents, withMessage } from './find.js';
+import { count } from './format.js';
+import { heading } from './heading.js';
+import { reload } from './live.js';
+import { namesOf } from './models.js';
+import { all } from './pager.js';
+import { resolveAll, verbOf } from './resolution.js';
 import { since } from './times.js';
 
-const pages = pager($('incidents-pager'), 10);
+const GROUPS_MAX = 100;
+/** Maximum number of instances that a group links to. */
+const LINKS_MAX = 3;
 
-export const resetIncidents = () => pages.reset();
+const groupOf = (one) =>
+  JSON.stringify([one.tenantId, one.processDefinitionId, one.elementId, one.errorType, one.errorMessage]);
 
-export async function drawIncidents(instance, model, signal) {
-  const request = {
-    filter: { state: 'ACTIVE' },
-    sort: [{ field: 'creationTime', order: 'DESC' }],
-    page: pages.wanted(),
-  };
-  const found = await search(`process-instances/${instance}/incidents`, request, signal);
-  pages.got(found);
-  $('incidents').hidden = found.page.totalItems === 0;
-  rows(
-    $('incidents-rows'),
-    found.items.map((one) => {
-      const name = model.elements.get(one.elementId)?.name || one.elementId;
-      return {
-        key: one.incidentKey,
-        cells: [
-          one.processInstanceKey === instance
-            ? name
-            : link(`#instances/${one.processInstanceKey}`, `${name} in ${one.processDefinitionId}`),
-          { text: one.errorMessage, class: 'pre' },
-          { text: one.errorType.toLowerCase().replaceAll('_', ' ') },
-          num(since(one.creationTime)),
-          buttons([one.jobKey ? 'Retry' : 'Resolve', buttonAction(() => resolveIncident(one))]),
-        ],
-      };
-    }),
+function confirm(group, name) {
+  const verb = verbOf(group[0]);
+  const effect = group[0].jobKey
+    ? 'Each job gets one more attempt.'
+    : 'The step is repeated in each instance, and fails again unless its cause is fixed.';
+  const what = `${count(group.length)} ${group.length === 1 ? 'incident' : 'incidents'}`;
+  openDialog(
+    `${verb} ${what} at “${name}”?`,
+    `${verb} ${what}`,
+    [make('p', { class: 'pre' }, group[0].errorMessage), note(effect)],
+    () => resolveAll(group),
   );
+}
+
+function instances(group) {
+  const distinct = [...new Map(group.map((one) => [one.processInstanceKey, one])).values()];
+  const links = distinct
+    .slice(0, LINKS_MAX)
+    .map(({ processInstanceKey: key, elementInstanceKey: node }) =>
+      make('div', {}, make('a', { href: `#instances/${key}?node=${node}`, class: 'code' }, key)),
+    );
+  return { parts: [...links, distinct.length > LINKS_MAX ? `and ${count(distinct.length - LINKS_MAX)} more` : ''] };
+}
+
+async function row([key, group], signal) {
+  const [newest] = group;
+  const nameOf = await namesOf(newest, signal);
+  const filter = new URLSearchParams({ element: newest.elementId, state: 'incident' });
+  const kind = make('div', { class: 'muted' }, newest.errorType.toLowerCase().replaceAll('_', ' '));
+  return {
+    key,
+    cells: [
+      { parts: [newest.errorMessage, kind], class: 'pre' },
+      link(
+        `#processes/${newest.processDefinitionKey}?${filter}`,
+        `${nameOf(newest.elementId)} in ${nameOf(newest.processDefinitionId)}`,
+        'wrap',
+      ),
+      num(count(group.length)),
+      num(since(group.at(-1).creationTime)),
+      instances(group),
+      buttons([`${verbOf(newest)} all…`, () => confirm(group, nameOf(newest.elementId))]),
+    ],
+  };
+}
+
+async function refresh(signal) {
+  const wanted = filterValue('q').trim();
+  const { items, page } = await activeIncidents(signal);
+  const groups = [...Map.groupBy(withMessage(items, wanted), groupOf)].sort((a, b) => b[1].length - a[1].length);
+  const shown = [];
+  // One after the other, so that groups of the same process share the request for its model.
+  for (const group of groups.slice(0, GROUPS_MAX)) shown.push(await row(group, signal));
+  rows($('incidents-rows'), shown, wanted ? 'No incident has this text.' : 'There are no incidents.');
+  const notes = [
+    page.totalItems > items.length && `Of ${all(page)} incidents, the newest ${count(items.length)} are grouped.`,
+    groups.length > GROUPS_MAX && `Of ${count(groups.length)} groups, the largest ${GROUPS_MAX} are shown.`,
+  ];
+  text($('incidents-more'), notes.filter(Boolean).join(' '));
+}
+
+wireFilter($('incidents-form'), reload);
+
+export function open() {
+  heading('incidents-h', 'Incidents');
+  return refresh;
 }

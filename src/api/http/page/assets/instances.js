@@ -60,7 +60,9 @@ export function open() {
   $('found-processes').hidden = true;
   text(
     $('found-help'),
-    wanted ? 'Searched keys, business ids, names and ids of processes, and variables given as name=value.' : '',
+    wanted
+      ? 'Searched keys, business ids, names and ids of processes, messages of incidents, and variables given as name=value or name.field=value.'
+      : '',
   );
   placeList($('instances'), false);
   // A search text is resolved once, and again only while nothing matches it.

@@ -1,11 +1,12 @@
 // The view of waiting jobs by type, with the reason why they wait.
 
-import { $, code, free, link, num, rows } from './dom.js';
+import { $, code, free, link, make, num, rows } from './dom.js';
 import { search } from './api.js';
 import { heading } from './heading.js';
+import { OPEN, USER_TASK_TYPE, isActivated, statusOf } from './job-types.js';
+import { namesOf } from './models.js';
 import { all } from './pager.js';
 import { since } from './times.js';
-import { OPEN, USER_TASK_TYPE, isActivated } from './waits.js';
 
 /**
  * Job types with waiting jobs. A type may have many jobs, so types are discovered incrementally.
@@ -13,10 +14,6 @@ import { OPEN, USER_TASK_TYPE, isActivated } from './waits.js';
 const types = new Set();
 /** Maximum number of searches for new types per refresh. */
 const ROUNDS = 20;
-/** How long a worker may take to poll again, in milliseconds. */
-const POLL_GRACE = 10000;
-/** A worker that has completed nothing for this long is considered gone. */
-const WORKER_TIMEOUT = 60000;
 
 const waiting = { ...OPEN, retries: { $gt: 0 } };
 
@@ -36,22 +33,18 @@ async function inspect(type, signal) {
     findFirst(waiting, 'jobKey', 'ASC'),
     findFirst({ state: 'COMPLETED' }, 'endTime', 'DESC'),
   ]);
-  return { type, total: open.page, oldest: open.items[0], last: done.items[0] };
+  const [oldest] = open.items;
+  const name = oldest && (await namesOf(oldest, signal))(oldest.elementId);
+  return { type, total: open.page, oldest, last: done.items[0], name };
 }
 
-/** The tone and message that explain why the oldest job of a type is waiting. */
-function why({ type, oldest, last }) {
-  if (type === USER_TASK_TYPE) return ['idle', 'These are user tasks implemented by job workers'];
-  if (isActivated(oldest)) return ['good', 'A worker has activated the oldest job'];
-  const age = (moment) => Date.now() - new Date(moment ?? 0);
-  if (age(oldest.creationTime) < POLL_GRACE) return ['good', 'The jobs were just created'];
-  if (oldest.errorMessage && age(oldest.lastUpdateTime) < WORKER_TIMEOUT)
-    return ['warn', `The oldest job failed and is waiting for a retry: ${oldest.errorMessage}`];
-  if (last?.worker && age(last.endTime) < WORKER_TIMEOUT)
-    return ['warn', 'Workers are busy with other jobs of this type'];
+/** What the gateway says of the type, and what happened to its oldest job. */
+function reasons(oldest, status) {
+  if (oldest.type === USER_TASK_TYPE) return ['These are user tasks implemented by job workers.'];
+  const failure = oldest.errorMessage ? `The oldest job has failed: ${oldest.errorMessage}` : '';
   return [
-    'bad',
-    `No worker is requesting these jobs. Start a worker for “${type}”, or complete a job manually from its instance`,
+    status ? make('div', { class: status.tone }, status.reason) : '',
+    isActivated(oldest) ? `The worker '${oldest.worker}' has the oldest job.` : failure,
   ];
 }
 
@@ -60,10 +53,14 @@ async function refresh(signal) {
   const found = await Promise.all([...types].map((type) => inspect(type, signal)));
   for (const { type, oldest } of found) if (!oldest) types.delete(type);
   const sorted = found.filter((one) => one.oldest).sort((a, b) => b.total.totalItems - a.total.totalItems);
+  const status = await statusOf(
+    sorted.map((one) => one.oldest),
+    signal,
+  );
   rows(
     $('jobs-rows'),
     sorted.map((one) => {
-      const [kind, message] = why(one);
+      const { processInstanceKey, elementInstanceKey } = one.oldest;
       return {
         key: one.type,
         cells: [
@@ -71,8 +68,8 @@ async function refresh(signal) {
           num(all(one.total)),
           num(since(one.oldest.creationTime)),
           free(one.oldest.worker || one.last?.worker || null),
-          { text: message, tone: kind, class: 'wrap' },
-          link(`#instances/${one.oldest.processInstanceKey}`, one.oldest.elementId),
+          { parts: reasons(one.oldest, status(one.oldest)), class: 'wrap' },
+          link(`#instances/${processInstanceKey}?node=${elementInstanceKey}`, one.name, 'wrap'),
         ],
       };
     }),

@@ -6,6 +6,7 @@ import * as decisions from './decisions.js';
 import { wireDeploy } from './deploy.js';
 import { wireDialog } from './dialog.js';
 import { wireFind } from './find.js';
+import * as incidents from './incidents.js';
 import * as instance from './instance.js';
 import * as instances from './instances.js';
 import * as jobs from './jobs.js';
@@ -32,6 +33,7 @@ const VIEWS = {
     ['tasks', tasks],
     ['task', task],
   ],
+  incidents: [['incidents', incidents]],
   jobs: [['jobs', jobs]],
   messages: [['messages', messages]],
   decisions: [['decisions', decisions]],

@@ -14,7 +14,7 @@ export const NEWEST_FIRST = ['publishDate', 'messageKey'].map((field) => ({ fiel
 
 const pages = pager($('messages-pager'), 25);
 
-export const messageRow = (one) => ({
+const messageRow = (one) => ({
   key: one.messageKey,
   cells: [
     one.messageName,

@@ -45,6 +45,13 @@ export function pager(element, size) {
       back.disabled = before === 0;
       on.disabled = last || items.length < size;
     },
+    /** Updates the pager from a whole list, and returns its current page. */
+    slice(list) {
+      const { limit, after: from = 0 } = this.wanted();
+      const items = list.slice(from, from + limit);
+      this.got({ items, page: { totalItems: list.length, endCursor: from + limit } });
+      return items;
+    },
     /** Returns to the first page, for when the filter changes. */
     reset() {
       cursors = [undefined];

@@ -1,13 +1,16 @@
 // The view of one process version: its diagram with counts, and its instances.
 
-import { $, make, text } from './dom.js';
+import { $, make, setButtons, text } from './dom.js';
 import { address, filterValue, setFilter } from './address.js';
 import { get, query, search } from './api.js';
+import { isTarget } from './changes.js';
 import { draw } from './diagram.js';
 import { heading } from './heading.js';
 import { drawList, filterChanged, placeList } from './instance-list.js';
 import { modelOf } from './models.js';
-import { startAction } from './triggers.js';
+import { buttonAction } from './notice.js';
+import { openStartDialog } from './start.js';
+import { startProcess } from './triggers.js';
 
 const VERSIONS = 100;
 
@@ -56,8 +59,13 @@ function instances(model, signal) {
 async function refresh(key, signal) {
   definition = await get(`process-definitions/${key}`, signal);
   heading('process-h', definition.name || definition.processDefinitionId);
-  $('process-start').hidden = definition.state === 'DELETED';
   const model = await modelOf(definition, signal);
+  const at = model.elements.get(filterValue('element'));
+  const canStart = definition.state !== 'DELETED';
+  setButtons($('process-actions'), [
+    canStart && ['Start…', buttonAction(() => startProcess(definition))],
+    canStart && at && isTarget(at) && ['Start here…', buttonAction(() => openStartDialog(definition, { at }))],
+  ]);
   if (!diagram) {
     diagram = draw($('process-diagram'), model, narrow);
     if (model.elements.has(filterValue('element'))) diagram.select(filterValue('element'));
@@ -86,10 +94,6 @@ $('process-version').addEventListener('change', (event) => {
   const { filter } = address();
   location.hash = `#processes/${event.target.value}${filter.size > 0 ? '?' : ''}${filter}`;
 });
-$('process-start').addEventListener(
-  'click',
-  startAction(() => definition),
-);
 
 export function open(key) {
   [definition, diagram] = [null, null];

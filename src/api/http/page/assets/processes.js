@@ -2,12 +2,13 @@
 
 import { $, buttons, code, free, link, num, rows } from './dom.js';
 import { filterValue, wireFilter } from './address.js';
-import { MATCHES_MAX, latestProcesses, named } from './find.js';
+import { latestProcesses, named } from './find.js';
 import { heading } from './heading.js';
 import { reload } from './live.js';
-import { search, total } from './api.js';
+import { total } from './api.js';
+import { buttonAction } from './notice.js';
 import { all, pager } from './pager.js';
-import { startAction } from './triggers.js';
+import { startProcess } from './triggers.js';
 
 const pages = pager($('processes-pager'), 20);
 /** The last counts of each process, shown until there are newer ones. */
@@ -32,13 +33,13 @@ function draw(items, empty) {
       return {
         key: one.processDefinitionKey,
         cells: [
-          link(`#processes/${one.processDefinitionKey}`, one.name || one.processDefinitionId),
+          link(`#processes/${one.processDefinitionKey}`, one.name || one.processDefinitionId, 'wrap'),
           code(one.processDefinitionId),
           num(one.version),
           num(running),
           /^[0…]/.test(incidents) ? num(incidents) : { text: incidents, tone: 'bad', class: 'num' },
           free(one.resourceName),
-          buttons(['Start…', startAction(() => one)]),
+          buttons(['Start…', buttonAction(() => startProcess(one))]),
         ],
       };
     }),
@@ -48,22 +49,14 @@ function draw(items, empty) {
 
 async function refresh(signal) {
   const wanted = filterValue('q').trim();
-  const ids =
-    wanted &&
-    named(await latestProcesses(signal), wanted)
-      .map((one) => one.processDefinitionId)
-      .slice(0, MATCHES_MAX);
-  const filter = { isLatestVersion: true, ...(wanted && { processDefinitionId: { $in: [wanted, ...ids] } }) };
-  const request = { filter, sort: [{ field: 'processDefinitionId' }], page: pages.wanted() };
-  const [found, incidents] = await Promise.all([
-    search('process-definitions', request, signal),
+  const [latest, incidents] = await Promise.all([
+    latestProcesses(signal),
     total('incidents', { state: 'ACTIVE' }, signal),
   ]);
-  const items = found.items.filter((one) => one.state !== 'DELETED');
+  const items = pages.slice(named(latest, wanted).filter((one) => one.state !== 'DELETED'));
   const empty = wanted
     ? 'No process has this name or id.'
     : 'Nothing is deployed yet. Drop a BPMN file on this page, or choose Deploy files.';
-  pages.got(found);
   draw(items, empty);
   await Promise.all(items.map((one) => recount(one, incidents.totalItems > 0, signal)));
   draw(items, empty);

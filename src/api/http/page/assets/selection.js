@@ -2,9 +2,9 @@
 
 import { $, make, text } from './dom.js';
 import { search, send } from './api.js';
-import { resolveIncident } from './changes.js';
 import { openDialog } from './dialog.js';
 import { buttonAction, notice } from './notice.js';
+import { resolveIncident } from './resolution.js';
 
 /** Maximum number of incidents that one retry resolves in each instance. */
 const INCIDENTS_MAX = 1000;
@@ -89,7 +89,9 @@ async function retry(key) {
     filter: { state: 'ACTIVE' },
     page: { limit: INCIDENTS_MAX },
   });
-  for (const incident of items) await resolveIncident(incident);
+  let again;
+  for (const incident of items) again = (await resolveIncident(incident)) ?? again;
+  if (again) throw new Error(`the incident occurred again: ${again.errorMessage}`);
 }
 
 function cancel() {

@@ -192,12 +192,19 @@ function content(element, shape, elements) {
   ];
 }
 
+/** The outline around a flow node. That of a gateway follows its edges, to leave its label free. */
+function outline(element, shape) {
+  if (!element.kind.endsWith('Gateway')) return box(shape, isEvent(element) ? shape.width : 14, -5, 'halo');
+  const { width, height } = shape;
+  return path(`M${width / 2} -6L${width + 6} ${height / 2}L${width / 2} ${height + 6}L-6 ${height / 2}Z`, 'halo');
+}
+
 /** Draws a shape. A flow node also has a `halo`, which shows its state without changing its colours. */
 export function drawShape(element, shape, elements) {
   const kinds = ['node', element.kind, !element.interrupts && 'dashed', element.ofEvent && 'dotted']
     .filter(Boolean)
     .join(' ');
-  const halo = isFlowNode(element) ? box(shape, isEvent(element) ? shape.width : 14, -5, 'halo') : '';
+  const halo = isFlowNode(element) ? outline(element, shape) : '';
   const attributes = { transform: `translate(${shape.x} ${shape.y})`, class: kinds, 'data-element': shape.id };
   return paint(svg('g', attributes, halo, ...content(element, shape, elements)), shape.colours);
 }

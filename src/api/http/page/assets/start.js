@@ -7,6 +7,7 @@ import { $, make } from './dom.js';
 import { formFields } from './form.js';
 import { indented, jsonField } from './json.js';
 import { modelOf } from './models.js';
+import { variablesRead } from './reads.js';
 import { loadForm } from './user-tasks.js';
 
 /** Loads the form of the process's plain start event, as `loadForm` does. */
@@ -29,30 +30,43 @@ $('dialog').addEventListener('close', () => {
   if (!$('dialog').open) $('dialog-form').noValidate = false;
 });
 
-/** Prompts for the initial variables, starts an instance and navigates to it. */
-export async function openStartDialog(definition) {
+/** Names the variables that the model reads. */
+async function hint(definition) {
+  const names = variablesRead(await modelOf(definition), definition.processDefinitionId);
+  return names.length > 0 ? `The model reads ${names.join(', ')}. Workers, forms or messages may set some later.` : '';
+}
+
+/**
+ * Prompts for the initial variables, starts an instance and navigates to it. The start form is not
+ * used with `given` variables, or for a start `at` another element.
+ */
+export async function openStartDialog(definition, { given, at }) {
   const { processDefinitionKey: key, processDefinitionId: id, name } = definition;
   const storageKey = `beegate-variables ${id}`;
-  const { schema, note } = await startForm(definition).catch((error) => ({
-    note: `The form could not be loaded: ${error.message}`,
-  }));
+  const { schema, note } =
+    given || at
+      ? {}
+      : await startForm(definition).catch((error) => ({ note: `The form could not be loaded: ${error.message}` }));
   const fields = schema
     ? formFields(schema, {})
-    : jsonField('Variables, as JSON', indented(sessionStorage.getItem(storageKey) ?? '{}'));
+    : jsonField('Variables, as JSON', indented(given?.json ?? sessionStorage.getItem(storageKey) ?? '{}'));
+  const remark = make('p', { class: 'muted' }, given?.remark ?? (schema ? '' : await hint(definition)));
+  const request = {
+    processDefinitionKey: key,
+    startInstructions: at && [{ elementId: at.id }],
+    ...tenantOf(definition),
+  };
   $('dialog-form').noValidate = true;
   let starting = null;
   const start = async () => {
     const variables = await fields.read();
-    const made = await send(
-      'POST',
-      'process-instances',
-      withJson({ processDefinitionKey: key, ...tenantOf(definition) }, 'variables', variables),
-    );
+    const made = await send('POST', 'process-instances', withJson(request, 'variables', variables));
     sessionStorage.setItem(storageKey, variables);
     location.hash = `#instances/${made.processInstanceKey}`;
   };
   // A form may have submit buttons of its own, which stay enabled.
-  openDialog(`Start ${name || id}`, 'Start', [make('p', { class: 'warn' }, note ?? ''), fields], () => {
+  const title = `Start ${name || id}${at ? ` at “${at.name || at.id}”` : ''}`;
+  openDialog(title, 'Start', [make('p', { class: 'warn' }, note ?? ''), remark, fields], () => {
     starting ??= start().finally(() => {
       starting = null;
     });

@@ -1,6 +1,7 @@
 // The view of one user task and its form.
 
 import { $, make, text, tone } from './dom.js';
+import { filterValue } from './address.js';
 import { send } from './api.js';
 import { formFields } from './form.js';
 import { heading } from './heading.js';
@@ -85,13 +86,15 @@ $('task-form').addEventListener('submit', async (event) => {
   $('task-do').disabled = true;
   try {
     await completeTask(completed, await fields.read());
+    // The page of an instance names itself in the link to its task.
+    const back = filterValue('back');
     notice(
       'good',
       `“${completed.name}” is completed.`,
-      `#instances/${completed.processInstanceKey}`,
+      !back && `#instances/${completed.processInstanceKey}`,
       'See its instance',
     );
-    location.hash = '#tasks';
+    location.hash = `#${back || 'tasks'}`;
   } catch (error) {
     text($('task-wrong'), error.message);
   }

@@ -36,8 +36,8 @@ async function refresh(signal) {
     found.items.map((one) => ({
       key: one.id,
       cells: [
-        link(`#tasks/${one.id}`, one.name),
-        link(`#instances/${one.processInstanceKey}`, one.processName),
+        link(`#tasks/${one.id}`, one.name, 'wrap'),
+        link(`#instances/${one.processInstanceKey}`, one.processName, 'wrap'),
         free(one.assignee),
         free(one.candidates.join(', ') || null),
         when(one.dueDate),

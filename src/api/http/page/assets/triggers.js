@@ -6,23 +6,24 @@ import { field, nameField, note, openDialog } from './dialog.js';
 import { make } from './dom.js';
 import { hasExplanations } from './embedded.js';
 import { startEvents, triggerName, triggerText } from './events.js';
-import { jsonField } from './json.js';
+import { indented, jsonField } from './json.js';
 import { modelOf } from './models.js';
-import { buttonAction, notice } from './notice.js';
+import { notice } from './notice.js';
 import { openStartDialog } from './start.js';
 
-const variablesField = () => jsonField('Variables, as JSON', '{}');
+const variablesField = (given) => jsonField('Variables, as JSON', indented(given?.json ?? '{}'));
 
-function byMessage(definition, name) {
+function byMessage(definition, name, given) {
   const [message, key, variables] = [
     nameField('Message name', name),
     field('Correlation key, optional'),
-    variablesField(),
+    variablesField(given),
   ];
   const fields = [
     message,
     key,
     variables,
+    note(given?.remark ?? ''),
     note('The message starts the latest version, and also reaches anything else that waits for it.'),
   ];
   openDialog(`Start with the message “${name}”`, 'Publish', fields, async () => {
@@ -32,8 +33,8 @@ function byMessage(definition, name) {
   });
 }
 
-function byCondition(definition, condition) {
-  const variables = variablesField();
+function byCondition(definition, condition, given) {
+  const variables = variablesField(given);
   openDialog(
     'Start by a condition',
     'Evaluate',
@@ -74,34 +75,35 @@ async function byTimer(definition, event) {
 }
 
 /** A description of a start event, and the function that starts an instance by it. */
-function starter(definition, model, event) {
+function starter(definition, model, event, given) {
   const name = triggerName(model, event);
   const all = {
-    message: [`Message “${name}”`, () => byMessage(definition, name)],
+    message: [`Message “${name}”`, () => byMessage(definition, name, given)],
     signal: [
       `Signal “${name}”`,
-      () => broadcast(definition, name, () => showInstances(definition, 'The signal was broadcast.')),
+      () => broadcast(definition, name, () => showInstances(definition, 'The signal was broadcast.'), given?.json),
     ],
-    conditional: [`Condition ${triggerText(event)}`, () => byCondition(definition, triggerText(event))],
+    conditional: [`Condition ${triggerText(event)}`, () => byCondition(definition, triggerText(event), given)],
     timer: [`Timer ${triggerText(event)}`, () => byTimer(definition, event)],
   };
-  return all[event.event] ?? ['Plain start', () => openStartDialog(definition)];
+  return all[event.event] ?? ['Plain start', () => openStartDialog(definition, { given })];
 }
 
-/** The click handler that starts an instance. With several start events the user chooses one first. */
-export const startAction = (definitionOf) =>
-  buttonAction(async () => {
-    const definition = definitionOf();
-    const model = await modelOf(definition);
-    const starters = startEvents(model, definition.processDefinitionId).map((event) =>
-      starter(definition, model, event),
-    );
-    if (starters.length <= 1) return starters.length === 1 ? starters[0][1]() : openStartDialog(definition);
-    const select = make('select', {}, ...starters.map(([label]) => make('option', {}, label)));
-    return openDialog(
-      `Start ${definition.name || definition.processDefinitionId}`,
-      'Continue',
-      [make('label', { class: 'line' }, 'Start event', select)],
-      () => starters[select.selectedIndex][1](),
-    );
-  });
+/**
+ * Starts an instance. With several start events the user chooses one first. `given` has the `json`
+ * of the variables to offer, and a `remark` on them.
+ */
+export async function startProcess(definition, given) {
+  const model = await modelOf(definition);
+  const starters = startEvents(model, definition.processDefinitionId).map((event) =>
+    starter(definition, model, event, given),
+  );
+  if (starters.length <= 1) return starters.length === 1 ? starters[0][1]() : openStartDialog(definition, { given });
+  const select = make('select', {}, ...starters.map(([label]) => make('option', {}, label)));
+  return openDialog(
+    `Start ${definition.name || definition.processDefinitionId}`,
+    'Continue',
+    [make('label', { class: 'line' }, 'Start event', select)],
+    () => starters[select.selectedIndex][1](),
+  );
+}

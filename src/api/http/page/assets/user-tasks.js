@@ -3,8 +3,8 @@
 
 import { get, search, send, withJson } from './api.js';
 import { embeddedForm } from './bpmn.js';
+import { OPEN, USER_TASK_TYPE } from './job-types.js';
 import { modelOf } from './models.js';
-import { OPEN, USER_TASK_TYPE } from './waits.js';
 
 const JOB = 'job-';
 const EMBEDDED = 'camunda-forms:bpmn:';

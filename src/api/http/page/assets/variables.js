@@ -1,13 +1,17 @@
-// The variables of an instance, and the history of each.
+// The variables that the selected node sees, and the history of each.
 
-import { $, buttons, code, make, rows } from './dom.js';
+import { $, buttons, make, rows } from './dom.js';
 import { search } from './api.js';
 import { literal, row, table } from './blocks.js';
 import { change } from './changes.js';
 import { openDialog } from './dialog.js';
+import { isProcess, lineage, nameOf } from './nodes.js';
 import { pager } from './pager.js';
 import { buttonAction } from './notice.js';
 import { exactly } from './times.js';
+
+/** A longer value gets a line of its own. */
+const SHORT_MAX = 12;
 
 const pages = pager($('variables-pager'), 50);
 
@@ -41,31 +45,30 @@ async function showHistory({ variableKey, name }, model) {
   ]);
 }
 
-/** `reached` are element instances, whose names label the scopes. */
-export async function drawVariables(instance, model, { explains, reached }, signal) {
-  const { processInstanceKey: key, endDate } = instance;
-  const found = await search(
-    'variables',
-    { filter: { processInstanceKey: key }, sort: [{ field: 'name' }], page: pages.wanted() },
-    signal,
-  );
+/** Lists the variables of a node and of the scopes around it in its process. */
+export async function drawVariables({ node, model, explains }, signal) {
+  const { process } = node;
+  const scopes = lineage(node).filter((one) => one.key && one.process === process);
+  const filter = { processInstanceKey: process.key, scopeKey: { $in: scopes.map((one) => one.key) } };
+  const found = await search('variables', { filter, sort: [{ field: 'name' }], page: pages.wanted() }, signal);
   pages.got(found);
-  const scopes = new Map(reached.map((one) => [one.elementInstanceKey, one]));
   rows(
     $('variables-rows'),
     found.items.map((one) => {
-      const scope = scopes.get(one.scopeKey);
-      const actions = [
-        !endDate && !scope?.endDate && ['Change…', buttonAction(() => change(one))],
-        explains && ['History…', buttonAction(() => showHistory(one, model))],
-      ];
+      const scope = scopes.find(({ key }) => key === one.scopeKey);
+      const local = isProcess(scope) ? '' : make('div', { class: 'muted' }, `in ${nameOf(scope)}`);
       return {
         key: one.variableKey,
         cells: [
-          code(one.name),
-          { text: one.value + (one.isTruncated ? '…' : ''), class: 'code pre' },
-          one.scopeKey === key ? 'the instance' : scope?.elementName || scope?.elementId || code(one.scopeKey),
-          buttons(...actions.filter(Boolean)),
+          { parts: [one.name, local], class: 'code' },
+          {
+            text: one.value + (one.isTruncated ? '…' : ''),
+            class: one.value.length > SHORT_MAX ? 'code below' : 'code',
+          },
+          buttons(
+            !scope.endDate && ['Change…', buttonAction(() => change(one))],
+            explains && ['History…', buttonAction(() => showHistory(one, model))],
+          ),
         ],
       };
     }),

@@ -1,26 +1,26 @@
-// The explanations of an instance: its gateways, its decisions and the messages that it missed.
+// The explanations of the selected node: its gateways, its decisions and the messages that it missed.
 
-import { $, rows, text } from './dom.js';
+import { $, fill, make, text } from './dom.js';
 import { search } from './api.js';
 import { blocks } from './blocks.js';
 import { decisionBlock } from './decision.js';
 import { drawGateways, resetGateways } from './gateways.js';
-import { NEWEST_FIRST, messageRow } from './messages.js';
+import { NEWEST_FIRST } from './messages.js';
+import { isProcess } from './nodes.js';
 import { pager } from './pager.js';
+import { when } from './times.js';
+
+/** Maximum number of instances whose missed messages are searched, and of the messages of each. */
+const MISSED_MAX = 5;
 
 const decisions = pager($('decided-pager'), 10);
-const missed = pager($('missed-pager'), 10);
 
 export function resetWhy() {
-  for (const reset of [resetGateways, decisions.reset, missed.reset]) reset();
+  resetGateways();
+  decisions.reset();
 }
 
-/** `scopes` are the element instances of the selected element, or null without a selection. */
-async function drawDecisions(processInstanceKey, scopes, signal) {
-  const filter = {
-    processInstanceKey,
-    ...(scopes && { elementInstanceKey: { $in: [processInstanceKey, ...scopes] } }),
-  };
+async function drawDecisions(filter, signal) {
   const found = await search(
     'decision-instances',
     { filter, sort: [{ field: 'evaluationDate', order: 'DESC' }], page: decisions.wanted() },
@@ -34,28 +34,49 @@ async function drawDecisions(processInstanceKey, scopes, signal) {
   return found.items.length;
 }
 
-async function drawMissed(instance, signal) {
-  const found = await search(
-    `process-instances/${instance}/missed-messages`,
-    { sort: NEWEST_FIRST, page: missed.wanted() },
-    signal,
+/** The messages that the selected instance missed, and the instances inside it that wait for one. */
+async function missedBy({ node: top, inside }, signal) {
+  const waiting = inside.filter(
+    (node) => (node === top && isProcess(node)) || node.waits.some(({ kind }) => kind === 'MESSAGE'),
   );
-  missed.got(found);
-  $('missed').hidden = found.items.length === 0;
-  rows($('missed-rows'), found.items.map(messageRow));
+  const keys = [...new Set(waiting.map((node) => node.processInstanceKey))].slice(0, MISSED_MAX);
+  const request = { sort: NEWEST_FIRST, page: { limit: MISSED_MAX } };
+  const found = await Promise.all(
+    keys.map((key) => search(`process-instances/${key}/missed-messages`, request, signal)),
+  );
+  return [...new Map(found.flatMap(({ items }) => items).map((one) => [one.messageKey, one])).values()];
 }
 
-/** `reached` are the element instances in the history, which `element` filters if it is set. */
-export async function drawWhy(instance, { explains, element, reached }, signal) {
-  const [gateways, decided] = await Promise.all([
-    explains ? drawGateways(instance, element, signal) : 0,
-    drawDecisions(instance, element && reached.map((one) => one.elementInstanceKey), signal),
-    explains && drawMissed(instance, signal),
+function drawMissed(messages) {
+  $('missed').hidden = messages.length === 0;
+  const item = (one) =>
+    make(
+      'li',
+      {},
+      make('strong', {}, one.messageName),
+      ...(one.correlationKey ? [' with the key ', make('code', {}, one.correlationKey)] : [' without a key']),
+      ' ',
+      make('span', { class: 'muted' }, when(one.publishDate).text),
+      make('div', { class: 'warn' }, one.explanation),
+    );
+  fill($('missed-list'), ...messages.map(item));
+}
+
+export async function drawWhy(selected, signal) {
+  const { node, inside, explains } = selected;
+  const processInstanceKey = node.process.key;
+  // The key of the instance keeps the list from being empty.
+  const keys = [processInstanceKey, ...inside.map((one) => one.key).filter(Boolean)];
+  const filter = isProcess(node) ? { processInstanceKey } : { elementInstanceKey: { $in: keys } };
+  const [gateways, decided, missed] = await Promise.all([
+    explains ? drawGateways(filter, signal) : 0,
+    drawDecisions(filter, signal),
+    explains ? missedBy(selected, signal) : [],
   ]);
-  const none = element
-    ? 'The selected element has evaluated no condition or decision.'
-    : 'No gateway or decision has been evaluated.';
+  drawMissed(missed);
+  const lacks = !explains && (isProcess(node) || node.type.endsWith('GATEWAY'));
+  $('why').hidden = gateways + decided === 0 && !lacks;
   const unknown =
     'A cluster records decisions, but not the conditions of gateways, the history of variables or messages that reached nobody. The embedded broker does.';
-  text($('why-note'), explains ? (gateways + decided === 0 ? none : '') : unknown);
+  text($('why-note'), lacks ? unknown : '');
 }

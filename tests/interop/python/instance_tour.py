@@ -1,0 +1,308 @@
+"""Tests the page of an instance, and the loop of editing a model, in headless Chromium.
+
+BEEGATE_TOUR_REST and BEEGATE_TOUR_ADMIN are the addresses of a gateway with an embedded broker that
+has not run this tour, BEEGATE_PAGE_TOKEN is its admin token, and BEEGATE_BINARY runs the downloaded
+test case. Screenshots go to BEEGATE_ARTIFACTS.
+"""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import Any
+
+import pages
+from browser import Browser
+from explanations_tour import AS_CLUSTER, OUT_OF_VIEW, VISIBLE_BUTTONS, find, go, has, listed, post
+from launcher import request
+from pages import ARTIFACTS, HOSTILE, Page, check, eventually
+from processes_tour import DROP, MODELS, REST, looks, marked, press, select, tree, write
+
+LEFT, UP, RIGHT = "\ue012", "\ue013", "\ue014"
+MODEL = (MODELS / "shipment.bpmn").read_text()
+PARCELS = ["pen", "ink", HOSTILE]
+
+
+def start(**variables: Any) -> str:
+    creation = {"processDefinitionId": "shipment", "variables": variables}
+    return str(post("process-instances", creation)["processInstanceKey"])
+
+
+def open_jobs(job_type: str) -> list[str]:
+    found = post("jobs/search", {"filter": {"type": job_type, "state": "CREATED"}, "sort": [{"field": "jobKey"}]})
+    return [job["jobKey"] for job in found["items"]]
+
+
+def change_rule(action: str) -> None:
+    token = {"Authorization": f"Bearer {os.environ['BEEGATE_PAGE_TOKEN']}"}
+    request(f"{os.environ['BEEGATE_TOUR_ADMIN']}/job-types/wrap/{action}", {}, token)
+
+
+def texts(page: Page, selector: str) -> list[str]:
+    return page.browser.run("return [...document.querySelectorAll(arguments[0])].map((one) => one.innerText)", selector)
+
+
+def value(page: Page, selector: str) -> str:
+    return page.browser.run("return document.querySelector(arguments[0]).value", selector)
+
+
+def deploys(page: Page) -> None:
+    page.live()
+    page.browser.run(DROP, [["shipment.bpmn", MODEL], ["postage.dmn", (MODELS / "postage.dmn").read_text()]])
+    has(page, "the shipment process is deployed", "notice", "shipment (version 1)")
+    press(page, "notice", "Close")
+    go(page, "#processes?q=shipment")
+    eventually("and listed", lambda: page.rows("processes-rows") == 1)
+    press(page, "processes-rows", "Start…")
+    has(page, "the start names its variables", "dialog", "The model reads parcels, weight, customer.")
+    press(page, "dialog", "Close")
+
+
+def shows_a_tree(page: Page) -> None:
+    go(page, f"#instances/{start(parcels=PARCELS, weight=2, customer={'name': 'Ada'}, **{'long' * 20: 'long' * 99})}")
+    has(page, "iterations have their counter and item", "tree", 'Pack a parcel #2 parcel = "ink"', HOSTILE)
+    check(tree(page).count("Packing called process") == 3, "the tree follows call activities", tree(page))
+    has(page, "so do the waits", "waits-rows", "Pack a parcel #2 › Packing › Wrap_it", "job of type 'wrap'")
+    post(f"jobs/{open_jobs('wrap')[1]}/failure", {"retries": 0, "errorMessage": "the string tore"})
+    first = lambda: texts(page, "#waits-rows tr")[0]
+    eventually("an incident comes first, with its item", lambda: "the string tore" in first() and '"ink"' in first())
+
+    size = "return [document.documentElement.scrollWidth, document.documentElement.scrollHeight]"
+    check(page.browser.run(size) == [1440, 900], "the page fits 1440 × 900", page.browser.run(size))
+    boxes = "return arguments[0].map((id) => document.getElementById(id).getBoundingClientRect().toJSON())"
+    diagram, left, right = page.browser.run(boxes, ["instance-diagram", "tree", "pane"])
+    check(diagram["bottom"] <= left["top"] and left["right"] <= right["left"], "with the tree left of the pane")
+    check(right["height"] > 350 and right["bottom"] <= 900, "which has room", right)
+    for width in (390, 1000, 1440):
+        page.browser.size(width, 900)
+        check(page.browser.run(OUT_OF_VIEW) == [], f"no button is hidden at {width} px", page.browser.run(OUT_OF_VIEW))
+    looks(page, "tree")
+
+
+def selects(page: Page) -> None:
+    page.focus("#instance-diagram [data-opens=pack]")
+    page.browser.press("ENTER")
+    eventually("a call activity leads to the instance with the incident", lambda: marked(page, "wrap", "incidents"))
+    select(page, "Wrap_it")
+    has(page, "an element shows its job and mappings", "details", "wrap", "Retries\n2", "label ← =upper case(parcel)")
+    has(page, "and its variables, with their scope", "variables-rows", '"PEN"', "in Wrap_it", '"pen"')
+    check('"INK"' not in page.text("variables-rows"), "but not those of other iterations")
+    page.browser.run("location.reload()")
+    has(page, "the URL keeps the selection", "variables-rows", '"PEN"')
+    press(page, "waits-rows", "Fail…")
+    press(page, "dialog", "OUT_OF_PAPER")
+    press(page, "dialog", "Fail the job")
+    eventually("the model's error code can be thrown", lambda: marked(page, "unwrapped", "completed"))
+    own = "#variables-rows tr:has(.muted) button"
+    eventually("a variable of an ended scope cannot be changed", lambda: texts(page, own) == ["History…"])
+
+    select(page, "Pack a parcel multi-instance")
+    page.browser.press(LEFT)
+    check(len(tree(page)) == 3, "Left folds a node", tree(page))
+    page.browser.press(RIGHT, UP, UP, "ENTER")
+    has(page, "the arrow keys and Enter select another", "selected-h", "Shipment")
+
+
+def says_why_jobs_wait(page: Page) -> None:
+    has(page, "a job type without workers says so", "waits-rows", "No worker")
+    change_rule("pause")
+    has(page, "and so does a paused one", "waits-rows", "is paused")
+    check("No worker" not in page.text("waits-rows"), "without asking for a worker")
+    go(page, "#jobs")
+    has(page, "also in the list of jobs", "jobs-rows", "'wrap' is paused")
+    looks(page, "jobs")
+    change_rule("resume")
+
+
+def finds(page: Page) -> None:
+    other = start(parcels=[], weight=1, customer={"name": "Bo", "partner": {"name": "Ada"}})
+    find(page, "STRING TORE")
+    has(page, "the text of an incident is found, and listed", "instances-rows", "Packing", "the string tore", "Wrap_it")
+    find(page, "customer.name=Bo")
+    eventually("so is a nested value", lambda: listed(page) == [other])
+    has(page, "with the current element", "instances-rows", "Take it to the post office")
+    find(page, "customer.name=Ada")
+    has(page, "the same field elsewhere in a value", "instances-rows", "Pack a parcel")
+    check(other not in listed(page), "does not match")
+
+
+def groups_incidents(page: Page) -> None:
+    fixed, stuck = start(parcels=[]), start(parcels=[])
+    for job in open_jobs("wrap"):
+        post(f"jobs/{job}/failure", {"retries": 0, "errorMessage": "the string tore"})
+    go(page, "#incidents")
+    has(page, "incidents are listed", "incidents-rows", "the string tore", "Heavy? in Shipment")
+    looks(page, "incidents")
+    write(page, "#incidents-find", "string tore")
+    eventually("equal ones are one group", lambda: texts(page, "#incidents-rows [data-label=Incidents]") == ["2"])
+    press(page, "incidents-rows", "Retry all…")
+    press(page, "dialog", "Retry 2 incidents")
+    has(page, "which is retried at once", "notice", "Resolved 2 of 2 incidents.")
+    has(page, "and then gone", "incidents-rows", "No incident has this text.")
+
+    go(page, f"#instances/{fixed}")
+    press(page, "waits-rows", "Resolve")
+    has(page, "an incident that recurs is reported", "notice", "The incident occurred again")
+    press(page, "pane", "Set variables…")
+    write(page, "#dialog textarea", '{"weight": 31}')
+    press(page, "dialog", "Set")
+    has(page, "a variable is set", "variables-rows", "31")
+    go(page, "#incidents?q=weight")
+    press(page, "incidents-rows", "Resolve all…")
+    press(page, "dialog", "Resolve 2 incidents")
+    has(page, "a group reports those that recur", "notice", "Resolved 1 of 2 incidents.", "1 occurred again")
+
+    go(page, f"#instances/{stuck}?element=heavy")
+    press(page, "pane", "Move…")
+    page.browser.run("document.querySelector('#dialog select').value = 'post'")
+    write(page, "#dialog textarea", '{"moved": 12345678901234567890}')
+    press(page, "dialog", "Move")
+    eventually("a token is moved", lambda: marked(page, "post", "active"))
+    has(page, "with variables", "variables-rows", "12345678901234567890")
+    go(page, f"#instances/{stuck}?element=freight")
+    has(page, "an element that was not reached can be selected", "selected-state", "not reached")
+    press(page, "pane", "Activate…")
+    press(page, "dialog", "Activate")
+    eventually("and gets a token", lambda: marked(page, "freight", "completed") and marked(page, "post", "active"))
+    select(page, "Shipment")
+    press(page, "pane", "Suspend")
+    has(page, "an instance can be suspended", "instance-state", "suspended")
+    press(page, "waits-rows", "Resume")
+    has(page, "and resumed", "instance-state", "running")
+
+
+def migrates_and_runs_again(page: Page) -> None:
+    variables = {"parcels": [], "weight": 3, "customer": {"name": "Cy"}}
+    old = start(**variables)
+    go(page, f"#instances/{old}")
+    has(page, "an instance waits", "waits-rows", "Take it to the post office")
+    check("Migrate…" not in page.browser.run(VISIBLE_BUTTONS), "on the newest version it cannot be migrated")
+    press(page, "pane", "Set variables…")
+    write(page, "#dialog textarea", '{"weight": 4, "later": true}')
+    press(page, "dialog", "Set")
+    changed = MODEL.replace('id="post" name="Take it to the post office"', 'id="courier" name="Call a courier"')
+    page.browser.run(DROP, [["shipment.bpmn", changed.replace('targetRef="post"', 'targetRef="courier"')]])
+    press(page, "instance", "Migrate…")
+    has(page, "an active element that is gone needs a mapping", "dialog", "“Take it to the post office” is active")
+    page.browser.run("document.querySelector('#dialog select').value = 'courier'")
+    press(page, "dialog", "Migrate")
+    has(page, "the instance is migrated", "instance-about", "Version 2")
+    eventually("and shows its new diagram", lambda: marked(page, "courier", "active"))
+
+    press(page, "instance", "Run again…")
+    has(page, "it can run again", "dialog", "This starts version 2.")
+    offered = json.loads(value(page, "#dialog textarea"))
+    check(offered == variables, "with the variables that it started with", offered)
+    press(page, "dialog", "Start")
+    eventually("as a new instance", lambda: old not in page.text("instance-h") and marked(page, "courier", "active"))
+
+    press(page, "instance-about", "Version 2")
+    eventually("its process is drawn", lambda: "Start…" in page.browser.run(VISIBLE_BUTTONS))
+    page.focus("#process-diagram [data-id=freight]")
+    page.browser.press("ENTER")
+    press(page, "process", "Start here…")
+    press(page, "dialog", "Start")
+    eventually("an instance starts at an element", lambda: tree(page) == ["Shipment", "By freight"])
+
+
+def migrates_by_id(page: Page) -> None:
+    go(page, f"#instances/{start(parcels=['cup'], weight=40, customer={'name': 'Di'})}")
+    page.browser.run(DROP, [["shipment.bpmn", MODEL]])
+    press(page, "instance", "Migrate…")
+    press(page, "dialog", "Migrate")
+    has(page, "elements with the same id need no mapping", "instance-about", "Version 3")
+
+
+def downloads_a_test(page: Page) -> None:
+    go(page, f"#instances/{start(parcels=['pen'], weight=40, customer={'name': 'Ed'})}")
+    eventually("one job is open", lambda: page.rows("waits-rows") == 1)
+    check("Download test case" not in page.browser.run(VISIBLE_BUTTONS), "a running instance is no test case")
+    press(page, "waits-rows", "Complete…")
+    press(page, "dialog", "Complete")
+    with tempfile.TemporaryDirectory() as folder:
+        page.browser.devtools("Browser.setDownloadBehavior", behavior="allow", downloadPath=folder)
+        press(page, "instance", "Download test case")
+        eventually("a completed one is downloaded", Path(folder, "shipment.test.json").exists)
+        shutil.copy(MODELS / "shipment.bpmn", folder)
+        run = subprocess.run([os.environ["BEEGATE_BINARY"], "test", folder], capture_output=True, text=True)
+        check(run.returncode == 0 and "1 passed" in run.stdout, "and passes", run.stdout + run.stderr)
+
+
+def try_postage(page: Page, inputs: dict[str, Any]) -> None:
+    go(page, "#decisions")
+    has(page, "deployed decisions are listed", "deployed-rows", "Postage", "Zone")
+    rows = "[...document.querySelectorAll('#deployed-rows tr')]"
+    page.browser.run(f"{rows}.find((row) => row.cells[0].innerText === 'Postage').querySelector('button').click()")
+    has(page, "one can be tried", "dialog", "Try Postage")
+    offered = json.loads(value(page, "#dialog textarea"))
+    check(offered.keys() == {"weight", "address"}, "its inputs include those of the decision that it requires", offered)
+    write(page, "#dialog textarea", json.dumps(inputs))
+    press(page, "dialog", "Evaluate")
+
+
+def tries_a_decision(page: Page) -> None:
+    try_postage(page, {"weight": 12, "address": "Bonn"})
+    has(page, "no rule matches", "dialog", "0 of 2 rules matched")
+    failed = texts(page, "#dialog .failed")
+    check(failed == ['"home"', "<= 5"], "the cells that failed are marked", failed)
+    has(page, "a literal expression shows its values", "dialog", 'address = "Bonn"', 'Result: "abroad"')
+    check(any("country" in one for one in texts(page, "#dialog .values .warn")), "and its warnings")
+    looks(page, "decision")
+    press(page, "dialog", "Close")
+
+
+def works_on_a_cluster(page: Page) -> None:
+    page.browser.devtools("Page.addScriptToEvaluateOnNewDocument", source=AS_CLUSTER)
+    go(page, f"#instances/{start(parcels=PARCELS, weight=2)}")
+    eventually("the broker's tree is shown", lambda: HOSTILE in page.text("tree"))
+    own = tree(page)
+    post(f"jobs/{open_jobs('wrap')[-1]}/failure", {"retries": 0, "errorMessage": "the string tore"})
+    page.browser.run("location.reload()")
+    has(page, "a cluster has the waits", "pane", "A cluster records", "job of type 'wrap'", "the string tore")
+    check(tree(page) == own, "and the same tree", tree(page))
+    press(page, "instance", "Run again…")
+    has(page, "it runs again with the last variables", "dialog", "the last ones")
+    check(json.loads(value(page, "#dialog textarea")) == {"parcels": PARCELS, "weight": 2}, "of the process alone")
+    try_postage(page, {"weight": 12, "address": {"country": "DE"}})
+    has(page, "and shows the rules that matched", "dialog", "1, matched", "Result: 7")
+    check(page.browser.run("return window.pwned === undefined"), "no text became markup")
+
+
+def main() -> None:
+    ARTIFACTS.mkdir(parents=True, exist_ok=True)
+    with Browser(ARTIFACTS / "chromedriver.log") as browser:
+        page = Page(browser, "instance")
+        browser.size(1440, 900)
+        browser.open(f"{REST}/")
+        try:
+            for step in (
+                deploys,
+                shows_a_tree,
+                selects,
+                says_why_jobs_wait,
+                finds,
+                groups_incidents,
+                migrates_and_runs_again,
+                migrates_by_id,
+                downloads_a_test,
+                tries_a_decision,
+                works_on_a_cluster,
+            ):
+                step(page)
+                page.quiet("after this step")
+        except Exception:
+            browser.screenshot(ARTIFACTS / "instance-failed.png")
+            print(json.dumps(browser.console(), indent=1), flush=True)
+            raise
+    print(f"the page passed {pages.passed} checks; screenshots are in {ARTIFACTS}")
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except AssertionError as error:
+        print(f"FAILED: {error}", flush=True)
+        sys.exit(1)
