@@ -268,6 +268,11 @@ def works_on_a_cluster(page: Page) -> None:
     check(json.loads(value(page, "#dialog textarea")) == {"parcels": PARCELS, "weight": 2}, "of the process alone")
     try_postage(page, {"weight": 12, "address": {"country": "DE"}})
     has(page, "and shows the rules that matched", "dialog", "1, matched", "Result: 7")
+    press(page, "dialog", "Close")
+    go(page, f"#instances/{start(parcels=[f'p{number}' for number in range(50)])}")
+    has(page, "a large tree is cut", "instance", "too large to show whole")
+    select(page, "Pack a parcel #1 ")
+    has(page, "but a selected scope is opened", "waits-rows", "Packing › Wrap_it", '"p0"')
     check(page.browser.run("return window.pwned === undefined"), "no text became markup")
 
 

@@ -60,8 +60,9 @@ def tree(page: Page) -> list[str]:
 
 def select(page: Page, name: str) -> None:
     """Selects the first node of the tree that starts with this text."""
-    index = eventually(f"the tree has '{name}'", lambda: [i for i, one in enumerate(tree(page)) if one.startswith(name)])
-    page.focus(f"#tree > :nth-child({index[0] + 1})")
+    matches = lambda: [place for place, one in enumerate(tree(page), 1) if one.startswith(name)]
+    first, *_ = eventually(f"the tree has '{name}'", matches)
+    page.focus(f"#tree > :nth-child({first})")
     page.browser.press("ENTER")
 
 

@@ -15,6 +15,14 @@ const ITEMS_MAX = 1000;
 const ITEM_CHARS = 200;
 const HAS_CHILDREN = /PROCESS|MULTI_INSTANCE_BODY|CALL_ACTIVITY/;
 
+/** The keys of the nodes that the user has selected. They stay searched, so that their children stay in the tree. */
+const selected = new Set();
+
+const urgency = (node) =>
+  selected.has(node.key) || selected.has(node.parentElementInstanceKey)
+    ? 3
+    : Number(Boolean(node.hasIncident)) + Number(!node.endDate);
+
 const items = async (what, filter, signal) =>
   (await search(what, { filter, page: { limit: ITEMS_MAX } }, signal)).items;
 
@@ -163,10 +171,10 @@ async function addWaits(running, signal) {
   }
 }
 
-/** Searches the scopes with incidents first, then the running ones, then the rest. */
-export async function clusterTree(instance, signal) {
+/** Searches the scopes that the user has selected, then those with incidents, then the running ones, then the rest. */
+export async function clusterTree(instance, selectedKey, signal) {
+  selected.add(selectedKey);
   const root = processNode(instance);
-  const urgency = (node) => Number(Boolean(node.hasIncident)) + Number(!node.endDate);
   let scopes = [root];
   for (let left = SCOPES_MAX; left > 0 && scopes.length > 0;) {
     const most = Math.max(...scopes.map(urgency));

@@ -12,6 +12,11 @@ export const resetGateways = () => pages.reset();
 
 const target = (flow) => flow.targetElementName || flow.targetElementId;
 
+function condition(flow) {
+  if (flow.condition !== null) return literal(flow.condition);
+  return flow.isDefault ? 'default flow' : 'none';
+}
+
 function outcome({ isTaken, isDefault, result, failure }, isAnyTaken) {
   if (isTaken) return make('span', { class: 'good' }, isDefault ? 'taken, because no condition is true' : 'taken');
   if (failure) return make('span', { class: 'bad' }, failure);
@@ -25,13 +30,12 @@ function conditions({ flows }) {
   return [
     table(
       'Outgoing flows, in the order of evaluation',
-      ['To', 'Condition', 'Values read', 'Result'],
+      ['To', 'Condition and its values', 'Result'],
       flows.map((flow) =>
         row(
           flow.isTaken && 'matched',
           target(flow),
-          flow.condition === null ? (flow.isDefault ? 'default flow' : 'none') : literal(flow.condition),
-          valuesRead(flow),
+          [condition(flow), make('div', { class: 'values' }, ...valuesRead(flow))],
           [flow.result === null ? '' : make('div', {}, literal(flow.result)), outcome(flow, isAnyTaken)],
         ),
       ),

@@ -136,7 +136,10 @@ function drawSelected({ node, model }) {
 
 async function refresh(key, signal) {
   const [instance, explains] = await Promise.all([get(`process-instances/${key}`, signal), hasExplanations(signal)]);
-  const [tree, newest] = await Promise.all([loadTree(instance, explains, signal), newestVersion(instance, signal)]);
+  const [tree, newest] = await Promise.all([
+    loadTree(instance, { explains, selectedKey: filterValue('node') }, signal),
+    newestVersion(instance, signal),
+  ]);
   const { node, model } = await selection(tree, signal);
   const inside = tree.byKey.has(node.key) ? subtree(tree, node) : [node];
   const selected = { node, inside, model, explains, select };

@@ -6,9 +6,9 @@ import { clusterTree } from './cluster-tree.js';
 import { ifSupported } from './embedded.js';
 
 /** Loads the tree. Each node gets its `parent`, and the `process` node that it belongs to. */
-export async function loadTree(instance, explains, signal) {
+export async function loadTree(instance, { explains, selectedKey }, signal) {
   const own = explains && (await ifSupported(get(`process-instances/${instance.processInstanceKey}/tree`, signal)));
-  const { items, isTruncated } = own || (await clusterTree(instance, signal));
+  const { items, isTruncated } = own || (await clusterTree(instance, selectedKey, signal));
   const byKey = new Map(items.map((node) => [node.key, node]));
   for (const node of items) {
     node.parent = byKey.get(node.parentKey);

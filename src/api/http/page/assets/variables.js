@@ -56,7 +56,9 @@ export async function drawVariables({ node, model, explains }, signal) {
     $('variables-rows'),
     found.items.map((one) => {
       const scope = scopes.find(({ key }) => key === one.scopeKey);
-      const local = isProcess(scope) ? '' : make('div', { class: 'muted' }, `in ${nameOf(scope)}`);
+      const local = isProcess(scope)
+        ? ''
+        : make('div', { class: 'muted', title: nameOf(scope) }, `in ${nameOf(scope)}`);
       return {
         key: one.variableKey,
         cells: [

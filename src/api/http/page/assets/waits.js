@@ -60,9 +60,7 @@ const rank = ({ wait, node }) => (['INCIDENT', 'SUSPENDED'].includes(wait.kind) 
 
 function nothing({ state, endDate, type }) {
   if (endDate) return `Nothing: it ${state === 'COMPLETED' ? 'has completed' : 'was canceled'}.`;
-  return type === 'PROCESS'
-    ? 'No wait is known. A token may be waiting at a joining gateway.'
-    : 'The engine to continue.';
+  return `No wait is known.${type.endsWith('PROCESS') ? ' A token may be waiting at a joining gateway.' : ''}`;
 }
 
 /** `inside` are the nodes of the subtree of `node`. */
