@@ -94,7 +94,7 @@ def main() -> None:
         browser.prefer(color_scheme="light", reduced_motion="reduce")
         page = Page(browser, "manual")
         # The page of an instance fills the window.
-        browser.size(WIDTH, 760)
+        browser.size(WIDTH, 800)
         orders(page, broker)
         browser.size(WIDTH, 1400)
         task(page, broker)
