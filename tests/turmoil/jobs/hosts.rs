@@ -67,7 +67,7 @@ pub async fn gateway(state: Rc<State>, number: usize, skew: Millis) -> turmoil::
     config.cluster.member_id = gateway_name(number);
     config.fleet.member_id = gateway_name(number);
     config.fleet.cluster_id = "fleet".to_owned();
-    config.fleet.secret = "sixteen-characters-or-more".to_owned().into();
+    config.fleet.secret = "sixteen-characters-or-more".to_owned();
     let member = MemberOptions {
         host: gateway_name(number),
         port: INTERNAL_PORT,
