@@ -72,15 +72,12 @@ pub fn benchmark(binary: &Path) -> Result<()> {
     let (count, library) = (passing.len(), library_seconds(binary)?);
     let [own, hundred, thousand] = [count, 100, 1000].map(|count| seconds(binary, passing, count));
     let (own, hundred, thousand) = (own?, hundred?, thousand?);
-    println!("| cases | run by | time | ratio | goal |\n|---|---|---|---|---|");
-    println!("| {count} | the Java library | {library:.2} s | | |");
+    println!("| cases | run by | time | ratio |\n|---:|---|---:|---|");
+    println!("| {count} | the Java library | {library:.2} s | |");
+    println!("| {count} | `beegate test` | {own:.2} s | 1/{:.0} of the library |", library / own);
+    println!("| 100 | `beegate test` | {hundred:.2} s | |");
     println!(
-        "| {count} | `beegate test` | {own:.2} s | 1/{:.0} of the library | 1/20 |",
-        library / own
-    );
-    println!("| 100 | `beegate test` | {hundred:.2} s | | |");
-    println!(
-        "| 1,000 | `beegate test` | {thousand:.2} s | {:.1} times 100 cases | 12 |",
+        "| 1,000 | `beegate test` | {thousand:.2} s | {:.1} times 100 cases |",
         thousand / hundred
     );
     Ok(())
