@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 
 use crate::cache;
-use crate::gateway::{self, get};
+use crate::gateway::{self, get, http_request};
 
 const START_LIMIT: Duration = Duration::from_secs(60);
 const STOP_LIMIT: Duration = Duration::from_secs(20);
@@ -139,6 +139,7 @@ impl Cluster {
         let began = Instant::now();
         (0..self.shape.brokers).try_for_each(|node| self.start_broker(node))?;
         (0..self.shape.brokers).try_for_each(|node| self.wait_until_ready(node))?;
+        (0..self.shape.brokers).try_for_each(|node| self.wait_until_it_knows_all(node))?;
         println!(
             "{} brokers are ready after {:.1} s",
             self.shape.brokers,
@@ -182,6 +183,18 @@ impl Cluster {
             "broker {node} is not ready after {START_LIMIT:?}; logs are in {}",
             self.folder.display()
         )
+    }
+
+    /// A broker is ready with its own partitions, before it has heard of the other brokers.
+    fn wait_until_it_knows_all(&self, node: u16) -> Result<()> {
+        let rest = self.shape.broker_ports(node).rest;
+        let knows_all = || {
+            let (_, body) = http_request("GET", rest, "/v2/topology", START_LIMIT)?;
+            let topology: serde_json::Value = serde_json::from_str(&body)?;
+            let brokers = topology["brokers"].as_array().map_or(0, Vec::len);
+            Ok(brokers == usize::from(self.shape.brokers))
+        };
+        crate::until(&format!("broker {node} knows all brokers"), START_LIMIT, knows_all).map(drop)
     }
 
     /// The path of a broker's log.
