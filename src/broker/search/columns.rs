@@ -125,6 +125,12 @@ pub const fn json(name: &'static str) -> Column {
 }
 
 impl Column {
+    /// Whether a request can sort by it.
+    #[must_use]
+    pub fn is_sortable(&self) -> bool {
+        !matches!(self.visibility, Visibility::Never | Visibility::Private)
+    }
+
     /// Sets the visibility.
     #[must_use]
     pub const fn visibility(self, visibility: Visibility) -> Self {
@@ -190,10 +196,7 @@ impl Table {
     #[must_use]
     pub fn sortable(&self, field: &str) -> Option<&'static Column> {
         let field = if field.eq_ignore_ascii_case("key") { self.key } else { field };
-        let mut columns = self
-            .columns
-            .iter()
-            .filter(|it| !matches!(it.visibility, Visibility::Never | Visibility::Private));
+        let mut columns = self.columns.iter().filter(|column| column.is_sortable());
         columns.find(|column| column.name.eq_ignore_ascii_case(field))
     }
 

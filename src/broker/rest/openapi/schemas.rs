@@ -69,7 +69,7 @@ impl Schemas {
 
     /// The body of a search with this filter, sorted by the columns of a table.
     pub fn request(&mut self, table: &Table, filter: Json) -> Json {
-        let sortable = table.columns.iter().filter(|it| it.visibility != Visibility::Never);
+        let sortable = table.columns.iter().filter(|column| column.is_sortable());
         let fields = Json::from_iter(sortable.map(|column| column.name));
         let sort = json!({"type": "object", "required": ["field"], "properties": {
             "field": {"type": "string", "enum": fields},
@@ -100,7 +100,7 @@ impl Schemas {
     pub fn filter(&mut self, table: &Table) -> Json {
         let is_filter = |column: &&Column| {
             column.kind != Kind::Json
-                && (column.visibility != Visibility::Never
+                && (column.is_sortable()
                     || ["elementInstanceScopeKey", "waitStateType"].contains(&column.name))
         };
         let columns = table.columns.iter().filter(is_filter);
