@@ -56,6 +56,8 @@ pub async fn grpc(cluster: &Cluster) -> Report {
         let message = DynamicMessage::deserialize(method.input(), body).unwrap().encode_to_vec();
         let path = format!("/gateway_protocol.Gateway/{name}").parse().unwrap();
         client.ready().await.unwrap();
+        // A stream whose poll finds a backlog is not registered.
+        cluster.received.lock().unwrap().idle = name == "StreamActivatedJobs";
         let responses = async {
             let request = tonic::Request::new(message.into());
             let mut stream = client.server_streaming(request, path, Raw).await?.into_inner();
