@@ -21,7 +21,7 @@ use crate::run::{Run, rounded};
 const IN_FLIGHT: usize = 64;
 /// The default of the official clients.
 const JOBS_PER_POLL: usize = 32;
-const TIMEOUT: Duration = Duration::from_secs(120);
+pub const TIMEOUT: Duration = Duration::from_secs(120);
 
 type Client = GatewayClient<Channel>;
 
@@ -142,15 +142,15 @@ pub fn long_loop(run: &Run) -> Result<Vec<String>> {
 }
 
 /// A gateway with its embedded broker and the deployed processes, and one connection to it.
-struct Broker {
-    gateway: Gateway,
-    client: Client,
-    runtime: Runtime,
+pub struct Broker {
+    pub gateway: Gateway,
+    pub client: Client,
+    pub runtime: Runtime,
     folder: TempDir,
 }
 
 impl Broker {
-    fn start(run: &Run, persistent: bool) -> Result<Self> {
+    pub fn start(run: &Run, persistent: bool) -> Result<Self> {
         // Not in the system's temporary directory, which may be in memory.
         let folder = TempDir::new_in(cache()?)?;
         let setting = format!("broker.data={}", folder.path().join("data").display());
@@ -174,7 +174,7 @@ impl Broker {
     }
 
     /// Waits until the broker is idle, so that work it has deferred counts, too.
-    fn settle(&self, run: &Run) -> Result<()> {
+    pub fn settle(&self, run: &Run) -> Result<()> {
         let (pid, period) = (self.gateway.pid(), run.seconds(0.5));
         let idle = || {
             let cpu = usage::CpuTimer::start(&[pid])?;
@@ -184,7 +184,7 @@ impl Broker {
         xtask::until("the broker is idle", TIMEOUT, idle).map(drop)
     }
 
-    fn stop(self) -> Result<()> {
+    pub fn stop(self) -> Result<()> {
         // The gateway would wait for the open connection.
         drop((self.client, self.runtime));
         self.gateway.stop().map(drop)

@@ -4,6 +4,7 @@ mod broker;
 mod calls;
 pub mod compare;
 mod cost;
+mod growth;
 mod idle;
 mod latency;
 mod scaling;
@@ -22,7 +23,7 @@ pub struct Table {
     pub sections: &'static [Section],
 }
 
-pub const TABLES: [Table; 4] = [
+pub const TABLES: [Table; 5] = [
     Table {
         name: "costs",
         header: cost::HEADER,
@@ -36,6 +37,7 @@ pub const TABLES: [Table; 4] = [
             ("loop", broker::long_loop),
         ],
     },
+    Table { name: "growth", header: growth::HEADER, sections: &[("growth", growth::rows)] },
     Table { name: "latency", header: latency::HEADER, sections: &[("latency", latency::rows)] },
     Table { name: "idle", header: idle::HEADER, sections: &[("idle", idle::rows)] },
     Table { name: "scaling", header: scaling::HEADER, sections: &[("scaling", scaling::rows)] },

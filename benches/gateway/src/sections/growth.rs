@@ -1,0 +1,222 @@
+//! How the embedded broker's CPU time grows with the amount of work. Ten times the work should cost
+//! ten times as much, and not a hundred times.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+
+use anyhow::{Context as _, Result, ensure};
+use beegate_proto::gateway as pb;
+use hyper::body::Body as _;
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use serde_json::{Value as Json, json};
+use tokio::net::TcpStream;
+use xtask::load::usage::CpuTimer;
+
+use super::broker::{Broker, TIMEOUT};
+use crate::run::{Run, median, ratios, rounded, spread};
+
+pub const HEADER: &str = "\
+| work | N | CPU time for N | for 10 × N | ratio |
+|---|---:|---:|---:|---:|";
+
+const DECISION: &str = r#"<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" id="g"
+    name="g" namespace="bench"><decision id="double" name="Double"><literalExpression>
+    <text>x * 2</text></literalExpression></decision></definitions>"#;
+
+type Work = fn(&mut Caller<'_>, usize) -> Result<()>;
+
+/// The name of each row, its usual size, and its work.
+const ROWS: [(&str, usize, Work); 10] = [
+    ("create N cluster variables of 1 KB", 300, cluster_variables),
+    ("create N authorizations", 300, authorizations),
+    ("evaluate a decision N times", 2_000, evaluations),
+    ("fail a job N times", 2_000, failures),
+    ("throw N signals, each to all partitions", 1_000, throws),
+    ("collect N results of 100 bytes in a multi-instance task", 1_000, collection),
+    ("call N processes, each with the whole list of N × 100 bytes", 1_000, calls),
+    ("broadcast N × 100 bytes to N instances", 1_000, signal),
+    ("correlate N buffered messages to N instances", 500, messages),
+    ("deploy N versions of a process", 200, deployments),
+];
+
+/// Measures each kind of work at both sizes, each time on a new broker.
+pub fn rows(run: &Run) -> Result<Vec<String>> {
+    let row = |(name, usual, work): (&str, usize, Work)| {
+        let count = run.count(usual);
+        let times = run.alternate(3, &mut [count, 10 * count], |&mut count| cost(run, work, count));
+        let [usual, tenfold] = times.with_context(|| format!("in row `{name}`"))?;
+        let ratio = spread(&ratios(&tenfold, &usual));
+        let [usual, tenfold] = [usual, tenfold].map(|turns| rounded(median(&turns)));
+        Ok(format!("| {name} | {count} | {usual} ms | {tenfold} ms | {ratio} |"))
+    };
+    ROWS.into_iter().map(row).collect()
+}
+
+/// The CPU time in ms, until the work is also indexed.
+fn cost(run: &Run, work: Work, count: usize) -> Result<f64> {
+    let broker = Broker::start(run, false)?;
+    let mut caller = Caller::connect(run, &broker)?;
+    caller.deploy("growth.bpmn", include_str!("growth.bpmn"))?;
+    caller.deploy("growth.dmn", DECISION)?;
+    caller.expect("process-instances", json!({}), 0)?;
+    let cpu = CpuTimer::start(&[broker.gateway.pid()])?;
+    work(&mut caller, count)?;
+    broker.settle(run)?;
+    let used = cpu.elapsed()?;
+    drop(caller);
+    broker.stop()?;
+    Ok(used.as_secs_f64() * 1e3)
+}
+
+fn cluster_variables(caller: &mut Caller<'_>, count: usize) -> Result<()> {
+    for number in 0..count {
+        let variable = json!({"name": format!("v{number}"), "value": "x".repeat(1_000)});
+        caller.post("cluster-variables/global", &variable)?;
+    }
+    caller.expect("cluster-variables", json!({}), count)
+}
+
+fn authorizations(caller: &mut Caller<'_>, count: usize) -> Result<()> {
+    for number in 0..count {
+        let authorization = json!({
+            "ownerId": "bench",
+            "ownerType": "CLIENT",
+            "resourceType": "PROCESS_DEFINITION",
+            "resourceId": format!("p{number}"),
+            "permissionTypes": ["READ_PROCESS_INSTANCE"],
+        });
+        caller.post("authorizations", &authorization)?;
+    }
+    caller.expect("authorizations", json!({"ownerId": "bench"}), count)
+}
+
+fn evaluations(caller: &mut Caller<'_>, count: usize) -> Result<()> {
+    for number in 0..count {
+        let request = json!({"decisionDefinitionId": "double", "variables": {"x": number}});
+        let result = caller.post("decision-definitions/evaluation", &request)?;
+        ensure!(result["output"] == (2 * number).to_string(), "a wrong result: {result}");
+    }
+    Ok(())
+}
+
+fn failures(caller: &mut Caller<'_>, count: usize) -> Result<()> {
+    caller.create("three-tasks", json!({}))?;
+    let request = json!({"type": "step", "timeout": 60_000, "maxJobsToActivate": 1});
+    let jobs = caller.post("jobs/activation", &request)?;
+    let key = jobs["jobs"][0]["jobKey"].as_i64().context("no job")?;
+    let failure = json!({"retries": 1, "errorMessage": "try again"});
+    (0..count).try_for_each(|_| caller.post(&format!("jobs/{key}/failure"), &failure).map(drop))
+}
+
+fn throws(caller: &mut Caller<'_>, count: usize) -> Result<()> {
+    caller.complete("throws", json!({"items": vec![0; count]})).map(drop)
+}
+
+fn collection(caller: &mut Caller<'_>, count: usize) -> Result<()> {
+    let variables = caller.complete("collects", items(count))?;
+    ensure!(variables["results"] == variables["items"], "the results differ from the items");
+    Ok(())
+}
+
+fn calls(caller: &mut Caller<'_>, count: usize) -> Result<()> {
+    caller.complete("calls", items(count)).map(drop)
+}
+
+fn signal(caller: &mut Caller<'_>, count: usize) -> Result<()> {
+    (0..count).try_for_each(|_| caller.create("awaits-signal", json!({})))?;
+    caller.post("signals/broadcast", &json!({"signalName": "go", "variables": items(count)}))?;
+    caller.expect("process-instances", json!({"state": "ACTIVE"}), 0)
+}
+
+fn messages(caller: &mut Caller<'_>, count: usize) -> Result<()> {
+    // With one correlation key, so that they all wait in one buffer.
+    let message = json!({"name": "paid", "correlationKey": "k", "timeToLive": 600_000});
+    (0..count).try_for_each(|_| caller.post("messages/publication", &message).map(drop))?;
+    (0..count).try_for_each(|_| caller.create("awaits-message", json!({"key": "k"})))?;
+    caller.expect("process-instances", json!({"state": "ACTIVE"}), 0)
+}
+
+fn deployments(caller: &mut Caller<'_>, count: usize) -> Result<()> {
+    for number in 0..count {
+        let model = format!("{}<!-- {number} -->", include_str!("processes.bpmn"));
+        caller.deploy("processes.bpmn", &model)?;
+    }
+    caller.expect("process-definitions", json!({"processDefinitionId": "loop"}), count + 1)
+}
+
+fn items(count: usize) -> Json {
+    json!({"items": Json::from_iter((0..count).map(|number| format!("{number:0100}")))})
+}
+
+/// A client that makes one call at a time.
+struct Caller<'a> {
+    run: &'a Run,
+    broker: &'a Broker,
+    rest: http1::SendRequest<String>,
+}
+
+impl<'a> Caller<'a> {
+    fn connect(run: &'a Run, broker: &'a Broker) -> Result<Self> {
+        broker.runtime.block_on(async {
+            let socket = TcpStream::connect(("127.0.0.1", broker.gateway.rest)).await?;
+            socket.set_nodelay(true)?;
+            let (rest, connection) = http1::handshake(TokioIo::new(socket)).await?;
+            // If it fails, the calls fail too.
+            tokio::spawn(connection);
+            Ok(Self { run, broker, rest })
+        })
+    }
+
+    /// The body of a successful response; null if it has none.
+    fn post(&mut self, path: &str, body: &Json) -> Result<Json> {
+        let request = http::Request::post(format!("/v2/{path}"))
+            .header(http::header::HOST, "localhost")
+            .header(http::header::CONTENT_TYPE, "application/json")
+            .body(body.to_string())?;
+        self.broker.runtime.block_on(async {
+            self.rest.ready().await?;
+            let (head, mut body) = self.rest.send_request(request).await?.into_parts();
+            let mut bytes = Vec::new();
+            while let Some(frame) = poll_fn(|task| Pin::new(&mut body).poll_frame(task)).await {
+                bytes.extend(frame?.into_data().unwrap_or_default());
+            }
+            let text = String::from_utf8(bytes)?;
+            ensure!(head.status.is_success(), "{path} returned {}: {text}", head.status);
+            Ok(if text.is_empty() { Json::Null } else { serde_json::from_str(&text)? })
+        })
+    }
+
+    fn deploy(&self, name: &str, content: &str) -> Result<()> {
+        let resource = pb::Resource { name: name.to_owned(), content: content.to_owned().into() };
+        let request = pb::DeployResourceRequest { resources: vec![resource], ..Default::default() };
+        self.broker.runtime.block_on(self.broker.client.clone().deploy_resource(request))?;
+        Ok(())
+    }
+
+    fn create(&mut self, process: &str, variables: Json) -> Result<()> {
+        let creation = json!({"processDefinitionId": process, "variables": variables});
+        self.post("process-instances", &creation).map(drop)
+    }
+
+    /// Runs an instance to its end and returns its variables.
+    fn complete(&mut self, process: &str, variables: Json) -> Result<Json> {
+        let creation = json!({
+            "processDefinitionId": process,
+            "variables": variables,
+            "awaitCompletion": true,
+            "requestTimeout": u64::try_from(TIMEOUT.as_millis())?,
+        });
+        Ok(self.post("process-instances", &creation)?["variables"].take())
+    }
+
+    /// Waits until a search finds this many items.
+    fn expect(&mut self, collection: &str, filter: Json, count: usize) -> Result<()> {
+        // Polling a busy broker would add to its CPU time.
+        self.broker.settle(self.run)?;
+        let path = format!("{collection}/search");
+        let search = json!({"filter": filter, "page": {"limit": 1}});
+        let is_found = || Ok(self.post(&path, &search)?["page"]["totalItems"] == count);
+        xtask::until(&format!("{path} finds {count} items"), TIMEOUT, is_found).map(drop)
+    }
+}
