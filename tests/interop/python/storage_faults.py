@@ -189,7 +189,9 @@ class Ledger:
                 self.worked.add(str(job["processInstanceKey"]))
 
     def add_bulk(self):
-        creation = {"processDefinitionId": "bulk", "variables": {"pad": "x" * BULK_BYTES}}
+        # Equal values would be stored once, and never fill the log.
+        pad = str(len(self.bulk)).ljust(BULK_BYTES, "x")
+        creation = {"processDefinitionId": "bulk", "variables": {"pad": pad}}
         if len(self.bulk) < 2 * BULK_INSTANCES:
             status, response = self.broker.post("process-instances", creation)
             if status == 200:
