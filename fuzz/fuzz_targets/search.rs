@@ -13,13 +13,16 @@ mod search {
     pub mod directory_tables;
     pub mod explain {
         pub mod tables;
+        pub mod text;
     }
     pub mod filter;
     pub mod incidents;
     pub mod limits;
     pub mod paging;
+    pub mod phrases;
     pub mod query;
     pub mod tables;
+    pub mod values;
 }
 
 use libfuzzer_sys::fuzz_target;
@@ -33,7 +36,7 @@ thread_local! {
     static DATABASE: Connection = database().expect("an empty database");
 }
 
-/// The SQL functions that the broker registers. Their file needs the engine, so it is only read.
+/// The SQL functions that the broker registers. Their file needs the indexer, so it is only read.
 fn function_names() -> impl Iterator<Item = &'static str> {
     let source = include_str!("../../src/broker/search/schema.rs");
     source.split("create_scalar_function(").skip(1).filter_map(|call| call.split('"').nth(1))
@@ -48,6 +51,7 @@ fn database() -> rusqlite::Result<Connection> {
     for (_, schema) in tables::AUXILIARY {
         database.execute_batch(schema)?;
     }
+    database.execute_batch(search::values::SCHEMA)?;
     for name in function_names() {
         database.create_scalar_function(name, -1, FunctionFlags::SQLITE_UTF8, |_| Ok(0))?;
     }
