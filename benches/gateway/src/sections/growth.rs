@@ -95,7 +95,8 @@ fn evaluations(caller: &mut Caller<'_>, count: usize) -> Result<()> {
     for number in 0..count {
         let request = json!({"decisionDefinitionId": "double", "variables": {"x": number}});
         let result = caller.post("decision-definitions/evaluation", &request)?;
-        ensure!(result["output"] == (2 * number).to_string(), "a wrong result: {result}");
+        let expected = (2 * number).to_string();
+        ensure!(result["output"] == expected, "a wrong result: {result}");
     }
     Ok(())
 }
