@@ -34,6 +34,10 @@ pub const END_HEADERS: u8 = 4;
 /// The client connection preface.
 pub const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
+/// The first byte of a literal header, by whether it enters HPACK's table.
+const NOT_INDEXED: u8 = 0;
+const INDEXED: u8 = 0x40;
+
 /// Encodes a frame (RFC 9113 §4.1).
 pub fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
     let length = u32::try_from(payload.len()).expect("small").to_be_bytes();
@@ -46,27 +50,41 @@ pub fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
 
 /// The headers of a gRPC call, as literals without indexing or Huffman coding (RFC 7541 §6.2.2).
 pub fn headers(rpc: &str) -> Vec<u8> {
+    call_headers(NOT_INDEXED, rpc)
+}
+
+/// The headers of a connection's first call, which fill HPACK's table, and those of each later call,
+/// which only refer to it.
+pub fn indexed_headers(rpc: &str) -> (Vec<u8>, Vec<u8>) {
+    // The newest of the six entries has the index 62.
+    (call_headers(INDEXED, rpc), (62..68).rev().map(|index| 0x80 | index).collect())
+}
+
+fn call_headers(indexing: u8, rpc: &str) -> Vec<u8> {
     let path = format!("/gateway_protocol.Gateway/{rpc}");
-    literals(&[
-        (":method", "POST"),
-        (":scheme", "http"),
-        (":path", &*path),
-        (":authority", "beegate"),
-        ("content-type", "application/grpc"),
-        ("te", "trailers"),
-    ])
+    literals(
+        indexing,
+        &[
+            (":method", "POST"),
+            (":scheme", "http"),
+            (":path", &*path),
+            (":authority", "beegate"),
+            ("content-type", "application/grpc"),
+            ("te", "trailers"),
+        ],
+    )
 }
 
 /// The headers of a GET request, encoded like [`headers`].
 pub fn get(path: &str) -> Vec<u8> {
     let fixed = [(":method", "GET"), (":scheme", "http"), (":authority", "beegate")];
-    literals(&[&fixed[..], &[(":path", path)]].concat())
+    literals(NOT_INDEXED, &[&fixed[..], &[(":path", path)]].concat())
 }
 
-fn literals(headers: &[(&str, &str)]) -> Vec<u8> {
+fn literals(indexing: u8, headers: &[(&str, &str)]) -> Vec<u8> {
     let mut out = Vec::new();
     for (name, value) in headers {
-        out.push(0);
+        out.push(indexing);
         for text in [name, value] {
             out.push(u8::try_from(text.len()).expect("short"));
             out.extend(text.as_bytes());

@@ -1,6 +1,7 @@
 //! Tests of clients that abuse HTTP. Each is disconnected and counted by reason, uses little
 //! memory, and does not disrupt other clients.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -12,7 +13,7 @@ use tokio::task::JoinHandle;
 use crate::process::{MIB, Process, never_sent};
 use crate::raw::{
     CONTINUATION, DATA, END_HEADERS, END_STREAM, Ended, HEADERS, PING, PREFACE, PRIORITY,
-    RST_STREAM, Raw, SETTINGS, WINDOW_UPDATE, frame, frames, headers,
+    RST_STREAM, Raw, SETTINGS, WINDOW_UPDATE, frame, frames, headers, indexed_headers,
 };
 
 /// The HTTP/2 error code for excessive load (RFC 9113 §7).
@@ -396,4 +397,30 @@ async fn old_and_idle_connections_receive_goaway() {
     let ended = raw.ended().await;
     assert_eq!(ended.goaway, Some((0, String::new())), "{ended:?}");
     assert!(process.metric(&series("grpc", "max_connection_idle")).await >= 1);
+}
+
+/// tonic ends each request with an empty frame of its own, so h2 counts the message as a small frame.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_burst_of_small_requests_is_no_attack() {
+    const CALLS: usize = 10_000;
+    let process = Process::start(&["limits.max_queue_time=0s"]).await;
+    let (first, repeated) = indexed_headers("Topology");
+    let mut burst = frame(WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes());
+    for stream in (1..).step_by(2).take(CALLS) {
+        let head = if stream == 1 { &first } else { &repeated };
+        burst.extend(frame(HEADERS, END_HEADERS, stream, head));
+        burst.extend(frame(DATA, 0, stream, &[0; 5]));
+        burst.extend(frame(DATA, END_STREAM, stream, &[]));
+    }
+    let mut raw = Raw::greeted(&process.grpc).await;
+    assert!(raw.send(&burst).await);
+    let mut received = Vec::new();
+    let mut responses = 0;
+    while responses < CALLS {
+        let bytes = raw.read_some().await;
+        assert!(!bytes.is_empty(), "the connection is closed after {responses} responses");
+        received.extend(bytes);
+        let messages = frames(&received).into_iter().filter(|(kind, _)| *kind == DATA);
+        responses = messages.map(|(_, stream)| stream).collect::<BTreeSet<_>>().len();
+    }
 }

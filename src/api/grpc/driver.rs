@@ -46,6 +46,12 @@ const MAX_RESETS_PENDING: usize = 600;
 /// How many streams may be reset for client errors until the library closes the connection. This is
 /// its default, set explicitly so that it stays.
 const MAX_ERROR_RESETS: usize = 1024;
+/// How many small DATA frames may wait unread until the library closes the connection. A worker that
+/// finishes all its jobs at once sends one for each, so this is the default of
+/// `limits.calls_per_connection`.
+const MAX_SMALL_FRAMES: usize = 20_000;
+/// The most that the library charges for a small frame, in bytes.
+const SMALL_FRAME_COST: usize = 256;
 
 /// A connection and everything that can end it.
 pub struct Drive {
@@ -119,6 +125,7 @@ async fn serve_http2(
         .max_send_buffer_size(SEND_BUFFER)
         .max_pending_accept_reset_streams(MAX_RESETS_PENDING)
         .max_local_error_reset_streams(Some(MAX_ERROR_RESETS))
+        .data_frame_budget(MAX_SMALL_FRAMES * SMALL_FRAME_COST)
         .handshake::<_, Bytes>(io)
         .await?;
     // Without a receiver this task is about to be aborted.
