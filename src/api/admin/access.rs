@@ -1,7 +1,7 @@
 //! Access control of the admin port, applied before any endpoint.
 //!
-//! Loopback binding or `admin.token` protects it from the network. [`Pages`] protects it from other
-//! sites' pages in an operator's browser.
+//! Loopback binding or `admin.token` protects it from the network. [`CrossOrigin`] protects it from
+//! other sites' pages in an operator's browser.
 
 use actix_web::http::{Method, StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
