@@ -103,7 +103,7 @@ impl CallError {
         Some(message.strip_prefix("Command '")?.split_once("': ")?.1)
     }
 
-    /// The next step after a common mistake. TLS and socket errors arrive here only as text.
+    /// The next step after a common error. TLS and socket errors arrive here only as text.
     fn advice(&self) -> Option<&'static str> {
         match self {
             Self::Unreachable { cause, .. } => {

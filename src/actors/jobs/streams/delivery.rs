@@ -23,7 +23,7 @@ const PUSH_AGE_MAX: Millis = Millis(4_500);
 /// The size of a job without its variables and headers, roughly.
 const JOB_BYTES: usize = 400;
 
-/// Tells the actor how the jobs of one client end.
+/// Reports to the actor how the jobs of one client end.
 #[derive(Debug)]
 struct ClientObserver {
     client: ClientId,

@@ -1,7 +1,7 @@
 //! Serialization of variables: a long value is written once, and by number after that.
 //!
 //! A value is stored as its bytes, as `[number, bytes]`, or as the number alone. A number may be
-//! assigned again, so a writer can forget its values at any time without telling the reader.
+//! assigned again, so a writer can discard its values at any time without notifying the reader.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -132,7 +132,7 @@ impl Scope {
                 (Err(_), None) => {}
             }
         }
-        // For a repeated name, `long` now tells which kind its last value has.
+        // For a repeated name, `long` now shows which kind its last value has.
         let ends_long = |name| position(long, name).is_ok();
         long_entries().filter(|(name, _)| ends_long(name)).for_each(|it| short.remove(&it.0.0));
         let others = entries.iter().filter(|(name, value)| !is_long(value) && !ends_long(name));

@@ -71,7 +71,7 @@ fn reason(models: &mut Models<'_>, it: &Missed) -> rusqlite::Result<Reason> {
     }
     let Missed { name, correlation_key, tenant, .. } = it;
     // A subscription that was closed without a message keeps the date on which it was opened, so
-    // the end of its element tells whether it was still open.
+    // the end of its element shows whether it was still open.
     let others = "SELECT DISTINCT correlationKey FROM \"message-subscriptions\" s \
         WHERE messageName = ?1 AND tenantId = ?2 AND correlationKey <> ?3 \
         AND processInstanceKey IS NOT NULL AND (messageSubscriptionState = 'CREATED' OR ?4 <= max( \
