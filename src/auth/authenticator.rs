@@ -223,7 +223,7 @@ impl Shared {
             let mapped = self.mapping.load().for_user(&user.name);
             union(&user.tenants, mapped)
         });
-        let subject = Subject::user(&user.name).into();
+        let subject = user.subject.clone();
         let name = Some(Arc::clone(&user.name));
         Ok(Access::Local(Identity { name, subject, tenants, expires: None }))
     }

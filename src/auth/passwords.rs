@@ -23,8 +23,9 @@ use super::core::credentials::Credentials;
 use super::core::fair_queue::FairQueue;
 use super::core::verdicts::{Digest, Verdicts};
 use super::identity::StartError;
+use super::subject::SharedSubject;
 use beegate_config::{Authentication, PasswordHash, User as Configured};
-use beegate_model::Millis;
+use beegate_model::{Millis, Subject};
 use beegate_runtime::clock::{Clock, whole_millis};
 
 /// Maximum number of queued checks.
@@ -63,6 +64,7 @@ fn matches(hash: &PasswordHash, password: &[u8]) -> bool {
 /// A configured user.
 pub(super) struct User {
     pub(super) name: Arc<str>,
+    pub(super) subject: SharedSubject,
     pub(super) tenants: Arc<[String]>,
     hash: PasswordHash,
 }
@@ -78,7 +80,8 @@ impl Users {
         let user = |user: &Configured| {
             let name: Arc<str> = user.name.as_str().into();
             let (hash, tenants) = (user.password_hash.clone(), user.tenants.clone().into());
-            (Arc::clone(&name), Arc::new(User { name, tenants, hash }))
+            let subject = Subject::user(&name).into();
+            (Arc::clone(&name), Arc::new(User { name, subject, tenants, hash }))
         };
         let rounds = users.iter().map(|user| user.password_hash.rounds).max();
         let decoy = PasswordHash {

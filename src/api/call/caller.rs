@@ -1,7 +1,7 @@
 //! The caller of a request: the tenants it may use and the authorization that its commands carry
 //! (gateway-behaviour §6, rest-v2 §4, command-api §2.4, §2.6).
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -103,7 +103,9 @@ impl Caller {
     /// An unauthenticated caller.
     #[must_use]
     pub fn anonymous(frontend: Frontend, multi_tenancy: bool) -> Self {
-        let subject = Subject::anonymous().into();
+        // In mode `auto`, each call to an open cluster has a caller of its own.
+        static SUBJECT: LazyLock<SharedSubject> = LazyLock::new(|| Subject::anonymous().into());
+        let subject = SUBJECT.clone();
         let identity = Identity { name: None, subject, tenants: None, expires: None };
         Self::new(frontend, multi_tenancy, identity)
     }
