@@ -363,10 +363,10 @@ async fn respond(
     }
     if let Action::Documents(action) = found.endpoint.action {
         let id = found.variables[0].map(|(_, value)| value);
-        return documents::respond(request, payload, frontend, caller, action, id).await;
+        // Boxed, so that commands do not carry its state.
+        return Box::pin(documents::respond(request, payload, frontend, caller, action, id)).await;
     }
     if matches!(found.endpoint.action, Action::OpenApi) && frontend.embedded {
-        // Boxed, so that commands do not carry its state.
         return match Box::pin(searches::document(&Api { request, frontend, caller })).await {
             Ok(document) => HttpResponse::Ok().json(document),
             Err(problem) => failed(problem, frontend, path),

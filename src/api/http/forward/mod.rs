@@ -217,8 +217,12 @@ impl Forwarder {
             expired = deadline => return Err(self.expired(expired, pending.0.take(), target)),
             sent = self.send(&prepared, &mut pending) => sent?,
         };
-        let public = public.origin().map(|origin| origin + &self.base_path);
-        let rewriter = Rewriter { routes: &self.routes, upstream: &upstream.base, public };
+        let rewriter = Rewriter {
+            routes: &self.routes,
+            upstream: &upstream.base,
+            public: &public,
+            base_path: &self.base_path,
+        };
         let mut head = response::head(&response, &rewriter);
         if request.method() == Method::GET && target.path.contains(RESOURCE_METADATA) {
             let body = response::resource_metadata(response.into_body(), &rewriter, self.timeout);
@@ -255,10 +259,13 @@ impl Forwarder {
         if accept.contains("text/event-stream") || target.path.contains(RESOURCE_METADATA) {
             headers.remove(ACCEPT_ENCODING);
         }
-        let query = target.query.as_ref().map(|query| format!("?{query}")).unwrap_or_default();
+        let path_and_query = match &target.query {
+            Some(query) => format!("{}?{query}", target.path),
+            None => target.path.clone(),
+        };
         Ok(Prepared {
             method: target.method.as_str().parse()?,
-            path_and_query: format!("{}{query}", target.path),
+            path_and_query,
             headers,
             body,
             repeatable: target.safe && !streamed,
@@ -337,7 +344,7 @@ async fn attempt(
     upstream: &Upstream,
     prepared: &Prepared,
 ) -> Result<Result<Response<Incoming>, hyper_util::client::legacy::Error>, Problem> {
-    let uri = format!("{}{}", upstream.base, prepared.path_and_query).parse::<http::Uri>();
+    let uri = http::Uri::try_from([&*upstream.base, &prepared.path_and_query].concat());
     let uri = uri.map_err(|_| Problem::bad_request("Failed to read request"))?;
     let send = || {
         let mut request = Request::new(prepared.body.to_body());

@@ -27,7 +27,7 @@ pub(super) fn normalise(path: &str) -> Option<String> {
     if path.ends_with('/') {
         segments.push(Cow::Borrowed(""));
     }
-    Some(format!("/{}", segments.join("/")))
+    Some(["/", &segments.join("/")].concat())
 }
 
 /// Whether `path` is `prefix` or lies below it.
@@ -36,7 +36,7 @@ pub(super) fn is_under(path: &str, prefix: &str) -> bool {
 }
 
 fn is_unreserved(c: char) -> bool {
-    c.is_ascii_alphanumeric() || "-._~".contains(c)
+    c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_' | '~')
 }
 
 /// Whether a server that decodes the segment again, or splits it, could find a dot segment in it.

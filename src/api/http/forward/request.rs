@@ -22,6 +22,12 @@ use beegate_auth::caller_header;
 
 /// Headers that the gateway has evaluated or sets itself, besides `x-forwarded-*`.
 const REPLACED: [&str; 5] = ["origin", "forwarded", "x-real-ip", "cookie", caller_header::NAME];
+const FORWARDED_PROTO: http::HeaderName = http::HeaderName::from_static("x-forwarded-proto");
+const FORWARDED_HOST: http::HeaderName = http::HeaderName::from_static("x-forwarded-host");
+const FORWARDED_PORT: http::HeaderName = http::HeaderName::from_static("x-forwarded-port");
+const FORWARDED_FOR: http::HeaderName = http::HeaderName::from_static("x-forwarded-for");
+/// How many headers the gateway adds at most: those four, the caller, the host and the length.
+const ADDED_MAX: usize = 7;
 
 /// The gateway as the client addressed it. The cluster needs it to build redirects and metadata.
 #[derive(Debug)]
@@ -42,7 +48,7 @@ impl PublicAddress {
         let headers = request.headers();
         let trusted = peer.is_some_and(|peer| proxies.trusts(peer.ip()));
         let forwarded = |name: &str| {
-            let line = headers.get(name).filter(|_| trusted)?.to_str().ok()?;
+            let line = trusted.then(|| headers.get(name))??.to_str().ok()?;
             line.split(',').next().map(str::trim)
         };
         let host = forwarded("x-forwarded-host").or_else(|| headers.get(HOST)?.to_str().ok());
@@ -72,29 +78,29 @@ pub(super) fn headers(
 ) -> http::Result<http::HeaderMap> {
     let given = request.headers();
     let hop = HopByHop::new(given.get_all(CONNECTION).map(HeaderValue::as_bytes));
-    let mut built = http::Request::builder();
+    let mut built = http::HeaderMap::try_with_capacity(given.len() + ADDED_MAX)?;
     for (name, value) in given {
         let name = name.as_str();
         if !REPLACED.contains(&name) && !name.starts_with("x-forwarded-") && !hop.contains(name) {
-            built = built.header(name, value.as_bytes());
+            built.try_append(http::HeaderName::try_from(name)?, value.as_bytes().try_into()?)?;
         }
     }
     // HTTP/2 may split cookies over several fields; HTTP/1.1 allows only one (RFC 9113, 8.2.3).
     let cookies: Vec<_> = given.get_all(COOKIE).map(HeaderValue::as_bytes).collect();
     if !cookies.is_empty() {
-        built = built.header("cookie", cookies.join(&b"; "[..]));
+        built.insert(http::header::COOKIE, cookies.join(&b"; "[..]).try_into()?);
     }
-    built = built.header("x-forwarded-proto", public.scheme());
+    built.insert(FORWARDED_PROTO, http::HeaderValue::from_static(public.scheme()));
     if let Some(authority) = &public.authority {
+        built.insert(FORWARDED_HOST, authority.as_str().try_into()?);
         // Tomcat ignores the port in `X-Forwarded-Host`.
         let port = authority.port_u16().unwrap_or(if public.https { 443 } else { 80 });
-        built =
-            built.header("x-forwarded-host", authority.as_str()).header("x-forwarded-port", port);
+        built.insert(FORWARDED_PORT, port.into());
     }
     if let Some(client) = public.client {
-        built = built.header("x-forwarded-for", client.to_string());
+        built.insert(FORWARDED_FOR, client.to_string().try_into()?);
     }
-    Ok(built.body(())?.into_parts().0.headers)
+    Ok(built)
 }
 
 /// A request body that is ready to be sent.

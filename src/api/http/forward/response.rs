@@ -19,6 +19,7 @@ use tokio::time::timeout;
 use super::super::problem::Problem;
 use super::hop::HopByHop;
 use super::pipe::{Sender, pipe};
+use super::request::PublicAddress;
 use super::route::Routes;
 use super::upstreams::{Upstream, causes, is_unavailable};
 use crate::lifecycle::Lifecycle;
@@ -34,7 +35,8 @@ const METADATA_MAX: usize = 64 * 1024;
 pub(super) struct Rewriter<'a> {
     pub(super) routes: &'a Routes,
     pub(super) upstream: &'a str,
-    pub(super) public: Option<String>,
+    pub(super) public: &'a PublicAddress,
+    pub(super) base_path: &'a str,
 }
 
 impl Rewriter<'_> {
@@ -44,7 +46,7 @@ impl Rewriter<'_> {
         let rest = url.strip_prefix(self.upstream)?;
         let path = rest.split(['?', '#', '"']).next().unwrap_or_default();
         let ours = matches!(path, "" | "/") || self.routes.prefix(path).is_some();
-        Some(format!("{}{rest}", self.public.as_ref().filter(|_| ours)?))
+        Some(format!("{}{}{rest}", self.public.origin().filter(|_| ours)?, self.base_path))
     }
 
     fn header(&self, name: &str, value: &http::HeaderValue) -> Option<String> {

@@ -10,17 +10,20 @@ use crate::call::Guard;
 use beegate_auth::Refusal;
 
 /// Added to every response if authentication is on.
-const SECURITY_HEADERS: [(HeaderName, &str); 3] = [
-    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    (header::X_XSS_PROTECTION, "0"),
-    (header::X_FRAME_OPTIONS, "DENY"),
+static SECURITY_HEADERS: [(HeaderName, HeaderValue); 3] = [
+    (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
+    (header::X_XSS_PROTECTION, HeaderValue::from_static("0")),
+    (header::X_FRAME_OPTIONS, HeaderValue::from_static("DENY")),
 ];
 
 /// Added as well, unless the response has its own caching headers.
-const NO_CACHE_HEADERS: [(HeaderName, &str); 3] = [
-    (header::CACHE_CONTROL, "no-cache, no-store, max-age=0, must-revalidate"),
-    (header::PRAGMA, "no-cache"),
-    (header::EXPIRES, "0"),
+static NO_CACHE_HEADERS: [(HeaderName, HeaderValue); 3] = [
+    (
+        header::CACHE_CONTROL,
+        HeaderValue::from_static("no-cache, no-store, max-age=0, must-revalidate"),
+    ),
+    (header::PRAGMA, HeaderValue::from_static("no-cache")),
+    (header::EXPIRES, HeaderValue::from_static("0")),
 ];
 
 /// Unlike other problems, those of authentication name a charset.
@@ -57,6 +60,6 @@ pub(in crate::http) fn secure(response: &mut HttpResponse) {
     let has_caching = NO_CACHE_HEADERS.iter().any(|(name, _)| headers.contains_key(name));
     let caching = if has_caching { &[][..] } else { &NO_CACHE_HEADERS[..] };
     for (name, value) in SECURITY_HEADERS.iter().chain(caching) {
-        headers.insert(name.clone(), HeaderValue::from_static(value));
+        headers.insert(name.clone(), value.clone());
     }
 }
