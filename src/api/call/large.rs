@@ -1,4 +1,4 @@
-//! Translates large requests on tokio's blocking threads.
+//! Translates large requests and responses on tokio's blocking threads.
 //!
 //! A megabyte of JSON takes milliseconds to convert. On a data thread, the calls of all its other
 //! connections would wait that long.
@@ -11,20 +11,55 @@ use std::thread::available_parallelism;
 use tokio::sync::Semaphore;
 use tokio::task::{JoinError, spawn_blocking};
 
+use beegate_actors::gateway::ActivatedJob;
 use beegate_error::GatewayError;
+use beegate_model::{Reply, ValueType};
 use beegate_request_log::{Detached, note};
 
-/// The size in bytes above which a request is large.
+/// The size in bytes above which a request or a response is large.
 const LARGE: usize = 128 * 1024;
 
-/// One translation per core. Other requests wait while their bytes still count against
-/// `limits.request_bytes`, and stop waiting if they are cancelled.
+/// One translation per core. Others wait in turn, requests while their bytes still count against
+/// `limits.request_bytes`.
 static SLOTS: LazyLock<Semaphore> =
     LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, NonZero::get)));
 
 /// Whether a request of this many bytes belongs in [`offload`].
 pub(crate) fn is_large(bytes: usize) -> bool {
     bytes > LARGE
+}
+
+/// The bytes of a reply that its response has as JSON. Most replies only echo their command's
+/// variables, and must not wait behind other translations for that.
+pub(crate) fn reply_bytes(reply: &Reply) -> usize {
+    use ValueType::{DecisionEvaluation, Expression, ProcessInstanceResult};
+    match reply.value_type {
+        ProcessInstanceResult | DecisionEvaluation | Expression => reply.value.len(),
+        _ => 0,
+    }
+}
+
+/// The bytes of these jobs that their response has as JSON.
+pub(crate) fn job_bytes(jobs: &[ActivatedJob]) -> usize {
+    let records = jobs.iter().map(|job| &job.record);
+    records.map(|job| job.variables.as_msgpack().len() + job.custom_headers.0.len()).sum()
+}
+
+/// Runs `write`, which converts this many bytes for a response: at once, or on another thread if
+/// they are many.
+///
+/// # Errors
+/// Those of `write` and of [`offload`].
+pub(crate) async fn write_response<T, E>(
+    bytes: usize,
+    write: impl FnOnce() -> Result<T, E> + Send + 'static,
+) -> Result<T, E>
+where
+    T: Send + 'static,
+    E: From<GatewayError> + Send + 'static,
+{
+    // Boxed, so that small responses do not carry its state.
+    if is_large(bytes) { Box::pin(offload(write)).await? } else { write() }
 }
 
 /// Runs `translate` on another thread, as part of the current call: its annotations reach the
@@ -67,6 +102,13 @@ mod tests {
         let large = offload(move || served.recv_timeout(Duration::from_secs(30)));
         let (translated, sent) = futures::join!(large, async { other_call.send(7) });
         assert_eq!((translated.unwrap(), sent), (Ok(7), Ok(())));
+    }
+
+    #[tokio::test]
+    async fn only_a_large_response_leaves_the_thread() {
+        let thread = || Ok::<_, GatewayError>(std::thread::current().id());
+        assert_eq!(write_response(128 * 1024, thread).now_or_never(), Some(thread()));
+        assert_ne!(write_response(128 * 1024 + 1, thread).await.unwrap(), thread().unwrap());
     }
 
     #[tokio::test]

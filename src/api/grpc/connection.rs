@@ -15,7 +15,7 @@ use tonic::Status;
 
 use super::framing::framed;
 use super::head::Head;
-use super::jobs::{Form, Jobs};
+use super::jobs::{Encoder, Form, Jobs};
 use super::request::{self, BodyRules};
 use super::response::{Response, Stop};
 use super::rpcs::{Action, Input, Rpc};
@@ -179,12 +179,15 @@ impl Connection {
         let message = request::read(body, &call.bytes, rules).await?;
         let input = Input { rpc: rpc.name, message, caller, gateway, compatibility };
         Ok(match rpc.action {
-            Action::Command { translate, respond: answer, .. } => {
+            Action::Command { translate, respond, .. } => {
                 let command = input.translate(translate).await?;
                 self.common.name_limit.check(&command, gateway).map_err(|e| self.status(&e))?;
                 let key = call.head.idempotency_key();
                 let reply = call::execute_with_key(session, command, key, caller.lease()).await;
-                let message = reply.and_then(|reply| answer(&reply, compatibility));
+                let reply = reply.map_err(|e| self.status(&e))?;
+                let bytes = call::reply_bytes(&reply);
+                let message =
+                    call::write_response(bytes, move || respond(&reply, compatibility)).await;
                 Content::Message(message.map_err(|e| self.status(&e))?)
             }
             Action::Poll => {
@@ -244,7 +247,8 @@ impl Connection {
     ) {
         let Common { max_message_size: limit, compatibility, .. } = *self.common;
         let socket = Rc::clone(&self.socket);
-        let mut jobs = Jobs { deliveries, form, socket, limit, compatibility, physical_tenant };
+        let encoder = Encoder { form, limit, compatibility, physical_tenant };
+        let mut jobs = Jobs { deliveries, socket, encoder };
         tokio::task::spawn_local(async move {
             let outcome = unless_panicked(pin!(jobs.send(&mut response))).await;
             drop(bytes);

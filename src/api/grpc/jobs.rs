@@ -16,6 +16,7 @@ use super::framing::{self, PREFIX};
 use super::response::{Response, Stop};
 use super::status::status;
 use super::transport::ClientSocket;
+use crate::call;
 use beegate_actors::gateway::{ActivatedJob, EndReason, JobDeliveries, JobDelivery, Returned};
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
@@ -42,8 +43,14 @@ pub enum Form {
 /// The jobs of one call.
 pub struct Jobs {
     pub deliveries: JobDeliveries,
-    pub form: Form,
     pub socket: Rc<ClientSocket>,
+    pub encoder: Encoder,
+}
+
+/// Encodes the jobs of one call.
+#[derive(Clone)]
+pub struct Encoder {
+    pub form: Form,
     /// The maximum message size in bytes.
     pub limit: usize,
     pub compatibility: Compatibility,
@@ -66,7 +73,7 @@ impl Outgoing {
 impl Jobs {
     /// Sends jobs until the call ends.
     pub async fn send(&mut self, response: &mut Response) -> Result<(), Stop> {
-        if let Form::Stream = self.form {
+        if let Form::Stream = self.encoder.form {
             response.begin()?;
         }
         loop {
@@ -78,7 +85,7 @@ impl Jobs {
             };
             burst.await?;
         }
-        match (self.form, self.deliveries.end_reason()) {
+        match (self.encoder.form, self.deliveries.end_reason()) {
             (Form::Poll, _) | (_, None) => Ok(()),
             (_, Some(EndReason::Unauthenticated(why))) => Err(Status::unauthenticated(why).into()),
             (_, Some(EndReason::Unavailable(why))) => Err(Status::unavailable(why).into()),
@@ -92,29 +99,32 @@ impl Jobs {
         first: Result<JobDelivery, GatewayError>,
         response: &mut Response,
     ) -> Result<(), Stop> {
-        let first = first.map_err(|error| status(&error, self.compatibility))?;
+        let failed = |error| status(&error, self.encoder.compatibility);
+        let first = self.encoder.clone().first(first.map_err(failed)?).await;
+        let (first, mut messages) = first.map_err(failed)?;
         let window = response.window(BURST).await?;
-        let is_stale = first.time_left().is_zero();
-        let mut next = if is_stale { self.deliveries.try_next() } else { Some(Ok(first)) };
-        let mut messages = Vec::new();
-        let mut last = None;
+        let mut last = Some(first).filter(|first| !first.delivery.time_left().is_zero());
+        if last.is_none() {
+            messages.clear();
+        }
         let mut outcome = Ok(());
-        while let Some(delivery) = next {
+        while messages.len() < window
+            && let Some(delivery) = self.deliveries.try_next()
+        {
             let complete = messages.len();
-            match delivery.and_then(|delivery| self.write(delivery, &mut messages)) {
+            match delivery.and_then(|delivery| self.encoder.write(delivery, &mut messages)) {
                 Ok(written) => last.replace(written).into_iter().for_each(Outgoing::delivered),
                 Err(error) => {
                     messages.truncate(complete);
-                    outcome = Err(status(&error, self.compatibility).into());
+                    outcome = Err(failed(error).into());
                     break;
                 }
             }
-            next = if messages.len() < window { self.deliveries.try_next() } else { None };
         }
         let is_empty = messages.is_empty();
         let is_cut = messages.len() > window;
         let sending = response.send(messages.into());
-        match (self.form, &last) {
+        match (self.encoder.form, &last) {
             // A stream finishes its one job instead, because it cannot skip a message.
             (Form::Poll, Some(last)) if is_cut => {
                 let sent = tokio::time::timeout(last.delivery.time_left(), sending).await;
@@ -127,6 +137,18 @@ impl Jobs {
             response.flush(&self.socket).await?;
         }
         outcome
+    }
+}
+
+impl Encoder {
+    /// Encodes the first delivery of a burst. Only this one may wait for another thread, because
+    /// a later one would hold up jobs that already count as delivered.
+    async fn first(self, delivery: JobDelivery) -> Result<(Outgoing, Vec<u8>), GatewayError> {
+        call::write_response(call::job_bytes(&delivery.jobs), move || {
+            let mut messages = Vec::new();
+            Ok((self.write(delivery, &mut messages)?, messages))
+        })
+        .await
     }
 
     fn write(

@@ -2,8 +2,9 @@
 
 use std::net::SocketAddr;
 use std::rc::Rc;
+use std::sync::Arc;
 
-use actix_web::body::MessageBody as _;
+use actix_web::body::MessageBody;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{CACHE_CONTROL, HeaderName, HeaderValue};
 use actix_web::{HttpRequest, HttpResponse};
@@ -25,13 +26,15 @@ use super::request::user_agent;
 use super::response::jobs_body::JobsBody;
 use super::transport::connection::Connection;
 use super::v2;
-use crate::call::{Caller, IDEMPOTENCY_HEADERS, execute, execute_with_key, is_large, offload};
+use crate::call::{
+    self, Caller, IDEMPOTENCY_HEADERS, execute, execute_with_key, is_large, offload,
+};
 use crate::fleet::FleetQuery;
 use beegate_actors::gateway::{Gateway, SessionHandle};
 use beegate_auth::Lease;
 use beegate_config::KeyForm;
 use beegate_error::GatewayError;
-use beegate_model::{self as model, Command, CommandKind, Key, Route};
+use beegate_model::{self as model, Command, CommandKind, Key, Reply, Route};
 use beegate_wire::DecodeError;
 
 static IDEMPOTENCY_KEYS: [HeaderName; 2] = {
@@ -151,16 +154,26 @@ impl Call<'_> {
         &self,
         fields: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
     ) -> Result<HttpResponse, Problem> {
-        let mut body = String::with_capacity(256);
-        object(&mut body, self.style(), fields)?;
-        Ok(HttpResponse::Ok().content_type(self.response_format.media_type).body(body))
+        Ok(self.ok(object(0, self.style(), fields)?))
+    }
+
+    /// The JSON response for a broker's reply.
+    async fn json_of(&self, reply: Reply, respond: WriteResponse) -> Result<HttpResponse, Problem> {
+        let (bytes, style) = (call::reply_bytes(&reply), self.style());
+        let write = move || object(bytes, style, |o| respond(&reply, o)).map_err(Problem::from);
+        Ok(self.ok(call::write_response(bytes, write).await?))
+    }
+
+    fn ok(&self, json: impl MessageBody + 'static) -> HttpResponse {
+        let media_type = HeaderValue::from_static(self.response_format.media_type);
+        HttpResponse::Ok().content_type(media_type).body(json)
     }
 
     fn session(&self) -> Result<SessionHandle, Problem> {
         session(self.request, self.caller, self.physical_tenant.as_ref())
     }
 
-    pub(super) async fn run(self) -> Result<HttpResponse, Problem> {
+    pub(super) async fn run(&self) -> Result<HttpResponse, Problem> {
         match self.action {
             Action::Command { kind, translate, respond } => {
                 self.command(kind, translate, respond).await
@@ -182,7 +195,8 @@ impl Call<'_> {
                 self.everywhere(self.read(kind, translate)?).await?;
                 Ok(HttpResponse::NoContent().finish())
             }
-            Action::ActivateJobs => self.activate_jobs().await,
+            // Boxed, so that commands do not carry its state.
+            Action::ActivateJobs => Box::pin(self.activate_jobs()).await,
             Action::Documents(_) => Err(Problem::bad_request("Failed to read request")),
             Action::Topology => {
                 let (peer, cluster) = (self.peer(), self.gateway().view());
@@ -256,7 +270,7 @@ impl Call<'_> {
         let key = key.map(HeaderValue::as_bytes);
         let reply = execute_with_key(&self.session()?, command, key, self.caller.lease()).await?;
         match respond {
-            Some(respond) => self.json(|fields| respond(&reply, fields)),
+            Some(respond) => self.json_of(reply, respond).await,
             None => Ok(HttpResponse::NoContent().finish()),
         }
     }
@@ -312,7 +326,7 @@ impl Call<'_> {
     /// Collects the jobs of one poll. The JVM gateway aborts every request after 30 s; here a poll
     /// lasts until its own timeout, or until the response holds `grpc.max_message_size` of jobs.
     /// Jobs that arrive later are returned to the broker.
-    async fn activate_jobs(self) -> Result<HttpResponse, Problem> {
+    async fn activate_jobs(&self) -> Result<HttpResponse, Problem> {
         let poll = self.read(CommandKind::ActivateJobs, v2::jobs::activation)?;
         let mut poll_stream = self.session()?.activate_jobs(poll).end_when(self.caller.revoked());
         let (mut deliveries, mut capacity) = (Vec::new(), self.frontend.jobs_max);
@@ -343,21 +357,17 @@ impl Call<'_> {
             }
         }
         drop(poll_stream);
+        deliveries.retain(|delivery| !delivery.time_left().is_zero());
+        let batches: Vec<_> =
+            deliveries.iter_mut().map(|it| std::mem::take(&mut it.jobs)).collect();
+        let bytes = batches.iter().map(|jobs| call::job_bytes(jobs)).sum();
+        let (style, tenant) = (self.style(), Arc::clone(self.gateway().group()));
+        let write = move || v2::jobs::activation_result(&batches, style, &tenant);
+        let json = call::write_response(bytes, write).await?;
         // The client has gone, or it is impossible to tell, so do not risk losing jobs.
         if half_close.is_eof() && !may_wait {
-            deliveries.clear();
+            return self.json(|fields| fields.array("jobs", |_| Ok(())));
         }
-        deliveries.retain(|delivery| !delivery.time_left().is_zero());
-        let tenant = self.gateway().group();
-        let mut out = String::new();
-        object(&mut out, self.style(), |fields| {
-            fields.array("jobs", |jobs| {
-                let mut all = deliveries.iter().flat_map(|delivery| &delivery.jobs);
-                all.try_for_each(|job| v2::jobs::activated(jobs, job, tenant))
-            })
-        })?;
-        let media_type = self.response_format.media_type;
-        let body = JobsBody::new(out, deliveries, half_close.is_eof()).boxed();
-        Ok(HttpResponse::Ok().content_type(media_type).body(body))
+        Ok(self.ok(JobsBody::new(json, deliveries, half_close.is_eof())))
     }
 }

@@ -237,9 +237,8 @@ mod tests {
             intent: 1,
             value: command.value,
         };
-        let mut out = String::new();
-        object(&mut out, Style::PLAIN, |out| Plain::write(FIELDS, &reply, out)).unwrap();
-        assert_eq!(out, r#"{"name":"n","types":["t"],"retries":null,"tag":null}"#);
+        let out = object(0, Style::PLAIN, |out| Plain::write(FIELDS, &reply, out)).unwrap();
+        assert_eq!(out, br#"{"name":"n","types":["t"],"retries":null,"tag":null}"#);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use actix_web::HttpResponse;
 use actix_web::http::{StatusCode, header};
 
-use super::json::{Object, Style, Unreadable, object};
+use super::json::{Object, Unreadable, plain_object};
 use beegate_error::{ErrorClass, GatewayError};
 use beegate_model::RejectionType;
 use beegate_wire::DecodeError;
@@ -75,8 +75,7 @@ impl Problem {
 
     /// The problem document; `path` is the request's path without its query.
     pub(super) fn body(&self, path: &str) -> String {
-        let mut body = String::with_capacity(128);
-        let written = object(&mut body, Style::PLAIN, |o| {
+        plain_object(|o| {
             o.string("type", "about:blank");
             o.string("title", &self.title);
             o.int("status", self.status.as_u16());
@@ -85,10 +84,7 @@ impl Problem {
                 o.string("detail", &self.detail);
             }
             o.string("instance", path);
-            Ok(())
-        });
-        debug_assert_eq!(written, Ok(()), "strings and numbers are always writable");
-        body
+        })
     }
 
     /// The response with that document.

@@ -174,8 +174,7 @@ impl Call<'_> {
         }
         let (draft, metadata) = upload::one(headers, payload, self.store).await?;
         let stored = self.store(draft, tenant, id, metadata).await?;
-        let mut out = String::with_capacity(256);
-        object(&mut out, self.style(), |o| self.reference(o, &stored)).map_err(Problem::from)?;
+        let out = object(0, self.style(), |o| self.reference(o, &stored)).map_err(Problem::from)?;
         Ok(HttpResponse::Created().content_type(self.media_type()).body(out))
     }
 
@@ -205,8 +204,7 @@ impl Call<'_> {
             }
         }
         let status = if failed.is_empty() { StatusCode::CREATED } else { StatusCode::MULTI_STATUS };
-        let mut out = String::with_capacity(256);
-        object(&mut out, self.style(), |o| {
+        let out = object(0, self.style(), |o| {
             o.array("createdDocuments", |items| {
                 created.iter().try_for_each(|stored| items.object(|o| self.reference(o, stored)))
             })?;

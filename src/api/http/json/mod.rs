@@ -6,4 +6,4 @@ mod write;
 
 pub(super) use cursor::Unreadable;
 pub(super) use read::{FromJson, Variables, document, for_each_field, request};
-pub(super) use write::{Array, Fields, Object, Style, object};
+pub(super) use write::{Array, Fields, Object, Style, object, plain_object};

@@ -1,13 +1,14 @@
 //! Writes response bodies field by field. MsgPack documents are transcoded directly into them.
 
-use std::fmt::Write;
-
 use bytes::Bytes;
 
 use beegate_config::KeyForm;
 use beegate_model::Release;
 use beegate_wire::DecodeError;
-use beegate_wire::msgpack::json::append_json;
+use beegate_wire::msgpack::json::{msgpack_to_json, write_json};
+
+/// In MsgPack. Most jobs have no headers, and a creation returns no variables.
+const EMPTY_MAP: u8 = 0x80;
 
 /// The client-dependent format of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,67 +54,81 @@ impl Style {
 
 /// An object being written.
 pub(in crate::http) struct Object<'a> {
-    out: &'a mut String,
+    out: &'a mut Vec<u8>,
     style: Style,
     empty: bool,
 }
 
 /// An array being written.
 pub(in crate::http) struct Array<'a> {
-    out: &'a mut String,
+    out: &'a mut Vec<u8>,
     style: Style,
     empty: bool,
 }
 
-/// Appends one object in this style to `out`.
+/// Writes one object in this style. `msgpack_bytes` estimates how much MsgPack it converts, so that
+/// a large result is not copied as it grows.
 pub(in crate::http) fn object(
-    out: &mut String,
+    msgpack_bytes: usize,
+    style: Style,
+    fields: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
+) -> Result<Vec<u8>, DecodeError> {
+    let mut out = Vec::with_capacity(384 + msgpack_bytes + msgpack_bytes / 2);
+    write_object(&mut out, style, fields)?;
+    Ok(out)
+}
+
+/// Writes an object without keys and MsgPack values, which cannot fail.
+pub(in crate::http) fn plain_object(fields: impl FnOnce(&mut Object<'_>)) -> String {
+    let mut out = vec![b'{'];
+    fields(&mut Object { out: &mut out, style: Style::PLAIN, empty: true });
+    out.push(b'}');
+    String::from_utf8(out).expect("only UTF-8 is written")
+}
+
+fn write_object(
+    out: &mut Vec<u8>,
     style: Style,
     fields: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
 ) -> Result<(), DecodeError> {
-    out.push('{');
+    out.push(b'{');
     fields(&mut Object { out, style, empty: true })?;
-    out.push('}');
+    out.push(b'}');
     Ok(())
 }
 
-fn write_string(out: &mut String, value: &str) {
-    out.push('"');
-    let mut rest = value;
-    while let Some(at) = rest.bytes().position(|byte| matches!(byte, ..b' ' | b'"' | b'\\')) {
-        let (plain, special) = rest.split_at(at);
-        out.push_str(plain);
-        let (byte, after) = special.split_at(1);
-        match byte {
-            "\"" => out.push_str("\\\""),
-            "\\" => out.push_str("\\\\"),
-            "\n" => out.push_str("\\n"),
-            "\r" => out.push_str("\\r"),
-            "\t" => out.push_str("\\t"),
-            control => {
-                let code = control.bytes().next().unwrap_or_default();
-                write!(out, "\\u{code:04X}").expect("writing to a string cannot fail");
-            }
+fn write_string(out: &mut Vec<u8>, value: &str) {
+    out.push(b'"');
+    let mut rest = value.as_bytes();
+    while let Some(at) = rest.iter().position(|byte| matches!(byte, ..b' ' | b'"' | b'\\')) {
+        out.extend_from_slice(&rest[..at]);
+        match rest[at] {
+            quoted @ (b'"' | b'\\') => out.extend([b'\\', quoted]),
+            b'\n' => out.extend(b"\\n"),
+            b'\r' => out.extend(b"\\r"),
+            b'\t' => out.extend(b"\\t"),
+            control => out.extend(format!("\\u{control:04X}").bytes()),
         }
-        rest = after;
+        rest = &rest[at + 1..];
     }
-    out.push_str(rest);
-    out.push('"');
+    out.extend_from_slice(rest);
+    out.push(b'"');
 }
 
-fn separate(out: &mut String, empty: &mut bool) {
+fn separate(out: &mut Vec<u8>, empty: &mut bool) {
     if !std::mem::replace(empty, false) {
-        out.push(',');
+        out.push(b',');
     }
 }
 
 impl Object<'_> {
+    #[inline]
     fn name(&mut self, name: &'static str) {
         separate(self.out, &mut self.empty);
         // Names are constants and need no escaping.
-        self.out.push('"');
-        self.out.push_str(name);
-        self.out.push_str("\":");
+        self.out.push(b'"');
+        self.out.extend_from_slice(name.as_bytes());
+        self.out.extend(b"\":");
     }
 
     /// A string.
@@ -125,7 +140,7 @@ impl Object<'_> {
     /// An integer.
     pub(in crate::http) fn int(&mut self, name: &'static str, value: impl Into<i64>) {
         self.name(name);
-        self.out.push_str(itoa::Buffer::new().format(value.into()));
+        self.out.extend_from_slice(itoa::Buffer::new().format(value.into()).as_bytes());
     }
 
     /// Whether fields that 8.6 does not have are omitted.
@@ -221,33 +236,32 @@ impl Object<'_> {
     /// An array of strings.
     pub(in crate::http) fn strings(&mut self, name: &'static str, values: &[String]) {
         self.name(name);
-        self.out.push('[');
+        self.out.push(b'[');
         let mut empty = true;
         for value in values {
             separate(self.out, &mut empty);
             write_string(self.out, value);
         }
-        self.out.push(']');
+        self.out.push(b']');
     }
 
     /// Raw JSON, which must be a single value.
     pub(in crate::http) fn raw(&mut self, name: &'static str, json: &str) {
         self.name(name);
-        self.out.push_str(json);
+        self.out.extend_from_slice(json.as_bytes());
     }
 
     /// Raw JSON under a name that the client chose.
     pub(in crate::http) fn custom(&mut self, name: &str, json: &str) {
         separate(self.out, &mut self.empty);
         write_string(self.out, name);
-        self.out.push(':');
-        self.out.push_str(json);
+        self.out.push(b':');
+        self.out.extend_from_slice(json.as_bytes());
     }
 
     /// A boolean.
     pub(in crate::http) fn bool(&mut self, name: &'static str, value: bool) {
-        self.name(name);
-        self.out.push_str(if value { "true" } else { "false" });
+        self.raw(name, if value { "true" } else { "false" });
     }
 
     /// A MsgPack value as JSON.
@@ -257,7 +271,11 @@ impl Object<'_> {
         value: &Bytes,
     ) -> Result<(), DecodeError> {
         self.name(name);
-        append_json(value, self.out)
+        if value[..] == [EMPTY_MAP] {
+            self.out.extend(b"{}");
+            return Ok(());
+        }
+        write_json(value, self.out)
     }
 
     /// A MsgPack value as a string that contains its JSON.
@@ -266,9 +284,7 @@ impl Object<'_> {
         name: &'static str,
         value: &Bytes,
     ) -> Result<(), DecodeError> {
-        let mut json = String::new();
-        append_json(value, &mut json)?;
-        self.string(name, &json);
+        self.string(name, &msgpack_to_json(value)?);
         Ok(())
     }
 
@@ -279,7 +295,7 @@ impl Object<'_> {
         fields: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
     ) -> Result<(), DecodeError> {
         self.name(name);
-        object(self.out, self.style, fields)
+        write_object(self.out, self.style, fields)
     }
 
     /// An array.
@@ -289,9 +305,9 @@ impl Object<'_> {
         elements: impl FnOnce(&mut Array<'_>) -> Result<(), DecodeError>,
     ) -> Result<(), DecodeError> {
         self.name(name);
-        self.out.push('[');
+        self.out.push(b'[');
         elements(&mut Array { out: self.out, style: self.style, empty: true })?;
-        self.out.push(']');
+        self.out.push(b']');
         Ok(())
     }
 }
@@ -303,7 +319,7 @@ impl Array<'_> {
         fields: impl FnOnce(&mut Object<'_>) -> Result<(), DecodeError>,
     ) -> Result<(), DecodeError> {
         separate(self.out, &mut self.empty);
-        object(self.out, self.style, fields)
+        write_object(self.out, self.style, fields)
     }
 }
 
@@ -313,8 +329,7 @@ mod tests {
 
     #[test]
     fn nests_and_separates() {
-        let mut out = String::new();
-        object(&mut out, Style::PLAIN, |o| {
+        let out = object(0, Style::PLAIN, |o| {
             o.string("a", "x\"\u{1}");
             o.int("b", -5);
             o.bool("c", true);
@@ -327,25 +342,26 @@ mod tests {
         })
         .expect("well-formed");
         let expected = r#"{"a":"x\"\u0001","b":-5,"c":true,"d":[{},{"e":{}}],"#;
-        assert_eq!(out, format!("{expected}{}", r#""f":{"k":[1,null]},"g":"\"v\""}"#));
+        assert_eq!(
+            String::from_utf8(out).unwrap(),
+            format!("{expected}{}", r#""f":{"k":[1,null]},"g":"\"v\""}"#)
+        );
     }
 
     #[test]
     fn custom_names_are_escaped() {
-        let mut out = String::new();
         let fields = |o: &mut Object<'_>| {
             o.custom("a\":1,\"b", "2");
             Ok(())
         };
-        object(&mut out, Style::PLAIN, fields).expect("well-formed");
-        assert_eq!(out, r#"{"a\":1,\"b":2}"#);
+        let out = object(0, Style::PLAIN, fields).expect("well-formed");
+        assert_eq!(String::from_utf8(out).unwrap(), r#"{"a\":1,\"b":2}"#);
     }
 
     #[test]
     fn keys_have_the_wanted_form_at_every_depth() {
         let written = |keys| {
-            let mut out = String::new();
-            object(&mut out, Style { keys, fields: Fields::All }, |o| {
+            let out = object(0, Style { keys, fields: Fields::All }, |o| {
                 o.key("k", 1 << 53);
                 o.int("i", 5);
                 o.array("a", |items| {
@@ -356,7 +372,7 @@ mod tests {
                 })
             })
             .expect("well-formed");
-            out
+            String::from_utf8(out).unwrap()
         };
         let number = r#"{"k":9007199254740992,"i":5,"a":[{"k":-1}]}"#;
         assert_eq!(written(KeyForm::Number), number);
@@ -366,9 +382,7 @@ mod tests {
 
     #[test]
     fn a_broken_document_is_an_error() {
-        let mut out = String::new();
-        let written =
-            object(&mut out, Style::PLAIN, |o| o.msgpack("f", &Bytes::from_static(&[0x81])));
+        let written = object(0, Style::PLAIN, |o| o.msgpack("f", &Bytes::from_static(&[0x81])));
         assert!(written.is_err());
     }
 }

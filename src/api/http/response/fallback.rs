@@ -4,7 +4,7 @@ use actix_web::http::header::{self, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder};
 
-use super::super::json::{Style, object};
+use super::super::json::plain_object;
 use super::super::request::media::{ErrorForm, error_form};
 
 /// Why no endpoint matched.
@@ -69,15 +69,12 @@ fn body(
     match error_form(request.headers()) {
         ErrorForm::Empty => response.finish(),
         ErrorForm::Json(media_type) => {
-            let mut body = String::with_capacity(128);
-            let written = object(&mut body, Style::PLAIN, |o| {
+            let body = plain_object(|o| {
                 o.string("timestamp", &now);
                 o.int("status", status.as_u16());
                 o.string("error", reason);
                 o.string("path", path);
-                Ok(())
             });
-            debug_assert_eq!(written, Ok(()), "strings and numbers are always writable");
             response.content_type(media_type).body(body)
         }
         ErrorForm::Xml => response.content_type("application/xml;charset=UTF-8").body(format!(
@@ -96,8 +93,7 @@ fn body(
 
 /// The response to a multipart body that the JVM's servlet filter cannot parse (rest-v2 §3.2).
 pub(in crate::http) fn filter_issue(path: &str) -> HttpResponse {
-    let mut body = String::with_capacity(256);
-    let written = object(&mut body, Style::PLAIN, |o| {
+    let body = plain_object(|o| {
         o.string("type", "about:blank");
         o.int("status", 500);
         o.string("title", "Filter issue");
@@ -108,9 +104,7 @@ pub(in crate::http) fn filter_issue(path: &str) -> HttpResponse {
         );
         // The JVM gateway has the leading space too.
         o.string("instance", &format!(" {path}"));
-        Ok(())
     });
-    debug_assert_eq!(written, Ok(()), "strings and numbers are always writable");
     HttpResponse::InternalServerError()
         .content_type("application/problem+json;charset=ISO-8859-1")
         .body(body)

@@ -26,7 +26,7 @@ pub(in crate::http) struct JobsBody {
 impl JobsBody {
     /// A body that delivers `deliveries` with `json`.
     pub(in crate::http) fn new(
-        json: String,
+        json: Vec<u8>,
         deliveries: Vec<JobDelivery>,
         is_half_closed: bool,
     ) -> Self {
@@ -77,7 +77,7 @@ mod tests {
         let clock = Clock::system();
         let delivery = JobDelivery::new(Vec::new(), Box::new(move |d| sender.send(d).unwrap()));
         let delivery = delivery.until(clock.now() + Millis(1_000), clock);
-        (JobsBody::new("x".repeat(PIECE + 1), vec![delivery], is_half_closed), outcome)
+        (JobsBody::new(vec![b'x'; PIECE + 1], vec![delivery], is_half_closed), outcome)
     }
 
     fn poll(body: &mut JobsBody) -> Poll<Option<Result<usize, io::ErrorKind>>> {

@@ -1,15 +1,18 @@
 //! `/v2/jobs`.
 
 use super::super::input::{Input, constant};
-use super::super::json::{Array, Object, Variables, document, request};
+use super::super::json::{Array, Object, Style, Variables, document, object, request};
 use super::super::problem::{Problem, Violations};
-use crate::call::UserTask;
 use crate::call::job::{Corrections, result_type};
+use crate::call::{UserTask, job_bytes};
 use beegate_actors::gateway::ActivatedJob;
 use beegate_model::{ActivateJobs, Command, Frontend, Release};
 use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{ActivateElement, JobRecord, JobResult};
+
+/// The usual size of a job's record without its variables and headers, in bytes.
+const JOB_FIELDS: usize = 400;
 
 request! {
     struct ActivateRequest<'a> {
@@ -149,8 +152,22 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
     })
 }
 
+/// The response to a poll, with the jobs of each delivery.
+pub(in crate::http) fn activation_result(
+    batches: &[Vec<ActivatedJob>],
+    style: Style,
+    physical_tenant: &str,
+) -> Result<Vec<u8>, Problem> {
+    let bytes = batches.iter().map(|jobs| job_bytes(jobs) + jobs.len() * JOB_FIELDS).sum();
+    Ok(object(bytes, style, |fields| {
+        fields.array("jobs", |out| {
+            batches.iter().flatten().try_for_each(|job| activated(out, job, physical_tenant))
+        })
+    })?)
+}
+
 /// Appends an activated job. 8.6.1 renamed `key` to `jobKey`; 8.8 added the kind of job.
-pub(in crate::http) fn activated(
+fn activated(
     jobs: &mut Array<'_>,
     job: &ActivatedJob,
     physical_tenant: &str,

@@ -262,11 +262,10 @@ fn responses_have_the_captured_fields() {
                 Action::Command { respond: Some(of), .. } => std::ptr::fn_addr_eq(of, respond),
                 _ => false,
             });
-            let mut out = String::new();
-            object(&mut out, Style::PLAIN, |fields| respond(&reply, fields))
+            let out = object(0, Style::PLAIN, |fields| respond(&reply, fields))
                 .expect("a readable reply");
             let mut ours: serde_json::Map<String, Value> =
-                serde_json::from_str(&out).expect("JSON");
+                serde_json::from_slice(&out).expect("JSON");
             let described = Value::Object(ours.clone());
             check_response(endpoint.expect("a row"), 200, &described);
             ADDED.iter().for_each(|added| drop(ours.remove(*added)));
