@@ -5,7 +5,7 @@
 
 # The release workflow replaces this stage with the archives that it has already built.
 FROM rust:1.95-trixie AS build
-RUN apt-get update && apt-get install -y --no-install-recommends python3-venv
+RUN apt-get update && apt-get install -y --no-install-recommends procps python3-venv
 WORKDIR /beegate
 COPY . .
 ARG BEEGATE_COMMIT

@@ -1,6 +1,6 @@
 //! Builds the gateway and the benchmarks in `benches/gateway`, and runs them.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 
@@ -12,8 +12,16 @@ pub fn run(arguments: &[&str]) -> Result<()> {
     // A smoke run reports no real figures, so it uses what the other suites have already built.
     let smoke = arguments.contains(&"--smoke");
     let binary = if smoke { gateway::build()? } else { release_binary()? };
+    run_bench(if smoke { "dev" } else { "release" }, &binary, arguments)
+}
+
+/// Gives an instrumented binary the work that its profile should reflect.
+pub fn train(binary: &Path) -> Result<()> {
+    run_bench("dev", binary, &["--train"])
+}
+
+fn run_bench(profile: &str, binary: &Path, arguments: &[&str]) -> Result<()> {
     let binary = binary.to_str().context("the binary's path is not UTF-8")?;
-    let profile = if smoke { "dev" } else { "release" };
     let bench = ["run", "--profile", profile, "--package", "gateway-bench", "--", binary];
     run_cargo(&[&bench, arguments].concat())
 }

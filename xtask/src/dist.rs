@@ -20,14 +20,18 @@ pub fn build(packages: &[&str]) -> Result<PathBuf> {
     if !cfg!(target_os = "linux") {
         return build_dynamic(packages);
     }
+    build_static(cargo(), &target_folder(), packages)
+}
+
+/// Like [`build`] on Linux, with a prepared `cargo` and in this target directory.
+pub fn build_static(mut cargo: Command, folder: &Path, packages: &[&str]) -> Result<PathBuf> {
     let (tools, target) = (static_toolchain()?, target()?);
     let path = std::env::var_os("PATH").unwrap_or_default();
     let path = std::env::join_paths([tools].into_iter().chain(std::env::split_paths(&path)))?;
-    let mut cargo = cargo();
     // When cargo asks zig to strip debug information, it also strips the names of functions.
     cargo.env("PATH", path).env("CARGO_PROFILE_DIST_STRIP", "none");
-    compile(cargo.args(["zigbuild", "--target", &target]), packages)?;
-    Ok(target_folder().join(target).join("dist"))
+    compile(cargo.args(["zigbuild", "--target", &target, "--target-dir"]).arg(folder), packages)?;
+    Ok(folder.join(target).join("dist"))
 }
 
 /// Like [`build`], but links dynamically if the tools for a static binary cannot be installed.

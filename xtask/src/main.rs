@@ -54,9 +54,10 @@ cargo xtask <command>
                             BEEGATE_ARTIFACTS; skipped without chromium and chromedriver
   forms [FOLDER]            test the page's forms and diagrams, and compare them with form-js and
                             bpmn-js; with a folder, compare the models and forms in it
-  package --out FOLDER [--test]
+  package --out FOLDER [--test] [--no-pgo]
                             build the archive, the .deb and their checksums; --test installs both
-                            outside the checkout and runs the README's first process
+                            outside the checkout and runs the README's first process; --no-pgo
+                            packages the suites' binary, which saves two builds
   crates                    install beegate from a git URL, and from its packaged crates
   shipping                  test deploy/: the systemd unit under a private systemd, and the
                             Kubernetes pod as a node would run it; needs root, Go and Linux
@@ -80,10 +81,10 @@ cargo xtask <command>
   bench [SECTION...] [--write] [--turns N] [--smoke]
                             measure the release binary and print the tables of
                             docs/development/benchmarks.md, which lists the sections; --write also
-                            updates that page; needs Linux and nginx
+                            updates that page; needs Linux, Go, HAProxy and nginx
   bench --compare BINARY    compare the CPU time per call of another binary with this one
   bench --test              time `beegate test` beside the Java library; needs Java and Maven
-  pgo                       build with profile-guided optimization; needs llvm-profdata
+  pgo                       build the Linux packages' profile-guided binary, and print its path
   counts [--guard | --keep] compare instruction counts of codecs and calls with benches/counts.txt;
                             --guard fails on growth above 5%, --keep saves them; needs valgrind";
 
@@ -101,10 +102,7 @@ fn main() -> ExitCode {
         ["page"] => page::run_tour(),
         ["peers", options @ ..] => peers::run(options),
         ["differential", options @ ..] => differential::run(options),
-        ["package", "--out", out] => package::build(out.as_ref()),
-        ["package", "--out", out, "--test"] | ["package", "--test", "--out", out] => {
-            package::build_and_test(out.as_ref())
-        }
+        ["package", options @ ..] => package::run_task(options),
         ["crates"] => crates::check(),
         ["shipping"] => shipping::run_tour(),
         ["cluster", "up", options @ ..] => cluster::Shape::from_args(options).and_then(cluster::up),
@@ -118,7 +116,7 @@ fn main() -> ExitCode {
             bench::release_binary().and_then(|binary| interop::benchmark_test(&binary))
         }
         ["bench", arguments @ ..] => bench::run(arguments),
-        ["pgo"] => pgo::build(),
+        ["pgo"] => pgo::build().map(|binary| println!("{}", binary.display())),
         ["counts", options @ ..] => counts::run(options),
         _ => {
             eprintln!("{USAGE}");

@@ -9,25 +9,45 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use xtask::{dist, output};
 
 use crate::metadata::Metadata;
-use crate::{root, run};
+use crate::{pgo, root, run};
 use files::{copy, ignore_umask, write};
 
 /// Each shell's completion script, under the name that the shell looks for.
 const COMPLETIONS: [(&str, &str); 3] =
     [("bash", "beegate.bash"), ("zsh", "_beegate"), ("fish", "beegate.fish")];
 
-/// Writes the packages to `out`.
-pub fn build(out: &Path) -> Result<()> {
-    let out = std::path::absolute(out)?;
+/// Builds the packages. `--test` then installs them outside the checkout, and runs the README's
+/// first process.
+pub fn run_task(mut options: &[&str]) -> Result<()> {
+    let (mut out, mut test, mut guided) = (None, false, cfg!(target_os = "linux"));
+    while let Some(&option) = options.split_off_first() {
+        match option {
+            "--out" => out = options.split_off_first(),
+            "--test" => test = true,
+            "--no-pgo" => guided = false,
+            other => bail!("`package` accepts --out FOLDER, --test and --no-pgo, not `{other}`"),
+        }
+    }
+    let out = std::path::absolute(out.context("`package` needs --out FOLDER")?)?;
     fs::create_dir_all(&out).with_context(|| format!("cannot create {}", out.display()))?;
     let binary = match std::env::var_os("BEEGATE_BINARY") {
         Some(binary) => PathBuf::from(binary),
+        None if guided => pgo::build()?,
         None => dist::build(&["beegate"])?.join("beegate"),
     };
+    build(&binary, &out)?;
+    if test {
+        run(Command::new("python3").arg("tests/interop/shipping/packages.py").arg(out))?;
+    }
+    Ok(())
+}
+
+/// Writes the packages of this binary to `out`.
+fn build(binary: &Path, out: &Path) -> Result<()> {
     let target = dist::target()?;
     let metadata = Metadata::read(&["--filter-platform", &target])?;
     let version = &metadata.package("beegate")?.version;
@@ -35,21 +55,14 @@ pub fn build(out: &Path) -> Result<()> {
     let scratch = tempfile::tempdir()?;
     let name = format!("beegate-{version}-{target}");
     let contents = scratch.path().join(&name);
-    collect(&binary, &contents)?;
+    collect(binary, &contents)?;
     fs::write(contents.join(licences::FILE), licences::text(&metadata, &target)?)?;
 
-    let mut files = vec![archive(scratch.path(), &name, &out)?];
+    let mut files = vec![archive(scratch.path(), &name, out)?];
     if cfg!(target_os = "linux") {
-        files.push(debian::build(&contents, version, &scratch.path().join("deb"), &out)?);
+        files.push(debian::build(&contents, version, &scratch.path().join("deb"), out)?);
     }
-    checksums(&out, &files)
-}
-
-/// Builds the packages, installs them outside the checkout, and runs the README's first process.
-pub fn build_and_test(out: &Path) -> Result<()> {
-    build(out)?;
-    let script = "tests/interop/shipping/packages.py";
-    run(Command::new("python3").arg(script).arg(std::path::absolute(out)?))
+    checksums(out, &files)
 }
 
 /// Fills the archive's folder.

@@ -1,62 +1,43 @@
-//! Builds the binary with profile-guided optimization: an instrumented build first, then one that
-//! uses the collected profile.
+//! Builds the binary of the Linux packages with profile-guided optimization: an instrumented build
+//! first, then one that uses the profile of its training.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context as _, Result};
-use xtask::dist::rustc_print;
+use anyhow::{Result, ensure};
+use xtask::dist::{self, rustc_print};
 
 use crate::gateway::target_folder;
-use crate::load::{Call, Load, Rig, Security, Setup};
-use crate::{cargo, run};
+use crate::{bench, root, run};
 
-/// Builds, trains and builds again.
-pub fn build() -> Result<()> {
+/// Builds, trains and builds again. Returns the binary.
+pub fn build() -> Result<PathBuf> {
+    ensure!(cfg!(target_os = "linux"), "the training needs Linux");
     let mut merge = Command::new(profdata()?);
-    let folder = std::path::absolute(target_folder())?.join("pgo");
+    let folder = root().join(target_folder()).join("pgo");
     let (raw, merged) = (folder.join("raw"), folder.join("merged.profdata"));
     if raw.exists() {
         std::fs::remove_dir_all(&raw)?;
     }
-    train(&build_with("generate", &raw, &folder)?)?;
-    run(merge.args(["merge", "--output"]).args([&merged, &raw]))?;
-    println!("{}", build_with("use", &merged, &folder)?.display());
-    Ok(())
+    // zig rejects the argument with which rustc links the profiler's runtime.
+    let instrument = [&format!("-Cprofile-generate={}", raw.display()), "-Clinker=cc"];
+    bench::train(&build_with(&instrument, &folder)?)?;
+    // Functions that never ran get no profile. With one, they would be optimised for size.
+    run(merge.args(["merge", "--sparse", "--output"]).args([&merged, &raw]))?;
+    build_with(&[&format!("-Cprofile-use={}", merged.display())], &folder)
 }
 
-fn build_with(step: &str, profile: &Path, folder: &Path) -> Result<PathBuf> {
-    // With an explicit target, build scripts and proc macros are not instrumented.
-    let host = rustc_print(&["host-tuple"])?;
-    run(cargo()
-        .args(["build", "--profile", "dist", "--bin", "beegate", "--target", &host, "--target-dir"])
-        .arg(folder)
-        .env("CARGO_ENCODED_RUSTFLAGS", format!("-Cprofile-{step}={}", profile.display())))?;
-    Ok(folder.join(host).join("dist/beegate"))
+fn build_with(flags: &[&str], folder: &Path) -> Result<PathBuf> {
+    let mut cargo = crate::cargo();
+    cargo.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f"));
+    Ok(dist::build_static(cargo, folder, &["beegate"])?.join("beegate"))
 }
 
-/// Runs each kind of call, sequentially and under load, and creations also with TLS and a token.
-fn train(binary: &Path) -> Result<()> {
-    let security = Security::new()?;
-    for (kinds, security) in [(&Call::TYPICAL[..], None), (&Call::SECURED[..], Some(&security))] {
-        let settings = &["limits.max_queue_time=0s"];
-        let rig = Rig::start(binary, Setup { security, settings, ..Setup::default() })?;
-        for &call in kinds {
-            let calls = if call == Call::Activate { 500 } else { 5_000 };
-            for (in_flight, connections) in [(1, 1), (32, 4)] {
-                let load = Load { in_flight, connections, ..Load::sequential(call) };
-                rig.clients(load)?.run(calls / in_flight)?;
-            }
-        }
-        rig.stop()?;
-    }
-    Ok(())
-}
-
-/// Finds `llvm-profdata` in rustup's `llvm-tools` component or on the `PATH`.
+/// Installs the `llvm-profdata` that matches the compiler.
 fn profdata() -> Result<PathBuf> {
-    let bundled = Path::new(&rustc_print(&["target-libdir"])?).with_file_name("bin/llvm-profdata");
-    let runs = |program: &PathBuf| Command::new(program).arg("--version").output().is_ok();
-    let found = [bundled, "llvm-profdata".into()].into_iter().find(runs);
-    found.context("no llvm-profdata: `rustup component add llvm-tools` installs it")
+    let program = Path::new(&rustc_print(&["target-libdir"])?).with_file_name("bin/llvm-profdata");
+    if !program.exists() {
+        run(Command::new("rustup").args(["component", "add", "llvm-tools"]))?;
+    }
+    Ok(program)
 }

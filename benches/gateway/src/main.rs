@@ -2,11 +2,13 @@
 //!
 //! `cargo xtask bench` runs this with the binary's path as the first argument.
 
+mod go_client;
 mod hop;
 mod page;
 mod references;
 mod run;
 mod sections;
+mod training;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -21,6 +23,9 @@ fn main() -> ExitCode {
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let done = match words.as_slice() {
         ["--hop", options] => hop::run(options),
+        [binary, "--train"] => {
+            existing(binary.as_ref()).and_then(|binary| training::run(&Run::for_training(binary)))
+        }
         [binary, options @ ..] => Options::parse(options).and_then(|o| bench(binary.as_ref(), &o)),
         [] => Err(anyhow::anyhow!("run this with `cargo xtask bench`")),
     };
@@ -108,7 +113,8 @@ fn bench(binary: &Path, options: &Options) -> Result<()> {
         }
     }
     if options.smoke {
-        // The comparison and the page's markers can break, too.
+        // The training, the comparison and the page's markers can break, too.
+        training::run(&run)?;
         println!("\n{}", sections::compare::table(&run, &run.binary)?);
         page::updated(&blocks)?;
     }

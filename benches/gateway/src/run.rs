@@ -1,6 +1,6 @@
 //! What all sections share: how long to measure, alternating turns, and their statistics.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Result;
@@ -19,6 +19,16 @@ impl Run {
     pub fn new(binary: PathBuf, turns: Option<usize>, smoke: bool) -> Self {
         let (turns, divisor) = if smoke { (turns.or(Some(1)), 50) } else { (turns, 1) };
         Self { binary, turns, divisor }
+    }
+
+    /// A run that is long enough for a profile.
+    pub fn for_training(binary: PathBuf) -> Self {
+        Self { binary, turns: Some(1), divisor: 5 }
+    }
+
+    /// The same run for another binary.
+    pub fn with_binary(&self, binary: &Path) -> Self {
+        Self { binary: binary.to_owned(), ..*self }
     }
 
     /// The duration to use where a full run takes this many seconds.

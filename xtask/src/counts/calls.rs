@@ -28,8 +28,7 @@ pub fn count(binary: &Path) -> Result<Vec<(String, f64)>> {
     let mut counts = count_calls(binary, &Call::TYPICAL, None, &[])?;
     counts.extend(count_calls(binary, &Call::SECURED, Some(&Security::new()?), &[])?);
     let upstream = JsonServer::start(search_result())?;
-    let reads_from = format!("rest.reads_from=http://127.0.0.1:{}", upstream.port);
-    counts.extend(count_calls(binary, &[Call::Search], None, &[&reads_from])?);
+    counts.extend(count_calls(binary, &[Call::Search], None, &[&upstream.reads_from()])?);
     Ok(counts)
 }
 

@@ -153,6 +153,6 @@ async fn post(
     sender.ready().await?;
     let (head, body) = sender.send_request(head.body(Full::new(json))?).await?.into_parts();
     let body = body.collect().await?;
-    ensure!(head.status == 200, "HTTP {}: {:?}", head.status, body.to_bytes());
+    ensure!(head.status.is_success(), "HTTP {}: {:?}", head.status, body.to_bytes());
     Ok(bytes::Buf::remaining(&body.aggregate()))
 }

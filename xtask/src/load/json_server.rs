@@ -30,6 +30,11 @@ impl JsonServer {
         runtime.spawn(serve(listener, json.into()));
         Ok(Self { port, _thread: runtime })
     }
+
+    /// The setting with which a gateway forwards searches to it.
+    pub fn reads_from(&self) -> String {
+        format!("rest.reads_from=http://127.0.0.1:{}", self.port)
+    }
 }
 
 /// If this or a connection fails, its clients' calls fail too.

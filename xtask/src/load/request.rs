@@ -23,12 +23,27 @@ pub enum Call {
     Activate,
     RestCreate,
     RestCreateWithResult,
+    RestComplete,
     RestActivate,
     Search,
     Push,
 }
 
 impl Call {
+    /// Every kind.
+    pub const ALL: [Self; 11] = [
+        Self::Topology,
+        Self::Create,
+        Self::CreateWithResult,
+        Self::Complete,
+        Self::Activate,
+        Self::RestCreate,
+        Self::RestCreateWithResult,
+        Self::RestComplete,
+        Self::RestActivate,
+        Self::Search,
+        Self::Push,
+    ];
     /// The calls that dominate a gateway's load.
     pub const TYPICAL: [Self; 6] = [
         Self::Topology,
@@ -38,7 +53,7 @@ impl Call {
         Self::RestCreate,
         Self::Push,
     ];
-    /// The calls that are also counted and compared with TLS and a token.
+    /// The calls that are also counted with TLS and a token.
     pub const SECURED: [Self; 2] = [Self::Create, Self::RestCreate];
 
     /// Its name in reports.
@@ -51,6 +66,7 @@ impl Call {
             Self::Activate => "ActivateJobs, 32 jobs",
             Self::RestCreate => "POST /v2/process-instances",
             Self::RestCreateWithResult => "POST /v2/process-instances, with the result",
+            Self::RestComplete => "POST /v2/jobs/KEY/completion",
             Self::RestActivate => "POST /v2/jobs/activation, 32 jobs",
             Self::Search => "POST /v2/process-instances/search",
             Self::Push => "a pushed job",
@@ -63,14 +79,18 @@ impl Call {
             Self::Topology | Self::Search => 0,
             Self::Activate | Self::RestActivate => BATCH,
             Self::CreateWithResult | Self::RestCreateWithResult => BATCH,
-            Self::Create | Self::Complete | Self::RestCreate | Self::Push => 1,
+            Self::Create | Self::Complete | Self::RestCreate | Self::RestComplete | Self::Push => 1,
         }
     }
 
     pub(super) fn is_rest(self) -> bool {
         matches!(
             self,
-            Self::RestCreate | Self::RestCreateWithResult | Self::RestActivate | Self::Search
+            Self::RestCreate
+                | Self::RestCreateWithResult
+                | Self::RestComplete
+                | Self::RestActivate
+                | Self::Search
         )
     }
 }
@@ -100,7 +120,11 @@ impl Load {
     pub fn full(call: Call) -> Self {
         let in_flight = match call {
             Call::Activate | Call::CreateWithResult => 16,
-            Call::RestCreate | Call::RestCreateWithResult | Call::RestActivate | Call::Search => 32,
+            Call::RestCreate
+            | Call::RestCreateWithResult
+            | Call::RestComplete
+            | Call::RestActivate
+            | Call::Search => 32,
             Call::Push => 64,
             Call::Topology | Call::Create | Call::Complete => 128,
         };
@@ -122,6 +146,7 @@ impl Request {
         let (r#type, worker, timeout) = (JOB_TYPE.to_owned(), "worker".to_owned(), 60_000);
         let variables = order(load.variables);
         let batch_bytes = BATCH * variables.len();
+        let job_key = (i64::from(load.partition) << 51) + 1;
         match load.call {
             Call::Topology => Self::grpc("Topology", &pb::TopologyRequest {}, 20),
             Call::Create => {
@@ -146,7 +171,6 @@ impl Request {
                 Self::grpc("CreateProcessInstanceWithResult", &request, batch_bytes)
             }
             Call::Complete => {
-                let job_key = (i64::from(load.partition) << 51) + 1;
                 let complete = pb::CompleteJobRequest { job_key, variables, ..Default::default() };
                 Self::grpc("CompleteJob", &complete, 5)
             }
@@ -176,6 +200,10 @@ impl Request {
             Call::RestCreateWithResult => {
                 let create = json!({"processDefinitionId": "order", "awaitCompletion": true});
                 Self::rest("/v2/process-instances", create.to_string(), batch_bytes)
+            }
+            Call::RestComplete => {
+                let body = format!(r#"{{"variables":{variables}}}"#);
+                Self::rest(&format!("/v2/jobs/{job_key}/completion"), body, 0)
             }
             Call::RestActivate => {
                 let poll = json!({

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use beegate_proto::gateway as pb;
@@ -16,6 +16,7 @@ use xtask::gateway::{Backend, Gateway};
 use xtask::load::{Call, Load, Rig, Setup, usage};
 
 use super::cost::row;
+use crate::go_client::GoClient;
 use crate::run::{Run, rounded};
 
 const IN_FLIGHT: usize = 64;
@@ -25,59 +26,59 @@ pub const TIMEOUT: Duration = Duration::from_secs(120);
 
 type Client = GatewayClient<Channel>;
 
-/// Instances of three tasks from creation to result, in memory and with a data directory.
+/// What creates instances and completes their jobs.
+#[derive(Clone, Copy)]
+pub enum Generator<'a> {
+    /// A tonic client on one thread.
+    Own,
+    Go(&'a GoClient),
+}
+
+/// Instances of three tasks from creation to result: in memory, with a data directory, and with
+/// the official Go client.
 pub fn instances(run: &Run) -> Result<Vec<String>> {
-    enum Side {
+    enum Side<'a> {
         PlainCreation,
-        Instance { persistent: bool },
+        InMemory(Generator<'a>),
+        Persistent,
     }
+    let go_client = GoClient::build()?;
     let rig = Rig::start(&run.binary, Setup::default())?;
     let mut sides = [
         Side::PlainCreation,
-        Side::Instance { persistent: false },
-        Side::Instance { persistent: true },
+        Side::InMemory(Generator::Go(&go_client)),
+        Side::InMemory(Generator::Own),
+        Side::Persistent,
     ];
-    let [creation, in_memory, persistent] = run.alternate(3, &mut sides, |side| match *side {
+    let [creation, go, own, persistent] = run.alternate(3, &mut sides, |side| match *side {
         Side::PlainCreation => {
             let mut clients = rig.clients(Load::full(Call::Create))?;
             clients.run_for(run.seconds(0.3))?;
             clients.cost(None, run.seconds(1.0))
         }
-        Side::Instance { persistent } => instance_cost(run, persistent),
+        Side::InMemory(generator) => instance_cost(run, generator, false),
+        Side::Persistent => instance_cost(run, Generator::Own, true),
     })?;
     rig.stop()?;
+    let name = "instance of three tasks on the embedded broker, to a plain gRPC creation";
     Ok(vec![
-        row(
-            "instance of three tasks on the embedded broker, to a plain gRPC creation",
-            &in_memory,
-            &creation,
-        ),
-        row("the same with `--data`, to in memory", &persistent, &in_memory),
+        row(name, &own, &creation),
+        row("the same with `--data`, to in memory", &persistent, &own),
+        row("instance with the official Go client, to a plain gRPC creation", &go, &creation),
+        row("the same, to the benchmark's client", &go, &own),
     ])
 }
 
 /// The CPU time per instance in µs, on a new broker.
-fn instance_cost(run: &Run, persistent: bool) -> Result<f64> {
+pub fn instance_cost(run: &Run, generator: Generator, persistent: bool) -> Result<f64> {
     let (broker, count) = (Broker::start(run, persistent)?, run.count(20_000));
     let pid = broker.gateway.pid();
-    let before = broker.runtime.block_on(async {
-        let instances = async {
-            wait_for_worker(&broker.client).await?;
-            // The broker also has short-lived threads, which only the coarse clock includes.
-            let before = usage::coarse_cpu_time(pid)?;
-            repeat(&broker.client, count, |client| async move {
-                let variables = result(client, three_tasks(), TIMEOUT).await?;
-                ensure!(variables["done"] == true, "no job was completed: {variables}");
-                Ok(())
-            })
-            .await?;
-            anyhow::Ok(before)
-        };
-        tokio::select! {
-            before = instances => before,
-            ended = work(broker.client.clone(), usize::MAX) => bail!("the worker stopped: {ended:?}"),
-        }
-    })?;
+    // The broker also has short-lived threads, which only the coarse clock includes.
+    let before = usage::coarse_cpu_time(pid)?;
+    match generator {
+        Generator::Own => broker.runtime.block_on(run_instances(&broker.client, count))?,
+        Generator::Go(client) => client.run(broker.gateway.grpc, count, IN_FLIGHT)?,
+    }
     broker.settle(run)?;
     let used = usage::coarse_cpu_time(pid)? - before;
     broker.stop()?;
@@ -131,7 +132,7 @@ pub fn long_loop(run: &Run) -> Result<Vec<String>> {
         let broker = Broker::start(run, false)?;
         let cpu = usage::CpuTimer::start(&[broker.gateway.pid()])?;
         let request = creation("loop", format!(r#"{{"i":0,"turns":{turns}}}"#));
-        let variables = broker.runtime.block_on(result(broker.client.clone(), request, TIMEOUT))?;
+        let variables = broker.runtime.block_on(result(broker.client.clone(), request))?;
         ensure!(variables["i"] == turns, "the loop ended early: {variables}");
         broker.settle(run)?;
         let used = cpu.elapsed()?;
@@ -213,15 +214,27 @@ fn three_tasks() -> pb::CreateProcessInstanceRequest {
     creation("three-tasks", format!(r#"{{"text":"{}"}}"#, "x".repeat(1000)))
 }
 
+/// Runs `count` instances to their end, and completes their jobs.
+async fn run_instances(client: &Client, count: usize) -> Result<()> {
+    let instances = repeat(client, count, |client| async move {
+        let variables = result(client, three_tasks()).await?;
+        ensure!(variables["done"] == true, "no job was completed: {variables}");
+        Ok(())
+    });
+    tokio::select! {
+        ended = instances => ended,
+        ended = work(client.clone(), usize::MAX) => bail!("the worker stopped: {ended:?}"),
+    }
+}
+
 /// Runs an instance to its end and returns its variables.
 async fn result(
     mut client: Client,
     request: pb::CreateProcessInstanceRequest,
-    timeout: Duration,
 ) -> Result<serde_json::Value> {
     let request = pb::CreateProcessInstanceWithResultRequest {
         request: Some(request),
-        request_timeout: timeout.as_millis().try_into()?,
+        request_timeout: TIMEOUT.as_millis().try_into()?,
         ..Default::default()
     };
     let response = client.create_process_instance_with_result(request).await?.into_inner();
@@ -302,15 +315,4 @@ async fn complete(mut client: Client, job_key: i64) -> Result<()> {
         .complete_job(pb::CompleteJobRequest { job_key, variables, ..Default::default() })
         .await?;
     Ok(())
-}
-
-/// A job is pushed only if its stream is already registered, so the first instances may time out.
-async fn wait_for_worker(client: &Client) -> Result<()> {
-    let began = Instant::now();
-    loop {
-        match result(client.clone(), three_tasks(), Duration::from_millis(500)).await {
-            Err(_) if began.elapsed() < TIMEOUT => {}
-            ended => return ended.map(drop),
-        }
-    }
 }

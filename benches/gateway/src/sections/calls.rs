@@ -70,7 +70,7 @@ pub fn hop(run: &Run) -> Result<Vec<String>> {
 /// A forwarded search beside nginx, in front of the same REST API.
 pub fn search(run: &Run) -> Result<Vec<String>> {
     let upstream = JsonServer::start(search_result())?;
-    let reads_from = format!("rest.reads_from=http://127.0.0.1:{}", upstream.port);
+    let reads_from = upstream.reads_from();
     let rig = Rig::start(&run.binary, Setup { settings: &[&reads_from], ..Setup::default() })?;
     let nginx = Reference::nginx_for_rest(upstream.port)?;
     let load = Load::full(Call::Search);

@@ -3,34 +3,45 @@
 use std::path::Path;
 
 use anyhow::Result;
-use xtask::load::{Call, Load, Rig, Security, Setup};
+use xtask::load::{Call, JsonServer, Load, Rig, Security, Setup, search_result};
 
+use super::broker::{Generator, instance_cost};
 use crate::run::{Run, median, ratios, rounded, spread};
 
 const HEADER: &str = "\
 | CPU time per call | this binary, µs | the other, µs | other to this |
 |---|---:|---:|---:|";
 
-/// Measures each typical call under full load, and creations also at a low rate.
+/// Measures each typical call under full load, creations also at a low rate, and whole instances.
 pub fn table(run: &Run, other: &Path) -> Result<String> {
-    let security = Security::new()?;
+    let (security, upstream) = (Security::new()?, JsonServer::start(search_result())?);
+    let plain = Setup::default();
+    let secured = Setup { security: Some(&security), ..plain };
+    let forwarding = Setup { settings: &[&upstream.reads_from()], ..plain };
     let mut lines = vec![HEADER.to_owned()];
-    for (calls, security, rate, suffix) in [
-        (&Call::TYPICAL[..], None, None, ""),
-        (&Call::SECURED[..], Some(&security), None, ", TLS and token"),
-        (&[Call::Create][..], None, Some(500), ", 500 a second"),
+    for (calls, setup, rate, suffix) in [
+        (&Call::TYPICAL[..], plain, None, ""),
+        (&[Call::Create, Call::RestCreate, Call::RestActivate], secured, None, ", TLS and token"),
+        (&[Call::Search], forwarding, None, ""),
+        (&[Call::Create], plain, Some(500), ", 500 a second"),
     ] {
-        let setup = Setup { security, ..Setup::default() };
         let (ours, theirs) = (Rig::start(&run.binary, setup)?, Rig::start(other, setup)?);
         for &call in calls {
             let load = Load::full(call);
-            let [this, other] = run.costs([ours.clients(load)?, theirs.clients(load)?], rate)?;
-            let ratio = spread(&ratios(&other, &this));
-            let [this, other] = [this, other].map(|turns| rounded(median(&turns)));
-            lines.push(format!("| {}{suffix} | {this} | {other} | {ratio} |", call.name()));
+            let costs = run.costs([ours.clients(load)?, theirs.clients(load)?], rate)?;
+            lines.push(row(&format!("{}{suffix}", call.name()), costs));
         }
         ours.stop()?;
         theirs.stop()?;
     }
+    let mut sides = [run, &run.with_binary(other)];
+    let costs = run.alternate(3, &mut sides, |run| instance_cost(run, Generator::Own, false))?;
+    lines.push(row("an instance on the embedded broker", costs));
     Ok(lines.join("\n"))
+}
+
+fn row(name: &str, [this, other]: [Vec<f64>; 2]) -> String {
+    let ratio = spread(&ratios(&other, &this));
+    let [this, other] = [this, other].map(|turns| rounded(median(&turns)));
+    format!("| {name} | {this} | {other} | {ratio} |")
 }

@@ -32,11 +32,15 @@ type Case<'a> = (&'a str, Meanwhile<'a>);
 const ALONE: Case = ("nothing", Meanwhile::Nothing);
 const ELSEWHERE: &str = "the same at a second gateway";
 
-/// Payloads to a second gateway show what the shared cores and the broker contribute.
-pub fn rows(run: &Run) -> Result<Vec<String>> {
-    let security = Security::new()?;
+fn setup(security: &Security) -> Setup<'_> {
     // A response has 32 documents.
-    let setup = Setup { security: Some(&security), variables: 32 << 10, ..Setup::default() };
+    Setup { security: Some(security), variables: 32 << 10, ..Setup::default() }
+}
+
+/// Payloads to a second gateway show what the shared cores and the broker contribute.
+pub fn neighbours(run: &Run) -> Result<Vec<String>> {
+    let security = Security::new()?;
+    let setup = setup(&security);
     let rig = Rig::start(&run.binary, setup)?;
     let second = rig.with_another_gateway(&run.binary, setup)?;
     let hop = Reference::hop(Some(&rig.stub), Some(&security))?;
@@ -59,9 +63,6 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
         rows.extend(compare(run, rate, "completion", &completions, [ALONE, stall])?);
         rows.extend(compare(run, rate, "creation, bare hop", &hop_creations, [ALONE, beside_hop])?);
     }
-    rows.extend(beside_other_payloads(run, &rig, &second, &creations)?);
-    rows.push(String::new());
-    rows.push(creations_during_a_stall(run, &creations, &rig.stub)?);
     drop((creations, completions, neighbour, distant, stalled));
     second.stop()?;
     rig.stop()?;
@@ -69,12 +70,11 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
 }
 
 /// Creations beside large responses, and beside large REST requests.
-fn beside_other_payloads(
-    run: &Run,
-    rig: &Rig,
-    second: &Rig,
-    creations: &Clients,
-) -> Result<Vec<String>> {
+pub fn payloads(run: &Run) -> Result<Vec<String>> {
+    let security = Security::new()?;
+    let rig = Rig::start(&run.binary, setup(&security))?;
+    let second = rig.with_another_gateway(&run.binary, setup(&security))?;
+    let creations = rig.clients(Load::full(Call::Create))?;
     let mut rows = Vec::new();
     for (name, call) in [
         ("REST creations of 1 MB", Call::RestCreate),
@@ -91,9 +91,21 @@ fn beside_other_payloads(
             (name, Meanwhile::Payloads(&neighbour)),
             (ELSEWHERE, Meanwhile::Payloads(&distant)),
         ];
-        rows.extend(compare(run, 500, "creation", creations, cases)?);
+        rows.extend(compare(run, 500, "creation", &creations, cases)?);
     }
+    drop(creations);
+    second.stop()?;
+    rig.stop()?;
     Ok(rows)
+}
+
+/// The paragraph below the table.
+pub fn stall(run: &Run) -> Result<Vec<String>> {
+    let security = Security::new()?;
+    let rig = Rig::start(&run.binary, setup(&security))?;
+    let text = creations_during_a_stall(run, &rig.clients(Load::full(Call::Create))?, &rig.stub)?;
+    rig.stop()?;
+    Ok(vec![String::new(), text])
 }
 
 /// A row for each case, with its p99 relative to that of the first case.

@@ -1,10 +1,10 @@
 //! The tables of the benchmarks page, and the sections that measure their rows.
 
-mod broker;
+pub mod broker;
 mod calls;
 pub mod compare;
 mod cost;
-mod growth;
+pub mod growth;
 mod idle;
 mod latency;
 mod scaling;
@@ -38,7 +38,15 @@ pub const TABLES: [Table; 5] = [
         ],
     },
     Table { name: "growth", header: growth::HEADER, sections: &[("growth", growth::rows)] },
-    Table { name: "latency", header: latency::HEADER, sections: &[("latency", latency::rows)] },
+    Table {
+        name: "latency",
+        header: latency::HEADER,
+        sections: &[
+            ("neighbours", latency::neighbours),
+            ("payloads", latency::payloads),
+            ("stall", latency::stall),
+        ],
+    },
     Table { name: "idle", header: idle::HEADER, sections: &[("idle", idle::rows)] },
     Table { name: "scaling", header: scaling::HEADER, sections: &[("scaling", scaling::rows)] },
 ];
