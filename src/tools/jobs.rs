@@ -294,7 +294,13 @@ async fn report_uncaught(job_key: i64, client: &Client) {
     let filter = json!({"jobKey": job_key.to_string(), "state": "ACTIVE"});
     let search = Search { path: "incidents/search", filter, sort: "creationTime", limit: 1 };
     // The error is thrown, so a failed search must not fail the command.
-    for incident in search.send(client).await.unwrap_or_default().items {
+    let incidents = match search.send(client).await {
+        Ok(found) => found.items,
+        Err(error) => {
+            return warn(format!("cannot tell whether job {job_key} has an incident: {error}"));
+        }
+    };
+    for incident in incidents {
         let [key, message] = ["incidentKey", "errorMessage"].map(|name| field(&incident, name));
         warn(format!("that raised incident {key}: {message}"));
     }

@@ -2,12 +2,13 @@
 //! `run`. Its nodes are in depth-first order, and the first is the instance.
 
 use std::collections::BTreeSet;
+use std::sync::Once;
 
 use serde_json::{Value, json};
 
 use super::connection::Client;
 use super::error::CallError;
-use super::output::{field, list, table};
+use super::output::{field, list, table, warn};
 use super::search::if_served;
 
 /// Maximum number of job types in one request for their status.
@@ -24,14 +25,20 @@ pub(super) struct Tree {
 }
 
 /// What the gateway knows about the workers and rules of job types. That only adds to other
-/// output, so a gateway that cannot say gives none.
+/// output, so a failure is a warning. It is given once, because `run` keeps asking.
 pub(super) async fn job_statuses(client: &Client, types: &[&str], tenant: &Value) -> Vec<Value> {
+    static WARNING: Once = Once::new();
     if types.is_empty() {
         return Vec::new();
     }
     let request = json!({"jobTypes": types, "tenantId": tenant});
-    let response = client.post("/v2/job-types/status", &request).await.unwrap_or_default();
-    list(&response["items"]).to_vec()
+    match if_served(client.post("/v2/job-types/status", &request).await) {
+        Ok(response) => response.map_or_else(Vec::new, |it| list(&it["items"]).to_vec()),
+        Err(error) => {
+            WARNING.call_once(|| warn(format!("cannot tell why jobs wait: {error}")));
+            Vec::new()
+        }
+    }
 }
 
 /// An element's name with its type, and with its id if that differs.

@@ -1,5 +1,8 @@
 //! Commands that achieve nothing say so, with the cause and the next step.
 
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
 use serde_json::json;
 
 use crate::dev_process::{Dev, Folder, assert_has, failing, loan, model, service};
@@ -135,4 +138,33 @@ fn check_notes_what_the_files_use_but_lack() {
     assert_eq!(check(&child), (0, format!("{child} can be deployed\n"), lacks_form));
     folder.write("e.form", r#"{"id": "review", "components": []}"#);
     assert_eq!(check(folder.path()), (0, "5 files can be deployed\n".to_owned(), misspelt));
+}
+
+#[tokio::test]
+async fn jobs_warns_of_what_it_could_not_look_up() {
+    // A REST API that finds a job, and fails all other requests.
+    let api = service_fn(async |request: http::Request<_>| {
+        let status = if request.uri() == "/v2/jobs/search" { 200 } else { 500 };
+        http::Response::builder()
+            .status(status)
+            .body(json!({"items": [{"jobKey": "1"}]}).to_string())
+    });
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let rest = listener.local_addr().expect("bound");
+    tokio::spawn(async move {
+        loop {
+            let (stream, _) = listener.accept().await.expect("a connection");
+            tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), api));
+        }
+    });
+    let commands = move || {
+        let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+        dev.instance("a", "{}");
+        let (job, grpc) = (dev.first("jobs", "jobKey"), dev.address("grpc"));
+        let throw = format!("jobs a --throw E --address {grpc} --rest-address http://{rest}");
+        let warning = format!("cannot tell whether job {job} has an incident");
+        assert_has(&dev.fails(&throw, 0), &warning);
+        assert_has(&dev.fails(&throw, 1), "cannot tell why jobs wait: the gateway returned 500");
+    };
+    tokio::task::spawn_blocking(commands).await.expect("the commands warn");
 }

@@ -197,3 +197,22 @@ async fn a_worker_is_disconnected_by_its_name_at_every_gateway() {
     connected(&gateways[0], "print", 1).await;
     assert_eq!((other_name.count(), other_type.count()), (0, 0));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_of_a_job_type_is_unknown_while_a_gateway_does_not_respond() {
+    let gateways = fleet(&Broker::start(), 2, SECRET).await;
+    let _near = Worker::streaming(&gateways[0], stream("near", "w")).await;
+    let _far = Worker::streaming(&gateways[1], stream("far", "w")).await;
+    connected(&gateways[0], "near", 1).await;
+    connected(&gateways[0], "far", 1).await;
+    let states = async || {
+        let url = format!("{}/v2/job-types/status", gateways[0].rest);
+        let (_, body) = send("POST", url, json!({"jobTypes": ["near", "far", "none"]})).await;
+        [0, 1, 2].map(|index| body["items"][index]["state"].clone())
+    };
+    assert_eq!(states().await, ["READY", "READY", "NO_WORKER"]);
+    gateways[1].signal("STOP");
+    // Longer than a report is used.
+    tokio::time::sleep(QUIET).await;
+    assert_eq!(states().await, ["READY", "UNKNOWN", "UNKNOWN"]);
+}

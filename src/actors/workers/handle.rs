@@ -1,5 +1,6 @@
 //! The admin port's handle to the workers and job rules of the fleet.
 
+use std::fmt::Display;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -8,6 +9,7 @@ use futures::future::join_all;
 use super::actor::{self, Changed, WorkersActor};
 use super::metrics::Metrics;
 use super::peers::{AdminPort, PeerError, Peers};
+use super::recent::Recent;
 use super::rules::rules_of;
 use crate::fleet::FleetHandle;
 use crate::runtime::mailbox::Mailbox;
@@ -19,7 +21,7 @@ use beegate_fleet::{FleetMember, UnauthenticatedPeer};
 use beegate_model::Millis;
 use beegate_net::{Handlers, Messenger};
 use beegate_routing::job_rules::{Conflict, Rule, Source};
-use beegate_routing::workers::Report;
+use beegate_routing::workers::{JobTypeName, Report};
 
 /// Reads workers and changes rules. Cheap to clone; never waits for an actor.
 #[derive(Clone, Debug)]
@@ -27,6 +29,8 @@ pub struct Workers {
     shared: Shared,
     peers: Peers,
     actor: Mailbox<WorkersActor>,
+    /// The other gateways' workers, for [`Self::report_for_clients`].
+    others: Recent<Arc<Report>>,
 }
 
 /// How a gateway of the fleet responded.
@@ -87,7 +91,7 @@ impl Workers {
         });
         let (workers, rules) = (Arc::clone(shared.workers()), Arc::clone(shared.job_rules()));
         shared.metrics().add(Arc::new(Metrics { workers, rules }));
-        Self { shared: shared.clone(), peers, actor }
+        Self { shared: shared.clone(), peers, actor, others: Recent::default() }
     }
 
     /// Registers the handlers for requests of other gateways.
@@ -118,6 +122,32 @@ impl Workers {
             reports.push(report);
         }
         (Report::merge(reports), outcomes)
+    }
+
+    /// The fleet's workers of some job types. All callers share the recent reports of the other
+    /// gateways, so their number adds no load there. A missing gateway makes the report `truncated`.
+    pub async fn report_for_clients(&self, wanted: impl Fn(&JobTypeName) -> bool) -> Report {
+        let missing = |cause: &dyn Display| {
+            log::debug!("event=worker_report_missing cause={:?}", cause.to_string());
+            Report { truncated: true, ..Report::default() }
+        };
+        let peers = self.peers.clone();
+        let fetch = async move {
+            let members = peers.others();
+            let responses = join_all(members.iter().map(|one| peers.report_of(one))).await;
+            let reports = responses.into_iter().map(|response| match response {
+                Ok((report, _)) => report,
+                Err(error) => missing(&error),
+            });
+            Arc::new(Report::merge(reports))
+        };
+        let others = self.others.get(fetch).await.unwrap_or_else(|error| missing(&error).into());
+        let mut report = Report::merge([&self.peers.own_report(), &*others].map(|report| Report {
+            job_types: report.job_types.iter().filter(|it| wanted(&it.name)).cloned().collect(),
+            truncated: report.truncated,
+        }));
+        report.truncated |= !self.strangers().is_empty();
+        report
     }
 
     /// Closes the connections on which a worker polls or streams jobs of one type, or of any.

@@ -14,6 +14,7 @@ pub(crate) mod actor;
 pub(crate) mod handle;
 mod metrics;
 mod peers;
+mod recent;
 pub(crate) mod recorder;
 pub(crate) mod rules;
 pub(crate) mod trace;

@@ -39,6 +39,7 @@ enum State {
     Limited,
     Busy,
     Ready,
+    Unknown,
 }
 
 pub(in crate::http) async fn status(
@@ -53,13 +54,24 @@ pub(in crate::http) async fn status(
     }
     let tenant = tenant_id.unwrap_or_else(|| DEFAULT_TENANT.to_owned());
     let tenant = caller.tenant("Get Job Type Status", Some(tenant))?;
-    let (fleet, _) = gateway.workers().report(true).await;
+    let fleet = gateway.workers().report_for_clients(|it| job_types.contains(&it.job_type)).await;
     let rules = gateway.workers().rules();
     let status = |job_type: String| {
         let name = JobTypeName { job_type, physical_tenant: gateway.group().to_string() };
         let unknown = JobTypeReport { name, ..JobTypeReport::default() };
         let report = fleet.job_types.iter().find(|it| it.name == unknown.name).unwrap_or(&unknown);
-        let (state, reason) = judge(report, &rules, &tenant);
+        let (state, reason) = match judge(report, &rules, &tenant) {
+            // Both say that no worker asks, which only a complete report can show.
+            (State::NoWorker | State::Busy, _) if fleet.truncated => {
+                let reason = format!(
+                    "No worker is known to ask for jobs of type '{}', but not every gateway has \
+                     reported all its workers.",
+                    unknown.name.job_type
+                );
+                (State::Unknown, reason)
+            }
+            judged => judged,
+        };
         Status { job_type: unknown.name.job_type, state, reason }
     };
     Ok(Response { items: job_types.into_iter().map(status).collect() })
