@@ -181,12 +181,22 @@ pub struct ClusterConfiguration {
     pub routing: Option<Box<Routing>>,
 }
 
+/// The id of a broker in the configuration.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(untagged)]
+pub enum ConfiguredId {
+    /// Its node id.
+    Node(i32),
+    /// `<zone>_<node id>`, in a zone-aware cluster.
+    Zoned(String),
+}
+
 /// A broker in the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ConfiguredBroker {
     /// Its node id.
-    pub id: i32,
+    pub id: ConfiguredId,
     /// Its membership state: `ACTIVE`, `JOINING`, `LEAVING`, `LEFT` or `UNKNOWN`.
     pub state: &'static str,
     /// Incremented with each change of the broker.
@@ -270,7 +280,7 @@ pub struct ChangeStep {
     pub operation: &'static str,
     /// The broker that executes it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub broker_id: Option<i32>,
+    pub broker_id: Option<ConfiguredId>,
     /// The partition.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partition_id: Option<i32>,
@@ -278,7 +288,7 @@ pub struct ChangeStep {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub priority: Option<i32>,
     /// The replicas that remain after a forced change, or the broker that is removed by force.
-    pub brokers: Vec<i32>,
+    pub brokers: Vec<ConfiguredId>,
     /// The exporter.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exporter_id: Option<String>,

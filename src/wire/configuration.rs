@@ -53,6 +53,8 @@ pub mod subject {
     pub const EXPORTER_DISABLE: &str = "topology-exporter-disable";
     /// [`super::EnableExporterRequest`].
     pub const EXPORTER_ENABLE: &str = "topology-exporter-enable";
+    /// [`super::ExportingRequest`].
+    pub const EXPORTING: &str = "topology-exporting-state-change";
 }
 
 /// The reason a received configuration is rejected. The current one stays in effect.

@@ -189,6 +189,6 @@ fn read<M: Message>(payload: &Bytes) -> Result<M, ManagementError> {
     }
 }
 
-fn unreadable(cause: impl std::fmt::Display) -> ManagementError {
+pub(super) fn unreadable(cause: impl std::fmt::Display) -> ManagementError {
     ManagementError::Unreadable(cause.to_string())
 }

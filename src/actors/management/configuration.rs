@@ -8,9 +8,10 @@ use prost::Message as _;
 
 use beegate_model::MemberId;
 use beegate_model::management::{
-    ChangeStep, ClusterConfiguration, ConfigurationRequest, ConfiguredBroker, ConfiguredPartition,
-    Exporter, Exporting, FinishedChange, ManagementOutcome, MessageCorrelation,
-    PartitionConfiguration, PendingChange, PlannedChange, RequestHandling, Routing,
+    ChangeStep, ClusterConfiguration, ConfigurationRequest, ConfiguredBroker, ConfiguredId,
+    ConfiguredPartition, Exporter, Exporting, FinishedChange, ManagementOutcome,
+    MessageCorrelation, PartitionConfiguration, PendingChange, PlannedChange, RequestHandling,
+    Routing,
 };
 use beegate_routing::management::{ManagementError, Refusal};
 use beegate_wire::configuration::{
@@ -87,27 +88,34 @@ pub(super) fn request(request: &ConfigurationRequest) -> (String, Bytes) {
 
 /// Decodes the coordinator's response.
 pub(super) fn response(payload: &Bytes) -> Result<ManagementOutcome, ManagementError> {
+    match decode(payload)? {
+        response::Response::ClusterTopology(topology) => {
+            configuration(&topology).map(ManagementOutcome::Configuration)
+        }
+        response::Response::TopologyChangeResponse(change) => {
+            Ok(ManagementOutcome::Change(planned(&change)))
+        }
+        response::Response::Error(error) => Err(refused(error)),
+    }
+}
+
+/// The coordinator's response in its wire form.
+pub(super) fn decode(payload: &Bytes) -> Result<response::Response, ManagementError> {
     let unreadable = |cause: String| ManagementError::Unreadable(cause);
     let response =
         wire::Response::decode(payload.clone()).map_err(|error| unreadable(error.to_string()))?;
-    match response.response {
-        Some(response::Response::ClusterTopology(topology)) => {
-            configuration(&topology).map(ManagementOutcome::Configuration)
-        }
-        Some(response::Response::TopologyChangeResponse(change)) => {
-            planned(&change).map(ManagementOutcome::Change)
-        }
-        Some(response::Response::Error(error)) => {
-            let refusal = match RequestErrorCode::try_from(error.error_code) {
-                Ok(RequestErrorCode::InvalidRequest) => Refusal::Invalid,
-                Ok(RequestErrorCode::OperationNotAllowed) => Refusal::NotAllowed,
-                Ok(RequestErrorCode::ConcurrentModification) => Refusal::Concurrent,
-                Ok(RequestErrorCode::InternalError) | Err(_) => Refusal::Internal,
-            };
-            Err(ManagementError::Refused { refusal, message: error.error_message })
-        }
-        None => Err(unreadable("the response is of an unknown kind".to_owned())),
-    }
+    response.response.ok_or_else(|| unreadable("the response is of an unknown kind".to_owned()))
+}
+
+/// Converts the coordinator's error.
+pub(super) fn refused(error: wire::Error) -> ManagementError {
+    let refusal = match RequestErrorCode::try_from(error.error_code) {
+        Ok(RequestErrorCode::InvalidRequest) => Refusal::Invalid,
+        Ok(RequestErrorCode::OperationNotAllowed) => Refusal::NotAllowed,
+        Ok(RequestErrorCode::ConcurrentModification) => Refusal::Concurrent,
+        Ok(RequestErrorCode::InternalError) | Err(_) => Refusal::Internal,
+    };
+    ManagementError::Refused { refusal, message: error.error_message }
 }
 
 /// Decodes the configuration that a broker of 8.10 or later shares with other members. It has the
@@ -137,13 +145,13 @@ fn strings(brokers: &[MemberId]) -> Vec<String> {
     brokers.iter().map(ToString::to_string).collect()
 }
 
-fn planned(change: &TopologyChangeResponse) -> Result<PlannedChange, ManagementError> {
-    Ok(PlannedChange {
+fn planned(change: &TopologyChangeResponse) -> PlannedChange {
+    PlannedChange {
         change_id: change.change_id,
-        current_topology: brokers(&change.current_topology)?,
-        planned_changes: change.planned_changes.iter().map(step).collect::<Result<_, _>>()?,
-        expected_topology: brokers(&change.expected_topology)?,
-    })
+        current_topology: brokers(&change.current_topology),
+        planned_changes: change.planned_changes.iter().map(step).collect(),
+        expected_topology: brokers(&change.expected_topology),
+    }
 }
 
 fn configuration(topology: &ClusterTopology) -> Result<ClusterConfiguration, ManagementError> {
@@ -153,12 +161,12 @@ fn configuration(topology: &ClusterTopology) -> Result<ClusterConfiguration, Man
         started_at: time(change.started_at.as_ref()),
         completed_at: time(change.completed_at.as_ref()),
     });
-    let pending_change = topology.current_change.as_ref().map(pending).transpose()?;
+    let pending_change = topology.current_change.as_ref().map(pending);
     let routing = topology.routing_state.as_ref();
     let routing = routing.map(routing_of).transpose()?.map(Box::new);
     Ok(ClusterConfiguration {
         version: topology.version,
-        brokers: brokers(&topology.members)?,
+        brokers: brokers(&topology.members),
         last_change,
         pending_change,
         routing,
@@ -198,36 +206,31 @@ fn routing_of(routing: &wire::RoutingState) -> Result<Routing, ManagementError> 
     })
 }
 
-fn pending(plan: &wire::ClusterChangePlan) -> Result<PendingChange, ManagementError> {
+fn pending(plan: &wire::ClusterChangePlan) -> PendingChange {
     let completed = plan.completed_operations.iter().map(|done| {
-        let operation = done.operation.as_ref();
-        let operation = operation.map_or_else(|| Ok(unknown_step()), step)?;
+        let operation = done.operation.as_ref().map_or_else(unknown_step, step);
         let completed_at = Some(time(done.completed_at.as_ref()));
-        Ok(ChangeStep { completed_at, ..operation })
+        ChangeStep { completed_at, ..operation }
     });
-    Ok(PendingChange {
+    PendingChange {
         id: plan.id,
         status: status(plan.status()),
-        completed: completed.collect::<Result<_, ManagementError>>()?,
-        pending: plan.pending_operations.iter().map(step).collect::<Result<_, _>>()?,
-    })
+        completed: completed.collect(),
+        pending: plan.pending_operations.iter().map(step).collect(),
+    }
 }
 
-fn brokers(
-    members: &BTreeMap<String, MemberState>,
-) -> Result<Vec<ConfiguredBroker>, ManagementError> {
-    let broker = |(id, member): (&String, &MemberState)| {
-        Ok(ConfiguredBroker {
-            id: number(id)?,
-            state: state(member.state()),
-            version: member.version,
-            last_updated_at: time(member.last_updated.as_ref()),
-            partitions: member.partitions.iter().map(|(id, it)| replica(*id, it)).collect(),
-        })
+fn brokers(members: &BTreeMap<String, MemberState>) -> Vec<ConfiguredBroker> {
+    let broker = |(id, member): (&String, &MemberState)| ConfiguredBroker {
+        id: broker_id(id),
+        state: state(member.state()),
+        version: member.version,
+        last_updated_at: time(member.last_updated.as_ref()),
+        partitions: member.partitions.iter().map(|(id, it)| replica(*id, it)).collect(),
     };
-    let mut brokers: Vec<_> = members.iter().map(broker).collect::<Result<_, ManagementError>>()?;
-    brokers.sort_by_key(|broker| broker.id);
-    Ok(brokers)
+    let mut brokers: Vec<_> = members.iter().map(broker).collect();
+    brokers.sort_by(|a, b| a.id.cmp(&b.id));
+    brokers
 }
 
 fn replica(id: i32, replica: &PartitionState) -> ConfiguredPartition {
@@ -250,20 +253,19 @@ fn replica(id: i32, replica: &PartitionState) -> ConfiguredPartition {
 }
 
 /// A step as the JVM gateway reports it.
-fn step(operation: &Operation) -> Result<ChangeStep, ManagementError> {
-    let Some(kind) = &operation.step else { return Ok(unknown_step()) };
-    let by = Some(number(&operation.member_id)?);
-    let base = |operation, partition_id| ChangeStep {
-        operation,
-        broker_id: by,
+fn step(operation: &Operation) -> ChangeStep {
+    let Some(kind) = &operation.step else { return unknown_step() };
+    let base = |name, partition_id| ChangeStep {
+        operation: name,
+        broker_id: Some(broker_id(&operation.member_id)),
         partition_id,
         ..ChangeStep::default()
     };
-    Ok(match kind {
+    match kind {
         Step::MemberJoin(_) => base("BROKER_ADD", None),
         Step::MemberLeave(_) => base("BROKER_REMOVE", None),
         Step::MemberRemove(remove) => {
-            let removed = vec![number(&remove.member_to_remove)?];
+            let removed = vec![broker_id(&remove.member_to_remove)];
             ChangeStep { brokers: removed, ..base("BROKER_REMOVE", None) }
         }
         Step::PartitionJoin(join) => {
@@ -276,7 +278,7 @@ fn step(operation: &Operation) -> Result<ChangeStep, ManagementError> {
             ChangeStep { priority: Some(change.priority), ..base }
         }
         Step::PartitionForceReconfigure(force) => {
-            let remain = force.members.iter().map(|id| number(id)).collect::<Result<_, _>>()?;
+            let remain = force.members.iter().map(|id| broker_id(id)).collect();
             let base = base("PARTITION_FORCE_RECONFIGURE", Some(force.partition_id));
             ChangeStep { brokers: remain, ..base }
         }
@@ -290,16 +292,15 @@ fn step(operation: &Operation) -> Result<ChangeStep, ManagementError> {
         }
         // The JVM gateway has no name for this step.
         Step::PartitionBootstrap(_) => unknown_step(),
-    })
+    }
 }
 
 fn unknown_step() -> ChangeStep {
     ChangeStep { operation: "UNKNOWN", ..ChangeStep::default() }
 }
 
-fn number(id: &str) -> Result<i32, ManagementError> {
-    let unreadable = |_| ManagementError::Unreadable(format!("broker id '{id}' is not a number"));
-    id.parse().map_err(unreadable)
+fn broker_id(id: &str) -> ConfiguredId {
+    id.parse().map_or_else(|_| ConfiguredId::Zoned(id.to_owned()), ConfiguredId::Node)
 }
 
 fn state(state: State) -> &'static str {

@@ -11,6 +11,7 @@
 
 mod codec;
 mod configuration;
+mod exporting;
 #[cfg(test)]
 mod tests;
 
@@ -31,10 +32,13 @@ use crate::runtime::policy::MANAGEMENT;
 use crate::runtime::supervise;
 use crate::shared::Shared;
 use beegate_model::Release;
-use beegate_model::management::{ConfigurationRequest, ManagementOperation, ManagementOutcome};
+use beegate_model::management::{
+    ConfigurationRequest, ExportingMode, ManagementOperation, ManagementOutcome,
+};
 use beegate_net::Messenger;
 use beegate_routing::management::{
-    BrokerResponse, ManagementError, Target, fold, locate, should_retry, targets,
+    BrokerResponse, Destination, ManagementError, Target, exporting_coordinator, fold, locate,
+    should_retry, targets,
 };
 use beegate_runtime::task;
 use beegate_wire::Address;
@@ -206,6 +210,11 @@ impl ManagementParts {
         began: Instant,
         asked_by: &str,
     ) -> ManagementResult {
+        if let ManagementOperation::Exporting(mode) = operation
+            && let Some(outcome) = self.change_exporting(*mode).await?
+        {
+            return Ok(outcome);
+        }
         let targets = targets(operation, &self.shared.view())?;
         let deadline = began + self.timeout(operation);
         let requests = targets.into_iter().map(|target| async move {
@@ -222,6 +231,28 @@ impl ManagementParts {
         });
         let responses = futures::stream::iter(requests).buffered(REQUESTS_MAX).collect().await;
         fold(operation, responses)
+    }
+
+    /// Sets the mode through the coordinator. `None` if each replica has to be asked instead.
+    async fn change_exporting(
+        &self,
+        mode: ExportingMode,
+    ) -> Result<Option<ManagementOutcome>, ManagementError> {
+        let Some(target) = exporting_coordinator(&self.shared.view()) else { return Ok(None) };
+        let (_, address) = self.locate(&target)?;
+        let send = async |subject: &str, payload| {
+            self.count_sent();
+            self.messenger.request(&address, subject, payload, CONFIGURATION_TIMEOUT).await
+        };
+        exporting::change(mode, &target, send).await
+    }
+
+    fn locate(&self, target: &Target) -> Result<(Destination, Address), ManagementError> {
+        let destination = locate(target, &self.shared.view())?;
+        let address = destination.address.parse().map_err(|error| {
+            ManagementError::Unreachable(format!("{target} has no usable address: {error}"))
+        })?;
+        Ok((destination, address))
     }
 
     fn timeout(&self, operation: &ManagementOperation) -> Duration {
@@ -257,22 +288,23 @@ impl ManagementParts {
         target: &Target,
         remaining: Duration,
     ) -> Result<BrokerResponse, ManagementError> {
-        let destination = locate(target, &self.shared.view())?;
-        let address: Address = destination.address.parse().map_err(|error| {
-            ManagementError::Unreachable(format!("{target} has no usable address: {error}"))
-        })?;
+        let (destination, address) = self.locate(target)?;
         let (subject, payload) = codec::request(operation, target, &destination);
         self.count_sent();
         let failed = |error| codec::failed(target, &error);
         let reply = self.messenger.request(&address, &subject, payload, remaining).await;
         let response = codec::response(operation, target, &reply.map_err(failed)?);
-        let is_query =
-            matches!(operation, ManagementOperation::Configuration(ConfigurationRequest::Query));
+        let returns_configuration = matches!(
+            operation,
+            ManagementOperation::Configuration(
+                ConfigurationRequest::Query | ConfigurationRequest::CancelChange(_)
+            )
+        );
         let is_unreadable = matches!(response, Err(ManagementError::Unreadable(_)));
-        if !(is_query && is_unreadable && destination.release >= Release::V8_10) {
+        if !(returns_configuration && is_unreadable && destination.release >= Release::V8_10) {
             return response;
         }
-        // From 8.10 on, the response has partition groups, and we do not know that format.
+        // From 8.10 on, the response has partition groups, while gossip still has the older format.
         self.count_sent();
         let reply = self.messenger.request(&address, SYNC_SUBJECT, Bytes::new(), remaining).await;
         configuration::gossiped(&reply.map_err(failed)?).map(Box::new).map(BrokerResponse::Outcome)

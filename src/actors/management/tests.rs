@@ -207,3 +207,46 @@ fn errors_of_partitions_keep_code_and_text() {
         assert!(matches!(response, Err(ManagementError::Unreadable(_))), "{response:?}");
     }
 }
+
+#[test]
+fn a_broker_in_a_zone_has_a_string_as_its_id() {
+    // A configuration with the members `eu_0` and `1`.
+    let payload = Bytes::from_static(b"\x1a\x0d\x12\x06\x0a\x04eu_0\x12\x03\x0a\x011");
+    let Ok(ManagementOutcome::Configuration(read)) = configuration::response(&payload) else {
+        panic!("no configuration")
+    };
+    let ids: Vec<_> = read.brokers.iter().map(|broker| &broker.id).collect();
+    assert_eq!(json!(ids), json!([1, "eu_0"]));
+}
+
+/// The bytes follow the field numbers in `requests.proto` and `topology.proto` of 8.10.
+#[tokio::test(start_paused = true)]
+async fn a_change_of_exporting_succeeds_only_when_it_is_complete() {
+    let coordinator = Target::Coordinator(beegate_model::MemberId::new("0"));
+    let ended = |id, status| Bytes::from(vec![0x22, 8, 0x22, 6, 0x1a, 4, 0x08, id, 0x10, status]);
+    let run = async |mode, state: u8, last: Bytes| {
+        let sent = std::cell::Cell::new(0);
+        let send = async |subject: &str, payload: Bytes| {
+            let number = sent.replace(sent.get() + 1);
+            let expected = match number {
+                0 => ("topology-exporting-state-change", vec![0x08, state]),
+                _ => ("topology-query", Vec::new()),
+            };
+            assert_eq!((subject, payload.to_vec()), expected);
+            match number {
+                // Change 7, with one phase and no step in the default group.
+                0 => Ok(Bytes::from_static(b"\x12\x04\x08\x07\x3a\x00")),
+                1 => Ok(ended(6, 1)),
+                2 => Err(beegate_net::RequestError::Protocol),
+                _ => Ok(last.clone()),
+            }
+        };
+        super::exporting::change(mode, &coordinator, send).await
+    };
+    let completed = run(ExportingMode::Paused, 3, ended(7, 1)).await;
+    assert_eq!(completed, Ok(Some(ManagementOutcome::Done)));
+    let failed = run(ExportingMode::SoftPaused, 2, ended(7, 2)).await;
+    assert!(matches!(failed, Err(ManagementError::Failed(_))), "{failed:?}");
+    let pending = run(ExportingMode::Resumed, 1, ended(8, 1)).await;
+    assert!(matches!(pending, Err(ManagementError::Timeout(_))), "{pending:?}");
+}

@@ -8,7 +8,9 @@ use super::cluster::{announce_one, info};
 use super::*;
 use crate::gateway::MemberOptions;
 use beegate_metrics::Registry;
-use beegate_model::management::{ConfigurationRequest, ManagementOperation, ManagementOutcome};
+use beegate_model::management::{
+    ConfigurationRequest, ExportingMode, ManagementOperation, ManagementOutcome,
+};
 use beegate_net::membership::Membership;
 use beegate_net::{Handlers, Message, Messenger, MessengerOptions, Responder};
 use beegate_routing::management::ManagementError;
@@ -93,10 +95,12 @@ async fn the_configuration_of_8_10_is_read_from_the_coordinators_gossip() {
         let is_shared = cluster_topology.is_some();
         let state = GossipState { cluster_topology, ..GossipState::default() }.encode_to_vec();
         let fixture = Fixture::start(|handlers| {
-            // A response of a kind that the gateway does not know: an empty field 4.
-            handlers.on(subject::QUERY, |_: Message, responder: Responder| {
-                responder.reply(Bytes::from_static(b"\x22\x00"));
-            });
+            // The configuration with partition groups is field 4 of the response.
+            for subject in [subject::QUERY, subject::CHANGE_CANCEL] {
+                handlers.on(subject, |_: Message, responder: Responder| {
+                    responder.reply(Bytes::from_static(b"\x22\x00"));
+                });
+            }
             handlers.on(SYNC_SUBJECT, move |_: Message, responder: Responder| {
                 responder.reply(state.clone().into());
             });
@@ -104,6 +108,8 @@ async fn the_configuration_of_8_10_is_read_from_the_coordinators_gossip() {
         .await;
         assert!(matches!(fixture.query().await, Err(ManagementError::Unreadable(_))));
         fixture.upgrade("8.10.0").await;
+        let cancel = ManagementOperation::Configuration(ConfigurationRequest::CancelChange(1));
+        assert_eq!(fixture.gateway.manage(cancel, "test".to_owned()).await, fixture.query().await);
         match fixture.query().await {
             Ok(ManagementOutcome::Configuration(read)) if is_shared => assert_eq!(read.version, 7),
             Err(ManagementError::Superseded(advice)) if !is_shared => {
@@ -113,4 +119,22 @@ async fn the_configuration_of_8_10_is_read_from_the_coordinators_gossip() {
         }
         fixture.shutdown.stop(TEST_TIMEOUT).await;
     }
+}
+
+#[tokio::test]
+async fn exporting_is_paused_by_the_coordinator_from_8_10_on() {
+    let fixture = Fixture::start(|handlers| {
+        handlers.on("topology-exporting-state-change", |_: Message, responder: Responder| {
+            // A plan without steps.
+            responder.reply(Bytes::from_static(b"\x12\x00"));
+        });
+    })
+    .await;
+    let pause = ManagementOperation::Exporting(ExportingMode::Paused);
+    let pause = async || fixture.gateway.manage(pause.clone(), "test".to_owned()).await;
+    fixture.upgrade("8.9.0").await;
+    pause().await.expect_err("this broker's replicas accept no admin requests");
+    fixture.upgrade("8.10.0").await;
+    assert_eq!(pause().await, Ok(ManagementOutcome::Done));
+    fixture.shutdown.stop(TEST_TIMEOUT).await;
 }

@@ -69,6 +69,14 @@ pub fn targets(
     }
 }
 
+/// The coordinator, if exporting is part of the cluster configuration: all brokers run 8.10 or later.
+#[must_use]
+pub fn exporting_coordinator(view: &ClusterView) -> Option<Target> {
+    let oldest = view.brokers.iter().map(BrokerView::release).min()?;
+    let coordinator = coordinator(&ConfigurationRequest::Query, &view.configured_members);
+    (oldest >= Release::V8_10).then_some(Target::Coordinator(coordinator))
+}
+
 /// Returns the current location of a target.
 ///
 /// # Errors
@@ -158,16 +166,15 @@ pub fn fold(
     }
 }
 
-/// Names the alternative if a broker no longer accepts the operation. From 8.10 on, the state of
-/// exporting is part of the cluster configuration.
+/// Explains why brokers of 8.10 reject the requests for exporting that older ones need.
 fn explain(operation: &ManagementOperation, failure: ManagementError) -> ManagementError {
     match (operation, failure) {
         (
             ManagementOperation::Exporting(_),
             ManagementError::Broker { code: ErrorCode::UnsupportedMessage, message },
         ) => ManagementError::Superseded(format!(
-            "Brokers from 8.10 on do not accept this request. Use POST /v2/exporting/pause and \
-             /v2/exporting/resume on the REST port, or this path on a broker's management port. \
+            "Exporting cannot be paused or resumed during an upgrade to 8.10, and only the older \
+             brokers may have applied this request. Repeat it when all brokers are upgraded. \
              The broker responded: {message}"
         )),
         (_, failure) => failure,

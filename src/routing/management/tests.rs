@@ -286,11 +286,11 @@ fn backups_are_listed_with_the_best_of_each_partition() {
 }
 
 #[test]
-fn a_broker_that_no_longer_pauses_exporting_names_the_alternative() {
+fn a_refused_pause_during_an_upgrade_is_explained() {
     let code = ErrorCode::UnsupportedMessage;
     let refusal = ManagementError::Broker { code, message: "retired".to_owned() };
     let failure = |operation| fold(operation, vec![(leader(1), Err(refusal.clone()))]).unwrap_err();
     let ManagementError::Superseded(message) = failure(&PAUSE) else { panic!("not explained") };
-    assert!(message.contains("/v2/exporting/pause") && message.ends_with("retired"), "{message}");
+    assert!(message.contains("upgrade to 8.10") && message.ends_with("retired"), "{message}");
     assert_eq!(failure(&ManagementOperation::ListBackups), refusal);
 }

@@ -46,7 +46,7 @@ pub(super) fn of(configuration: &ClusterConfiguration) -> Vec<ExporterStatus<'_>
 mod tests {
     use super::*;
     use beegate_model::management::{
-        ChangeStep, ConfiguredBroker, ConfiguredPartition, Exporter, Exporting,
+        ChangeStep, ConfiguredBroker, ConfiguredId, ConfiguredPartition, Exporter, Exporting,
         PartitionConfiguration, PendingChange,
     };
 
@@ -55,7 +55,7 @@ mod tests {
             |(id, state): &(&str, &'static str)| Exporter { id: (*id).to_owned(), state };
         let exporting = Exporting { exporters: states.iter().map(exporter).collect() };
         ConfiguredBroker {
-            id,
+            id: ConfiguredId::Node(id),
             state: "ACTIVE",
             version: 1,
             last_updated_at: String::new(),

@@ -474,6 +474,38 @@ pub struct EnableExporterRequest {
     #[prost(bool, tag = "3")]
     pub dry_run: bool,
 }
+/// `topology-exporting-state-change`, from 8.10 on. It applies to all partition groups.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ExportingRequest {
+    #[prost(enumeration = "ExportingState", tag = "1")]
+    pub state: i32,
+}
+/// A Response with the configuration, from 8.10 on.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GroupedResponse {
+    #[prost(message, optional, tag = "4")]
+    pub configuration: ::core::option::Option<GroupedChanges>,
+}
+/// The changes of a GroupedConfiguration, which routing does not need to decode.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GroupedChanges {
+    #[prost(message, optional, tag = "4")]
+    pub changes: ::core::option::Option<ChangeHistory>,
+}
+/// The changes that have ended recently.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ChangeHistory {
+    #[prost(message, repeated, tag = "3")]
+    pub ended: ::prost::alloc::vec::Vec<EndedChange>,
+}
+/// A change that has ended.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EndedChange {
+    #[prost(int64, tag = "1")]
+    pub id: i64,
+    #[prost(enumeration = "ChangeResult", tag = "2")]
+    pub result: i32,
+}
 /// The response to any request.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Response {
@@ -523,6 +555,9 @@ pub struct TopologyChangeResponse {
     /// Its steps.
     #[prost(message, repeated, tag = "4")]
     pub planned_changes: ::prost::alloc::vec::Vec<Operation>,
+    /// The steps of all partition groups, from 8.10 on. Only their presence matters.
+    #[prost(bytes = "vec", repeated, tag = "7")]
+    pub phases: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
 }
 /// State of a member or partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -625,6 +660,72 @@ impl ChangeStatus {
             "CHANGE_COMPLETED" => Some(Self::ChangeCompleted),
             "CHANGE_FAILED" => Some(Self::ChangeFailed),
             "CHANGE_CANCELLED" => Some(Self::ChangeCancelled),
+            _ => None,
+        }
+    }
+}
+/// What the exporters of a replica do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum ExportingState {
+    Unknown = 0,
+    Running = 1,
+    SoftPaused = 2,
+    Paused = 3,
+}
+impl ExportingState {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unknown => "EXPORTING_STATE_UNKNOWN",
+            Self::Running => "EXPORTING_STATE_RUNNING",
+            Self::SoftPaused => "EXPORTING_STATE_SOFT_PAUSED",
+            Self::Paused => "EXPORTING_STATE_PAUSED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "EXPORTING_STATE_UNKNOWN" => Some(Self::Unknown),
+            "EXPORTING_STATE_RUNNING" => Some(Self::Running),
+            "EXPORTING_STATE_SOFT_PAUSED" => Some(Self::SoftPaused),
+            "EXPORTING_STATE_PAUSED" => Some(Self::Paused),
+            _ => None,
+        }
+    }
+}
+/// How a change has ended. The numbers differ from those of ChangeStatus.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum ChangeResult {
+    Unknown = 0,
+    Completed = 1,
+    Failed = 2,
+    Cancelled = 3,
+}
+impl ChangeResult {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unknown => "CHANGE_RESULT_UNKNOWN",
+            Self::Completed => "CHANGE_RESULT_COMPLETED",
+            Self::Failed => "CHANGE_RESULT_FAILED",
+            Self::Cancelled => "CHANGE_RESULT_CANCELLED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "CHANGE_RESULT_UNKNOWN" => Some(Self::Unknown),
+            "CHANGE_RESULT_COMPLETED" => Some(Self::Completed),
+            "CHANGE_RESULT_FAILED" => Some(Self::Failed),
+            "CHANGE_RESULT_CANCELLED" => Some(Self::Cancelled),
             _ => None,
         }
     }
