@@ -97,7 +97,7 @@ impl Call<'_> {
     }
 
     /// Translates the request.
-    fn read<T>(&self, kind: CommandKind, translate: impl FnOnce(&Input<'_>) -> T) -> T {
+    pub(super) fn read<T>(&self, kind: CommandKind, translate: impl FnOnce(&Input<'_>) -> T) -> T {
         translate(&Input {
             kind,
             key: self.key,

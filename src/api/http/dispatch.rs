@@ -19,7 +19,7 @@ use super::documents::handler as documents;
 use super::endpoint::{Action, Body};
 use super::forward::{Access, ForwardError, Forwarded, Forwarder, RequestBody, Target};
 use super::frontend::{Frontend, LocalFrontend};
-use super::internal::Api;
+use super::internal::{Api, delete_resource};
 use super::json::Style;
 use super::mcp;
 use super::openapi::searches;
@@ -416,6 +416,11 @@ async fn respond(
         parts,
         response_format,
     };
+    if matches!(action, Action::CommandOf89 { kind: model::CommandKind::DeleteResource, .. }) {
+        // Boxed, so that other commands do not carry its state.
+        let deleted = Box::pin(delete_resource(call)).await;
+        return deleted.unwrap_or_else(|problem| failed(problem, frontend, path));
+    }
     call.run().await.unwrap_or_else(|problem| failed(problem, frontend, path))
 }
 

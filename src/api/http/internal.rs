@@ -13,8 +13,10 @@ use super::frontend::Frontend;
 use super::problem::Problem;
 use super::request::media::{self, ResponseFormat};
 use super::transport::connection::Connection;
+use super::v2::resources;
 use crate::call::Caller;
 use beegate_config::KeyForm;
+use beegate_model::CommandKind;
 use beegate_request_log::note;
 
 /// The maximum size of a response, which is held in memory.
@@ -93,6 +95,27 @@ impl Api<'_> {
             // Only a streamed body can fail.
             ForwardError::Body(_) => Problem::bad_request("Failed to read request"),
         })
+    }
+}
+
+/// Deletes a resource. If the brokers no longer have it, only the cluster's REST API can delete its
+/// history, because it finds the definition in the secondary storage. The brokers have rejected the
+/// command by then, so nothing is executed twice.
+pub(super) async fn delete_resource(call: Call<'_>) -> Result<HttpResponse, Problem> {
+    let Call { request, frontend, caller, key, .. } = call;
+    let may_forward = !frontend.emulate_8_6
+        && frontend.forwarder.as_ref().is_some_and(|it| it.routes.takes_commands())
+        && call.read(CommandKind::DeleteResource, resources::deletes_history)?;
+    let prefix =
+        call.physical_tenant.as_ref().map(|it| format!("/physical-tenants/{}", it.group()));
+    let body = call.body.clone();
+    match call.run().await {
+        Err(problem) if may_forward && problem.status() == StatusCode::NOT_FOUND => {
+            let path = format!("{}/v2/resources/{}/deletion", prefix.unwrap_or_default(), key.0);
+            let target = Target::internal(Method::POST, &path, None);
+            Api { request, frontend, caller }.forward(target, body).await
+        }
+        result => result,
     }
 }
 

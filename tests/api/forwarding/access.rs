@@ -5,6 +5,7 @@ use beegate::config::{AuthenticationMode, Config, User};
 use beegate::model::{BrokerCaller, Subject, Tenants};
 
 use super::{Cluster, FOUND, forwarding_to, prefixes, request, run, search, send, with_gateway};
+use crate::fixture::{Fixture, creation, empty_process};
 
 const DEMO: &str = "Basic ZGVtbzpkZW1v";
 /// The hash of `demo`, with few rounds.
@@ -169,6 +170,48 @@ fn only_the_embedded_broker_is_sent_the_caller() {
             // The mock lowers the case of requests.
             let expected = expected.iter().map(|it| caller_header::encode(it).to_lowercase());
             assert_eq!(values.collect::<Vec<_>>(), expected.collect::<Vec<_>>());
+        }
+    });
+}
+
+#[test]
+fn the_history_of_a_deleted_definition_is_left_to_a_cluster_that_checks_the_same() {
+    const HISTORY: &str = r#"{"deleteHistory":true}"#;
+    run(async {
+        let cluster = Cluster::start(FOUND).await;
+        let start = async |from: Config| {
+            Fixture::start(|config| {
+                config.rest.reads_from = from.rest.reads_from;
+                config.authentication = from.authentication;
+                config.multi_tenancy = from.multi_tenancy;
+            })
+            .await
+        };
+        let mut config = forwarding_to(&[cluster.base()]);
+        let fixture = start(config.clone()).await;
+        fixture.deploy(&empty_process("p")).await.expect("deploys");
+        let created = fixture.client().await.create_process_instance(creation("p", "{}")).await;
+        let key = created.expect("an instance").into_inner().process_definition_key;
+        let line = format!("POST /v2/resources/{key}/deletion");
+        let delete = async |line: &str, fixture: &Fixture, body: &str| {
+            let request = request(line).header("Authorization", DEMO).json(body);
+            (request.send(fixture.rest).await.status, cluster.count())
+        };
+        assert_eq!(delete(&line, &fixture, HISTORY).await, (204, 0));
+        // The embedded broker would find the history of that definition itself.
+        let line = format!("POST /v2/resources/{}/deletion", key + 1000);
+        assert_eq!(delete(&line, &fixture, "{}").await, (404, 0));
+        assert_eq!(delete(&line, &fixture, HISTORY).await, (200, 1));
+        for part in [&line, DEMO, HISTORY] {
+            assert!(cluster.last().contains(&part.to_lowercase()), "{}", cluster.last());
+        }
+        fixture.end().await;
+
+        config.multi_tenancy.enabled = true;
+        for config in [config, guarded(&cluster)] {
+            let fixture = start(config).await;
+            assert_eq!(delete(&line, &fixture, HISTORY).await, (404, 1));
+            fixture.end().await;
         }
     });
 }

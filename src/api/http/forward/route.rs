@@ -120,6 +120,8 @@ pub(in crate::http) struct Routes {
     /// Set if it leaves authentication to the cluster. Only a cluster that knows the caller is sent
     /// the commands of [`OPTIONAL_APIS`]; any other would refuse them, or check no permissions.
     cluster_authenticator: Option<Authenticator>,
+    /// Whether the gateway has no users or tenants of its own, which the cluster would not check.
+    is_transparent: bool,
     /// Whether the cluster reports the licence. The JVM gateway 8.6 reports its own.
     licence: bool,
     /// Whether the embedded broker lets anybody create its first administrator.
@@ -133,6 +135,8 @@ impl Routes {
             && !config.rest.reads_embedded;
         Self {
             cluster_authenticator: authenticator.filter(|_| asks_cluster).cloned(),
+            is_transparent: (asks_cluster || authenticator.is_none())
+                && !config.multi_tenancy.enabled,
             base: config.rest.base_path.clone(),
             extra_prefixes: config.rest.forward_paths.clone(),
             table_only: config.rest.reads_embedded,
@@ -152,6 +156,13 @@ impl Routes {
         let mut cookies =
             headers.get_all(COOKIE).flat_map(|line| line.as_bytes().split(|b| *b == b';'));
         cookies.any(|cookie| cookie.trim_ascii_start().starts_with(SESSION_COOKIE.as_bytes()))
+    }
+
+    /// Whether a command may go to the cluster's REST API without bypassing a check of its caller.
+    pub(in crate::http) fn takes_commands(&self) -> bool {
+        let knows_caller =
+            self.cluster_authenticator.as_ref().is_some_and(Authenticator::is_enforcing);
+        !self.table_only && (self.is_transparent || knows_caller)
     }
 
     /// Whether a target is the MCP server of the embedded broker, which the gateway implements.

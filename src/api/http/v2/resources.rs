@@ -50,6 +50,11 @@ pub(super) fn delete(input: &Input<'_>) -> Result<Command, Problem> {
     Ok(Command { operation_reference: request.operation_reference, ..command })
 }
 
+/// Whether a deletion includes the history.
+pub(in crate::http) fn deletes_history(input: &Input<'_>) -> Result<bool, Problem> {
+    Ok(input.optional::<DeleteRequest<'_>>()?.delete_history == Some(true))
+}
+
 /// The response of 8.9 and later.
 pub(super) fn deleted(reply: &Reply, out: &mut Object<'_>) -> Result<(), DecodeError> {
     let record = ResourceDeletionRecord::from_bytes(&reply.value)?;
