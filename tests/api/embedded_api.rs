@@ -32,12 +32,17 @@ async fn post(to: SocketAddr, path: &str, body: Value) -> Response {
     Request::new("POST", path).json(&body.to_string()).send(to).await
 }
 
+fn upload(path: &str, field: &str, file: &str, content: &str) -> Request {
+    let mut request =
+        Request::new("POST", path).header("Content-Type", "multipart/form-data; boundary=b");
+    let head =
+        format!("--b\r\nContent-Disposition: form-data; name=\"{field}\"; filename=\"{file}\"");
+    request.body = Some(format!("{head}\r\n\r\n{content}\r\n--b--\r\n").into());
+    request
+}
+
 async fn deploy(to: SocketAddr, model: &str) {
-    let mut request = Request::new("POST", "/v2/deployments")
-        .header("Content-Type", "multipart/form-data; boundary=b");
-    let head = "--b\r\nContent-Disposition: form-data; name=\"resources\"; filename=\"a.bpmn\"";
-    request.body = Some(format!("{head}\r\n\r\n{model}\r\n--b--\r\n").into());
-    let response = request.send(to).await;
+    let response = upload("/v2/deployments", "resources", "a.bpmn", model).send(to).await;
     assert_eq!(response.status, 200, "{response:?}");
 }
 
@@ -329,8 +334,10 @@ async fn sdks_get_no_member_that_their_release_has_dropped() {
         let waiting = process("w", r#"<startEvent id="s"><messageEventDefinition messageRef="m"/></startEvent>"#);
         deploy(to, &waiting.replace("<process", r#"<message id="m" name="m"/><process"#)).await;
         deploy(to, &task_process("p", "t")).await;
+        let script = upload("/v2/deployments", "resources", "a.rpa", r#"{"id":"a"}"#).send(to).await.json();
+        let script = script["deployments"][0]["resource"]["resourceKey"].as_str().expect("a key");
         for (agent, expected) in [
-            ("curl/8.5.0", "key leaseToken jobLeaseToken isTruncated extensionProperties documentType"),
+            ("curl/8.5.0", "key leaseToken jobLeaseToken isTruncated extensionProperties documentType deploymentKey"),
             ("camunda-client-java/8.9.0", "jobLeaseToken extensionProperties"),
             ("camunda-orchestration-sdk-rust/10.0.0", "jobLeaseToken"),
             ("OpenAPI-Generator/1.0.0/go", ""),
@@ -344,15 +351,14 @@ async fn sdks_get_no_member_that_their_release_has_dropped() {
             let key = variables["items"][0]["variableKey"].as_str().expect("a variable");
             let variable = send(Request::new("GET", &format!("/v2/variables/{key}"))).await;
             let subscription = ask("/v2/message-subscriptions/search", json!({})).await["items"][0].take();
-            let mut upload = Request::new("POST", "/v2/documents").header("Content-Type", "multipart/form-data; boundary=b");
-            upload.body = Some(b"--b\r\nContent-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\nx\r\n--b--\r\n".into());
-            let document = send(upload).await;
-            for current in [&job["jobKey"], &variable["value"], &subscription["messageName"], &document["documentId"]] {
+            let document = send(upload("/v2/documents", "file", "a", "x")).await;
+            let resource = send(Request::new("GET", &format!("/v2/resources/{script}"))).await;
+            for current in [&job["jobKey"], &variable["value"], &subscription["messageName"], &document["documentId"], &resource["resourceId"]] {
                 assert!(current.is_string(), "{agent}");
             }
             let members = [
                 (&job, "key"), (&job, "leaseToken"), (&job, "jobLeaseToken"), (&variable, "isTruncated"),
-                (&subscription, "extensionProperties"), (&document, "documentType"),
+                (&subscription, "extensionProperties"), (&document, "documentType"), (&resource, "deploymentKey"),
             ];
             let present = members.iter().filter_map(|(object, name)| object.get(name).map(|_| *name));
             assert_eq!(present.collect::<Vec<_>>().join(" "), expected, "{agent}");

@@ -174,6 +174,10 @@ impl Plain {
             properties.push((record.str()?, record.raw()?));
         }
         for Field { name, of, .. } in fields {
+            // Camunda's API does not have this member of a resource, and the Go SDK refuses it.
+            if *name == "deploymentKey" && !out.older_names() {
+                continue;
+            }
             let Some((_, value)) = properties.iter().find(|(property, _)| property == name) else {
                 out.raw(name, "null");
                 continue;

@@ -20,17 +20,22 @@ const GUARDED: [&str; 2] = [
 /// the directory with the Node libraries.
 pub fn check(binary: &Path, python: &Path, node: Option<&Path>) -> Result<()> {
     let guarded = Dev::start(binary, &GUARDED)?;
-    let scenario = |other_sdk: Option<&Path>| {
+    let scenario = |other_sdk: Option<(&str, &Path)>| {
         let fresh = Dev::start(binary, &[])?;
         let mut command = script(python, "contract");
-        command.env("PYTHONDONTWRITEBYTECODE", "1");
-        run(command.args([&fresh.rest, &guarded.rest]).args(other_sdk))?;
+        command.env("PYTHONDONTWRITEBYTECODE", "1").args([&fresh.rest, &guarded.rest]);
+        if let Some((name, program)) = other_sdk {
+            command.arg(name).arg(program);
+        }
+        run(&mut command)?;
         fresh.stop()
     };
     scenario(None)?;
-    scenario(Some(&rust_program("beegate-interop-rust-sdk")?))?;
+    let models = rust_program("beegate-interop-rust-sdk")?;
+    scenario(Some(("Rust", &models)))?;
+    scenario(Some(("Go", &models)))?;
     if let Some(node) = node {
-        scenario(Some(&node.join("contract.js")))?;
+        scenario(Some(("TypeScript", &node.join("contract.js"))))?;
         let fresh = Dev::start(binary, &[])?;
         run(Command::new("node").arg(node.join("mcp.js")).env("BEEGATE_TOUR_REST", &fresh.rest))?;
         fresh.stop()?;

@@ -1,10 +1,10 @@
 """Calls every operation of an official SDK, and validates every response with that SDK's own schemas.
 
-usage: python contract GATEWAY GUARDED [CONTRACT_JS | RUST_PROGRAM]
+usage: python contract GATEWAY GUARDED [SDK PROGRAM]
 
-GATEWAY is the URL of a fresh `beegate dev`, and GUARDED that of a gateway that requires credentials. With the path of
-`node-client/contract.js` the SDK is the one for TypeScript, with the program of `rust-client/sdk` the one for Rust,
-and otherwise the one for Python.
+GATEWAY is the URL of a fresh `beegate dev`, and GUARDED that of a gateway that requires credentials. SDK is
+`TypeScript` with the path of `node-client/contract.js`, or `Rust` or `Go` with the program of `rust-client/sdk`. The
+default is the SDK for Python.
 """
 
 import re
@@ -15,7 +15,7 @@ import administration
 import httpx
 import processes
 from catalogue import OPERATIONS, Operation, samples
-from sdks import Python, Rust, TypeScript
+from sdks import Go, Python, Rust, TypeScript
 from session import Session
 
 # The operations that respond with 501, by their paths. docs/reference/rest.md lists them.
@@ -31,6 +31,7 @@ NEVER_SUCCEED = {
     "get_audit_log",
     "search_agent_instance_history",
 }
+OTHER_SDKS = {sdk.name: sdk for sdk in (Go, Rust, TypeScript)}
 SCENARIO = [
     processes.definitions,
     processes.decisions,
@@ -99,15 +100,14 @@ def report(call: Session) -> None:
 
 
 def main() -> None:
-    address, guarded, *script = sys.argv[1:]
+    address, guarded, *other = sys.argv[1:]
     print(f"# camunda-orchestration-sdk {version('camunda-orchestration-sdk')}")
     python = Python()
     with httpx.Client(base_url=address) as http:
-        other = [(TypeScript if path.endswith(".js") else Rust)(path) for path in script]
-        call = Session(other[0] if other else python, python, http)
+        call = Session(OTHER_SDKS[other[0]](other[1]) if other else python, python, http)
         newest = [] if isinstance(call.sdk, TypeScript) else [processes.of_8_10]
         try:
-            for step in [*SCENARIO, unsupported, *newest, *([] if script else [every_filter, described])]:
+            for step in [*SCENARIO, unsupported, *newest, *([] if other else [every_filter, described])]:
                 step(call)
             call.provoke_errors(guarded)
             report(call)

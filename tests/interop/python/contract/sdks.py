@@ -4,6 +4,7 @@ import datetime
 import functools
 import io
 import json
+import re
 import subprocess
 import typing
 from dataclasses import dataclass, field, replace
@@ -11,7 +12,7 @@ from typing import Any
 
 import httpx
 from camunda_orchestration_sdk import CamundaClient
-from camunda_orchestration_sdk.models import ProblemDetail
+from camunda_orchestration_sdk.models import JobActivationResult, ProblemDetail
 from camunda_orchestration_sdk.types import File
 from catalogue import OPERATIONS, Operation, alternatives, violations
 
@@ -117,11 +118,12 @@ class Rust(Python):
     """
 
     name = "Rust"
+    user_agent = "camunda-orchestration-sdk-rust/10.0.0"
 
     def __init__(self, program: str) -> None:
         super().__init__()
         self.models = subprocess.Popen([program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        self.transport.user_agent = "camunda-orchestration-sdk-rust/10.0.0"
+        self.transport.user_agent = self.user_agent
 
     def call(self, address: str, call: Call) -> Response:
         response = super().call(address, call)
@@ -139,12 +141,26 @@ class Rust(Python):
         return replace(response, rejected="; ".join(filter(None, errors)))
 
     def decode(self, model: type, document: Any) -> str:
-        print(model.__name__, json.dumps(document), file=self.models.stdin, flush=True)
+        # The crate's model of this string is an empty struct, so it cannot read any server's resource keys.
+        text = re.sub(r'"resourceKey": "\d+"', '"resourceKey": {}', json.dumps(document))
+        print(model.__name__, text, file=self.models.stdin, flush=True)
         error = self.models.stdout.readline()
-        # The crate's model of this string is a struct, so it cannot read any server's resource keys.
-        if "expected struct ResourceKey" in error:
-            return ""
         return error.strip() if error else "the program has exited"
+
+
+class Go(Rust):
+    """A stand-in for the Go SDK, which refuses unknown members: its user agent, with the Rust SDK's models of 8.10."""
+
+    name = "Go"
+    user_agent = "OpenAPI-Generator/1.0.0/go"
+
+    def decode(self, model: type, document: Any) -> str:
+        # The Go SDK 0.1.0 is older than this member, which the crate requires. The scenario takes no lease.
+        for job in document["jobs"] if model is JobActivationResult else []:
+            if "jobLeaseToken" in job:
+                return "unknown member jobLeaseToken"
+            job["jobLeaseToken"] = None
+        return super().decode(model, document)
 
 
 class TypeScript:
