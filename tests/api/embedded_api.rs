@@ -91,8 +91,11 @@ async fn mcp_follows_its_transport_and_json_rpc() {
     embedded(
         |_| {},
         async |to| {
-            for (requested, agreed) in [("2025-06-18", "2025-06-18"), ("1999-01-01", "2025-11-25")]
-            {
+            for (requested, agreed) in [
+                ("2025-06-18", "2025-06-18"),
+                ("1999-01-01", "2025-11-25"),
+                ("2026-07-28", "2025-11-25"),
+            ] {
                 let response =
                     rpc("initialize", json!({"protocolVersion": requested})).send(to).await;
                 assert_eq!(response.json()["result"]["protocolVersion"], agreed, "{response:?}");
@@ -106,7 +109,7 @@ async fn mcp_follows_its_transport_and_json_rpc() {
                 (tool("getTopology", json!([])), 200, -32602),
                 (Request::new("POST", "/mcp/cluster").json("{"), 400, -32700),
                 (Request::new("POST", "/mcp/cluster").json("[]"), 400, -32600),
-                (rpc("ping", json!({})).header("MCP-Protocol-Version", "1999-01-01"), 400, -32600),
+                (rpc("ping", json!({})).header("MCP-Protocol-Version", "1999-01-01"), 400, -32022),
             ] {
                 let response = request.send(to).await;
                 assert_eq!(
@@ -114,6 +117,69 @@ async fn mcp_follows_its_transport_and_json_rpc() {
                     (status, &json!(code))
                 );
             }
+        },
+    )
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mcp_without_a_handshake_requires_headers_that_match_the_body() {
+    const VERSION: (&str, &str) = ("MCP-Protocol-Version", "2026-07-28");
+    const CALL: (&str, &str) = ("Mcp-Method", "tools/call");
+    const NAME: (&str, &str) = ("Mcp-Name", "getClusterStatus");
+    embedded(
+        |_| {},
+        async |to| {
+            let send = async |method: &str, headers: &[(&str, &str)]| {
+                let request = rpc(
+                    method,
+                    json!({"name": NAME.1, "_meta": {
+                        "io.modelcontextprotocol/protocolVersion": VERSION.1,
+                        "io.modelcontextprotocol/clientCapabilities": {},
+                    }}),
+                );
+                headers
+                    .iter()
+                    .fold(request, |it, (name, value)| it.header(name, value))
+                    .send(to)
+                    .await
+            };
+            let error =
+                |response: Response| (response.status, response.json()["error"]["code"].take());
+            for name in [NAME.1, "=?base64?Z2V0Q2x1c3RlclN0YXR1cw==?="] {
+                let called = send(CALL.1, &[VERSION, CALL, (NAME.0, name)]).await.json();
+                assert_eq!(called["result"]["content"][0]["text"], "HEALTHY", "{called}");
+                assert_eq!(called["result"]["resultType"], "complete");
+            }
+            for headers in [
+                &[CALL, NAME][..],
+                &[VERSION, NAME],
+                &[VERSION, CALL],
+                &[(VERSION.0, "2025-11-25"), CALL, NAME],
+                &[VERSION, (CALL.0, "tools/list"), NAME],
+                &[VERSION, CALL, (NAME.0, "getTopology")],
+                &[VERSION, CALL, NAME, (NAME.0, "getTopology")],
+            ] {
+                assert_eq!(error(send(CALL.1, headers).await), (400, json!(-32020)), "{headers:?}");
+            }
+            let without_meta = rpc("tools/list", json!({}))
+                .header(VERSION.0, VERSION.1)
+                .header(CALL.0, "tools/list");
+            assert_eq!(error(without_meta.send(to).await), (400, json!(-32602)));
+            assert_eq!(
+                error(send("ping", &[VERSION, (CALL.0, "ping")]).await),
+                (404, json!(-32601))
+            );
+
+            let found =
+                send("server/discover", &[VERSION, (CALL.0, "server/discover")]).await.json();
+            let supported = &found["result"]["supportedVersions"];
+            assert_eq!(supported[0], VERSION.1, "{found}");
+            let refused = send(CALL.1, &[(VERSION.0, "2099-01-01")]).await.json();
+            assert_eq!(
+                refused["error"]["data"],
+                json!({"supported": supported, "requested": "2099-01-01"})
+            );
         },
     )
     .await;

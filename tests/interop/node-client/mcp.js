@@ -2,18 +2,19 @@
 
 /*
  * Calls every tool at `/mcp/cluster` of a fresh `beegate dev`, BEEGATE_TOUR_REST (URL), with the official MCP client.
- * If BEEGATE_C8CTL is the path of c8ctl, the client connects through `c8ctl mcp-proxy`.
+ * An argument pins a protocol version that has no handshake. Without one, the client sends `initialize`, and connects
+ * through `c8ctl mcp-proxy` if BEEGATE_C8CTL is the path of c8ctl.
  */
 
 const { readFileSync } = require('node:fs');
 const { basename, join } = require('node:path');
-const { Client } = require('@modelcontextprotocol/sdk/client/index.js');
-const { StdioClientTransport } = require('@modelcontextprotocol/sdk/client/stdio.js');
-const { StreamableHTTPClientTransport } = require('@modelcontextprotocol/sdk/client/streamableHttp.js');
-const { AjvJsonSchemaValidator } = require('@modelcontextprotocol/sdk/validation/ajv');
+const { Client, StreamableHTTPClientTransport } = require('@modelcontextprotocol/client');
+const { StdioClientTransport } = require('@modelcontextprotocol/client/stdio');
+const { AjvJsonSchemaValidator } = require('@modelcontextprotocol/client/validators/ajv');
 const tap = require('./tap');
 
 const REST = process.env.BEEGATE_TOUR_REST;
+const VERSION = process.argv[2];
 const RESOURCES = ['contract/processes.bpmn', 'clients/decision.dmn', 'clients/form.form'];
 /** The tools in the documentation of Camunda 8.9. */
 const TOOLS = `assignUserTask createProcessInstance getClusterStatus getIncident getProcessDefinition
@@ -22,7 +23,7 @@ const TOOLS = `assignUserTask createProcessInstance getClusterStatus getIncident
 
 function transport() {
   const c8ctl = process.env.BEEGATE_C8CTL;
-  if (!c8ctl) return new StreamableHTTPClientTransport(new URL('/mcp/cluster', REST));
+  if (!c8ctl || VERSION) return new StreamableHTTPClientTransport(new URL('/mcp/cluster', REST));
   // With CI set, c8ctl does not look for updates.
   const env = { CAMUNDA_BASE_URL: `${REST}/v2`, CI: '1' };
   return new StdioClientTransport({ command: process.execPath, args: [c8ctl, 'mcp-proxy'], env });
@@ -100,8 +101,10 @@ async function incidents(call) {
 
 async function main() {
   await deploy();
-  const client = new Client({ name: 'tour', version: '1' });
+  const versionNegotiation = { mode: VERSION ? { pin: VERSION } : 'legacy' };
+  const client = new Client({ name: 'tour', version: '1' }, { versionNegotiation });
   await client.connect(transport());
+  if (VERSION) tap.equal(VERSION, client.getNegotiatedProtocolVersion(), 'the protocol version');
   const { tools } = await client.listTools();
   tap.equal(TOOLS, tools.map((tool) => tool.name).sort(), 'the documented tools');
   const validator = new AjvJsonSchemaValidator();

@@ -36,9 +36,13 @@ pub fn check(binary: &Path, python: &Path, node: Option<&Path>) -> Result<()> {
     scenario(Some(("Go", &models)))?;
     if let Some(node) = node {
         scenario(Some(("TypeScript", &node.join("contract.js"))))?;
-        let fresh = Dev::start(binary, &[])?;
-        run(Command::new("node").arg(node.join("mcp.js")).env("BEEGATE_TOUR_REST", &fresh.rest))?;
-        fresh.stop()?;
+        for version in [None, Some("2026-07-28")] {
+            let fresh = Dev::start(binary, &[])?;
+            let mut client = Command::new("node");
+            client.arg(node.join("mcp.js")).args(version);
+            run(client.env("BEEGATE_TOUR_REST", &fresh.rest))?;
+            fresh.stop()?;
+        }
     }
     guarded.stop()
 }

@@ -4,6 +4,7 @@
 //! turns a tool call into calls of the REST API, and `schema` derives the tools' parameters from the
 //! OpenAPI document.
 
+mod metadata;
 mod schema;
 mod tools;
 
@@ -17,14 +18,19 @@ use super::openapi::searches;
 use super::request::media;
 use tools::TOOLS;
 
-/// The supported versions of the protocol, newest first.
-const VERSIONS: [&str; 3] = ["2025-11-25", "2025-06-18", "2025-03-26"];
+/// The version of the protocol that has [`metadata`] instead of a handshake.
+const NEWEST: &str = "2026-07-28";
+/// The supported versions, newest first.
+const VERSIONS: [&str; 4] = [NEWEST, "2025-11-25", "2025-06-18", "2025-03-26"];
+const VERSION_HEADER: &str = "mcp-protocol-version";
 
 const PARSE_ERROR: i32 = -32700;
 const INVALID_REQUEST: i32 = -32600;
 const METHOD_NOT_FOUND: i32 = -32601;
 const INVALID_PARAMS: i32 = -32602;
 const INTERNAL_ERROR: i32 = -32603;
+const HEADER_MISMATCH: i32 = -32020;
+const UNSUPPORTED_VERSION: i32 = -32022;
 
 /// A JSON-RPC error: its code and message.
 type Error = (i32, String);
@@ -41,18 +47,27 @@ pub(super) async fn respond(api: &Api<'_>, body: &[u8]) -> HttpResponse {
         let message = "The Content-Type must be application/json".to_owned();
         return refuse(StatusCode::UNSUPPORTED_MEDIA_TYPE, INVALID_REQUEST, message);
     }
-    let version = headers.get("mcp-protocol-version");
-    if version.is_some_and(|version| !VERSIONS.iter().any(|known| version == known)) {
-        let message = format!("The supported protocol versions are {}", VERSIONS.join(", "));
-        return refuse(StatusCode::BAD_REQUEST, INVALID_REQUEST, message);
-    }
     let message: Json = match serde_json::from_slice(body) {
         Ok(message) => message,
         Err(error) => return refuse(StatusCode::BAD_REQUEST, PARSE_ERROR, error.to_string()),
     };
+    let version = headers.get(VERSION_HEADER).map(|it| String::from_utf8_lossy(it.as_bytes()));
+    if let Some(requested) = version.filter(|version| !VERSIONS.contains(&version.as_ref())) {
+        return unsupported_version(&message["id"], &requested);
+    }
     match (message["jsonrpc"].as_str(), message["method"].as_str(), message.get("id")) {
         (Some("2.0"), Some(method), Some(id @ (Json::String(_) | Json::Number(_)))) => {
-            reply(StatusCode::OK, id, execute(api, method, &message["params"]).await)
+            let params = &message["params"];
+            if !metadata::is_required(headers, params) {
+                return reply(StatusCode::OK, id, execute_older(api, method, params).await);
+            }
+            if let Err(error) = metadata::check(headers, method, params) {
+                return reply(StatusCode::BAD_REQUEST, id, Err(error));
+            }
+            match execute_newest(api, method, params).await {
+                unknown @ Err((METHOD_NOT_FOUND, _)) => reply(StatusCode::NOT_FOUND, id, unknown),
+                outcome => reply(StatusCode::OK, id, outcome),
+            }
         }
         // A notification.
         (Some("2.0"), Some(_), None) => HttpResponse::Accepted().finish(),
@@ -72,17 +87,52 @@ fn reply(status: StatusCode, id: &Json, outcome: Result<Json, Error>) -> HttpRes
     })
 }
 
-async fn execute(api: &Api<'_>, method: &str, params: &Json) -> Result<Json, Error> {
+fn unsupported_version(id: &Json, requested: &str) -> HttpResponse {
+    HttpResponse::BadRequest().json(json!({"jsonrpc": "2.0", "id": id, "error": {
+        "code": UNSUPPORTED_VERSION,
+        "message": format!("The supported protocol versions are {}", VERSIONS.join(", ")),
+        "data": {"supported": VERSIONS, "requested": requested},
+    }}))
+}
+
+fn server_info() -> Json {
+    json!({"name": "beegate", "version": env!("CARGO_PKG_VERSION")})
+}
+
+async fn execute_newest(api: &Api<'_>, method: &str, params: &Json) -> Result<Json, Error> {
+    let mut result = match method {
+        "server/discover" => json!({"supportedVersions": VERSIONS, "capabilities": {"tools": {}}}),
+        _ => execute(api, method, params).await?,
+    };
+    result["resultType"] = "complete".into();
+    result["_meta"] = json!({"io.modelcontextprotocol/serverInfo": server_info()});
+    if matches!(method, "server/discover" | "tools/list") {
+        // These change only with a restart, but may require authentication.
+        result["ttlMs"] = 60_000.into();
+        result["cacheScope"] = "private".into();
+    }
+    Ok(result)
+}
+
+async fn execute_older(api: &Api<'_>, method: &str, params: &Json) -> Result<Json, Error> {
     match method {
         "initialize" => {
-            let requested = VERSIONS.into_iter().find(|known| params["protocolVersion"] == *known);
+            let [_, older @ ..] = VERSIONS;
+            let requested = older.into_iter().find(|known| params["protocolVersion"] == *known);
             Ok(json!({
-                "protocolVersion": requested.unwrap_or(VERSIONS[0]),
+                "protocolVersion": requested.unwrap_or(older[0]),
                 "capabilities": {"tools": {}},
-                "serverInfo": {"name": "beegate", "version": env!("CARGO_PKG_VERSION")},
+                "serverInfo": server_info(),
             }))
         }
         "ping" => Ok(json!({})),
+        _ => execute(api, method, params).await,
+    }
+}
+
+/// Executes a method that all versions have.
+async fn execute(api: &Api<'_>, method: &str, params: &Json) -> Result<Json, Error> {
+    match method {
         "tools/list" => {
             let document = searches::document(api).await;
             let document = document.map_err(|it| (INTERNAL_ERROR, it.body(api.request.path())))?;
