@@ -71,6 +71,7 @@ pub(crate) async fn offload<T: Send + 'static>(
     translate: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, GatewayError> {
     let slot = SLOTS.acquire().await.map_err(|_| GatewayError::ShuttingDown)?;
+    log::debug!("event=translation_offloaded");
     let call = Detached::current();
     let task = spawn_blocking(move || {
         let _slot = slot;

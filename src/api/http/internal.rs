@@ -106,14 +106,12 @@ pub(super) async fn delete_resource(call: Call<'_>) -> Result<HttpResponse, Prob
     let may_forward = !frontend.emulate_8_6
         && frontend.forwarder.as_ref().is_some_and(|it| it.routes.takes_commands())
         && call.read(CommandKind::DeleteResource, resources::deletes_history)?;
-    let prefix =
-        call.physical_tenant.as_ref().map(|it| format!("/physical-tenants/{}", it.group()));
-    let body = call.body.clone();
     match call.run().await {
         Err(problem) if may_forward && problem.status() == StatusCode::NOT_FOUND => {
+            let prefix = call.physical_tenant.map(|it| format!("/physical-tenants/{}", it.group()));
             let path = format!("{}/v2/resources/{}/deletion", prefix.unwrap_or_default(), key.0);
             let target = Target::internal(Method::POST, &path, None);
-            Api { request, frontend, caller }.forward(target, body).await
+            Api { request, frontend, caller }.forward(target, call.body).await
         }
         result => result,
     }

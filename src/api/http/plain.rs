@@ -49,6 +49,7 @@ pub(super) struct Field {
     name: &'static str,
     of: Type,
     required: bool,
+    added: bool,
 }
 
 /// The type of a field.
@@ -68,12 +69,17 @@ pub(super) enum Type {
 
 /// A field that must be present and not empty.
 pub(super) const fn required(name: &'static str, of: Type) -> Field {
-    Field { name, of, required: true }
+    Field { name, of, required: true, added: false }
 }
 
 /// A field that may be absent.
 pub(super) const fn optional(name: &'static str, of: Type) -> Field {
-    Field { name, of, required: false }
+    Field { name, of, required: false, added: false }
+}
+
+/// A response field that Camunda's API lacks. Its SDKs do not get it, because one refuses it.
+pub(super) const fn added(name: &'static str, of: Type) -> Field {
+    Field { added: true, ..optional(name, of) }
 }
 
 impl Field {
@@ -173,9 +179,8 @@ impl Plain {
         for _ in 0..record.map()? {
             properties.push((record.str()?, record.raw()?));
         }
-        for Field { name, of, .. } in fields {
-            // Camunda's API does not have this member of a resource, and the Go SDK refuses it.
-            if *name == "deploymentKey" && !out.older_names() {
+        for Field { name, of, added, .. } in fields {
+            if *added && !out.older_names() {
                 continue;
             }
             let Some((_, value)) = properties.iter().find(|(property, _)| property == name) else {

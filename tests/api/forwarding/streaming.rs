@@ -78,6 +78,24 @@ fn both_directions_are_streamed_at_the_same_time() {
 }
 
 #[test]
+fn a_refusal_before_the_end_of_an_upload_reaches_the_client() {
+    run(async {
+        let (listener, address) = listen().await;
+        with_gateway(forwarding_to(&[format!("http://{address}")]), async |to| {
+            let start = format!("{UPLOAD}3\r\none\r\n");
+            let (mut client, mut upstream) = open(to, &listener, &start, "one").await;
+            // The upstream closes with unread bytes, which resets the connection.
+            write(&mut client, "3\r\ntwo\r\n").await;
+            soon(upstream.peek(&mut [0])).await.expect("more of the upload");
+            write(&mut upstream, "HTTP/1.1 413 \r\nContent-Length: 9\r\n\r\ntoo large").await;
+            drop(upstream);
+            assert!(read_until(&mut client, "too large").await.starts_with("HTTP/1.1 413"));
+        })
+        .await;
+    });
+}
+
+#[test]
 fn an_unfinished_upload_never_looks_complete() {
     run(async {
         let (listener, address) = listen().await;

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value as Json;
 
-use super::{Error, HEADER_MISMATCH, INVALID_PARAMS, NEWEST, VERSION_HEADER};
+use super::protocol::{Error, HEADER_MISMATCH, INVALID_PARAMS, NEWEST, VERSION_HEADER};
 
 const VERSION: &str = "io.modelcontextprotocol/protocolVersion";
 const CAPABILITIES: &str = "io.modelcontextprotocol/clientCapabilities";

@@ -5,6 +5,7 @@
 //! OpenAPI document.
 
 mod metadata;
+mod protocol;
 mod schema;
 mod tools;
 
@@ -16,24 +17,11 @@ use serde_json::{Value as Json, json};
 use super::internal::Api;
 use super::openapi::searches;
 use super::request::media;
+use protocol::{
+    Error, INTERNAL_ERROR, INVALID_PARAMS, INVALID_REQUEST, METHOD_NOT_FOUND, PARSE_ERROR,
+    UNSUPPORTED_VERSION, VERSION_HEADER, VERSIONS,
+};
 use tools::TOOLS;
-
-/// The version of the protocol that has [`metadata`] instead of a handshake.
-const NEWEST: &str = "2026-07-28";
-/// The supported versions, newest first.
-const VERSIONS: [&str; 4] = [NEWEST, "2025-11-25", "2025-06-18", "2025-03-26"];
-const VERSION_HEADER: &str = "mcp-protocol-version";
-
-const PARSE_ERROR: i32 = -32700;
-const INVALID_REQUEST: i32 = -32600;
-const METHOD_NOT_FOUND: i32 = -32601;
-const INVALID_PARAMS: i32 = -32602;
-const INTERNAL_ERROR: i32 = -32603;
-const HEADER_MISMATCH: i32 = -32020;
-const UNSUPPORTED_VERSION: i32 = -32022;
-
-/// A JSON-RPC error: its code and message.
-type Error = (i32, String);
 
 /// Responds to an authenticated request.
 pub(super) async fn respond(api: &Api<'_>, body: &[u8]) -> HttpResponse {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use super::super::endpoint::Action;
 use super::super::input::Input;
 use super::super::json::{Object, request};
-use super::super::plain::{Field, Plain, Target, Type, required};
+use super::super::plain::{Field, Plain, Target, Type, added, required};
 use super::super::problem::{Problem, Violations};
 use beegate_model::{Command, CommandKind, Key, Release, Reply};
 use beegate_wire::DecodeError;
@@ -26,7 +26,7 @@ const FIELDS: &[Field] = &[
     required("resourceName", Type::String),
     required("version", Type::Number),
     required("versionTag", Type::NullIfEmpty),
-    required("deploymentKey", Type::String),
+    added("deploymentKey", Type::String),
     required("tenantId", Type::String),
     required("resourceKey", Type::String),
 ];
