@@ -47,6 +47,15 @@ jobs:
         run: |
           sudo apt-get install -y ./packages/*.deb
           beegate --version
+      # The suites of CI ran on a build without the profile.
+      - name: Test the profile-guided binary
+        if: runner.os == 'Linux'
+        env:
+          BEEGATE_BINARY: /usr/bin/beegate
+          BEEGATE_INTEROP_REQUIRE: "1"
+        run: |
+          cargo xtask interop --recorded
+          cargo xtask storage
       - uses: actions/upload-artifact@v5
         with:
           name: ${{ matrix.platform }}

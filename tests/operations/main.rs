@@ -14,6 +14,7 @@ mod exposition;
 mod idle;
 mod installation;
 mod jvm_metrics;
+mod large_payloads;
 mod logging;
 mod metrics;
 mod mistakes;

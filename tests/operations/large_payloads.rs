@@ -1,0 +1,67 @@
+//! Both frontends translate large requests and responses on another thread, and nothing else.
+
+use beegate::api::grpc::proto as pb;
+use pb::gateway_client::GatewayClient;
+use serde_json::{Value, json};
+
+use crate::dev_process::{Dev, Folder, script, service};
+use crate::process::{beegate, creation};
+
+const EVENT: &str = "event=translation_offloaded";
+
+#[tokio::test]
+async fn each_large_request_and_response_leaves_the_data_thread_once() {
+    let folder = Folder::new();
+    folder.write("task.bpmn", &service("task"));
+    folder.write("quick.bpmn", &script("quick", "1"));
+    let arguments = ["dev", "--ephemeral", "--seed", folder.path()];
+    let mut dev = Dev::of(beegate().args(arguments).env("RUST_LOG", format!("debug/{EVENT}")));
+    let offloads = |count| (0..count).for_each(|_| drop(dev.process.err.until(EVENT)));
+    let address = format!("http://{}", dev.address("grpc"));
+    let mut grpc = GatewayClient::connect(address).await.expect("connects");
+    let post = async |path: &str, body: Value| -> Value {
+        let request = reqwest::Client::new().post(format!("{}{path}", dev.address("rest")));
+        let response = request.json(&body).send().await.expect("a response");
+        response.error_for_status().expect("success").json().await.expect("JSON")
+    };
+
+    for (bytes, each) in [(100_000, 0), (200_000, 1)] {
+        let variables = json!({"text": "x".repeat(bytes)});
+        // The broker's reply echoes the variables, but the response does not have them.
+        let request = creation("task", variables.to_string());
+        grpc.create_process_instance(request).await.expect("creates");
+        offloads(each);
+        let poll = pb::ActivateJobsRequest {
+            r#type: "task".to_owned(),
+            timeout: 600_000,
+            max_jobs_to_activate: 1,
+            ..Default::default()
+        };
+        let batch = grpc.activate_jobs(poll).await.expect("polls").into_inner().message().await;
+        let job = batch.expect("polls").expect("a batch").jobs.remove(0);
+        assert_eq!(job.variables.len(), variables.to_string().len());
+        offloads(each);
+        let request = pb::CreateProcessInstanceWithResultRequest {
+            request: Some(creation("quick", variables.to_string())),
+            ..Default::default()
+        };
+        grpc.create_process_instance_with_result(request).await.expect("completes");
+        offloads(2 * each);
+
+        let mut body = json!({"processDefinitionId": "task", "variables": variables});
+        post("/v2/process-instances", body.clone()).await;
+        offloads(each);
+        let poll = json!({"type": "task", "timeout": 600_000, "maxJobsToActivate": 1});
+        assert!(post("/v2/jobs/activation", poll).await["jobs"][0]["variables"] == variables);
+        offloads(each);
+        (body["processDefinitionId"], body["awaitCompletion"]) = ("quick".into(), true.into());
+        assert!(
+            post("/v2/process-instances", body).await["variables"]["text"] == variables["text"]
+        );
+        offloads(2 * each);
+    }
+
+    drop((grpc, dev.process.child.stdin.take()));
+    assert_eq!(dev.process.ended().await, Some(0));
+    assert_eq!(dev.process.err.rest().matches(EVENT).count(), 0);
+}
