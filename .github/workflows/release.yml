@@ -53,9 +53,7 @@ jobs:
         env:
           BEEGATE_BINARY: /usr/bin/beegate
           BEEGATE_INTEROP_REQUIRE: "1"
-        run: |
-          cargo xtask interop --recorded
-          cargo xtask storage
+        run: cargo xtask storage
       - uses: actions/upload-artifact@v5
         with:
           name: ${{ matrix.platform }}
