@@ -297,7 +297,7 @@ async fn report_uncaught(job_key: i64, client: &Client) {
     let incidents = match search.send(client).await {
         Ok(found) => found.items,
         Err(error) => {
-            return warn(format!("cannot tell whether job {job_key} has an incident: {error}"));
+            return warn(format!("cannot check whether job {job_key} has an incident: {error}"));
         }
     };
     for incident in incidents {

@@ -35,7 +35,7 @@ pub(super) async fn job_statuses(client: &Client, types: &[&str], tenant: &Value
     match if_served(client.post("/v2/job-types/status", &request).await) {
         Ok(response) => response.map_or_else(Vec::new, |it| list(&it["items"]).to_vec()),
         Err(error) => {
-            WARNING.call_once(|| warn(format!("cannot tell why jobs wait: {error}")));
+            WARNING.call_once(|| warn(format!("cannot determine why jobs wait: {error}")));
             Vec::new()
         }
     }

@@ -162,9 +162,12 @@ async fn jobs_warns_of_what_it_could_not_look_up() {
         dev.instance("a", "{}");
         let (job, grpc) = (dev.first("jobs", "jobKey"), dev.address("grpc"));
         let throw = format!("jobs a --throw E --address {grpc} --rest-address http://{rest}");
-        let warning = format!("cannot tell whether job {job} has an incident");
+        let warning = format!("cannot check whether job {job} has an incident");
         assert_has(&dev.fails(&throw, 0), &warning);
-        assert_has(&dev.fails(&throw, 1), "cannot tell why jobs wait: the gateway returned 500");
+        assert_has(
+            &dev.fails(&throw, 1),
+            "cannot determine why jobs wait: the gateway returned 500",
+        );
     };
     tokio::task::spawn_blocking(commands).await.expect("the commands warn");
 }

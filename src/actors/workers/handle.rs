@@ -146,7 +146,7 @@ impl Workers {
             job_types: report.job_types.iter().filter(|it| wanted(&it.name)).cloned().collect(),
             truncated: report.truncated,
         }));
-        report.truncated |= !self.strangers().is_empty();
+        report.truncated |= !self.unauthenticated_peers().is_empty();
         report
     }
 
@@ -166,7 +166,7 @@ impl Workers {
                 MemberOutcome::of(member, response.as_ref().err())
             };
             outcomes.extend(join_all(self.peers.others().into_iter().map(send)).await);
-            outcomes.extend(self.strangers());
+            outcomes.extend(self.unauthenticated_peers());
         }
         outcomes
     }
@@ -223,7 +223,11 @@ impl Workers {
         if let Some(conflict) = conflict {
             return Err(conflict);
         }
-        Ok([self.own_outcome()].into_iter().chain(others).chain(self.strangers()).collect())
+        Ok([self.own_outcome()]
+            .into_iter()
+            .chain(others)
+            .chain(self.unauthenticated_peers())
+            .collect())
     }
 
     /// Sends the rules to a gateway, which has to support the `required` ones.
@@ -239,7 +243,7 @@ impl Workers {
 
     /// The gateways that claim to be in the fleet but fail authentication, as with a wrong clock.
     /// They may serve workers, and get no rules.
-    fn strangers(&self) -> Vec<MemberOutcome> {
+    fn unauthenticated_peers(&self) -> Vec<MemberOutcome> {
         let outcome = |peer: &UnauthenticatedPeer| MemberOutcome {
             member_id: peer.member_id.clone(),
             own: false,

@@ -103,7 +103,7 @@ impl Caller {
     /// An unauthenticated caller.
     #[must_use]
     pub fn anonymous(frontend: Frontend, multi_tenancy: bool) -> Self {
-        // In mode `auto`, each call to an open cluster has a caller of its own.
+        // Shared, because mode `auto` creates a caller for each call to an open cluster.
         static SUBJECT: LazyLock<SharedSubject> = LazyLock::new(|| Subject::anonymous().into());
         let subject = SUBJECT.clone();
         let identity = Identity { name: None, subject, tenants: None, expires: None };

@@ -5,7 +5,6 @@ use bytes::Bytes;
 use super::any_value::AnyValue;
 use super::dialect::JsonDialect;
 use super::output::{Output, WINDOW};
-use super::patch::EMPTY_MAP;
 use super::printer::{self, ENTRY, ENTRY_SPACE, Nesting, Open, Pause};
 use super::text::{self, STRING_SPACE};
 use crate::DecodeError;
@@ -25,10 +24,6 @@ pub fn msgpack_to_json(bytes: &Bytes) -> Result<String, DecodeError> {
 /// # Errors
 /// A [`DecodeError`].
 pub fn append_json(bytes: &Bytes, out: &mut String) -> Result<(), DecodeError> {
-    if bytes[..] == [EMPTY_MAP] {
-        out.push_str("{}");
-        return Ok(());
-    }
     let (printed, result) = print(bytes);
     out.push_str(&printed);
     result
