@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use beegate::actors::Gateway;
 use beegate::actors::gateway::{
-    Fatal, JobDeliveries, JobDelivery, MemberOptions, SessionHandle, SessionInfo,
+    Fatal, JobDeliveries, JobDelivery, MemberOptions, SessionHandle, SessionInfo, Shutdown,
 };
 use beegate::config::Config;
 use beegate::error::{ErrorClass, GatewayError};
@@ -24,7 +24,7 @@ pub const BROKER: &str = "broker";
 /// The timeout of each command.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const COMMAND_PORT: u16 = 26501;
-pub const INTERNAL_PORT: u16 = 26502;
+const INTERNAL_PORT: u16 = 26502;
 /// The job timeout.
 const LOCK_MS: i64 = 5_000;
 const POLL_MS: i64 = 8_000;
@@ -86,9 +86,11 @@ pub async fn broker(state: Rc<SharedState>) -> turmoil::Result {
     std::future::pending().await
 }
 
-/// Runs a gateway's host. The gateway keeps its member id across restarts.
-pub async fn gateway(state: Rc<SharedState>, number: usize) -> turmoil::Result {
-    let mut config = config();
+/// Starts a gateway on the current host. It keeps its member id across restarts.
+pub async fn start_gateway(
+    mut config: Config,
+    number: usize,
+) -> turmoil::Result<(Gateway, Shutdown)> {
     config.cluster.member_id = gateway_name(number);
     let member = MemberOptions {
         host: gateway_name(number),
@@ -98,8 +100,12 @@ pub async fn gateway(state: Rc<SharedState>, number: usize) -> turmoil::Result {
         contact_points: vec![format!("{BROKER}:{INTERNAL_PORT}").parse()?],
     };
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let started = Gateway::start_here(config, member, metrics::Registry::default(), fatal).await;
-    let (gateway, _shutdown) = started?;
+    Ok(Gateway::start_here(config, member, metrics::Registry::default(), fatal).await?)
+}
+
+/// Runs a gateway's host.
+pub async fn gateway(state: Rc<SharedState>, number: usize) -> turmoil::Result {
+    let (gateway, _shutdown) = start_gateway(config(), number).await?;
     state.ledger.borrow_mut().gateway_starts += 1;
     state.gateways.borrow_mut()[number] = Some(gateway.clone());
     let clients = |name| Client::new(&state, &gateway, number, name);

@@ -12,6 +12,7 @@
 
 use std::sync::Mutex;
 
+mod backlog;
 mod commands;
 mod hosts;
 mod jobs;

@@ -12,6 +12,7 @@ use crate::runtime::policy::WORKERS;
 use crate::runtime::supervise;
 use crate::shared::Shared;
 use beegate_model::Millis;
+use beegate_routing::workers::Urgency;
 use beegate_runtime::task;
 
 /// The kind of this actor.
@@ -26,7 +27,7 @@ const SWEEP_INTERVAL: Millis = Millis(1_000);
 /// What needs the actor's attention.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Changed {
-    Observations,
+    Observations(Urgency),
     /// The rules, the fleet or the cluster.
     Rules,
 }
@@ -136,8 +137,9 @@ impl Handler<Mail<Changed>> for WorkersActor {
 
     fn handle(&mut self, mail: Mail<Changed>, context: &mut Self::Context) {
         match mail.open() {
-            Changed::Observations => {
-                let at = self.shared.clock().now() + self.collect_after;
+            Changed::Observations(urgency) => {
+                let delay = if urgency == Urgency::Now { Millis(0) } else { self.collect_after };
+                let at = self.shared.clock().now() + delay;
                 self.collect_at = Some(self.collect_at.map_or(at, |earlier| earlier.min(at)));
             }
             Changed::Rules => self.exchange_at = Some(Millis(0)),

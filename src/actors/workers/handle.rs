@@ -80,7 +80,9 @@ impl Workers {
         let peers = Peers::new(shared.clone(), messenger, fleet, sessions);
         let actor = actor::start(shared, &peers);
         let mailbox = actor.clone();
-        shared.workers().on_observations(move || mailbox.send(Changed::Observations));
+        shared
+            .workers()
+            .on_observations(move |urgency| mailbox.send(Changed::Observations(urgency)));
         let mailbox = actor.clone();
         shared.on_config(move |_| mailbox.send(Changed::Rules));
         let mailbox = actor.clone();

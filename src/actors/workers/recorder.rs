@@ -1,7 +1,7 @@
 //! Records polls, streams, activations and results on the thread that sees them.
 //!
 //! Each thread appends to its own observations. Another thread takes their lock only to collect
-//! them, up to ten times per second (ADR 0014).
+//! them (ADR 0014).
 
 use std::fmt;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
@@ -19,7 +19,7 @@ use beegate_model::{Command, CommandKind, DispatchInfo, Key, Millis, RejectionTy
 use beegate_request_log::{JobSpan, RequestLog, Trace};
 use beegate_routing::workers::{
     ClientRef, JobResult, JobTypeId, Ledger, NewJob, Observations, Outcome, Presence, Progress,
-    TracedJob, Watch, WorkerRef,
+    TracedJob, Urgency, Watch, WorkerRef,
 };
 use beegate_runtime::clock::Clock;
 use beegate_wire::DecodeError;
@@ -34,7 +34,7 @@ pub(crate) struct Recorder {
     progress: Mutex<Progress>,
     retention: AtomicI64,
     /// Notifies the actor that there is something to collect.
-    wake: OnceLock<Box<dyn Fn() + Send + Sync>>,
+    wake: OnceLock<Box<dyn Fn(Urgency) + Send + Sync>>,
     trace_variable: Option<String>,
     request_log: Arc<RequestLog>,
     clock: Clock,
@@ -111,7 +111,7 @@ impl Recorder {
     }
 
     /// Only the first call has an effect.
-    pub(super) fn on_observations(&self, wake: impl Fn() + Send + Sync + 'static) {
+    pub(super) fn on_observations(&self, wake: impl Fn(Urgency) + Send + Sync + 'static) {
         self.wake.get_or_init(|| Box::new(wake));
     }
 
@@ -122,11 +122,12 @@ impl Recorder {
 
     fn record<T>(&self, record: impl FnOnce(&mut Observations) -> T) -> T {
         let mut observations = lock(self.threads.local());
-        let is_first = observations.is_empty();
+        let before = observations.urgency();
         let recorded = record(&mut observations);
+        let urgency = observations.urgency();
         drop(observations);
-        if let Some(wake) = self.wake.get().filter(|_| is_first) {
-            wake();
+        if let Some(wake) = self.wake.get().filter(|_| urgency > before) {
+            wake(urgency);
         }
         recorded
     }

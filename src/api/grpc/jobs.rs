@@ -108,10 +108,12 @@ impl Jobs {
             messages.clear();
         }
         let mut outcome = Ok(());
+        let burst_capacity = window + messages.capacity();
         while messages.len() < window
             && let Some(delivery) = self.deliveries.try_next()
         {
             let complete = messages.len();
+            messages.reserve(burst_capacity - complete);
             match delivery.and_then(|delivery| self.encoder.write(delivery, &mut messages)) {
                 Ok(written) => last.replace(written).into_iter().for_each(Outgoing::delivered),
                 Err(error) => {

@@ -2,8 +2,7 @@
 
 use uuid::Uuid;
 
-use super::state::{Client, ClientId, Effect, JobStreams, Source, Waiting};
-use crate::workers::JobEnd;
+use super::state::{Client, ClientId, Effect, JobStreams, Report, Source, Waiting};
 use beegate_model::{Millis, StreamJobs};
 
 /// How long a job waits for a client. With the delay of its push and the interval between reviews,
@@ -45,15 +44,12 @@ impl<J> JobStreams<J> {
         out: &mut Vec<Effect<J>>,
     ) {
         let turn = self.next();
-        let mut load = 0;
         self.update(id, |client| {
             client.turn = turn;
             client.buffered.jobs += 1;
             client.buffered.bytes += bytes;
-            client.pace.assigned(now);
-            load = client.pace.in_progress();
+            out.push(Effect::Send { job, client: id, assignment: client.pace.assigned(now) });
         });
-        out.push(Effect::Send { job, client: id, load });
     }
 
     /// Changes a client, and returns its stream.
@@ -80,28 +76,26 @@ impl<J> JobStreams<J> {
         }
     }
 
-    /// Records that a job of `bytes` bytes has left the client's buffer, delivered or not.
-    pub fn settled(&mut self, id: ClientId, bytes: usize, now: Millis, out: &mut Vec<Effect<J>>) {
-        let release = |client: &mut Client| {
-            client.buffered.jobs -= 1;
-            client.buffered.bytes -= bytes;
-        };
-        if let Some(stream) = self.update(id, release) {
-            self.fill(stream, now, out);
-        }
-    }
-
-    /// Records that one of the client's jobs is no longer in progress. `load` is that of its
-    /// [`Effect::Send`].
-    pub fn ended(
+    /// Records what became of a client's jobs. One poll asks for all the room that they leave.
+    pub fn reported(
         &mut self,
         id: ClientId,
-        end: JobEnd,
-        load: usize,
+        reports: &[Report],
         now: Millis,
         out: &mut Vec<Effect<J>>,
     ) {
-        if let Some(stream) = self.update(id, |client| client.pace.ended(end, load, now)) {
+        let record = |client: &mut Client| {
+            for report in reports {
+                match *report {
+                    Report::Settled(bytes) => {
+                        client.buffered.jobs -= 1;
+                        client.buffered.bytes -= bytes;
+                    }
+                    Report::Ended(end, assignment) => client.pace.ended(end, assignment, now),
+                }
+            }
+        };
+        if let Some(stream) = self.update(id, record) {
             self.fill(stream, now, out);
         }
     }

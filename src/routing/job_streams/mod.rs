@@ -32,7 +32,7 @@ use uuid::Uuid;
 
 pub use brokers::StreamInfo;
 pub use push_delay::PushDelays;
-pub use state::{Buffer, ClientId, Effect, JobStreams};
+pub use state::{Buffer, ClientId, Effect, JobStreams, Report};
 
 use beegate_model::{Millis, StreamJobs};
 use pace::Pace;

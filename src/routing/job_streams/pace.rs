@@ -6,14 +6,20 @@
 //!
 //! A client without results may be frozen, may hold its jobs for hours, or may complete them at
 //! another gateway. It gets more only while no other worker completes jobs of its type.
+//!
+//! The window has no upper bound, because a client may hold any number of slow jobs. But a backlog
+//! fills it in bursts of a limited size, or quick jobs would return as more results at once than
+//! the gateway admits.
 
-use crate::workers::JobEnd;
+use crate::workers::{Assignment, JobEnd};
 use beegate_model::Millis;
 
 /// The window of a new client.
 pub(super) const INITIAL_WINDOW: usize = 16;
 /// A window grows to this size without being used, so that a burst of pushes finds room.
 const SPARE_WINDOW: f64 = 64.0;
+/// Polls pause while this many jobs from after the last review are in progress.
+const BURST: usize = 512;
 /// Until its first result, a client takes pushes up to this multiple of its window.
 const PUSH_FACTOR: f64 = 4.0;
 /// After this time without a first result, a client without rivals takes all pushes.
@@ -43,6 +49,10 @@ pub(super) struct Pace {
     in_progress: usize,
     /// The most jobs in progress since the last review.
     peak: usize,
+    /// The number of reviews so far.
+    round: u64,
+    /// The jobs in progress that were assigned after the last review.
+    recent: usize,
     speed: Speed,
     /// The last result, or the last job that fitted into the window.
     quiet_since: Millis,
@@ -55,6 +65,8 @@ impl Pace {
             window: INITIAL_WINDOW as f64,
             in_progress: 0,
             peak: 0,
+            round: 0,
+            recent: 0,
             speed: Speed::Unknown,
             quiet_since: now,
         }
@@ -65,7 +77,11 @@ impl Pace {
     }
 
     /// How many jobs may be polled for it.
-    pub(super) fn room(&self) -> usize {
+    pub(super) fn demand(&self) -> usize {
+        self.room().min(BURST.saturating_sub(self.recent))
+    }
+
+    fn room(&self) -> usize {
         (self.window as usize).saturating_sub(self.in_progress)
     }
 
@@ -83,18 +99,21 @@ impl Pace {
         self.in_progress == 0 && self.peak == 0 && self.window <= SPARE_WINDOW
     }
 
-    pub(super) fn assigned(&mut self, now: Millis) {
+    pub(super) fn assigned(&mut self, now: Millis) -> Assignment {
         if self.room() > 0 {
             self.quiet_since = now;
         }
         self.in_progress += 1;
+        self.recent += 1;
         self.peak = self.peak.max(self.in_progress);
+        Assignment { load: self.in_progress, round: self.round }
     }
 
-    /// Records the end of a job. `load` is the number of jobs in progress when it was assigned,
-    /// including itself.
-    pub(super) fn ended(&mut self, end: JobEnd, load: usize, now: Millis) {
+    /// Records the end of a job.
+    pub(super) fn ended(&mut self, end: JobEnd, assignment: Assignment, now: Millis) {
+        let Assignment { load, round } = assignment;
         self.in_progress = self.in_progress.saturating_sub(1);
+        self.recent = self.recent.saturating_sub(usize::from(round == self.round));
         let change = match end {
             JobEnd::Finished { took, allowed } => {
                 self.quiet_since = now;
@@ -142,6 +161,8 @@ impl Pace {
         // A window that is no longer used says nothing about the worker's present speed.
         self.window = self.window.min(SPARE_WINDOW.max(4.0 * self.peak as f64));
         self.peak = self.in_progress;
+        self.round += 1;
+        self.recent = 0;
         if self.room() > 0 && self.speed != Speed::Unrivalled {
             return;
         }
@@ -177,6 +198,7 @@ mod tests {
     struct Drained {
         finished: usize,
         timed_out: usize,
+        most_in_progress: usize,
     }
 
     /// Keeps the window of a sole worker full for `duration`. Each of its `threads` needs `work`
@@ -185,34 +207,34 @@ mod tests {
         let allowed = Millis(timeout);
         let mut pace = Pace::new(allowed, Millis(0));
         let mut free_at = VecDeque::from(vec![0; threads]);
-        // When each job was assigned, when it finishes, and the load.
-        let mut jobs = VecDeque::<(i64, i64, usize)>::new();
+        // When each job was assigned, and when it finishes.
+        let mut jobs = VecDeque::<(i64, i64, Assignment)>::new();
         let mut drained = Drained::default();
         for now in (0..duration).step_by(10) {
-            while let Some((since, end, load)) =
+            while let Some((since, end, assignment)) =
                 jobs.pop_front_if(|(since, end, _)| now >= (*end).min(*since + timeout))
             {
                 if end <= since + timeout {
                     drained.finished += 1;
                     pace.ended(
                         JobEnd::Finished { took: Millis(end - since), allowed },
-                        load,
+                        assignment,
                         Millis(now),
                     );
                 } else {
                     drained.timed_out += 1;
-                    pace.ended(JobEnd::TimedOut, load, Millis(now));
+                    pace.ended(JobEnd::TimedOut, assignment, Millis(now));
                 }
             }
             if now % 250 == 0 {
                 pace.review(|| false, Millis(now));
             }
-            for _ in 0..pace.room() {
+            for _ in 0..pace.demand() {
                 let end = free_at.pop_front().unwrap().max(now) + work;
                 free_at.push_back(end);
-                jobs.push_back((now, end, pace.in_progress() + 1));
-                pace.assigned(Millis(now));
+                jobs.push_back((now, end, pace.assigned(Millis(now))));
             }
+            drained.most_in_progress = drained.most_in_progress.max(jobs.len());
         }
         drained
     }
@@ -244,11 +266,29 @@ mod tests {
         assert!(drained.finished >= 350, "{drained:?}");
     }
 
+    #[test]
+    fn quick_jobs_do_not_pile_up_at_a_worker_that_takes_any_number() {
+        // The first worker finishes 10,000 jobs a second, and the second has no limit.
+        for threads in [100, 100_000] {
+            let drained = drain(threads, 10, 60_000, 5_000);
+            assert!(drained.most_in_progress <= 1_024, "{drained:?}");
+            assert!(drained.finished >= 49_000, "{drained:?}");
+        }
+    }
+
+    #[test]
+    fn slow_jobs_are_polled_at_2048_a_second_however_many_are_in_progress() {
+        let drained = drain(100_000, 10_000, 300_000, 200_000);
+        assert_eq!((drained.most_in_progress, drained.timed_out), (20_480, 0));
+    }
+
     /// The jobs that a client without results gets from a backlog within a minute.
     fn silent(mut pace: Pace, has_rival: bool) -> usize {
         for now in (0..60_000).step_by(250).map(Millis) {
             pace.review(|| has_rival, now);
-            (0..pace.room()).for_each(|_| pace.assigned(now));
+            for _ in 0..pace.demand() {
+                pace.assigned(now);
+            }
         }
         pace.in_progress()
     }
@@ -257,14 +297,15 @@ mod tests {
     fn a_client_without_results_gets_more_only_while_it_has_no_rival() {
         let new = || Pace::new(Millis(3_600_000), Millis(0));
         assert_eq!(silent(new(), true), INITIAL_WINDOW);
-        assert_eq!(silent(new(), false), INITIAL_WINDOW << 11);
+        assert_eq!(silent(new(), false), INITIAL_WINDOW << 10);
     }
 
     #[test]
     fn a_worker_that_stops_finishing_jobs_gets_only_a_trickle() {
         let mut pace = Pace::new(Millis(3_600_000), Millis(0));
-        pace.assigned(Millis(0));
-        pace.ended(JobEnd::Finished { took: Millis(5), allowed: Millis(3_600_000) }, 1, Millis(0));
+        let assignment = pace.assigned(Millis(0));
+        let end = JobEnd::Finished { took: Millis(5), allowed: Millis(3_600_000) };
+        pace.ended(end, assignment, Millis(0));
         assert_eq!(silent(pace, false), INITIAL_WINDOW + 1 + 11);
     }
 }

@@ -32,7 +32,7 @@ impl<J> JobStreams<J> {
         let most = if stream.source == Source::Pushes { INITIAL_WINDOW } else { POLL_JOBS };
         let most = most.min(POLL_BYTES / stream.job_bytes.max(1)).max(1);
         let clients = stream.ready.values().take(most).filter_map(|id| self.clients.get(id));
-        let asked = clients.map(|client| client.pace.room()).sum::<usize>().min(most);
+        let asked = clients.map(|client| client.pace.demand()).sum::<usize>().min(most);
         if asked > 0 {
             stream.poll = Poll::Open { since: now, asked, received: 0 };
             out.push(Effect::Poll { stream: id, max_jobs: asked });

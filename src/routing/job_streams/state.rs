@@ -6,6 +6,7 @@ use uuid::Uuid;
 
 use super::pace::Pace;
 use super::waiting_bytes::WaitingBytes;
+use crate::workers::{Assignment, JobEnd};
 use beegate_model::{MemberId, Millis, StreamJobs};
 
 /// A client of a stream.
@@ -48,15 +49,14 @@ pub enum Effect<J> {
         /// The stream.
         stream: Uuid,
     },
-    /// Send the job to this client. Call [`JobStreams::settled`] when it has left the client's
-    /// buffer, and [`JobStreams::ended`] when it is no longer in progress.
+    /// Send the job to this client, and later pass each [`Report`] to [`JobStreams::reported`].
     Send {
         /// The job.
         job: J,
         /// The client.
         client: ClientId,
-        /// The client's jobs in progress, including this one.
-        load: usize,
+        /// For [`Report::Ended`].
+        assignment: Assignment,
     },
     /// Leave the job to its broker, because no client takes it.
     Refuse {
@@ -65,6 +65,15 @@ pub enum Effect<J> {
         /// The stream's number of clients.
         clients: usize,
     },
+}
+
+/// What became of a job that was sent to a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Report {
+    /// A job of this many bytes has left the client's buffer, delivered or not.
+    Settled(usize),
+    /// It is no longer in progress.
+    Ended(JobEnd, Assignment),
 }
 
 /// Where a stream's new jobs come from.

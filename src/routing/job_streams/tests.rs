@@ -6,7 +6,7 @@ use super::pace::INITIAL_WINDOW;
 use super::source::{CALM, POLL_PAUSE, REVIEW};
 use super::waiting_bytes::WAITING_BYTES;
 use super::*;
-use crate::workers::JobEnd;
+use crate::workers::{Assignment, JobEnd};
 use beegate_model::MemberId;
 
 const TIMEOUT: Millis = Millis(60_000);
@@ -43,6 +43,10 @@ fn remove(stream: u128, at: &str) -> Effect<u32> {
 
 fn poll(stream: u128, max_jobs: usize) -> Effect<u32> {
     Effect::Poll { stream: id(stream), max_jobs }
+}
+
+fn send(job: u32, client: ClientId, load: usize) -> Effect<u32> {
+    Effect::Send { job, client, assignment: Assignment { load, round: 0 } }
 }
 
 fn cancel(stream: u128) -> Effect<u32> {
@@ -111,7 +115,7 @@ impl Rig {
             if let Effect::Send { client, .. } = *effect
                 && self.readers.contains(&client)
             {
-                self.streams.settled(client, 10, self.now, &mut self.out);
+                self.streams.reported(client, &[Report::Settled(10)], self.now, &mut self.out);
             }
             index += 1;
         }
@@ -138,11 +142,10 @@ impl Rig {
     }
 
     fn finish(&mut self, client: ClientId, count: usize) {
-        for _ in 0..count {
-            let index = self.out.len();
-            self.streams.ended(client, PROMPT, 1, self.now, &mut self.out);
-            self.read(index);
-        }
+        let index = self.out.len();
+        let reports = vec![Report::Ended(PROMPT, Assignment { load: 1, round: 0 }); count];
+        self.streams.reported(client, &reports, self.now, &mut self.out);
+        self.read(index);
     }
 
     fn wait(&mut self, time: Millis) {
@@ -233,8 +236,7 @@ fn equally_busy_clients_take_turns_and_the_least_busy_comes_first() {
     rig.finish(b, 2);
     rig.push(3);
     let turns = [(a, 1), (b, 1), (a, 2), (b, 2), (b, 1), (b, 2), (a, 3)].into_iter().zip(1..);
-    let expected: Vec<_> =
-        turns.map(|((client, load), job)| Effect::Send { job, client, load }).collect();
+    let expected: Vec<_> = turns.map(|((client, load), job)| send(job, client, load)).collect();
     assert_eq!(rig.effects(), expected);
 }
 
@@ -257,9 +259,9 @@ fn a_buffer_counts_bytes_and_takes_one_job_of_any_size() {
     let client = rig.join(false);
     rig.streams.offer(id(1), 1, 5_000, rig.now, &mut rig.out);
     rig.streams.offer(id(1), 2, 10, rig.now, &mut rig.out);
-    assert_eq!(rig.effects(), [Effect::Send { job: 1, client, load: 1 }]);
-    rig.streams.settled(client, 5_000, rig.now, &mut rig.out);
-    assert_eq!(rig.effects(), [Effect::Send { job: 2, client, load: 2 }]);
+    assert_eq!(rig.effects(), [send(1, client, 1)]);
+    rig.streams.reported(client, &[Report::Settled(5_000)], rig.now, &mut rig.out);
+    assert_eq!(rig.effects(), [send(2, client, 2)]);
 }
 
 #[test]
@@ -272,13 +274,31 @@ fn a_backlog_is_polled_as_results_arrive_and_then_pushes_resume() {
     rig.wait(Millis(900));
     assert_eq!(rig.effects(), []);
     rig.finish(client, 3);
-    assert_eq!(rig.requests(), [poll(1, 2)], "each prompt result makes room for two jobs");
+    assert_eq!(rig.requests(), [poll(1, 6)], "each prompt result makes room for two jobs");
     rig.polled(2);
     assert_eq!(rig.requests(), [poll(1, 4)]);
     rig.polled(1);
     assert_eq!(rig.requests(), [poll(1, 3)]);
     rig.wait(CALM + REVIEW);
     assert_eq!(rig.requests(), [add(1, "0")]);
+}
+
+#[test]
+fn polls_pause_after_a_burst_until_the_next_review() {
+    let mut rig = Rig::new();
+    let client = rig.join(true);
+    for jobs in [16, 32, 64, 128, 256, 512] {
+        rig.push(jobs);
+        rig.finish(client, jobs);
+    }
+    rig.polled(INITIAL_WINDOW);
+    rig.effects();
+    rig.polled(256);
+    assert_eq!(rig.requests(), [poll(1, 240)]);
+    rig.polled(240);
+    assert_eq!(rig.requests(), [], "although half of the window is free");
+    rig.wait(REVIEW);
+    assert_eq!(rig.requests(), [poll(1, 256)]);
 }
 
 #[test]

@@ -18,11 +18,11 @@ mod watch;
 
 pub use ledger::{Ledger, SERIES_MAX, Series, TracedJob};
 pub use observations::{
-    ClientRef, JobResult, NAME_MAX, NewJob, Observations, Outcome, Presence, WorkerRef,
+    ClientRef, JobResult, NAME_MAX, NewJob, Observations, Outcome, Presence, Urgency, WorkerRef,
 };
 pub use progress::{JobTypeId, Progress};
 pub use report::{
     Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Limits, Mode, Report,
     WorkerReport,
 };
-pub use watch::{JobEnd, Observer, Watch};
+pub use watch::{Assignment, JobEnd, Observer, Watch};

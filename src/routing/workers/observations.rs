@@ -171,6 +171,20 @@ pub(super) struct Activity {
     pub(super) at: Millis,
 }
 
+/// How soon a thread's observations should be collected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Urgency {
+    /// There are none.
+    Never,
+    /// After the usual delay.
+    Soon,
+    /// There are many results, and streams get no jobs in their place until they are collected.
+    Now,
+}
+
+/// The number of results that are collected without delay.
+const MANY_RESULTS: usize = 128;
+
 /// One thread's observations.
 #[derive(Debug, Default)]
 pub struct Observations {
@@ -185,10 +199,14 @@ pub struct Observations {
 }
 
 impl Observations {
-    /// Whether there is nothing to collect.
+    /// How soon they should be collected.
     #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.workers.is_empty() && self.announced.is_empty() && self.results.is_empty()
+    pub fn urgency(&self) -> Urgency {
+        match self.results.len() {
+            0 if self.workers.is_empty() && self.announced.is_empty() => Urgency::Never,
+            MANY_RESULTS.. => Urgency::Now,
+            _ => Urgency::Soon,
+        }
     }
 
     /// Moves the results out. Take those of all threads before the rest, so that no result is

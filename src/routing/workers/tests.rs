@@ -39,7 +39,7 @@ impl Gateway {
 
     fn report(&mut self, now: i64) -> Report {
         let observed = vec![self.seen.take_results(), self.seen.take_rest()];
-        assert!(self.seen.is_empty());
+        assert_eq!(self.seen.urgency(), Urgency::Never);
         self.ledger.collect(observed, Millis(now));
         self.ledger.sweep(HOUR, Millis(now));
         self.ledger.report("g", Millis(now))

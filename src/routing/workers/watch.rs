@@ -22,23 +22,35 @@ pub enum JobEnd {
     Other,
 }
 
+/// The state of a stream's client when it got a job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Assignment {
+    /// Its jobs in progress, including this one.
+    pub load: usize,
+    /// How often its window had been reviewed.
+    pub round: u64,
+}
+
 /// Follows the jobs of a stream's client.
 pub trait Observer: Debug + Send + Sync {
-    /// Called once for each job, with the client's load when it got the job. It must not block.
-    fn ended(&self, end: JobEnd, load: usize);
+    /// Called once for each job. It must not block.
+    fn ended(&self, end: JobEnd, assignment: Assignment);
 }
 
 /// Accompanies a job while it is in progress. Dropping it ends the job as [`JobEnd::Other`].
 #[derive(Debug)]
 pub struct Watch {
-    observer: Option<(Arc<dyn Observer>, usize)>,
+    observer: Option<(Arc<dyn Observer>, Assignment)>,
     slots: Slots,
 }
 
 impl Watch {
-    /// The observer comes with the load to report to it. Returns `None` for a job that nothing counts.
+    /// Returns `None` for a job that nothing counts.
     #[must_use]
-    pub fn new(observer: Option<(Arc<dyn Observer>, usize)>, slots: Slots) -> Option<Box<Self>> {
+    pub fn new(
+        observer: Option<(Arc<dyn Observer>, Assignment)>,
+        slots: Slots,
+    ) -> Option<Box<Self>> {
         (observer.is_some() || !slots.is_empty()).then(|| Box::new(Self { observer, slots }))
     }
 
@@ -49,8 +61,8 @@ impl Watch {
     pub(super) fn end(&mut self, end: JobEnd) {
         // First, so that the poll that the observer may start finds them free.
         self.slots = Slots::default();
-        if let Some((observer, load)) = self.observer.take() {
-            observer.ended(end, load);
+        if let Some((observer, assignment)) = self.observer.take() {
+            observer.ended(end, assignment);
         }
     }
 }

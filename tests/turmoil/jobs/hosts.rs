@@ -6,12 +6,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use beegate::actors::Gateway;
-use beegate::actors::gateway::{
-    Fatal, JobDeliveries, MemberOptions, RuleRequest, SessionHandle, SessionInfo,
-};
+use beegate::actors::gateway::{JobDeliveries, RuleRequest, SessionHandle, SessionInfo};
 use beegate::error::ErrorClass;
 use beegate::model::{ActivateJobs, Frontend, Key, Millis, StreamJobs};
-use beegate::{broker, clock, metrics};
+use beegate::{broker, clock};
 use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
 
@@ -19,7 +17,7 @@ use super::ledger::{Delivery, Ledger};
 use super::worker::Worker;
 use super::{EPOCH, GATEWAYS, JobId, TIMEOUT, WORK};
 use crate::commands;
-use crate::hosts::{BROKER, INTERNAL_PORT, config, gateway_name};
+use crate::hosts::{config, gateway_name, start_gateway};
 
 /// How often a host looks for something to do.
 const LOOK: Duration = Duration::from_millis(30);
@@ -64,20 +62,10 @@ pub async fn broker(state: Rc<State>) -> turmoil::Result {
 pub async fn gateway(state: Rc<State>, number: usize, skew: Millis) -> turmoil::Result {
     clock::skew(skew);
     let mut config = config();
-    config.cluster.member_id = gateway_name(number);
     config.fleet.member_id = gateway_name(number);
     config.fleet.cluster_id = "fleet".to_owned();
     config.fleet.secret = "sixteen-characters-or-more".to_owned();
-    let member = MemberOptions {
-        host: gateway_name(number),
-        port: INTERNAL_PORT,
-        advertised_host: gateway_name(number),
-        advertised_port: 0,
-        contact_points: vec![format!("{BROKER}:{INTERNAL_PORT}").parse()?],
-    };
-    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let started = Gateway::start_here(config, member, metrics::Registry::default(), fatal).await;
-    let (gateway, _shutdown) = started?;
+    let (gateway, _shutdown) = start_gateway(config, number).await?;
     gateway.fleet().serve(26500, None);
     state.gateways.borrow_mut()[number] = Some(gateway.clone());
     let info = SessionInfo { frontend: Frontend::Grpc, peer: None, principal: None };

@@ -11,9 +11,10 @@ use uuid::Uuid;
 
 use super::feed::{Feed, is_covered};
 use super::ids::fresh_id;
-use super::job::{Polled, Pushed, Report, StreamJob};
+use super::job::{Polled, Pushed, Reported, StreamJob};
 use super::messages::REMOVE_ALL;
 use super::published::Published;
+use super::reports::Reports;
 use crate::jobs::job_return::JobReturner;
 use crate::jobs::polling;
 use crate::jobs::queue::{CallerLeft, JobCaller};
@@ -27,7 +28,6 @@ use beegate_model::{BrokerId, MemberId, Millis, Release, StreamJobs};
 use beegate_net::Messenger;
 use beegate_routing::job_rules::Gate;
 use beegate_routing::job_streams::{Buffer, ClientId, Effect, JobStreams, NewClient, PushDelays};
-use beegate_routing::workers::Observer;
 use beegate_runtime::random;
 use beegate_wire::Address;
 
@@ -85,7 +85,7 @@ pub(super) struct Client {
     pub(super) job_type: String,
     pub(super) worker: String,
     pub(super) caller: JobCaller,
-    pub(super) observer: Arc<dyn Observer>,
+    pub(super) reports: Arc<Reports>,
     _counted: Counted,
 }
 
@@ -201,16 +201,18 @@ impl JobStreamActor {
         let JobStreamParts { shared, shard, .. } = &self.parts;
         let job_type = params.job_type.clone();
         let worker = params.worker.clone();
+        let buffer = Buffer { jobs: caller.capacity(), bytes: shared.config().limits.pushed_bytes };
         let new = NewClient {
             fresh_id: fresh_id(shared.group(), *shard),
-            buffer: Buffer { jobs: caller.capacity(), bytes: shared.config().limits.pushed_bytes },
+            buffer,
             is_covered: is_covered(&self.gate, &params),
             params,
         };
         let mut out = Vec::new();
         let id = self.streams.open(new, shared.clock().now(), &mut out);
-        let observer = self.observer(id);
-        let client = Client { job_type, worker, caller, observer, _counted: counted };
+        let mailbox = self.parts.mailbox.clone();
+        let reports = Reports::new(buffer, move || mailbox.send(Reported(id)));
+        let client = Client { job_type, worker, caller, reports, _counted: counted };
         self.clients.insert(id, Box::new(client));
         out
     }
@@ -230,7 +232,7 @@ impl JobStreamActor {
                     self.feeds.insert(stream, feed);
                 }
                 Effect::CancelPoll { stream } => drop(self.feeds.remove(&stream)),
-                Effect::Send { job, client, load } => self.send(*job, client, load),
+                Effect::Send { job, client, assignment } => self.send(*job, client, assignment),
                 Effect::Refuse { job, clients } => self.refuse(*job, clients),
             }
         }
@@ -375,10 +377,10 @@ impl Handler<Mail<Polled>> for JobStreamActor {
     }
 }
 
-impl Handler<Mail<Report>> for JobStreamActor {
+impl Handler<Mail<Reported>> for JobStreamActor {
     type Result = ();
 
-    fn handle(&mut self, mail: Mail<Report>, context: &mut Self::Context) {
+    fn handle(&mut self, mail: Mail<Reported>, context: &mut Self::Context) {
         let mut out = Vec::new();
         self.reported(mail.open(), &mut out);
         self.perform(out);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::actor::{Effects, JobStreamActor};
-use super::job::{OpenPush, Polled, Pushed, Report, StreamJob};
+use super::job::{OpenPush, Polled, Pushed, Reported, StreamJob};
 use super::messages::{REMOVE, blocked, encoded, failure};
 use crate::jobs::delivery::{ActivatedJob, Delivered, JobDelivery};
 use crate::jobs::job_return::{JobReturn, NOT_SENT, ReturnReason};
@@ -15,26 +15,13 @@ use crate::runtime::mailbox::Mailbox;
 use beegate_model::{Key, Millis, StreamErrorCode};
 use beegate_routing::job_rules::Slots;
 use beegate_routing::job_streams::ClientId;
-use beegate_routing::workers::{JobEnd, Observer, Watch, WorkerRef};
+use beegate_routing::workers::{Assignment, Watch, WorkerRef};
 use beegate_wire::sbe::stream::{PushStreamResponse, RemoveStreamRequest};
 
 /// An older push is not accepted, because the broker waits only 5 s (cluster-protocol §8.5).
 const PUSH_AGE_MAX: Millis = Millis(4_500);
 /// The size of a job without its variables and headers, roughly.
 const JOB_BYTES: usize = 400;
-
-/// Reports to the actor how the jobs of one client end.
-#[derive(Debug)]
-struct ClientObserver {
-    client: ClientId,
-    mailbox: Mailbox<JobStreamActor>,
-}
-
-impl Observer for ClientObserver {
-    fn ended(&self, end: JobEnd, load: usize) {
-        self.mailbox.send(Report::Ended { client: self.client, end, load });
-    }
-}
 
 /// Passes the jobs of a stream's poll to the actor.
 #[derive(Debug)]
@@ -56,10 +43,6 @@ impl Drop for Reporter {
 }
 
 impl JobStreamActor {
-    pub(super) fn observer(&self, client: ClientId) -> Arc<dyn Observer> {
-        Arc::new(ClientObserver { client, mailbox: self.parts.mailbox.clone() })
-    }
-
     pub(super) fn poller(&self, stream: Uuid) -> Box<dyn StreamPoller> {
         Box::new(Reporter { stream, mailbox: self.parts.mailbox.clone() })
     }
@@ -106,15 +89,15 @@ impl JobStreamActor {
 
     /// Hands a job to a client. A push is accepted first: if the gateway dies in between, the job
     /// stays locked instead of running twice.
-    pub(super) fn send(&mut self, job: StreamJob, id: ClientId, load: usize) {
+    pub(super) fn send(&mut self, job: StreamJob, id: ClientId, assignment: Assignment) {
         let StreamJob { job, lock, bytes, slots, push } = job;
         let Some(client) = self.clients.get(&id) else { return };
-        let watch = Watch::new(Some((Arc::clone(&client.observer), load)), slots);
-        let mailbox = self.parts.mailbox.clone();
+        let watch = Watch::new(Some((client.reports.clone(), assignment)), slots);
+        let reports = Arc::clone(&client.reports);
         if let Some(push) = push {
             if push.is_closed() || self.now() > lock.since + PUSH_AGE_MAX {
                 self.refused += 1;
-                return mailbox.send(Report::Settled { client: id, bytes, is_delivered: false });
+                return reports.settled(bytes, false);
             }
             self.accepted += 1;
             push.reply(encoded(&PushStreamResponse));
@@ -130,7 +113,7 @@ impl JobStreamActor {
         let returns = [JobReturn::new(&job, lock)];
         let settle = move |delivered: Delivered| {
             let is_delivered = returner.settle(&returns, delivered) > 0;
-            mailbox.send(Report::Settled { client: id, bytes, is_delivered });
+            reports.settled(bytes, is_delivered);
         };
         let delivery = JobDelivery::new(vec![job], Box::new(settle));
         client.caller.send(delivery.until(lock.deliver_by(), shared.clock()));
@@ -147,18 +130,13 @@ impl JobStreamActor {
         }
     }
 
-    pub(super) fn reported(&mut self, report: Report, out: &mut Effects) {
-        let now = self.now();
-        match report {
-            Report::Settled { client, bytes, is_delivered } => {
-                let has_left =
-                    || self.clients.get(&client).is_some_and(|open| open.caller.is_gone());
-                if !is_delivered && has_left() {
-                    self.close(client, out);
-                }
-                self.streams.settled(client, bytes, now, out);
-            }
-            Report::Ended { client, end, load } => self.streams.ended(client, end, load, now, out),
+    pub(super) fn reported(&mut self, Reported(id): Reported, out: &mut Effects) {
+        let Some(client) = self.clients.get(&id) else { return };
+        // Taken first, so that the room which a cancellation has freed is never used.
+        let reports = client.reports.take();
+        if client.caller.is_gone() {
+            return self.close(id, out);
         }
+        self.streams.reported(id, &reports, self.now(), out);
     }
 }

@@ -10,7 +10,6 @@ use crate::jobs::polling::PolledJob;
 use beegate_net::Responder;
 use beegate_routing::job_rules::Slots;
 use beegate_routing::job_streams::ClientId;
-use beegate_routing::workers::JobEnd;
 use beegate_wire::record::JobPush;
 
 /// What the poll of a stream reports.
@@ -64,10 +63,5 @@ impl Drop for OpenPush {
     }
 }
 
-/// What became of a job that was sent to a client.
-pub(super) enum Report {
-    /// It has left the client's buffer.
-    Settled { client: ClientId, bytes: usize, is_delivered: bool },
-    /// It is no longer in progress.
-    Ended { client: ClientId, end: JobEnd, load: usize },
-}
+/// There are new reports on the jobs of this client.
+pub(super) struct Reported(pub ClientId);

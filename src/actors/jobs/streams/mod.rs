@@ -15,6 +15,7 @@ mod ids;
 mod job;
 mod messages;
 mod published;
+mod reports;
 mod shards;
 mod status;
 
