@@ -192,7 +192,12 @@ impl Object<'_> {
     pub(in crate::http) fn key(&mut self, name: &'static str, value: i64) {
         match self.style.keys {
             KeyForm::Number => self.int(name, value),
-            KeyForm::String => self.string(name, itoa::Buffer::new().format(value)),
+            KeyForm::String => {
+                self.name(name);
+                self.out.push(b'"');
+                self.out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
+                self.out.push(b'"');
+            }
         }
     }
 

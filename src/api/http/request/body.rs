@@ -84,6 +84,8 @@ async fn collect(
             first = chunk;
             continue;
         }
+        // An announced length is already held, and the buffer then never moves.
+        joined.reserve(bytes.held() - joined.len());
         joined.extend_from_slice(&std::mem::take(&mut first));
         joined.extend_from_slice(&chunk);
     }

@@ -10,7 +10,8 @@ use bytes::Bytes;
 use beegate_actors::gateway::JobDelivery;
 
 /// The body is written in pieces, so that the last one is taken only when the others have been sent.
-const PIECE: usize = 32 * 1024;
+/// With the head, a piece fits into the 64 KiB that rustls sends in one write.
+const PIECE: usize = 63 * 1024;
 
 /// The JSON of activated jobs. They are delivered with its last piece (ADR 0008). If the body is
 /// dropped earlier, because the client is gone, they return to the broker.
