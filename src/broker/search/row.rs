@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use rusqlite::types::Value;
-use rusqlite::{Connection, params_from_iter};
+use rusqlite::{CachedStatement, Connection, Statement, params_from_iter};
 
 use super::columns::Table;
 use beegate_engine::{Definition, ElementRef};
@@ -42,36 +42,42 @@ impl Row {
 
     /// Inserts the row, or updates these columns of an existing one.
     pub fn put(self, database: &Connection) -> Written {
-        let names = || self.columns.iter().map(|(name, _)| *name);
-        // Built in a single buffer, because this runs for every record.
+        self.execute(&mut *database.prepare_cached(&self.upsert())?)
+    }
+
+    /// Updates these columns if the row exists.
+    pub fn change(self, database: &Connection) -> Written {
+        self.execute(&mut *database.prepare_cached(&self.update())?)
+    }
+
+    fn execute(&self, statement: &mut Statement<'_>) -> Written {
+        statement.execute(params_from_iter(self.columns.iter().map(|(_, value)| value))).map(drop)
+    }
+
+    fn names(&self) -> impl Iterator<Item = &'static str> {
+        self.columns.iter().map(|(name, _)| *name)
+    }
+
+    fn upsert(&self) -> String {
         let mut sql = String::with_capacity(64 * self.columns.len());
         sql.extend(["INSERT INTO \"", self.table.name, "\" ("]);
-        list_of(&mut sql, names(), quote);
+        list_of(&mut sql, self.names(), quote);
         sql.push_str(") VALUES (");
-        list_of(&mut sql, names(), |sql, _| sql.push('?'));
+        list_of(&mut sql, self.names(), |sql, _| sql.push('?'));
         sql.push_str(") ON CONFLICT DO UPDATE SET ");
-        list_of(&mut sql, names().skip(1), |sql, name| {
+        list_of(&mut sql, self.names().skip(1), |sql, name| {
             quote(sql, name);
             sql.push_str(" = excluded.");
             quote(sql, name);
         });
-        let values = self.columns.into_iter().map(|(_, value)| value);
-        database.prepare_cached(&sql)?.execute(params_from_iter(values)).map(drop)
+        sql
     }
 
-    /// Updates these columns if the row exists.
-    pub fn change(mut self, database: &Connection) -> Written {
-        let (key, value) = self.columns.remove(0);
-        let mut sql = format!("UPDATE \"{}\" SET ", self.table.name);
-        list_of(&mut sql, self.columns.iter(), |sql, (name, _)| {
-            quote(sql, name);
-            sql.push_str(" = ?");
-        });
-        sql.push_str(" WHERE ");
-        quote(&mut sql, key);
-        sql.push_str(" = ?");
-        let values = self.columns.into_iter().map(|(_, value)| value).chain([value]);
-        database.prepare_cached(&sql)?.execute(params_from_iter(values)).map(drop)
+    fn update(&self) -> String {
+        let Table { name: table, key, .. } = self.table;
+        let changes = self.names().zip(1..).skip(1).map(|(name, at)| format!("\"{name}\" = ?{at}"));
+        let changes = changes.collect::<Vec<_>>().join(", ");
+        format!("UPDATE \"{table}\" SET {changes} WHERE \"{key}\" = ?1")
     }
 }
 
@@ -111,12 +117,27 @@ impl PendingRows {
         pending
     }
 
-    /// Writes the rows.
+    /// Writes the rows. Those with the same columns share a statement, because building and
+    /// finding its SQL takes a large part of a row's time.
     pub fn write(self, database: &Connection) -> Written {
-        self.0.into_values().try_for_each(|PendingRow { row, may_insert }| match may_insert {
-            true => row.put(database),
-            false => row.change(database),
-        })
+        let mut statements: Vec<(&PendingRow, CachedStatement<'_>)> = Vec::new();
+        for pending @ PendingRow { row, may_insert } in self.0.values() {
+            let known = statements.iter().position(|(other, _)| other.has_sql_of(pending));
+            let at = known.unwrap_or(statements.len());
+            if known.is_none() {
+                let sql = if *may_insert { row.upsert() } else { row.update() };
+                statements.push((pending, database.prepare_cached(&sql)?));
+            }
+            row.execute(&mut statements[at].1)?;
+        }
+        Ok(())
+    }
+}
+
+impl PendingRow {
+    fn has_sql_of(&self, other: &Self) -> bool {
+        let outline = |it: &Self| (it.may_insert, it.row.columns.len(), it.row.table.name);
+        outline(self) == outline(other) && self.row.names().eq(other.row.names())
     }
 }
 

@@ -17,6 +17,9 @@ pub fn json(value: &Bytes) -> String {
 
 /// The first `limit` characters.
 pub fn prefix(text: &str, limit: usize) -> &str {
+    if text.len() <= limit {
+        return text;
+    }
     text.char_indices().nth(limit).map_or(text, |(end, _)| &text[..end])
 }
 

@@ -10,6 +10,8 @@ use super::*;
 use crate::limits::Limits;
 use crate::outputs::Sinks;
 use crate::partition::RecordSink as _;
+use crate::search::row::{PendingRows, Row};
+use crate::search::tables::JOBS;
 use crate::search::writer::{Shared, Task, Write, Writer};
 use beegate_engine::{Change, Record};
 
@@ -206,4 +208,20 @@ async fn partitions_pause_long_before_the_backlog_is_full() {
     drop(reading);
     assert_eq!(state, (true, None));
     harness::eventually("the writer catches up", || !sinks.is_behind()).await;
+}
+
+#[test]
+fn rows_share_a_statement_only_if_their_columns_and_their_operation_are_the_same() {
+    let (database, mut rows) = (empty(), PendingRows::default());
+    let job = |key: i64, column| Row::new(&JOBS, key).set(column, column);
+    job(5, "worker").put(&database).unwrap();
+    rows.put(job(1, "type"));
+    rows.put(job(2, "worker"));
+    rows.put(job(3, "type"));
+    rows.change(job(4, "type"));
+    rows.change(job(5, "type"));
+    rows.write(&database).unwrap();
+    let sql = "SELECT group_concat(concat_ws(' ', jobKey, type, '|', worker), ', ') FROM jobs";
+    let written: String = database.query_row(sql, [], |row| row.get(0)).unwrap();
+    assert_eq!(written, "1 type |, 2 | worker, 3 type |, 5 type | worker");
 }
