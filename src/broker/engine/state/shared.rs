@@ -21,9 +21,17 @@ pub struct ByContent(pub Bytes);
 impl Ord for ByContent {
     fn cmp(&self, Self(other): &Self) -> Ordering {
         let is_same = self.0.as_ptr() == other.as_ptr();
-        let content = || if is_same { Ordering::Equal } else { self.0.cmp(other) };
+        let content = || if is_same { Ordering::Equal } else { compare(&self.0, other) };
         self.0.len().cmp(&other.len()).then_with(content)
     }
+}
+
+/// Like `left.cmp(right)`, which calls `memcmp`. That of the static binary reads single bytes.
+fn compare(left: &[u8], right: &[u8]) -> Ordering {
+    const BLOCK: usize = 32;
+    let blocks = left.as_chunks::<BLOCK>().0.iter().zip(right.as_chunks::<BLOCK>().0);
+    let equal = blocks.take_while(|(left, right)| left == right).count() * BLOCK;
+    left[equal..].cmp(&right[equal..])
 }
 
 impl PartialOrd for ByContent {
@@ -71,6 +79,24 @@ impl SharedValues {
         *known.get_mut() -= 1;
         if *known.get() == 0 {
             self.bytes -= known.remove_entry().0.0.len();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_difference_counts_at_any_position() {
+        let value = [1; 100];
+        assert_eq!(compare(&value, &[1; 100]), Ordering::Equal);
+        for at in 0..value.len() {
+            let mut other = value;
+            other[at..].fill(0);
+            other[at] = 2;
+            assert_eq!(compare(&value, &other), Ordering::Less, "{at}");
+            assert_eq!(compare(&other, &value), Ordering::Greater, "{at}");
         }
     }
 }
