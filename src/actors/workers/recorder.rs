@@ -122,11 +122,10 @@ impl Recorder {
 
     fn record<T>(&self, record: impl FnOnce(&mut Observations) -> T) -> T {
         let mut observations = lock(self.threads.local());
-        let before = observations.urgency();
         let recorded = record(&mut observations);
-        let urgency = observations.urgency();
+        let urgency = observations.request_collection();
         drop(observations);
-        if let Some(wake) = self.wake.get().filter(|_| urgency > before) {
+        if let Some((wake, urgency)) = self.wake.get().zip(urgency) {
             wake(urgency);
         }
         recorded

@@ -172,10 +172,8 @@ pub(super) struct Activity {
 }
 
 /// How soon a thread's observations should be collected.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
-    /// There are none.
-    Never,
     /// After the usual delay.
     Soon,
     /// There are many results, and streams get no jobs in their place until they are collected.
@@ -196,17 +194,16 @@ pub struct Observations {
     pub(super) results: Vec<(JobResult, bool)>,
     /// Whether results were dropped.
     pub(super) lost_results: bool,
+    /// What has been requested since the last collection began.
+    requested: Option<Urgency>,
 }
 
 impl Observations {
-    /// How soon they should be collected.
-    #[must_use]
-    pub fn urgency(&self) -> Urgency {
-        match self.results.len() {
-            0 if self.workers.is_empty() && self.announced.is_empty() => Urgency::Never,
-            MANY_RESULTS.. => Urgency::Now,
-            _ => Urgency::Soon,
-        }
+    /// Called after each observation. Returns how soon to collect it, unless that is already
+    /// requested.
+    pub fn request_collection(&mut self) -> Option<Urgency> {
+        let urgency = if self.results.len() < MANY_RESULTS { Urgency::Soon } else { Urgency::Now };
+        (self.requested.replace(urgency) != Some(urgency)).then_some(urgency)
     }
 
     /// Moves the results out. Take those of all threads before the rest, so that no result is
@@ -215,6 +212,7 @@ impl Observations {
     pub fn take_results(&mut self) -> Self {
         let (results, lost_results) = (self.results.drain(..).collect(), self.lost_results);
         self.lost_results = false;
+        self.requested = None;
         Self { results, lost_results, ..Self::default() }
     }
 
