@@ -108,6 +108,7 @@ impl Jobs {
             messages.clear();
         }
         let mut outcome = Ok(());
+        // The last delivery may exceed the window, and is probably as large as the first.
         let burst_capacity = window + messages.capacity();
         while messages.len() < window
             && let Some(delivery) = self.deliveries.try_next()

@@ -11,7 +11,7 @@
 //!
 //! - A stream is registered with every broker while it has clients, and neither a rule nor a
 //!   backlog. Registrations are refreshed periodically, because a broker can lose them silently.
-//! - A stream whose clients have room has one poll.
+//! - A stream whose clients have room has one poll, except in the pause after a burst.
 //! - Each job that is offered leaves once: it is sent to one client, or it is refused.
 //! - A client gets a job only if it has space in its buffer and in its window of jobs in progress.
 //!   Otherwise the job waits briefly, and is refused before its broker would time out.

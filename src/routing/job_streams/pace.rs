@@ -50,7 +50,7 @@ pub(super) struct Pace {
     /// The most jobs in progress since the last review.
     peak: usize,
     /// The number of reviews so far.
-    round: u64,
+    reviews: u64,
     /// The jobs in progress that were assigned after the last review.
     recent: usize,
     speed: Speed,
@@ -65,7 +65,7 @@ impl Pace {
             window: INITIAL_WINDOW as f64,
             in_progress: 0,
             peak: 0,
-            round: 0,
+            reviews: 0,
             recent: 0,
             speed: Speed::Unknown,
             quiet_since: now,
@@ -106,14 +106,14 @@ impl Pace {
         self.in_progress += 1;
         self.recent += 1;
         self.peak = self.peak.max(self.in_progress);
-        Assignment { load: self.in_progress, round: self.round }
+        Assignment { load: self.in_progress, reviews: self.reviews }
     }
 
     /// Records the end of a job.
     pub(super) fn ended(&mut self, end: JobEnd, assignment: Assignment, now: Millis) {
-        let Assignment { load, round } = assignment;
+        let Assignment { load, reviews } = assignment;
         self.in_progress = self.in_progress.saturating_sub(1);
-        self.recent = self.recent.saturating_sub(usize::from(round == self.round));
+        self.recent = self.recent.saturating_sub(usize::from(reviews == self.reviews));
         let change = match end {
             JobEnd::Finished { took, allowed } => {
                 self.quiet_since = now;
@@ -161,7 +161,7 @@ impl Pace {
         // A window that is no longer used says nothing about the worker's present speed.
         self.window = self.window.min(SPARE_WINDOW.max(4.0 * self.peak as f64));
         self.peak = self.in_progress;
-        self.round += 1;
+        self.reviews += 1;
         self.recent = 0;
         if self.room() > 0 && self.speed != Speed::Unrivalled {
             return;

@@ -46,7 +46,7 @@ fn poll(stream: u128, max_jobs: usize) -> Effect<u32> {
 }
 
 fn send(job: u32, client: ClientId, load: usize) -> Effect<u32> {
-    Effect::Send { job, client, assignment: Assignment { load, round: 0 } }
+    Effect::Send { job, client, assignment: Assignment { load, reviews: 0 } }
 }
 
 fn cancel(stream: u128) -> Effect<u32> {
@@ -143,7 +143,7 @@ impl Rig {
 
     fn finish(&mut self, client: ClientId, count: usize) {
         let index = self.out.len();
-        let reports = vec![Report::Ended(PROMPT, Assignment { load: 1, round: 0 }); count];
+        let reports = vec![Report::Ended(PROMPT, Assignment { load: 1, reviews: 0 }); count];
         self.streams.reported(client, &reports, self.now, &mut self.out);
         self.read(index);
     }

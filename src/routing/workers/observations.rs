@@ -175,7 +175,7 @@ pub(super) struct Activity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
     /// After the usual delay.
-    Soon,
+    Normal,
     /// There are many results, and streams get no jobs in their place until they are collected.
     Now,
 }
@@ -202,7 +202,8 @@ impl Observations {
     /// Called after each observation. Returns how soon to collect it, unless that is already
     /// requested.
     pub fn request_collection(&mut self) -> Option<Urgency> {
-        let urgency = if self.results.len() < MANY_RESULTS { Urgency::Soon } else { Urgency::Now };
+        let urgency =
+            if self.results.len() < MANY_RESULTS { Urgency::Normal } else { Urgency::Now };
         (self.requested.replace(urgency) != Some(urgency)).then_some(urgency)
     }
 

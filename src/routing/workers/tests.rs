@@ -39,6 +39,8 @@ impl Gateway {
 
     fn report(&mut self, now: i64) -> Report {
         let observed = vec![self.seen.take_results(), self.seen.take_rest()];
+        let Observations { workers, announced, results, .. } = &self.seen;
+        assert!(workers.is_empty() && announced.is_empty() && results.is_empty());
         self.ledger.collect(observed, Millis(now));
         self.ledger.sweep(HOUR, Millis(now));
         self.ledger.report("g", Millis(now))
@@ -49,13 +51,13 @@ impl Gateway {
 fn a_result_that_arrives_during_a_collection_requests_the_next_one() {
     let mut gateway = Gateway::new(false);
     gateway.activate("w", &[1], 0);
-    assert_eq!(gateway.seen.request_collection(), Some(Urgency::Soon));
+    assert_eq!(gateway.seen.request_collection(), Some(Urgency::Normal));
     drop(gateway.seen.take_results());
     let requests = (1..=200).filter_map(|key| {
         gateway.finish("w", key, Outcome::Completed, 10);
         Some((key, gateway.seen.request_collection()?))
     });
-    assert_eq!(requests.collect::<Vec<_>>(), [(1, Urgency::Soon), (128, Urgency::Now)]);
+    assert_eq!(requests.collect::<Vec<_>>(), [(1, Urgency::Normal), (128, Urgency::Now)]);
 }
 
 #[test]

@@ -28,7 +28,7 @@ pub struct Assignment {
     /// Its jobs in progress, including this one.
     pub load: usize,
     /// How often its window had been reviewed.
-    pub round: u64,
+    pub reviews: u64,
 }
 
 /// Follows the jobs of a stream's client.

@@ -25,18 +25,18 @@ const JOB_BYTES: usize = 400;
 
 /// Passes the jobs of a stream's poll to the actor.
 #[derive(Debug)]
-struct Reporter {
+struct PollRelay {
     stream: Uuid,
     mailbox: Mailbox<JobStreamActor>,
 }
 
-impl StreamPoller for Reporter {
+impl StreamPoller for PollRelay {
     fn deliver(&self, jobs: Vec<PolledJob>) {
         self.mailbox.send(Polled::Jobs(self.stream, jobs));
     }
 }
 
-impl Drop for Reporter {
+impl Drop for PollRelay {
     fn drop(&mut self) {
         self.mailbox.send(Polled::Ended(self.stream));
     }
@@ -44,7 +44,7 @@ impl Drop for Reporter {
 
 impl JobStreamActor {
     pub(super) fn poller(&self, stream: Uuid) -> Box<dyn StreamPoller> {
-        Box::new(Reporter { stream, mailbox: self.parts.mailbox.clone() })
+        Box::new(PollRelay { stream, mailbox: self.parts.mailbox.clone() })
     }
 
     pub(super) fn pushed(&mut self, pushed: Pushed, out: &mut Effects) {

@@ -1,6 +1,6 @@
 //! The reports on one client's jobs, which its actor takes in batches.
 //!
-//! Deliveries happen on another thread, and waking the actor costs more than a job does. So, like
+//! Deliveries happen on another thread, and each wakeup of the actor is a system call. So, like
 //! TCP's window updates, they are announced only when they have freed half of the client's buffer.
 
 use std::fmt;
@@ -100,7 +100,7 @@ mod tests {
         let (reports, notified) = reports();
         reports.settled(1, false);
         assert_eq!((notified.try_iter().count(), reports.take().len()), (1, 1));
-        reports.ended(JobEnd::TimedOut, Assignment { load: 1, round: 0 });
+        reports.ended(JobEnd::TimedOut, Assignment { load: 1, reviews: 0 });
         assert_eq!((notified.try_iter().count(), reports.take().len()), (1, 1));
     }
 }
