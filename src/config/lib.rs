@@ -13,7 +13,6 @@ mod host;
 mod id_pattern;
 mod jvm;
 mod live;
-mod nearest;
 mod print;
 mod reload;
 mod secret;

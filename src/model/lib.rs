@@ -1,9 +1,11 @@
-//! Types that all crates share: identifiers, protocol enums, commands and the cluster view.
+//! Types that all crates share: identifiers, protocol enums, commands and the cluster view,
+//! and small rules such as backoff.
 //!
-//! They are plain data. Nothing here does IO, reads a clock or depends on a byte layout.
+//! Nothing here does IO, reads a clock or depends on a byte layout.
 
 pub mod actor;
 pub mod authorization;
+pub mod backoff;
 pub mod class;
 pub mod cluster;
 pub mod command;
@@ -16,9 +18,11 @@ pub mod protocol;
 pub mod release;
 pub mod text;
 pub mod time;
+pub mod token_bucket;
 
 pub use actor::{ActorSnapshot, ActorState, PHYSICAL_TENANT, RestartCounts};
 pub use authorization::{Authorization, BrokerCaller, DEFAULT_TENANT, Subject, Tenants};
+pub use backoff::Backoff;
 pub use class::Class;
 pub use cluster::{
     BrokerView, ChangeStatus, ClusterView, ConfigurationView, MemberState, MemberView,

@@ -6,10 +6,10 @@ use std::time::Duration;
 use http::{HeaderMap, StatusCode};
 use serde::Deserialize;
 
-/// The delay before the first retry; it doubles with each further one.
-const FIRST_BACKOFF: Duration = Duration::from_secs(1);
-/// Maximum delay, even if `Retry-After` asks for more.
-const BACKOFF_MAX: Duration = Duration::from_secs(30);
+use beegate_model::Backoff;
+
+/// Its maximum applies even if `Retry-After` asks for more.
+const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_secs(30) };
 
 /// The outcome of an export request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,8 +60,7 @@ pub(super) fn verdict(status: StatusCode, headers: &HeaderMap, body: &[u8]) -> V
 
 /// The delay after an attempt, counted from 0.
 pub(super) fn backoff(attempt: u32, retry_after: Option<Duration>) -> Duration {
-    let exponential = FIRST_BACKOFF.saturating_mul(1 << attempt.min(8));
-    retry_after.unwrap_or(exponential).min(BACKOFF_MAX)
+    retry_after.unwrap_or(BACKOFF.delay(attempt.saturating_add(1))).min(BACKOFF.max)
 }
 
 #[cfg(test)]

@@ -13,10 +13,7 @@ pub(super) const DRY_RUN: Option<DryRun> = None;
 
 /// The end of an error that suggests the candidate which `name` probably misspells; else empty.
 pub(super) fn did_you_mean(name: &str, candidates: &[String]) -> String {
-    #[cfg(feature = "broker")]
-    let similar = beegate_broker::similar(name, candidates.iter().map(String::as_str));
-    #[cfg(not(feature = "broker"))]
-    let similar = candidates.iter().find(|it| *it != name && it.eq_ignore_ascii_case(name));
+    let similar = beegate_model::text::similar(name, candidates.iter().map(String::as_str));
     similar.map(|other| format!("; did you mean {other}?")).unwrap_or_default()
 }
 

@@ -10,6 +10,7 @@ use super::pool::Dialed;
 use super::target::Target;
 use super::{ConnectionLost, LeaderConnection, STEADY, State};
 use crate::runtime::policy::RECONNECT;
+use crate::runtime::supervise::with_jitter;
 use beegate_error::GatewayError;
 use beegate_net::DialError;
 use beegate_routing::Fault;
@@ -71,7 +72,7 @@ impl LeaderConnection {
     /// Backs off before the next connection attempt.
     fn back_off(&mut self, target: &Target, error: GatewayError, context: &mut Context<Self>) {
         self.failures = self.failures.saturating_add(1);
-        let pause = RECONNECT.pause(self.failures);
+        let pause = with_jitter(RECONNECT.delay(self.failures));
         if self.failures == 1 {
             log::warn!(
                 "event=leader_unreachable partition={} address={} cause=\"{error}\"",

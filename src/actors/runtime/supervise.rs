@@ -25,6 +25,7 @@ use crate::runtime::cell::{ActorCell, Registry};
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::spawner::Executor;
 use beegate_model::ActorState;
+pub use beegate_model::Backoff;
 use beegate_runtime::clock::instant;
 use beegate_runtime::random;
 
@@ -47,23 +48,9 @@ pub enum Policy {
     },
 }
 
-/// A delay that doubles from `first` to `max`, with 20% jitter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Backoff {
-    /// The first delay.
-    pub first: Duration,
-    /// The maximum delay.
-    pub max: Duration,
-}
-
-impl Backoff {
-    /// The delay after `failures` consecutive failures (at least 1).
-    #[must_use]
-    pub fn pause(&self, failures: u32) -> Duration {
-        let doublings = failures.saturating_sub(1).min(16);
-        let pause = self.first.saturating_mul(1 << doublings).min(self.max);
-        pause.mul_f64(random::rng().random_range(0.8..=1.2))
-    }
+/// Varies a delay by up to 20%, so that actors that failed together do not retry together.
+pub(crate) fn with_jitter(delay: Duration) -> Duration {
+    delay.mul_f64(random::rng().random_range(0.8..=1.2))
 }
 
 /// Called when an essential actor has failed too often. The process must exit with a failure, so
@@ -236,7 +223,8 @@ where
                 return self.end(ActorState::Failed);
             }
         }
-        let pause = backoff.pause(u32::try_from(self.failures.len()).unwrap_or(u32::MAX));
+        let failures = u32::try_from(self.failures.len()).unwrap_or(u32::MAX);
+        let pause = with_jitter(backoff.delay(failures));
         self.cell.set_state(ActorState::BackingOff);
         log::warn!("event=actor_restarts actor={} in_ms={}", self.cell.name(), pause.as_millis());
         self.backoff_timer = Some(Box::pin(tokio::time::sleep(pause)));

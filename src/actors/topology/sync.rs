@@ -1,14 +1,15 @@
 //! The schedule of requests for the cluster configuration.
 
-use beegate_model::{BrokerView, ClusterView, Millis};
+use std::time::Duration;
+
+use beegate_model::{Backoff, BrokerView, ClusterView, Millis};
 
 /// Interval between requests once there is a result. Brokers publish a change to only two members,
 /// so the others have to poll.
 const INTERVAL: Millis = Millis(10_000);
 /// Bounds of the delay between attempts until then. A broker rejects requests from a member that it
 /// has not met yet, so the first attempt often fails.
-const RETRY_MIN: Millis = Millis(50);
-const RETRY_MAX: Millis = Millis(1_000);
+const RETRY: Backoff = Backoff { first: Duration::from_millis(50), max: Duration::from_secs(1) };
 
 /// Decides when to request the configuration, and from which broker.
 #[derive(Debug, Default)]
@@ -17,7 +18,6 @@ pub(super) struct SyncSchedule {
     due: Millis,
     /// Requests so far, which selects the next broker.
     requests: usize,
-    retry_delay: Millis,
     /// A leader has no handler for the request. Brokers that have a configuration register theirs
     /// before they lead a partition.
     absent: bool,
@@ -51,8 +51,8 @@ impl SyncSchedule {
     pub(super) fn end(&mut self, now: Millis, configured: bool, absent: bool) {
         self.in_flight = false;
         self.absent |= absent;
-        self.retry_delay = (self.retry_delay + self.retry_delay).clamp(RETRY_MIN, RETRY_MAX);
-        self.due = now + if configured || self.absent { INTERVAL } else { self.retry_delay };
+        let retry_delay = RETRY.delay(u32::try_from(self.requests).unwrap_or(u32::MAX));
+        self.due = now + if configured || self.absent { INTERVAL } else { retry_delay.into() };
     }
 }
 

@@ -114,12 +114,6 @@ pub(super) fn confirmations(outcomes: Vec<MemberOutcome>) -> Vec<Value> {
 
 /// The end of a message about an unknown name: a question if it is close to a known one.
 pub(super) fn suggestion<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
-    /// The comparison takes quadratic time.
-    const CHARS_MAX: usize = 64;
-    let folded = |text: &str| text.chars().take(CHARS_MAX).collect::<String>().to_lowercase();
-    let wanted = folded(name);
-    let rated =
-        known.into_iter().map(|other| (strsim::osa_distance(&wanted, &folded(other)), other));
-    let closest = rated.min().filter(|(distance, _)| *distance <= wanted.chars().count() / 3);
-    closest.map(|(_, other)| format!("; did you mean '{other}'?")).unwrap_or_default()
+    let closest = beegate_model::text::similar(name, known.into_iter());
+    closest.map(|other| format!("; did you mean '{other}'?")).unwrap_or_default()
 }

@@ -11,13 +11,14 @@ use std::time::Duration;
 use super::frames::{FrameHead, kind};
 use beegate_config::{Abuse, Compatibility, Grpc, PingPolicy};
 use beegate_metrics::connections::Reason;
+use beegate_model::token_bucket::{Rate, TokenBucket};
 
 /// How many strikes the JVM gateway tolerates.
 const STRIKES_MAX: u32 = 2;
 /// Its minimum ping interval without an open call.
 const WITHOUT_CALLS: Duration = Duration::from_secs(2 * 60 * 60);
 /// The burst size, in seconds of the rate.
-const BURST: u64 = 10;
+const BURST: u32 = 10;
 /// Resetting a call of this age is not counted, because a client that shuts down cancels all its
 /// polls at once.
 const OLD: Duration = Duration::from_secs(1);
@@ -73,40 +74,21 @@ impl Allowance {
     }
 }
 
-/// A token bucket: `rate` per second, up to ten seconds' worth. A rate of 0 is unlimited.
-#[derive(Clone, Copy, Debug)]
-struct Bucket {
-    rate: u64,
-    /// Thousandths of a token.
-    left: u64,
-    at: Duration,
+/// The limit of one frame type, in frames per second. A rate of 0 is unlimited.
+#[derive(Debug)]
+struct FrameLimit {
+    rate: u32,
+    bucket: TokenBucket,
 }
 
-impl Bucket {
-    fn full(rate: u32) -> Self {
-        let rate = u64::from(rate);
-        Self { rate, left: rate * BURST * 1000, at: Duration::ZERO }
+impl FrameLimit {
+    fn new(rate: u32) -> Self {
+        Self { rate, bucket: TokenBucket::default() }
     }
 
-    fn refill(&mut self) {
-        self.left = self.rate * BURST * 1000;
-    }
-
-    fn take(&mut self, now: Duration) -> bool {
-        if self.rate == 0 {
-            return true;
-        }
-        let passed = now.saturating_sub(self.at).as_millis();
-        let passed = u64::try_from(passed).unwrap_or(u64::MAX);
-        // The fraction of a millisecond carries over.
-        self.at += Duration::from_millis(passed);
-        let gained = passed.saturating_mul(self.rate);
-        self.left = self.left.saturating_add(gained).min(self.rate * BURST * 1000);
-        let enough = self.left >= 1000;
-        if enough {
-            self.left -= 1000;
-        }
-        enough
+    fn take(&self, now: Duration) -> bool {
+        let burst = self.rate.saturating_mul(BURST);
+        self.rate == 0 || self.bucket.take(Rate::new(self.rate, burst), now).is_ok()
     }
 }
 
@@ -144,18 +126,18 @@ impl Ages {
 }
 
 /// The rate limiters of one connection. Times are ages of the connection.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct FloodWatch {
     strict_pings: Option<Duration>,
-    pings: Bucket,
+    pings: FrameLimit,
     last_ping: Duration,
     strikes: u32,
-    settings: Bucket,
+    settings: FrameLimit,
     ages: Ages,
-    resets: Bucket,
-    continuations: Bucket,
-    window_updates: Bucket,
-    others: Bucket,
+    resets: FrameLimit,
+    continuations: FrameLimit,
+    window_updates: FrameLimit,
+    others: FrameLimit,
 }
 
 impl FloodWatch {
@@ -168,15 +150,15 @@ impl FloodWatch {
         };
         Self {
             strict_pings,
-            pings: Bucket::full(rate),
+            pings: FrameLimit::new(rate),
             last_ping: Duration::ZERO,
             strikes: 0,
-            settings: Bucket::full(allowance.settings),
+            settings: FrameLimit::new(allowance.settings),
             ages: Ages::default(),
-            resets: Bucket::full(allowance.resets),
-            continuations: Bucket::full(allowance.continuations),
-            window_updates: Bucket::full(allowance.window_updates),
-            others: Bucket::full(allowance.others),
+            resets: FrameLimit::new(allowance.resets),
+            continuations: FrameLimit::new(allowance.continuations),
+            window_updates: FrameLimit::new(allowance.window_updates),
+            others: FrameLimit::new(allowance.others),
         }
     }
 
@@ -186,7 +168,7 @@ impl FloodWatch {
         let (bucket, reason) = match frame.kind {
             // It uses no flow-control window, and h2 0.3, which REST uses, buffers each one.
             kind::DATA if frame.length == 0 && !frame.ends_stream() => {
-                (&mut self.others, Reason::TooManyFrames)
+                (&self.others, Reason::TooManyFrames)
             }
             kind::DATA => return None,
             kind::HEADERS => {
@@ -198,11 +180,11 @@ impl FloodWatch {
                 return (!self.ping(calls, now)).then_some(Reason::TooManyPings);
             }
             // Acks count too, because they may be unsolicited.
-            kind::PING | kind::SETTINGS => (&mut self.settings, Reason::TooManySettings),
-            kind::RST_STREAM => (&mut self.resets, Reason::TooManyResets),
-            kind::CONTINUATION => (&mut self.continuations, Reason::TooManyContinuations),
-            kind::WINDOW_UPDATE => (&mut self.window_updates, Reason::TooManyWindowUpdates),
-            _ => (&mut self.others, Reason::TooManyFrames),
+            kind::PING | kind::SETTINGS => (&self.settings, Reason::TooManySettings),
+            kind::RST_STREAM => (&self.resets, Reason::TooManyResets),
+            kind::CONTINUATION => (&self.continuations, Reason::TooManyContinuations),
+            kind::WINDOW_UPDATE => (&self.window_updates, Reason::TooManyWindowUpdates),
+            _ => (&self.others, Reason::TooManyFrames),
         };
         (!bucket.take(now)).then_some(reason)
     }
@@ -222,7 +204,7 @@ impl FloodWatch {
     pub fn sent(&mut self, frame: FrameHead) {
         if matches!(frame.kind, kind::HEADERS | kind::DATA) {
             (self.strikes, self.last_ping) = (0, Duration::ZERO);
-            self.pings.refill();
+            self.pings.bucket.fill();
         }
     }
 }
@@ -374,7 +356,7 @@ mod tests {
     #[test]
     fn tokens_are_not_lost_to_rounding() {
         // Half a millisecond apart: a token every 2 ms pays for a quarter of them.
-        let mut bucket = Bucket::full(500);
+        let bucket = FrameLimit::new(500);
         let taken = (0..100_000u64).filter(|n| bucket.take(Duration::from_micros(n * 500))).count();
         assert!((29_990..=30_010).contains(&taken), "{taken}: 5,000 and 50 s of 500");
     }

@@ -7,9 +7,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::jwks::Key;
-use beegate_model::Millis;
+use beegate_model::{Backoff, Millis};
 
 /// How long keys stay valid after the provider's last response; the same as in the JVM gateway
 /// (gateway-behaviour §6).
@@ -20,8 +21,7 @@ const ABSENCE: Millis = Millis(60_000);
 const ABSENT_MAX: usize = 256;
 /// Maximum length of such an id, in bytes.
 const ABSENT_LENGTH_MAX: usize = 256;
-/// Initial and maximum backoff after failures, in milliseconds.
-const BACKOFF: (i64, i64) = (1_000, 10_000);
+const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_secs(10) };
 
 /// The result of a key lookup.
 #[derive(Debug)]
@@ -150,9 +150,7 @@ impl KeyCache {
         if self.failures == 0 {
             return self.cooldown;
         }
-        let (first, max) = BACKOFF;
-        let doubled = first.saturating_mul(1 << (self.failures - 1).min(10));
-        Millis(doubled.min(max))
+        BACKOFF.delay(self.failures).into()
     }
 
     /// Ids beyond the limits are not recorded; the cooldown still applies to them.

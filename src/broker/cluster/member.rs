@@ -11,6 +11,7 @@ use super::configuration;
 use super::node::Node;
 use crate::jobs::Jobs;
 use beegate_gossip::Event;
+use beegate_model::Backoff;
 use beegate_net::{Members, RequestError};
 use beegate_runtime::random::{self, select};
 use beegate_runtime::task;
@@ -20,8 +21,8 @@ use beegate_wire::swim::Member;
 /// Subject that asks a gateway to register its job streams again.
 const RECREATE_SUBJECT: &str = "stream-recreate";
 const RECREATE_TIMEOUT: Duration = Duration::from_secs(5);
-const RECREATE_BACKOFF_MIN: Duration = Duration::from_millis(100);
-const RECREATE_BACKOFF_MAX: Duration = Duration::from_secs(10);
+const RECREATE_BACKOFF: Backoff =
+    Backoff { first: Duration::from_millis(100), max: Duration::from_secs(10) };
 /// Interval at which the configuration is sent to a random member (cluster-protocol §5.2).
 const SYNC_INTERVAL: Duration = Duration::from_secs(10);
 const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
@@ -74,8 +75,7 @@ fn react(node: &Arc<Node>, jobs: &Jobs, event: Event) {
 /// Asks a new member to register its job streams, which it may have registered with an earlier
 /// process of this broker. Retries until the member responds, has no such handler, or leaves.
 async fn recreate_streams(node: Arc<Node>, member: Member) {
-    let mut backoff = RECREATE_BACKOFF_MIN;
-    loop {
+    for failures in 1.. {
         let response = node
             .messenger
             .request(&member.address, RECREATE_SUBJECT, Bytes::new(), RECREATE_TIMEOUT)
@@ -86,8 +86,7 @@ async fn recreate_streams(node: Arc<Node>, member: Member) {
                 log::debug!("event=stream_recreate_failed member={} error=\"{error}\"", member.id)
             }
         }
-        tokio::time::sleep(backoff).await;
-        backoff = (backoff * 2).min(RECREATE_BACKOFF_MAX);
+        tokio::time::sleep(RECREATE_BACKOFF.delay(failures)).await;
         if !is_member(&node.membership.members(), &member) {
             return;
         }

@@ -284,7 +284,7 @@ pub(crate) fn looks_like_ours(name: &str, text: &str) -> bool {
 
 /// The key that the most similar JVM name sets.
 pub(crate) fn nearest_key(name: &str) -> Option<&'static str> {
-    let near = crate::nearest::nearest(&canonical(name), KEYS.iter().map(|(jvm, _)| *jvm))?;
+    let near = beegate_model::text::similar(&canonical(name), KEYS.iter().map(|(jvm, _)| *jvm))?;
     KEYS.iter().find(|(jvm, _)| *jvm == near).map(|(_, key)| *key)
 }
 

@@ -13,8 +13,8 @@ use crate::config::{Config, DEFAULTS};
 use crate::error::{ConfigError, Source};
 use crate::jvm::names;
 use crate::jvm::security::SecuritySettings;
-use crate::nearest::nearest;
 use crate::secret::{mask_quoted, printable};
+use beegate_model::text::similar;
 
 /// The merged configuration so far. Each setting is checked when it is applied.
 pub(crate) struct Merge {
@@ -143,8 +143,8 @@ impl Merge {
 
     fn unknown(&self, path: &str, at: Source) -> ConfigError {
         let tables = self.keys.iter().filter_map(|key| key.rsplit_once('.')).map(|(t, _)| t);
-        let nearest = nearest(path, self.keys.iter().map(String::as_str).chain(tables));
-        ConfigError::UnknownKey { at, key: path.to_owned(), nearest }
+        let nearest = similar(path, self.keys.iter().map(String::as_str).chain(tables));
+        ConfigError::UnknownKey { at, key: path.to_owned(), nearest: nearest.map(str::to_owned) }
     }
 
     /// Sets a key from a string, parsed as the key's type.

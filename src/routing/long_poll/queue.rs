@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::parked::Parked;
-use beegate_model::{Millis, PartitionId};
+use beegate_model::{Backoff, Millis, PartitionId};
 
-/// Initial backoff before a failed partition is retried. It doubles up to [`MAX_BACKOFF`].
-const FIRST_BACKOFF: Millis = Millis(100);
-const MAX_BACKOFF: Millis = Millis(5_000);
+/// The delay before a failed partition is retried.
+const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(5) };
 /// Maximum number of concurrent requests to a partition that keeps returning jobs.
 const MAX_WIDTH: u32 = 64;
 
@@ -84,11 +84,9 @@ pub(super) struct PartitionState {
 
 impl PartitionState {
     pub(super) fn failed(&mut self, exhausted: bool, now: Millis) {
-        let doublings = self.failures.min(6);
-        let backoff = Millis(FIRST_BACKOFF.0 << doublings).min(MAX_BACKOFF);
         self.failures = self.failures.saturating_add(1);
         self.exhausted = exhausted;
-        self.retry_at = now + backoff;
+        self.retry_at = now + BACKOFF.delay(self.failures).into();
         self.full_responses = 0;
     }
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use super::bucket::Bucket;
 use super::limits::{Measure, QuotaLimits, Source};
+use beegate_model::token_bucket::TokenBucket;
 
 /// The kind of usage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +37,7 @@ pub struct Account {
     burst: AtomicU32,
     concurrency: AtomicU32,
     streams: AtomicU32,
-    bucket: Bucket,
+    bucket: TokenBucket,
     open_calls: AtomicU32,
     open_streams: AtomicU32,
     admitted: AtomicU64,
@@ -71,7 +71,7 @@ impl Account {
             burst: AtomicU32::new(0),
             concurrency: AtomicU32::new(0),
             streams: AtomicU32::new(0),
-            bucket: Bucket::default(),
+            bucket: TokenBucket::default(),
             open_calls: AtomicU32::new(0),
             open_streams: AtomicU32::new(0),
             admitted: AtomicU64::new(0),
@@ -135,7 +135,7 @@ impl Account {
         }
         let entered = Entered { account: Arc::clone(self), usage };
         if limits.rate > 0
-            && let Err(wait) = self.bucket.take(&limits, now)
+            && let Err(wait) = self.bucket.take(limits.call_rate(), now)
         {
             let over = Exceeded { measure: Measure::Rate, limit: limits.rate, wait: Some(wait) };
             return Err(self.over(over));
@@ -205,7 +205,7 @@ impl Entered {
     pub fn undo(self) {
         let limits = self.account.limits();
         if limits.rate > 0 {
-            self.account.bucket.put_back(&limits);
+            self.account.bucket.put_back(limits.call_rate());
         }
         self.account.admitted.fetch_sub(1, Relaxed);
     }

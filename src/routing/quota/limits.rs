@@ -1,5 +1,7 @@
 //! Quota limits, the quantities that they limit, and the sources of account names.
 
+use beegate_model::token_bucket::Rate;
+
 /// The limits of one account. 0 means unlimited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QuotaLimits {
@@ -18,6 +20,10 @@ impl QuotaLimits {
     #[must_use]
     pub fn is_off(&self) -> bool {
         self.rate == 0 && self.concurrency == 0 && self.streams == 0
+    }
+
+    pub(super) fn call_rate(&self) -> Rate {
+        Rate::new(self.rate, if self.burst == 0 { self.rate } else { self.burst })
     }
 }
 

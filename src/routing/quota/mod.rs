@@ -10,7 +10,6 @@
 
 mod account;
 mod accounts;
-mod bucket;
 mod limits;
 
 pub use account::{Account, AccountStats, Entered, Exceeded, Use};

@@ -21,6 +21,7 @@ use thread_local::ThreadLocal;
 
 use super::connector::Connector;
 use beegate_config::Rest;
+use beegate_model::Backoff;
 use beegate_runtime::clock::instant;
 
 /// How long connecting may take before the next upstream is tried.
@@ -30,8 +31,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Cheap, present in every version, and behind the cluster's authentication if it has one.
 const PROBE_PATH: &str = "/v2/topology";
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
-const BACKOFF_MIN: Duration = Duration::from_secs(5);
-const BACKOFF_MAX: Duration = Duration::from_secs(60);
+const BACKOFF: Backoff = Backoff { first: Duration::from_secs(5), max: Duration::from_secs(60) };
 /// How long the result of [`Upstreams::require_credentials`] is cached.
 const PROTECTION_TTL: Duration = Duration::from_secs(5);
 
@@ -250,9 +250,8 @@ impl Health {
         if self.retry_at.is_some_and(|at| now < at) {
             return false;
         }
-        let backoff = BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(self.failures));
-        self.retry_at = Some(now + backoff.min(BACKOFF_MAX));
         self.failures = self.failures.saturating_add(1);
+        self.retry_at = Some(now + BACKOFF.delay(self.failures));
         self.failures == 1
     }
 
@@ -288,7 +287,7 @@ mod tests {
         let now = instant();
         let mut health = Health { failures: u32::MAX, retry_at: None };
         health.fail(now);
-        assert_eq!(health.retry_at, Some(now + BACKOFF_MAX));
+        assert_eq!(health.retry_at, Some(now + BACKOFF.max));
     }
 
     #[test]

@@ -2,12 +2,11 @@
 
 use bytes::Bytes;
 
+pub use beegate_model::text::{distance, similar};
 use beegate_wire::msgpack::json::msgpack_to_json;
 
 /// Maximum number of characters of a value in an explanation.
 pub const VALUE_CHARS: usize = 8191;
-/// Maximum number of characters of a name that are compared, which takes quadratic time.
-const NAME_CHARS: usize = 100;
 
 /// The JSON of a MsgPack value.
 pub fn json(value: &Bytes) -> String {
@@ -29,32 +28,9 @@ pub fn label(name: Option<&str>, id: &str) -> String {
     if words.is_empty() { id.to_owned() } else { words.join(" ") }
 }
 
-/// The candidate that `name` most probably misspells.
-pub fn similar<'a>(name: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
-    let allowed = prefix(name, NAME_CHARS).chars().count() / 3;
-    let others = candidates.filter(|candidate| *candidate != name);
-    let rated = others.map(|other| (distance(name, other), other));
-    rated.min().filter(|(distance, _)| *distance <= allowed).map(|(_, other)| other)
-}
-
-/// The number of typing errors between two names.
-pub fn distance(left: &str, right: &str) -> usize {
-    let fold = |text: &str| prefix(text, NAME_CHARS).to_lowercase();
-    strsim::osa_distance(&fold(left), &fold(right))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_close_names_are_suggested() {
-        let names = || ["amount", "customer", "x"].into_iter();
-        assert_eq!(similar("amuont", names()), Some("amount"));
-        assert_eq!(similar("Customer", names()), Some("customer"));
-        assert_eq!(similar("y", names()), None);
-        assert_eq!(similar("amount", names()), None);
-    }
 
     #[test]
     fn a_prefix_ends_between_characters() {

@@ -3,12 +3,28 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use super::limits::QuotaLimits;
+/// How fast a [`TokenBucket`] fills, and how much it holds.
+#[derive(Clone, Copy, Debug)]
+pub struct Rate {
+    /// Nanoseconds per token.
+    cost: u64,
+    burst: u64,
+}
+
+impl Rate {
+    /// Both numbers count as at least 1.
+    #[must_use]
+    pub fn new(per_second: u32, burst: u32) -> Self {
+        // Rounded up, so that the rate is never exceeded.
+        let cost = 1_000_000_000_u64.div_ceil(per_second.max(1).into());
+        Self { cost, burst: burst.max(1).into() }
+    }
+}
 
 /// Its only state is the time at which it will be full again. Times are relative to any fixed
 /// instant.
 #[derive(Debug, Default)]
-pub(super) struct Bucket {
+pub struct TokenBucket {
     /// The time at which it is full again, in nanoseconds. In the past if it is full.
     full_at: AtomicU64,
 }
@@ -17,21 +33,13 @@ fn nanos(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// The cost of one call in nanoseconds, and the bucket's capacity in calls.
-fn shape(limits: &QuotaLimits) -> (u64, u64) {
-    // Rounded up, so that the rate is never exceeded.
-    let cost = 1_000_000_000_u64.div_ceil(u64::from(limits.rate.max(1)));
-    let burst = if limits.burst == 0 { limits.rate } else { limits.burst };
-    (cost, u64::from(burst.max(1)))
-}
-
-impl Bucket {
+impl TokenBucket {
     /// Takes a token.
     ///
     /// # Errors
     /// The time until one is available.
-    pub(super) fn take(&self, limits: &QuotaLimits, now: Duration) -> Result<(), Duration> {
-        let (cost, burst) = shape(limits);
+    pub fn take(&self, rate: Rate, now: Duration) -> Result<(), Duration> {
+        let Rate { cost, burst } = rate;
         let now = nanos(now);
         let mut wait = 0;
         let take = |full_at: u64| {
@@ -46,19 +54,18 @@ impl Bucket {
     }
 
     /// Returns an unused token.
-    pub(super) fn put_back(&self, limits: &QuotaLimits) {
-        let (cost, _) = shape(limits);
-        let back = |full_at: u64| Some(full_at.saturating_sub(cost));
+    pub fn put_back(&self, rate: Rate) {
+        let back = |full_at: u64| Some(full_at.saturating_sub(rate.cost));
         let _always = self.full_at.fetch_update(Relaxed, Relaxed, back);
     }
 
-    /// Refills the bucket, for when the limits change.
-    pub(super) fn fill(&self) {
+    /// Refills the bucket.
+    pub fn fill(&self) {
         self.full_at.store(0, Relaxed);
     }
 
     /// Whether it is full.
-    pub(super) fn is_full(&self, now: Duration) -> bool {
+    pub fn is_full(&self, now: Duration) -> bool {
         self.full_at.load(Relaxed) <= nanos(now)
     }
 }
