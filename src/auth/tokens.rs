@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use hashlink::LruCache;
 use http::Uri;
 use ring::digest;
 use tokio::sync::{mpsc, oneshot};
@@ -15,7 +16,6 @@ use tokio::sync::{mpsc, oneshot};
 use super::client::{Client, FetchError};
 use super::core::Refusal;
 use super::core::credentials::bearer_token;
-use super::core::generations::Generations;
 use super::core::jwks::Key;
 use super::core::jwt::Token;
 use super::core::keys::{KeyCache, Lookup};
@@ -56,7 +56,7 @@ type Digest = [u8; digest::SHA256_OUTPUT_LEN];
 
 /// The cache of verified tokens.
 struct Cache {
-    tokens: Generations<Digest, Arc<Cached>>,
+    tokens: LruCache<Digest, Arc<Cached>>,
     /// How often the cache was cleared.
     generation: u64,
 }
@@ -111,7 +111,7 @@ impl Tokens {
             },
         };
         let clock = Clock::system();
-        let tokens = Generations::new(settings.token_cache);
+        let tokens = LruCache::new(settings.token_cache);
         let cache = Arc::new(Mutex::new(Cache { tokens, generation: 0 }));
         let shared = Arc::clone(&cache);
         let key_cache =
@@ -208,7 +208,7 @@ impl Tokens {
         digest.copy_from_slice(digest::digest(&digest::SHA256, token.as_bytes()).as_ref());
         let (cached, generation) = {
             let mut cache = locked(&self.cache);
-            (cache.tokens.get(&digest), cache.generation)
+            (cache.tokens.get(&digest).cloned(), cache.generation)
         };
         if let Some(cached) = cached {
             if clock::wall() < cached.expires {
@@ -235,7 +235,7 @@ impl Tokens {
         // Calls that waited for the keys together share one entry, so only one of them fetches
         // tenants.
         if let Some(first) = cache.tokens.get(&digest) {
-            return Ok(first);
+            return Ok(Arc::clone(first));
         }
         // The key may have been withdrawn in the meantime.
         if cache.generation == generation {

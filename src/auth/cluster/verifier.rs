@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use hashlink::LruCache;
 use http::header::{AUTHORIZATION, HeaderName};
 use ring::hmac;
 use ring::rand::SystemRandom;
@@ -23,7 +24,6 @@ use super::settings::{Settings, TenantChecks};
 use crate::client::Header;
 use crate::core::credentials::{Credentials, bearer_token};
 use crate::core::fair_queue::FairQueue;
-use crate::core::generations::Generations;
 use crate::core::jwt::Claims;
 use crate::core::principal::PrincipalClaims;
 use crate::core::{Refusal, caller_header};
@@ -112,9 +112,9 @@ struct Checks {
 }
 
 struct State {
-    accepted: Generations<Digest, Decision>,
+    accepted: LruCache<Digest, Decision>,
     /// Separate, so that a flood of wrong credentials evicts no valid ones.
-    refused: Generations<Digest, Decision>,
+    refused: LruCache<Digest, Decision>,
     /// Checks that are queued or running.
     pending: HashMap<Digest, watch::Sender<Option<Decision>>>,
     /// By [`Lane`].
@@ -140,8 +140,8 @@ impl Cluster {
             api,
             runtime: runtime.handle().clone(),
             state: Mutex::new(State {
-                accepted: Generations::new(settings.token_cache),
-                refused: Generations::new(QUEUED_MAX),
+                accepted: LruCache::new(settings.token_cache),
+                refused: LruCache::new(QUEUED_MAX),
                 pending: HashMap::new(),
                 lanes: std::array::from_fn(|_| Checks {
                     queue: FairQueue::new(QUEUED_MAX),
@@ -192,7 +192,8 @@ impl Cluster {
         let refused = |refusal| Decision { result: Err(refusal), stale_at: now };
         let mut pending = {
             let mut state = self.state();
-            let cached = state.accepted.get(&digest).or_else(|| state.refused.get(&digest));
+            let accepted = state.accepted.get(&digest).cloned();
+            let cached = accepted.or_else(|| state.refused.get(&digest).cloned());
             if let Some(decision) = cached.filter(|decision| now < decision.stale_at) {
                 return decision;
             }
@@ -280,7 +281,7 @@ impl Cluster {
             match decision.result {
                 Ok(_) => state.accepted.insert(digest, decision.clone()),
                 Err(_) => state.refused.insert(digest, decision.clone()),
-            }
+            };
             if let Some(pending) = state.pending.remove(&digest) {
                 pending.send_replace(Some(decision));
             }

@@ -6,7 +6,6 @@ pub mod caller_header;
 pub mod credentials;
 pub mod current_user;
 pub mod fair_queue;
-pub mod generations;
 pub mod jwks;
 pub mod jwt;
 pub mod keys;

@@ -4,7 +4,8 @@
 //! in use, because users change only by a reload, which clears the cache. A wrong one is cached
 //! briefly, so that a client that retries in a loop costs little.
 
-use super::generations::Generations;
+use hashlink::LruCache;
+
 use beegate_model::Millis;
 
 /// A keyed digest of a user and password.
@@ -18,8 +19,8 @@ const WRONG_MAX: usize = 1024;
 /// The cache. `U` is an authenticated user.
 #[derive(Debug)]
 pub struct Verdicts<U> {
-    passed: Generations<Digest, (U, Millis)>,
-    wrong: Generations<Digest, Millis>,
+    passed: LruCache<Digest, (U, Millis)>,
+    wrong: LruCache<Digest, Millis>,
     idle_timeout: Millis,
 }
 
@@ -28,23 +29,19 @@ impl<U: Clone> Verdicts<U> {
     /// more than `capacity`.
     #[must_use]
     pub fn new(capacity: usize, idle_timeout: Millis) -> Self {
-        Self {
-            passed: Generations::new(capacity),
-            wrong: Generations::new(WRONG_MAX),
-            idle_timeout,
-        }
+        Self { passed: LruCache::new(capacity), wrong: LruCache::new(WRONG_MAX), idle_timeout }
     }
 
     /// The cached result, if any. `Some(None)` is a wrong password.
     pub fn lookup(&mut self, digest: &Digest, now: Millis) -> Option<Option<U>> {
-        if let Some((user, used)) = self.passed.get(digest) {
-            if now - used < self.idle_timeout {
-                self.passed.insert(*digest, (user.clone(), now));
-                return Some(Some(user));
+        if let Some((user, used)) = self.passed.get_mut(digest) {
+            if now - *used < self.idle_timeout {
+                *used = now;
+                return Some(Some(user.clone()));
             }
             self.passed.remove(digest);
         }
-        let at = self.wrong.get(digest)?;
+        let at = *self.wrong.get(digest)?;
         if now - at < WRONG_TTL {
             return Some(None);
         }
@@ -54,9 +51,10 @@ impl<U: Clone> Verdicts<U> {
 
     /// Stores the result of a check.
     pub fn checked(&mut self, digest: Digest, user: Option<U>, now: Millis) {
-        match user {
-            Some(user) => self.passed.insert(digest, (user, now)),
-            None => self.wrong.insert(digest, now),
+        if let Some(user) = user {
+            self.passed.insert(digest, (user, now));
+        } else {
+            self.wrong.insert(digest, now);
         }
     }
 
