@@ -34,6 +34,7 @@ use beegate_api::server::ServerHandle;
 use beegate_auth::{self as auth, Authenticator};
 use beegate_config::{self as config, Config, LiveConfig};
 use beegate_metrics as metrics;
+use beegate_model::event;
 use beegate_request_log::RequestLog;
 use beegate_tls::{self as tls, TlsError};
 use beegate_tools::dev::{Addresses, DevArguments};
@@ -148,8 +149,7 @@ async fn serve(
             return Err(error);
         }
     };
-    let took_ms = started.elapsed().as_millis();
-    log::info!("event=started took_ms={took_ms} {}", log_fields(frontends.addresses()));
+    log_start(started.elapsed(), frontends.addresses());
     if let Some(warning) = config.open_to_the_network() {
         log::warn!("event=open_to_the_network {warning}");
     }
@@ -185,11 +185,11 @@ async fn serve(
     outcome
 }
 
-fn log_fields(addresses: Addresses) -> String {
+fn log_start(took: Duration, addresses: Addresses) {
     let Addresses { grpc, rest, monitoring, admin } = addresses;
     let [rest, monitoring, admin] = [rest, monitoring, admin]
         .map(|address| address.map_or("off".to_owned(), |a| a.to_string()));
-    format!("grpc={grpc} rest={rest} monitoring={monitoring} admin={admin}")
+    event!(Info, "started", took_ms = took.as_millis(), grpc, rest, monitoring, admin);
 }
 
 /// Notifies the service manager, if there is one (`Type=notify`).

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use log::kv::{self, Key, Value, VisitSource};
 use log::{Level, Record};
 
 use beegate_config::LogFormat;
@@ -10,7 +11,13 @@ use beegate_model::text::controls_terminal;
 use beegate_request_log::{iso_time, json_string};
 
 /// Key of a record's count of earlier lines that the rate limit dropped.
-pub(crate) const SUPPRESSED: &str = "suppressed";
+pub(crate) const SUPPRESSED: &str = "rate_limited";
+/// The members that any JSON line may have. A field with such a name gets the prefix `field_`.
+const RESERVED: [&str; 7] =
+    ["time", "level", "severity", "logger", "event", "message", "suppressed"];
+/// Fields whose names end like this are JSON numbers, and all others are strings. Log stores reject
+/// a member whose type varies between lines.
+const NUMBERS: [&str; 3] = ["_ms", "bytes", "count"];
 
 /// Formats a record, including the trailing newline.
 pub(crate) fn line(format: LogFormat, now: Millis, record: &Record<'_>) -> String {
@@ -20,7 +27,7 @@ pub(crate) fn line(format: LogFormat, now: Millis, record: &Record<'_>) -> Strin
     let suppressed = suppressed.and_then(|count| count.to_u64()).unwrap_or_default();
     match format {
         LogFormat::Text => text_line(now, level, target, message, suppressed),
-        LogFormat::Json => json_line(now, level, target, message, suppressed),
+        LogFormat::Json => json_line(now, record, target, message, suppressed),
     }
 }
 
@@ -46,7 +53,14 @@ fn text_line(now: Millis, level: Level, target: &str, message: &str, suppressed:
 }
 
 /// `severity` is for Google Cloud's collectors, as in the JVM gateway's Stackdriver appender.
-fn json_line(now: Millis, level: Level, target: &str, message: &str, suppressed: u64) -> String {
+fn json_line(
+    now: Millis,
+    record: &Record<'_>,
+    target: &str,
+    message: &str,
+    suppressed: u64,
+) -> String {
+    let level = record.level();
     let severity = match level {
         Level::Warn => "WARNING",
         other => other.as_str(),
@@ -66,13 +80,81 @@ fn json_line(now: Millis, level: Level, target: &str, message: &str, suppressed:
     if suppressed > 0 {
         line.push_str(&format!(",\"suppressed\":{suppressed}"));
     }
+    let _infallible = record.key_values().visit(&mut JsonMembers(&mut line));
     line.push_str("}\n");
     line
+}
+
+/// Appends a record's fields to a JSON object.
+struct JsonMembers<'a>(&'a mut String);
+
+impl<'kv> VisitSource<'kv> for JsonMembers<'_> {
+    fn visit_pair(&mut self, key: Key<'kv>, value: Value<'kv>) -> Result<(), kv::Error> {
+        let name = match key.as_str() {
+            SUPPRESSED => return Ok(()),
+            name if RESERVED.contains(&name) => &format!("field_{name}"),
+            name => name,
+        };
+        self.0.push(',');
+        json_string(self.0, name);
+        self.0.push(':');
+        let text = value.to_string();
+        match text.parse::<i64>() {
+            Ok(number) if NUMBERS.iter().any(|end| name.ends_with(end)) => {
+                self.0.push_str(&number.to_string());
+            }
+            _ => json_string(self.0, &text),
+        }
+        Ok(())
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Passes each record on as a line of JSON.
+    struct Capture(std::sync::mpsc::Sender<String>);
+
+    impl log::Log for Capture {
+        fn enabled(&self, _: &log::Metadata<'_>) -> bool {
+            true
+        }
+
+        fn log(&self, record: &Record<'_>) {
+            if record.target() == module_path!() {
+                self.0.send(line(LogFormat::Json, Millis(0), record)).expect("the test listens");
+            }
+        }
+
+        fn flush(&self) {}
+    }
+
+    #[test]
+    fn fields_are_members_beside_the_message() {
+        let (sender, lines) = std::sync::mpsc::channel();
+        log::set_logger(Box::leak(Box::new(Capture(sender)))).expect("the only logger");
+        log::set_max_level(log::LevelFilter::Info);
+        let (key, mut times) = (7, 12..);
+        beegate_model::event!(
+            Warn,
+            "odd",
+            key,
+            took_ms = times.next().expect("endless"),
+            cause = quoted("a\" forged=\"b"),
+            worker = escaped("w\"\n"),
+            level = "DEBUG",
+        );
+        let line = lines.try_recv().expect("a line");
+        let expected = serde_json::json!({
+            "time": "1970-01-01T00:00:00.000Z", "level": "WARN", "severity": "WARNING",
+            "logger": "beegate::logging::format::tests", "event": "odd",
+            "message": r#"event=odd key=7 took_ms=12 cause="a" forged="b" worker="w\"\n" level=DEBUG"#,
+            "key": "7", "took_ms": 12, "cause": "a\" forged=\"b", "worker": "w\"\n",
+            "field_level": "DEBUG",
+        });
+        assert_eq!(serde_json::from_str::<serde_json::Value>(&line).expect("JSON"), expected);
+    }
 
     #[test]
     fn crates_appear_as_modules_of_beegate() {
@@ -83,8 +165,11 @@ mod tests {
 
     #[test]
     fn a_message_cannot_control_the_terminal() {
-        for line in [text_line, json_line] {
-            let line = line(Millis(0), Level::Warn, "beegate", "a\u{1b}[2J\u{9b}\u{202e}", 0);
+        let text = "a\u{1b}[2J\u{9b}\u{202e}";
+        let (message, field) = (format_args!("{text}"), ("name", text));
+        let record = Record::builder().args(message).key_values(&field).build();
+        for format in [LogFormat::Text, LogFormat::Json] {
+            let line = line(format, Millis(0), &record);
             assert!(line.is_ascii() && !line.contains('\u{1b}'), "{line:?}");
         }
     }
@@ -96,7 +181,8 @@ mod tests {
         let text = text_line(now, Level::Warn, "beegate::net", message, 0);
         let expected = r#"[2023-11-14T22:13:20.123Z WARN  beegate::net] event=odd cause="a\nb""#;
         assert_eq!(text.trim_end(), expected);
-        let json = json_line(now, Level::Warn, "beegate::net", message, 3);
+        let record = Record::builder().level(Level::Warn).build();
+        let json = json_line(now, &record, "beegate::net", message, 3);
         assert_eq!(json.matches('\n').count(), 1);
         let json: serde_json::Value = serde_json::from_str(&json).expect("JSON");
         assert_eq!(json["message"], message);

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::ArcSwap;
+use log::kv::{Source, Value};
 use log::{Level, LevelFilter, Log, Metadata, Record};
 
 use crate::format::{self, SUPPRESSED};
@@ -184,7 +185,8 @@ impl Log for Logger {
             count.fetch_add(1, Relaxed);
         }
         if let Some(suppressed) = self.admit(record) {
-            inner.log(&record.to_builder().key_values(&(SUPPRESSED, suppressed)).build());
+            let fields: [&dyn Source; 2] = [record.key_values(), &(SUPPRESSED, suppressed)];
+            inner.log(&record.to_builder().key_values(&fields).build());
         }
     }
 
@@ -199,9 +201,12 @@ impl Log for Logger {
         for ((file, line), count) in overdue {
             // These lines passed the filter, so their count must not be filtered out.
             let unfiltered = build(&Levels::new(LevelFilter::Warn), lock(&self.settings).format);
-            let args = format_args!("event=log_lines_suppressed count={count} at={file}:{line}");
+            let at = format!("{file}:{line}");
+            let args = format_args!("event=log_lines_suppressed count={count} at={at}");
+            let fields = [("count", Value::from(count)), ("at", Value::from_display(&at))];
             let mut record = Record::builder();
-            unfiltered.log(&record.level(Level::Warn).target("beegate_logging").args(args).build());
+            record.level(Level::Warn).target("beegate_logging").args(args).key_values(&fields);
+            unfiltered.log(&record.build());
         }
     }
 }

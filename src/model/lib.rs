@@ -12,6 +12,7 @@ pub mod command;
 pub mod ids;
 pub mod intent;
 pub mod jobs;
+mod log_event;
 pub mod management;
 pub mod principal;
 pub mod protocol;

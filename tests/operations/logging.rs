@@ -93,7 +93,9 @@ async fn json_lines_account_for_every_suppressed_warning() {
     ]);
     let parse = |line: String| serde_json::from_str::<Value>(&line).expect("a line of JSON");
     assert_eq!(parse(log.next().await)["event"], "rust_log_ignored");
-    let url = format!("{}/gateway", admin_url(&log.find("event=started ").await));
+    let started = parse(log.find("event=started ").await);
+    assert!(started["took_ms"].is_u64(), "{started}");
+    let url = format!("http://{}/gateway", started["admin"].as_str().expect("an address"));
     let client = reqwest::Client::new();
     for _ in 0..REQUESTS {
         let response = client.get(&url).bearer_auth("wrong").send().await.expect("responds");
@@ -109,7 +111,8 @@ async fn json_lines_account_for_every_suppressed_warning() {
             suppressed += line["suppressed"].as_u64().unwrap_or(0);
         } else if line["event"] == "log_lines_suppressed" && message.contains("access.rs") {
             let count = message.split(' ').find_map(|part| part.strip_prefix("count="));
-            suppressed += count.expect("a count").parse::<u64>().expect("a number");
+            assert_eq!(count, Some(&*line["count"].to_string()));
+            suppressed += line["count"].as_u64().expect("a number");
         }
     }
     assert!(written + suppressed == REQUESTS && suppressed > 0, "{written} + {suppressed}");
