@@ -109,7 +109,12 @@ seed("jwks", "long", json.dumps({"keys": KEYS * 100}).encode())
 for key in KEYS:
     seed("jwks", key["kid"], json.dumps({"keys": [{**key, "use": "sig"}, {"kty": 1}]}).encode())
 CLAIMS = {"iss": "issuer", "aud": ["zeebe"], "sub": "a", "exp": 2e9, "nbf": 0, "access": [{"tenants": ["a"]}]}
-VARIANTS = [{}, {"exp": 1e300, "nbf": -(2**63)}, {"exp": 1, "aud": "zeebe"}, {"access": [{"tenants": ["a"] * 2000}]}]
+VARIANTS: list[dict[str, object]] = [
+    {},
+    {"exp": 1e300, "nbf": -(2**63)},
+    {"exp": 1, "aud": "zeebe"},
+    {"access": [{"tenants": ["a"] * 2000}]},
+]
 for algorithm, length in (("RS256", 256), ("ES256", 64), ("ES384", 96), ("ES512", 132), ("none", 0)):
     for index, variant in enumerate(VARIANTS):
         parts = [json.dumps({"alg": algorithm, "kid": "a"}).encode(), json.dumps(CLAIMS | variant).encode()]

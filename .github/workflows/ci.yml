@@ -23,7 +23,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [core, clients, pages, packages]
+        group: [core, clients, pages, packages, install]
+        # It compiles beegate twice more, so it runs only weekly and for a release.
+        exclude:
+          - group: ${{ (github.event_name == 'pull_request' || (github.event_name == 'push' && github.ref_type == 'branch')) && 'install' || '' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     # .ci/run installs Debian packages. Only `packages` needs privileges, for a systemd and for pods.

@@ -50,6 +50,7 @@ def broker() -> Iterator[Broker]:
     command = [BEEGATE, "dev", "--ephemeral"]
     # Leaving the block closes the broker's standard input, which stops it.
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        assert process.stdout
         ready = process.stdout.readline()
         assert ready, "beegate did not start"
         addresses = json.loads(ready)

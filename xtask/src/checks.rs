@@ -1,4 +1,4 @@
-//! Static checks that run before the tests.
+//! Static checks.
 
 use std::path::Path;
 use std::process::Command;
@@ -22,8 +22,7 @@ pub fn run() -> Result<()> {
     crate::run(cargo().args(["fmt", "--all", "--check"]))?;
     crate::run(cargo().args(["fmt", "--manifest-path", "fuzz/Cargo.toml", "--check"]))?;
     crate::run(cargo().args(["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"]))?;
-    crate::run(cargo().args(["test", "--quiet", "-p", "xtask", "-p", "gateway-bench"]))?;
-    let simulated = ["clippy", "--features", "simulation", "--test", "turmoil"];
+    let simulated = ["clippy", "--workspace", "--features", "simulation", "--test", "turmoil"];
     crate::run(cargo().args(simulated).args(["--", "-D", "warnings"]))?;
     crate::run(
         cargo()
@@ -32,12 +31,14 @@ pub fn run() -> Result<()> {
     )
 }
 
-/// Lints the Python suites.
+/// Lints all Python, and type-checks what `mypy.ini` selects.
 fn python(bin: &Path) -> Result<()> {
-    crate::run(Command::new(bin.join("ruff")).args(["check", "--no-cache", "."]))
+    crate::run(Command::new(bin.join("ruff")).args(["check", "--no-cache", "."]))?;
+    crate::run(&mut Command::new(bin.join("mypy")))
 }
 
-/// Checks the format of all JavaScript with Prettier, and lints it with ESLint.
+/// Checks the format of all JavaScript with Prettier, lints it with ESLint, and type-checks what
+/// `jsconfig.json` selects.
 fn javascript() -> Result<()> {
     let Some(tools) = npm_project("lint")? else { return Ok(()) };
     let bin = tools.join("node_modules/.bin");
@@ -48,7 +49,8 @@ fn javascript() -> Result<()> {
     })?;
     let mut eslint = Command::new(bin.join("eslint"));
     eslint.arg("--config").arg(tools.join("eslint.config.mjs"));
-    crate::run(eslint.args(["--max-warnings", "0", scripts]))
+    crate::run(eslint.args(["--max-warnings", "0", scripts]))?;
+    crate::run(Command::new(bin.join("tsc")).args(["--project", "jsconfig.json"]))
 }
 
 /// Lints the GitHub workflows and the shell scripts.

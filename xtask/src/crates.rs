@@ -1,7 +1,7 @@
 //! Checks that beegate installs from source: from a git URL, and from its packaged crates.
 //!
 //! Both builds are unoptimised and use the shared target directory. Their sources are at fixed paths
-//! in the cache, so that each run replaces the artifacts of the previous one. A run also removes the
+//! in the cache, so that each run replaces the artifacts of the previous one. Installing removes the
 //! debug artifacts of beegate's own crates.
 
 use std::fs;
@@ -15,8 +15,17 @@ use crate::gateway::target_folder;
 use crate::metadata::{Metadata, Package};
 use crate::{cache, cargo, root, run};
 
-/// Installs in both ways, and checks the version of each binary.
-pub fn check() -> Result<()> {
+/// How far the check goes.
+#[derive(PartialEq)]
+pub enum Depth {
+    /// Type-checks the packaged crates, which finds missing files and dependencies.
+    Check,
+    /// Installs in both ways, and checks the version of each binary.
+    Install,
+}
+
+/// Packages the crates and checks them.
+pub fn check(depth: Depth) -> Result<()> {
     let folder = std::path::absolute(cache()?)?.join("crates");
     if folder.exists() {
         fs::remove_dir_all(&folder)?;
@@ -32,7 +41,12 @@ pub fn check() -> Result<()> {
     let published: Vec<_> = published.collect();
     let patches = package(&repository, &published, &unpacked)?;
     let mut from_crates = cargo();
-    from_crates.args(["install", "--path"]).arg(unpacked.join(format!("beegate-{version}")));
+    let main_crate = unpacked.join(format!("beegate-{version}"));
+    if depth == Depth::Check {
+        from_crates.args(["check", "--manifest-path"]).arg(main_crate.join("Cargo.toml"));
+        return run(from_crates.args(patches).arg("--target-dir").arg(target_folder()));
+    }
+    from_crates.args(["install", "--path"]).arg(main_crate);
     install(from_crates.args(patches), &folder.join("from-crates"), &expected)?;
 
     // cargo assumes that git sources never change, and would reuse an earlier commit's artifacts.

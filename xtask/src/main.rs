@@ -19,12 +19,13 @@ mod storage;
 
 use std::process::ExitCode;
 
+use crates::Depth;
 use xtask::{cache, cargo, cluster, gateway, java, load, ports, root, run, skipped};
 
 const USAGE: &str = "\
 cargo xtask <command>
 
-  checks                    check formatting, clippy, documentation and dependencies
+  checks                    check formatting, lints, types, documentation and dependencies
   fuzz [TARGET...]          build the fuzz targets and run each on its seeds; needs a C++ compiler
   interop --embedded        test the shipped binary and its embedded broker with real clients
                             (pyzeebe, zeebe-rs, curl); installs pyzeebe into a virtual environment
@@ -58,7 +59,9 @@ cargo xtask <command>
                             build the archive, the .deb and their checksums; --test installs both
                             outside the checkout and runs the README's first process; --no-pgo
                             packages the suites' binary, which saves two builds
-  crates                    install beegate from a git URL, and from its packaged crates
+  crates [--install]        package the crates and type-check them; --install installs beegate from
+                            them, and from a git URL
+  dist                      build the binary that the suites test, and print its path
   shipping                  test deploy/: the systemd unit under a private systemd, and the
                             Kubernetes pod as a node would run it; needs root, Go and Linux
   peers [--short] [--version 8.8]
@@ -103,7 +106,9 @@ fn main() -> ExitCode {
         ["peers", options @ ..] => peers::run(options),
         ["differential", options @ ..] => differential::run(options),
         ["package", options @ ..] => package::run_task(options),
-        ["crates"] => crates::check(),
+        ["crates"] => crates::check(Depth::Check),
+        ["crates", "--install"] => crates::check(Depth::Install),
+        ["dist"] => gateway::build().map(|binary| println!("{}", binary.display())),
         ["shipping"] => shipping::run_tour(),
         ["cluster", "up", options @ ..] => cluster::Shape::from_args(options).and_then(cluster::up),
         ["cluster", "lead", words @ ..] => cluster::lead(words),
