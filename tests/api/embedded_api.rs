@@ -21,7 +21,8 @@ async fn embedded(change: impl FnOnce(&mut Config), test: impl AsyncFnOnce(Socke
     change(&mut config);
     let broker = broker::start(&config.broker, &config.cluster).expect("a broker");
     config.use_embedded_broker(broker.reads().expect("searches"));
-    let (gateway, _shutdown) = setup::start_gateway(&config, &broker).await;
+    let (gateway, shutdown) = setup::start_gateway(&config, &broker).await;
+    let _shutdown = setup::StopOnDrop::from(shutdown);
     let frontends = Frontends::open(&config, &gateway);
     test(frontends.rest).await;
     frontends.close().await;

@@ -257,7 +257,8 @@ fn the_admin_and_monitoring_ports_report_the_gateway_version() {
             config.compatibility.exact = exact;
             let mut view = crate::rest_broker::view(1, "127.0.0.1:1");
             view.brokers[0].version = "8.9.4".to_owned();
-            let (gateway, _shutdown) = crate::rest::gateway(&config, view);
+            let (gateway, shutdown) = crate::rest::gateway(&config, view);
+            let _shutdown = crate::setup::StopOnDrop::from(shutdown);
             let admin = serve_admin(&config, gateway.clone(), Lifecycle::default(), Vec::new());
             let monitoring = serve_monitoring(&config, gateway, Lifecycle::default());
             for (port, path, pointer) in [

@@ -76,7 +76,7 @@ impl Cluster {
 }
 
 async fn listen() -> (TcpListener, SocketAddr) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let listener = TcpListener::bind(harness::ports::address()).await.expect("a port");
     let address = listener.local_addr().expect("bound");
     (listener, address)
 }

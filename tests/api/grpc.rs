@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use beegate::actors::gateway::{Fatal, Gateway, Shutdown};
+use beegate::actors::gateway::{Fatal, Gateway};
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use beegate::api::grpc::{GrpcServer, proto as pb, serve};
 use beegate::config::Config;
@@ -39,7 +39,7 @@ struct Stage {
     stop: CancellationToken,
     address: String,
     channel: Channel,
-    _shutdown: Shutdown,
+    _shutdown: crate::setup::StopOnDrop,
 }
 
 async fn stage(change: impl FnOnce(&mut Config)) -> Stage {
@@ -58,7 +58,8 @@ async fn stage(change: impl FnOnce(&mut Config)) -> Stage {
     let server = serve(&config, gateway.clone(), stop.clone()).unwrap();
     let address = format!("http://{}", server.address());
     let channel = Channel::from_shared(address.clone()).unwrap().connect().await.unwrap();
-    Stage { broker, gateway, server: Some(server), stop, address, channel, _shutdown: shutdown }
+    let _shutdown = shutdown.into();
+    Stage { broker, gateway, server: Some(server), stop, address, channel, _shutdown }
 }
 
 impl Stage {

@@ -1,10 +1,9 @@
 //! Tests of the spans that an OTLP collector receives.
 
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
+use harness::mock::{self, Response};
 use serde_json::{Value, json};
 
 use crate::fixture::{Fixture, empty_process};
@@ -22,36 +21,18 @@ struct Collector {
 }
 
 impl Collector {
-    fn start() -> (Self, SocketAddr) {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-        let address = listener.local_addr().expect("bound");
+    fn start() -> (Self, String) {
         let collector = Self::default();
-        let server = collector.clone();
-        std::thread::spawn(move || {
-            for stream in listener.incoming() {
-                server.serve(stream.expect("accepts"));
+        let Self { accepted, refused } = collector.clone();
+        let url = mock::serve(move |request| {
+            if !refused.swap(true, Relaxed) {
+                return Response::new(503).insert_header("retry-after", "1");
             }
+            let posted = (request.url.path().to_owned(), request.body_json().expect("JSON"));
+            accepted.lock().expect("not poisoned").push(posted);
+            Response::new(200).set_body_string("{}")
         });
-        (collector, address)
-    }
-
-    /// Serves the requests of one connection.
-    fn serve(&self, mut stream: std::net::TcpStream) {
-        let mut received = Vec::new();
-        let mut piece = [0; 4096];
-        while let Ok(count @ 1..) = stream.read(&mut piece) {
-            received.extend_from_slice(&piece[..count]);
-            while let Some((request, rest)) = split(&received) {
-                received = rest;
-                let response = if self.refused.swap(true, Relaxed) {
-                    self.accepted.lock().expect("not poisoned").push(request);
-                    "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
-                } else {
-                    "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nContent-Length: 0\r\n\r\n"
-                };
-                stream.write_all(response.as_bytes()).expect("writes");
-            }
-        }
+        (collector, url)
     }
 
     fn spans(&self) -> Vec<Value> {
@@ -67,24 +48,11 @@ impl Collector {
     }
 }
 
-/// Splits off the first complete request, if any, and returns it with the remaining bytes.
-fn split(received: &[u8]) -> Option<((String, Value), Vec<u8>)> {
-    let text = String::from_utf8_lossy(received);
-    let (head, _) = text.split_once("\r\n\r\n")?;
-    let length = |line: &str| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok();
-    let length: usize = head.lines().find_map(length).expect("a length");
-    let begin = head.len() + 4;
-    let body = received.get(begin..begin + length)?;
-    let path = head.split(' ').nth(1).expect("a path").to_owned();
-    let body = serde_json::from_slice(body).expect("JSON");
-    Some(((path, body), received[begin + length..].to_vec()))
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_call_produces_a_span_with_queue_and_broker_children() {
-    let (collector, address) = Collector::start();
+    let (collector, url) = Collector::start();
     let fixture = Fixture::start(|config| {
-        config.tracing.otlp_endpoint = format!("http://{address}/").into();
+        config.tracing.otlp_endpoint = format!("{url}/").into();
         config.tracing.service_name = "gate".to_owned();
         config.tracing.sampling = 0.0;
     })

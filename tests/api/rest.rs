@@ -177,7 +177,7 @@ mod bad_input {
     #[test]
     fn a_taken_grpc_port_is_an_error_that_says_how_to_change_it() {
         without_brokers(config(), |_, gateway| async move {
-            let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+            let taken = std::net::TcpListener::bind(harness::ports::address()).expect("a port");
             let mut config = config();
             config.grpc.host = "127.0.0.1".to_owned();
             config.grpc.port = taken.local_addr().expect("bound").port();

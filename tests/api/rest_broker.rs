@@ -334,7 +334,7 @@ fn a_client_disconnect_cancels_its_request() {
     let config = config();
     actix_rt::System::new().block_on(async {
         // A broker that accepts connections and never replies.
-        let silent = TcpListener::bind("127.0.0.1:0").await.expect("listens");
+        let silent = TcpListener::bind(harness::ports::address()).await.expect("listens");
         let view = view(1, &silent.local_addr().expect("an address").to_string());
         let (gateway, shutdown) = gateway(&config, view);
         let listening = http::serve(&config, gateway.clone()).expect("listens");

@@ -1,4 +1,4 @@
-//! Starts a gateway in front of the embedded broker, and its frontends on ephemeral ports.
+//! Starts a gateway in front of the embedded broker, and its frontends on unused ports.
 
 use std::net::SocketAddr;
 
@@ -11,18 +11,30 @@ use beegate::broker::BrokerHandle;
 use beegate::config::Config;
 use beegate::metrics;
 use beegate::model::PartitionId;
-use harness::eventually;
+use harness::{eventually, ports};
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
 /// The default test configuration.
 pub fn config() -> Config {
     let mut config = crate::rest::config();
-    (config.broker.command_port, config.broker.internal_port) = (0, 0);
+    (config.broker.command_port, config.broker.internal_port) = (ports::next(), ports::next());
     (config.grpc.host, config.grpc.port) = ("127.0.0.1".to_owned(), 0);
     config.threads.grpc = 1;
     // Disable load shedding, which a busy machine would trigger. `tests/overload` covers it.
     config.limits.max_queue_time = std::time::Duration::ZERO;
+    config
+}
+
+/// Replaces port 0 of the frontends, on which another test's client might arrive.
+pub fn with_unused_ports(config: &Config) -> Config {
+    let mut config = config.clone();
+    let Config { grpc, rest, monitoring, admin, .. } = &mut config;
+    for port in [&mut grpc.port, &mut rest.port, &mut monitoring.port, &mut admin.port] {
+        if *port == 0 {
+            *port = ports::next();
+        }
+    }
     config
 }
 
@@ -34,6 +46,24 @@ pub async fn start_gateway(config: &Config, broker: &BrokerHandle) -> (Gateway, 
     let (gateway, shutdown) = started.expect("a gateway");
     leaders(config, &gateway).await;
     (gateway, shutdown)
+}
+
+/// Stops a gateway when its test ends. Otherwise it would call its broker's ports until the process
+/// exits.
+pub struct StopOnDrop(Option<Shutdown>);
+
+impl From<Shutdown> for StopOnDrop {
+    fn from(shutdown: Shutdown) -> Self {
+        Self(Some(shutdown))
+    }
+}
+
+impl Drop for StopOnDrop {
+    fn drop(&mut self) {
+        let stop = self.0.take().expect("dropped once").stop(std::time::Duration::ZERO);
+        // The test's runtime is about to end.
+        std::thread::spawn(move || actix_rt::System::new().block_on(stop));
+    }
 }
 
 /// Waits until all partitions have a leader.
@@ -68,6 +98,7 @@ impl Frontends {
         gateway: &Gateway,
         authenticator: Option<Authenticator>,
     ) -> Self {
+        let config = &with_unused_ports(config);
         let stop = CancellationToken::new();
         let served =
             grpc::serve_guarded(config, gateway.clone(), authenticator.clone(), stop.clone());

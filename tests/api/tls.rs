@@ -34,7 +34,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::setup::{Frontends, config, start_gateway};
+use crate::setup::{Frontends, config, start_gateway, with_unused_ports};
 
 /// A gateway with the embedded broker and TLS on every listener.
 struct Stage {
@@ -115,6 +115,7 @@ async fn start(
     files: tempfile::TempDir,
 ) -> (Stage, Running) {
     let (gateway, shutdown) = start_gateway(config, broker).await;
+    let config = &with_unused_ports(config);
     let frontends = Frontends::open(config, &gateway);
     let mut handles = Vec::new();
     let mut serve = |listening: Listening| {

@@ -5,6 +5,8 @@
 #[cfg(feature = "certificates")]
 pub mod certificates;
 mod hex;
+#[cfg(feature = "mock")]
+pub mod mock;
 pub mod ports;
 #[cfg(feature = "process")]
 pub mod process;

@@ -1,35 +1,78 @@
-//! Port allocation for child processes whose ports must be known in advance.
+//! Ports that no other test of this process has had, and that other test processes leave alone.
+//!
+//! With port 0, the operating system may choose a number that another test's client still calls: one
+//! whose server has stopped, or that is meant to refuse connections. Those calls would then reach
+//! the wrong test.
 
-use std::net::{TcpListener, UdpSocket};
+use std::collections::VecDeque;
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::ops::Range;
-use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::Mutex;
+
+use tokio::net::TcpSocket;
 
 /// Below the ephemeral range (from 32768 on Linux), so that no outgoing connection takes a port
 /// between the check and the bind. Does not overlap with the clusters of `xtask`.
 const RANGE: Range<u16> = 11_000..26_000;
+/// A process owns this many ports by listening on the first of them until it exits.
+const BLOCK: u16 = 100;
 
-/// Returns ports that are currently free for both TCP and UDP. Successive calls in one process
-/// cycle through the range.
+/// Returns unused ports that are free for both TCP and UDP.
 ///
 /// # Errors
-/// Fails if too few ports in the range are free.
-pub fn free(count: usize) -> std::io::Result<Vec<u16>> {
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    let size = RANGE.end - RANGE.start;
-    // Concurrent processes start at different offsets.
-    let start = u16::try_from(std::process::id() * 97 % u32::from(size)).unwrap_or(0);
-    let tried = (0..size).map(|_| {
-        let step = NEXT.fetch_add(1, Ordering::Relaxed) % size;
-        RANGE.start + (start + step) % size
-    });
-    let ports: Vec<u16> = tried.filter(|&port| is_free(port)).take(count).collect();
-    if ports.len() < count {
-        return Err(std::io::Error::other(format!("no {count} free ports in {RANGE:?}")));
+/// Fails if the range is used up.
+pub fn free(count: usize) -> io::Result<Vec<u16>> {
+    static UNUSED: Mutex<VecDeque<u16>> = Mutex::new(VecDeque::new());
+    let mut unused = UNUSED.lock().expect("not poisoned");
+    let mut ports = Vec::new();
+    while ports.len() < count {
+        match unused.pop_front() {
+            Some(port) => ports.extend(try_bind(port).is_ok().then_some(port)),
+            None => *unused = claim_block()?,
+        }
     }
     Ok(ports)
 }
 
-fn is_free(port: u16) -> bool {
-    // Check all interfaces, because gateways listen on all by default.
-    TcpListener::bind(("0.0.0.0", port)).is_ok() && UdpSocket::bind(("0.0.0.0", port)).is_ok()
+/// An unused port.
+pub fn next() -> u16 {
+    free(1).expect("a free port")[0]
+}
+
+/// An unused port on loopback. It refuses connections unless the caller listens there.
+pub fn address() -> SocketAddr {
+    (Ipv4Addr::LOCALHOST, next()).into()
+}
+
+fn claim_block() -> io::Result<VecDeque<u16>> {
+    for first in RANGE.step_by(BLOCK.into()) {
+        if let Ok(claim) = TcpListener::bind((Ipv4Addr::LOCALHOST, first)) {
+            std::mem::forget(claim);
+            let is_free = |port: &u16| UdpSocket::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok();
+            return Ok((first + 1..first + BLOCK).filter(is_free).collect());
+        }
+    }
+    Err(io::Error::other(format!("no free ports in {RANGE:?}")))
+}
+
+/// Does not listen: a child that another thread is spawning would briefly inherit the listener, and
+/// block the port.
+fn try_bind(port: u16) -> io::Result<()> {
+    let socket = TcpSocket::new_v4()?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((Ipv4Addr::UNSPECIFIED, port).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_port_is_returned_twice_or_while_it_is_taken() {
+        let taken = TcpListener::bind((Ipv4Addr::UNSPECIFIED, next() + 1)).expect("free");
+        let ports: std::collections::BTreeSet<u16> = (0..250).map(|_| next()).collect();
+        assert_eq!(ports.len(), 250);
+        assert!(!ports.contains(&taken.local_addr().expect("bound").port()));
+    }
 }

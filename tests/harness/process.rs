@@ -16,22 +16,28 @@ use tokio::sync::{Mutex, mpsc};
 use tonic::Status;
 use tonic::transport::Channel;
 
-use crate::{Retry, TEST_TIMEOUT, soon};
+use crate::{Retry, TEST_TIMEOUT, ports, soon};
 
 /// One mebibyte.
 pub const MIB: usize = 1 << 20;
 
-/// Ephemeral ports on loopback. Appended lines belong to `[broker]`.
-const PORTS: &str = r#"
-grpc = { host = "127.0.0.1", port = 0 }
-rest = { host = "127.0.0.1", port = 0 }
-monitoring = { host = "127.0.0.1", port = 0 }
-admin = { port = 0 }
-cluster = { host = "127.0.0.1", port = 0 }
+/// A configuration with unused ports on loopback. Appended lines belong to `[broker]`.
+fn listeners() -> String {
+    let [grpc, rest, monitoring, admin, cluster, command, internal] =
+        std::array::from_fn(|_| ports::next());
+    format!(
+        r#"
+grpc = {{ host = "127.0.0.1", port = {grpc} }}
+rest = {{ host = "127.0.0.1", port = {rest} }}
+monitoring = {{ host = "127.0.0.1", port = {monitoring} }}
+admin = {{ port = {admin} }}
+cluster = {{ host = "127.0.0.1", port = {cluster} }}
 [broker]
-command_port = 0
-internal_port = 0
-"#;
+command_port = {command}
+internal_port = {internal}
+"#
+    )
+}
 
 /// The binary that `BEEGATE_BINARY` names, or else the one that cargo built for this test.
 fn binary() -> PathBuf {
@@ -68,6 +74,7 @@ pub struct Process {
     /// `None` if it uses its embedded broker.
     broker: Option<Arc<Broker>>,
     folder: TempDir,
+    listeners: String,
     log: Mutex<mpsc::UnboundedReceiver<String>>,
     /// The URL of the gRPC port.
     pub grpc: String,
@@ -83,10 +90,10 @@ pub struct Process {
 pub struct Broker(Option<BrokerHandle>);
 
 impl Broker {
-    /// Starts a broker on ephemeral ports.
+    /// Starts a broker on unused ports.
     pub fn start() -> Arc<Self> {
         let mut config = Config::defaults();
-        (config.broker.command_port, config.broker.internal_port) = (0, 0);
+        (config.broker.command_port, config.broker.internal_port) = (ports::next(), ports::next());
         Arc::new(Self(Some(broker::start(&config.broker, &config.cluster).expect("a broker"))))
     }
 
@@ -125,7 +132,8 @@ impl Process {
 
     async fn spawn(broker: Option<Arc<Broker>>, lines: &str, settings: &[&str]) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
-        write_config(&folder, lines);
+        let listeners = listeners();
+        write_config(&folder, &listeners, lines);
         let mut command = beegate();
         command.arg("--config").arg(folder.path().join("gate.toml"));
         command.args(settings.iter().flat_map(|setting| ["--set", setting]));
@@ -139,7 +147,8 @@ impl Process {
             lines.try_for_each(|line| sender.send(line))
         });
         let (log, (grpc, rest, admin, monitoring)) = (Mutex::new(log), Default::default());
-        let mut process = Self { child, broker, folder, log, grpc, rest, admin, monitoring };
+        let mut process =
+            Self { child, broker, folder, listeners, log, grpc, rest, admin, monitoring };
         let started = process.logged("event=started").await;
         [process.grpc, process.rest, process.admin, process.monitoring] =
             ["grpc=", "rest=", "admin=", "monitoring="].map(|name| {
@@ -182,7 +191,7 @@ impl Process {
 
     /// Replaces the additional lines in the configuration file.
     pub fn rewrite(&self, lines: &str) {
-        write_config(&self.folder, lines);
+        write_config(&self.folder, &self.listeners, lines);
     }
 
     /// Returns the body of a GET request to one of the ports.
@@ -308,9 +317,9 @@ impl Process {
 }
 
 /// Replaces the file atomically, as Kubernetes does.
-fn write_config(folder: &TempDir, lines: &str) {
+fn write_config(folder: &TempDir, listeners: &str, lines: &str) {
     let new = folder.path().join("gate.new");
-    std::fs::write(&new, format!("{PORTS}{lines}")).expect("writes");
+    std::fs::write(&new, format!("{listeners}{lines}")).expect("writes");
     std::fs::rename(&new, new.with_extension("toml")).expect("renames");
 }
 

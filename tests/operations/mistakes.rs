@@ -1,8 +1,6 @@
 //! Commands that achieve nothing say so, with the cause and the next step.
 
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
+use harness::mock::{self, Response};
 use serde_json::json;
 
 use crate::dev_process::{Dev, Folder, assert_has, failing, loan, model, service};
@@ -143,25 +141,15 @@ fn check_notes_what_the_files_use_but_lack() {
 #[tokio::test]
 async fn jobs_warns_of_what_it_could_not_look_up() {
     // A REST API that finds a job, and fails all other requests.
-    let api = service_fn(async |request: http::Request<_>| {
-        let status = if request.uri() == "/v2/jobs/search" { 200 } else { 500 };
-        http::Response::builder()
-            .status(status)
-            .body(json!({"items": [{"jobKey": "1"}]}).to_string())
-    });
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let rest = listener.local_addr().expect("bound");
-    tokio::spawn(async move {
-        loop {
-            let (stream, _) = listener.accept().await.expect("a connection");
-            tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), api));
-        }
+    let rest = mock::serve(|request| {
+        let status = if request.url.path() == "/v2/jobs/search" { 200 } else { 500 };
+        Response::new(status).set_body_json(json!({"items": [{"jobKey": "1"}]}))
     });
     let commands = move || {
         let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
         dev.instance("a", "{}");
         let (job, grpc) = (dev.first("jobs", "jobKey"), dev.address("grpc"));
-        let throw = format!("jobs a --throw E --address {grpc} --rest-address http://{rest}");
+        let throw = format!("jobs a --throw E --address {grpc} --rest-address {rest}");
         let warning = format!("cannot check whether job {job} has an incident");
         assert_has(&dev.fails(&throw, 0), &warning);
         assert_has(

@@ -42,7 +42,7 @@ async fn the_log_and_the_admin_port_warn_unless_a_mode_is_chosen() {
     assert!(warning.contains(WARNING), "{warning}");
 
     // It accepts connections but never responds, so the probe ends after the start.
-    let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let silent = std::net::TcpListener::bind(harness::ports::address()).expect("a port");
     let api = format!("rest.reads_from=http://{}", silent.local_addr().expect("bound"));
     let unreachable = Process::with_broker(open.broker(), &[&api]).await;
     let line = unreachable.logged("event=cluster_security state=unknown").await;
@@ -131,7 +131,7 @@ const OIDC: [&str; 2] = ["authentication.mode=oidc", "authentication.issuer=http
 
 #[tokio::test]
 async fn a_running_gateway_shows_no_secret_while_its_servers_fail() {
-    let server = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let server = std::net::TcpListener::bind(harness::ports::address()).expect("a port");
     let address = server.local_addr().expect("bound").to_string();
     // It closes every connection at once.
     std::thread::spawn(move || server.incoming().for_each(drop));

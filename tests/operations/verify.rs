@@ -1,10 +1,10 @@
 //! `beegate verify` against healthy, secured and misconfigured gateways.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::TcpListener;
+use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Stdio};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use harness::mock::{Request, Response};
 use harness::{Retry, certificates, tokens};
 use serde_json::{Value, json};
 
@@ -57,24 +57,12 @@ fn target(gateway: &Process) -> String {
     format!("--address {} --rest-address {}", address(&gateway.grpc), gateway.rest)
 }
 
-/// Starts an HTTP server that maps the text of a request to a status and a body. Returns its URL.
-fn mock(respond: impl Fn(&str) -> (u16, String) + Send + 'static) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let url = format!("http://{}", listener.local_addr().expect("bound"));
-    std::thread::spawn(move || {
-        for stream in listener.incoming() {
-            let (mut stream, mut request) =
-                (BufReader::new(stream.expect("a client")), String::new());
-            while stream.read_line(&mut request).is_ok_and(|length| length > 2) {}
-            let length = request.lines().find_map(|line| line.strip_prefix("content-length: "));
-            let length = length.map_or(0, |length| length.parse().expect("a number"));
-            stream.by_ref().take(length).read_to_string(&mut request).expect("a body");
-            let (status, body) = respond(&request);
-            let head = format!("Connection: close\r\nContent-Length: {}", body.len());
-            let _gone = write!(stream.get_mut(), "HTTP/1.1 {status} X\r\n{head}\r\n\r\n{body}");
-        }
-    });
-    url
+/// Starts an HTTP server that maps a request to a status and a body. Returns its URL.
+fn mock(respond: impl Fn(&Request) -> (u16, String) + Send + Sync + 'static) -> String {
+    harness::mock::serve(move |request| {
+        let (status, body) = respond(request);
+        Response::new(status).set_body_bytes(body)
+    })
 }
 
 /// A gateway with its embedded broker that [`Process`] cannot probe, killed when it is dropped.
@@ -185,7 +173,7 @@ async fn a_healthy_gateway_passes_and_nothing_is_left_behind() {
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_addresses_and_ignored_credentials_fail_with_a_cure() {
     let gateway = Process::embedded("").await;
-    let closed = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).expect("a port");
+    let closed = harness::ports::address();
     verify(&format!("--address {closed} --run-process"), "")
         .exits(2)
         .has("connection", "fail", "cannot connect", "--address")
@@ -212,11 +200,11 @@ async fn wrong_addresses_and_ignored_credentials_fail_with_a_cure() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broken_cluster_api_fails_reads_and_documents() {
-    let cluster = mock(|request| match request.split(' ').next() {
-        _ if request.contains("/search") => {
+    let cluster = mock(|request| match request.method.as_str() {
+        _ if request.url.path().contains("/search") => {
             (503, r#"{"detail":"no secondary storage"}"#.to_owned())
         }
-        Some("POST") => (201, r#"{"documentId":"d","storeId":"aws"}"#.to_owned()),
+        "POST" => (201, r#"{"documentId":"d","storeId":"aws"}"#.to_owned()),
         _ => (200, "another pod's document".to_owned()),
     });
     let gateway =
@@ -333,14 +321,12 @@ async fn bearer_tokens_come_from_a_file_or_the_client_credentials_grant() {
         json!({"iss": "https://id.test", "aud": "zeebe-api", "sub": "worker", "exp": now + 3600});
     let (token, keys) = (signer.token(&claims), tokens::jwks(&[&signer]));
     let granted = json!({"access_token": token}).to_string();
-    let provider = mock(move |request| {
-        match request.split_once("\r\n\r\n").map(|(_, form)| form) {
-            _ if request.starts_with("GET /keys") => (200, keys.clone()),
-            Some(
-                "grant_type=client_credentials&client_id=worker&client_secret=right&audience=zeebe-api",
-            ) => (200, granted.clone()),
-            _ => (401, r#"{"error":"invalid_client"}"#.to_owned()),
-        }
+    let provider = mock(move |request| match str::from_utf8(&request.body).ok() {
+        _ if request.url.path() == "/keys" => (200, keys.clone()),
+        Some(
+            "grant_type=client_credentials&client_id=worker&client_secret=right&audience=zeebe-api",
+        ) => (200, granted.clone()),
+        _ => (401, r#"{"error":"invalid_client"}"#.to_owned()),
     });
     let folder = tempfile::tempdir().expect("a directory");
     let config = format!(

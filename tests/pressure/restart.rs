@@ -51,7 +51,7 @@ impl Balancer {
     /// Starts the balancer and returns it with its address.
     pub async fn start() -> (Arc<Self>, String) {
         let balancer = Arc::new(Self::default());
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let listener = TcpListener::bind(harness::ports::address()).await.expect("a port");
         let address = format!("http://{}", listener.local_addr().expect("an address"));
         let probing = Arc::clone(&balancer);
         tokio::spawn(async move {

@@ -2,10 +2,9 @@
 
 use std::sync::{Arc, Mutex};
 
+use harness::mock::{self, Request, Response};
 use harness::process::{Process, complete, take};
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::net::{TcpListener, TcpStream};
 
 use crate::support::{DEPLOYED, change, create, get, send, until};
 
@@ -103,7 +102,9 @@ impl Cluster {
     /// Elasticsearch stops counting at 10,000.
     const CAP: usize = 10_000;
 
-    fn respond(&mut self, head: &str, body: &[u8]) -> (u16, Value) {
+    fn respond(&mut self, request: &Request) -> (u16, Value) {
+        let Request { method, url, headers, body } = request;
+        let head = format!("{method} {} {headers:?}", url.path());
         if head.starts_with("POST /token ") {
             assert_eq!(body, b"grant_type=client_credentials&client_id=gate&client_secret=a%26b");
             self.tokens += 1;
@@ -135,36 +136,13 @@ impl Cluster {
         (200, json!({ "items": items, "page": page }))
     }
 
-    async fn serve(cluster: Arc<Mutex<Self>>, socket: TcpStream) -> std::io::Result<()> {
-        let mut socket = BufReader::new(socket);
-        loop {
-            let mut head = String::new();
-            while !head.ends_with("\r\n\r\n") {
-                if socket.read_line(&mut head).await? == 0 {
-                    return Ok(());
-                }
-            }
-            let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
-            let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
-            socket.read_exact(&mut body).await?;
-            let (status, body) = cluster.lock().unwrap().respond(&head, &body);
-            let body = body.to_string();
-            let response =
-                format!("HTTP/1.1 {status} -\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-            socket.write_all(response.as_bytes()).await?;
-        }
-    }
-
     /// Starts the mock, and a gateway whose first address of `rest.reads_from` does not work.
     async fn start(self, settings: &[&str]) -> (Arc<Mutex<Self>>, Process) {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let url = format!("http://{}", listener.local_addr().unwrap());
         let cluster = Arc::new(Mutex::new(self));
         let served = Arc::clone(&cluster);
-        tokio::spawn(async move {
-            while let Ok((socket, _)) = listener.accept().await {
-                tokio::spawn(Self::serve(Arc::clone(&served), socket));
-            }
+        let url = mock::serve(move |request| {
+            let (status, body) = served.lock().unwrap().respond(request);
+            Response::new(status).set_body_json(body)
         });
         let backlog = |setting: &&str| format!("workers.backlog.{}", setting.replace("URL", &url));
         let mut settings: Vec<_> = settings.iter().map(backlog).collect();

@@ -74,7 +74,7 @@ pub(crate) struct FakeBroker {
 impl FakeBroker {
     /// Leads these partitions and responds to each command at once.
     pub async fn start(partitions: &[u16]) -> Self {
-        Self::start_at(partitions, 0).await
+        Self::start_at(partitions, harness::ports::next()).await
     }
 
     pub async fn start_at(partitions: &[u16], port: u16) -> Self {
@@ -83,7 +83,7 @@ impl FakeBroker {
 
     /// Leads these partitions of another group than the default one.
     pub async fn of_group(group: &str, partitions: &[u16]) -> Self {
-        Self::listen(&format!("{group}-"), partitions, 0).await
+        Self::listen(&format!("{group}-"), partitions, harness::ports::next()).await
     }
 
     async fn listen(prefix: &str, partitions: &[u16], port: u16) -> Self {

@@ -20,7 +20,7 @@ struct Relayed {
 impl Relayed {
     async fn start() -> Self {
         let broker = FakeBroker::start(&Vec::from_iter(1..=40)).await;
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let listener = TcpListener::bind(harness::ports::address()).await.unwrap();
         let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
         let relays = Arc::new(Mutex::new(Vec::new()));
         let (all, behind) = (Arc::clone(&relays), broker.address.to_string());

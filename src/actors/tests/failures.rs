@@ -18,7 +18,7 @@ where
     F: Fn(TcpStream, usize) -> A + Send + Sync + 'static,
     A: Future<Output = ()> + Send + 'static,
 {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let listener = TcpListener::bind(harness::ports::address()).await.unwrap();
     let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
     tokio::spawn(async move {
         for number in 0.. {
@@ -96,9 +96,7 @@ async fn garbage_and_giant_frames_end_the_connection_and_nothing_else() {
 
 #[tokio::test]
 async fn a_refused_connection_fails_at_once_or_is_retried() {
-    let unused = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = unused.local_addr().unwrap().port();
-    drop(unused);
+    let port = harness::ports::next();
     let address = Address::new("127.0.0.1", port);
     let (gateway, shutdown) = gateway(exact(), view(1, &[Some(&address)]));
     let session = session(&gateway);

@@ -40,6 +40,9 @@ async fn under_load(disturb: impl AsyncFn(&Gateway, &SessionHandle)) -> BTreeMap
         })
         .collect();
     disturb(&gateway, &session).await;
+    for partition in [1, 2] {
+        execute(&session, keyed(partition, CALLS)).await.expect("served after the restart");
+    }
     let mut outcomes = BTreeMap::new();
     for caller in callers {
         let responses = caller.await.unwrap();
@@ -77,7 +80,8 @@ async fn a_dispatcher_that_panics_comes_back() {
         assert_eq!(dispatcher.last_panic.as_deref(), Some("injected failure"));
     })
     .await;
-    assert!(outcomes["ok"] > CALLERS, "{outcomes:?}");
+    // Each panic fails at most the commands that are in flight.
+    assert!(outcomes["ok"] >= CALLERS * (CALLS - 3), "{outcomes:?}");
 }
 
 #[tokio::test]
@@ -97,7 +101,7 @@ async fn a_leader_connection_that_panics_comes_back() {
         .await;
     })
     .await;
-    assert!(outcomes["ok"] > CALLERS, "{outcomes:?}");
+    assert!(outcomes["ok"] >= CALLERS * (CALLS - 1), "{outcomes:?}");
 }
 
 #[tokio::test]

@@ -1,9 +1,9 @@
 //! Tests of exporters against files and mock servers.
 
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::TcpListener;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::mpsc;
 
+use harness::mock::{self, Response};
 use serde_json::{Value, json};
 
 use super::opensearch;
@@ -108,34 +108,15 @@ fn documents_match_the_indices_and_templates_of_zeebe() {
     assert_eq!(lines[1].get("authorizations"), None);
 }
 
-/// A mock server that sends these responses in order and reports the requests.
+/// A mock server that sends these responses in order. It reports each request before it responds.
 fn server(responses: &'static [(u16, &'static str)]) -> (String, mpsc::Receiver<(String, String)>) {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let url = format!("http://{}", listener.local_addr().unwrap());
     let (sender, requests) = mpsc::channel();
-    std::thread::spawn(move || {
-        for (status, response) in responses {
-            let (mut stream, _) = listener.accept().unwrap();
-            let mut reader = BufReader::new(stream.try_clone().unwrap());
-            let (mut first, mut length) = (String::new(), 0);
-            reader.read_line(&mut first).unwrap();
-            loop {
-                let mut line = String::new();
-                reader.read_line(&mut line).unwrap();
-                match line.trim().to_lowercase().strip_prefix("content-length: ") {
-                    Some(given) => length = given.parse().unwrap(),
-                    None if line.trim().is_empty() => break,
-                    None => {}
-                }
-            }
-            let mut body = vec![0; length];
-            reader.read_exact(&mut body).unwrap();
-            let head = format!("HTTP/1.1 {status} -\r\nconnection: close\r\n");
-            let head = format!("{head}content-length: {}\r\n\r\n", response.len());
-            stream.write_all(format!("{head}{response}").as_bytes()).unwrap();
-            let requests = first.rsplit_once(' ').unwrap().0.to_owned();
-            sender.send((requests, String::from_utf8(body).unwrap())).unwrap();
-        }
+    let served = AtomicUsize::new(0);
+    let url = mock::serve(move |request| {
+        let line = format!("{} {}", request.method, request.url.path());
+        sender.send((line, String::from_utf8(request.body.clone()).unwrap())).unwrap();
+        let (status, body) = responses[served.fetch_add(1, Relaxed)];
+        Response::new(status).set_body_string(body)
     });
     (url, requests)
 }
@@ -178,7 +159,7 @@ fn any_server_gets_lines_in_requests_of_at_most_a_thousand() {
     let records = numbered(&mut Progress::new(NOW), 1001);
     assert_eq!(target.export(&records), Ok(1000));
     assert_eq!(target.export(&records[1000..]), Ok(1));
-    let lines: Vec<usize> = requests.iter().map(|(_, body)| body.lines().count()).collect();
+    let lines: Vec<usize> = requests.try_iter().map(|(_, body)| body.lines().count()).collect();
     assert_eq!(lines, [1000, 1]);
 }
 

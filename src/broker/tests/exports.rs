@@ -146,27 +146,17 @@ async fn a_few_large_records_fill_the_backlog_too() {
 
 #[tokio::test]
 async fn a_snapshot_replaces_only_the_events_that_were_exported() {
-    use std::io::{BufRead as _, BufReader, Read as _, Write as _};
     // A target that responds to one request for each permit.
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let targets = [format!("http://{}", listener.local_addr().unwrap())];
     let (permit, permits) = std::sync::mpsc::channel::<bool>();
+    let permits = std::sync::Mutex::new(permits);
     let (deliver, delivered) = std::sync::mpsc::channel();
-    std::thread::spawn(move || {
-        for stream in listener.incoming() {
-            let mut stream = BufReader::new(stream.unwrap());
-            let head = (&mut stream).lines().map(Result::unwrap).take_while(|it| !it.is_empty());
-            let length = head.filter_map(|it| it.strip_prefix("content-length: ")?.parse().ok());
-            let mut body = vec![0; length.last().unwrap()];
-            stream.read_exact(&mut body).unwrap();
-            let is_accepted = permits.recv().unwrap_or(true);
-            let status = if is_accepted { 204 } else { 503 };
-            if is_accepted {
-                deliver.send(String::from_utf8(body).unwrap()).unwrap();
-            }
-            write!(stream.get_mut(), "HTTP/1.1 {status} -\r\nconnection: close\r\n\r\n").unwrap();
+    let targets = [harness::mock::serve(move |request| {
+        let is_accepted = permits.lock().unwrap().recv().unwrap_or(true);
+        if is_accepted {
+            deliver.send(String::from_utf8(request.body.clone()).unwrap()).unwrap();
         }
-    });
+        harness::mock::Response::new(if is_accepted { 204 } else { 503 })
+    })];
     let dir = tempfile::tempdir().unwrap();
     let limits = Limits { log_bytes: 1, ..Limits::default() };
     let broker = broker_with(dir.path(), limits, &targets);

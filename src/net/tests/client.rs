@@ -16,7 +16,7 @@ type Reply = Result<Bytes, RequestError>;
 
 /// A peer that completes the handshake and then follows the test's script.
 async fn scripted() -> (TcpListener, Address) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let listener = TcpListener::bind(harness::ports::address()).await.unwrap();
     let port = listener.local_addr().unwrap().port();
     (listener, Address::new("127.0.0.1", port))
 }

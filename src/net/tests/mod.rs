@@ -28,7 +28,7 @@ pub fn endpoint(port: u16) -> Endpoint {
 
 /// A server with one handler of each kind, and its address. It stops with the test's runtime.
 pub async fn serve(options: ServeOptions) -> Address {
-    let listener = Listener::bind("127.0.0.1", 0).await.unwrap();
+    let listener = Listener::bind("127.0.0.1", harness::ports::next()).await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let mut handlers = Handlers::new();
     handlers.on("echo", |message: Message, responder: Responder| responder.reply(message.payload));

@@ -184,7 +184,7 @@ async fn version_1_is_used_if_the_peer_offers_it() {
 async fn a_helper_serves_every_second_connection() {
     let mut helper = tokio::runtime::Builder::new_multi_thread();
     let helper = helper.worker_threads(1).thread_name("helper").enable_all().build().unwrap();
-    let listener = Listener::bind("127.0.0.1", 0).await.unwrap();
+    let listener = Listener::bind("127.0.0.1", harness::ports::next()).await.unwrap();
     let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
     let mut handlers = Handlers::new();
     handlers.on("helped", |_: Message, responder: Responder| {
@@ -205,7 +205,7 @@ async fn a_helper_serves_every_second_connection() {
 
 #[tokio::test]
 async fn a_draining_server_finishes_pending_requests_and_executes_no_new_ones() {
-    let listener = Listener::bind("127.0.0.1", 0).await.unwrap();
+    let listener = Listener::bind("127.0.0.1", harness::ports::next()).await.unwrap();
     let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
     let (arrivals, mut arrived) = tokio::sync::mpsc::unbounded_channel();
     let mut handlers = Handlers::new();

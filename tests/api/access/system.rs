@@ -1,11 +1,11 @@
 //! A gateway with its embedded broker, started from a configuration file, and clients of both APIs.
 
-use beegate::actors::gateway::{Gateway, Shutdown};
+use beegate::actors::gateway::Gateway;
 use beegate::api::grpc::proto::FILE_DESCRIPTOR_SET;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use beegate::broker::{self, BrokerHandle};
 use beegate::config::{Config, Layers};
-use harness::{TEST_TIMEOUT, eventually, soon};
+use harness::{TEST_TIMEOUT, eventually, ports, soon};
 use prost::Message as _;
 use prost_reflect::{DescriptorPool, DynamicMessage, ServiceDescriptor};
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ use tonic::{Code, Status, Streaming};
 
 use crate::grpc::Raw;
 use crate::http::Request;
-use crate::setup::{self, Frontends};
+use crate::setup::{self, Frontends, StopOnDrop};
 use beegate::api::grpc::proto as pb;
 
 /// The password of every user, and its hash.
@@ -42,7 +42,7 @@ pub fn load(text: &str) -> Config {
     loaded.validate().expect("a valid configuration");
     let Config { authentication, multi_tenancy, broker, .. } = loaded;
     let mut config = Config { authentication, multi_tenancy, broker, ..setup::config() };
-    (config.broker.command_port, config.broker.internal_port) = (0, 0);
+    (config.broker.command_port, config.broker.internal_port) = (ports::next(), ports::next());
     config.authentication.timeout = TEST_TIMEOUT;
     config.idempotency.enabled = loaded.idempotency.enabled;
     config.rest.reads_from = loaded.rest.reads_from;
@@ -58,12 +58,13 @@ pub fn service() -> ServiceDescriptor {
 pub struct Front {
     pub frontends: Frontends,
     _gateway: Gateway,
-    _shutdown: Shutdown,
+    _shutdown: StopOnDrop,
 }
 
 impl Front {
     pub async fn start(config: &Config, broker: &BrokerHandle) -> Self {
-        let (gateway, _shutdown) = setup::start_gateway(config, broker).await;
+        let (gateway, shutdown) = setup::start_gateway(config, broker).await;
+        let _shutdown = shutdown.into();
         Self { frontends: Frontends::open(config, &gateway), _gateway: gateway, _shutdown }
     }
 

@@ -80,7 +80,7 @@ fn bad_replies() -> Vec<Bytes> {
 
 /// A broker for partitions 1 to 3 that responds to every request with preset bytes.
 async fn scripted_broker(stop: CancellationToken) -> (Address, Arc<Mutex<Bytes>>) {
-    let listener = Listener::bind("127.0.0.1", 0).await.expect("listens");
+    let listener = Listener::bind("127.0.0.1", harness::ports::next()).await.expect("listens");
     let address = Address::new("127.0.0.1", listener.local_addr().expect("bound").port());
     let response = Arc::new(Mutex::new(Bytes::new()));
     let mut handlers = Handlers::new();

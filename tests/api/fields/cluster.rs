@@ -1,6 +1,5 @@
 //! A gateway in front of a broker and a REST API that record what they receive.
 
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -17,9 +16,8 @@ use beegate::wire::record::{
 use beegate::wire::sbe::stream::{AddStreamRequest, AddStreamResponse};
 use beegate::wire::sbe::{ExecuteCommandRequest, ExecuteCommandResponse, Message as _};
 use bytes::{Bytes, BytesMut};
-use http_body_util::{BodyExt as _, Empty};
+use harness::mock::{self, Response};
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::grpc::broker::endpoint;
@@ -50,7 +48,7 @@ impl Cluster {
         let (received, stop) = (Arc::default(), CancellationToken::new());
         let broker = start_broker(&received, &stop).await;
         let mut config = crate::setup::config();
-        config.rest.reads_from = vec![start_rest_api(&received).await];
+        config.rest.reads_from = vec![start_rest_api(Arc::clone(&received))];
         config.rest.keys = Keys::String;
         (config.multi_tenancy.enabled, config.multi_tenancy.open) = (true, true);
         // Only a request's own timeout can end it while a test runs.
@@ -73,7 +71,7 @@ impl Cluster {
 }
 
 async fn start_broker(received: &Arc<Mutex<Received>>, stop: &CancellationToken) -> Address {
-    let listener = Listener::bind("127.0.0.1", 0).await.unwrap();
+    let listener = Listener::bind("127.0.0.1", harness::ports::next()).await.unwrap();
     let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
     let mut handlers = Handlers::new();
     for (partition, prefix) in (1..=3).flat_map(|id| [(id, ""), (id, "default-")]) {
@@ -177,26 +175,11 @@ fn reply(partition: u16, request: &ExecuteCommandRequest, idle: bool) -> Option<
 }
 
 /// Responds to everything with an empty 200. Returns its URL.
-async fn start_rest_api(received: &Arc<Mutex<Received>>) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (url, received) = (format!("http://{}", listener.local_addr().unwrap()), received.clone());
-    let service =
-        hyper::service::service_fn(move |request: http::Request<hyper::body::Incoming>| {
-            let received = Arc::clone(&received);
-            async move {
-                let (head, body) = request.into_parts();
-                let body = body.collect().await.unwrap().to_bytes();
-                let request = (head.method.to_string(), head.uri.to_string(), body);
-                received.lock().unwrap().forwarded.push(request);
-                Ok::<_, Infallible>(http::Response::new(Empty::<Bytes>::new()))
-            }
-        });
-    tokio::spawn(async move {
-        loop {
-            let socket = hyper_util::rt::TokioIo::new(listener.accept().await.unwrap().0);
-            let http = hyper::server::conn::http1::Builder::new();
-            tokio::spawn(http.serve_connection(socket, service.clone()));
-        }
-    });
-    url
+fn start_rest_api(received: Arc<Mutex<Received>>) -> String {
+    mock::serve(move |request| {
+        let target = request.url.as_str().trim_start_matches("http://localhost").to_owned();
+        let request = (request.method.to_string(), target, request.body.clone().into());
+        received.lock().unwrap().forwarded.push(request);
+        Response::new(200)
+    })
 }

@@ -7,21 +7,21 @@ use harness::{Retry, eventually};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
-use super::{Cluster, FOUND, forwarding_to, listen, request, run, search, send, with_gateway};
+use super::{Cluster, FOUND, forwarding_to, request, run, search, send, with_gateway};
 
 const BUSY: &str =
     "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 4\r\n\r\nbusy";
 
 /// An address that refuses connections.
-async fn closed() -> String {
-    format!("http://{}", listen().await.1)
+fn closed() -> String {
+    format!("http://{}", harness::ports::address())
 }
 
 #[test]
 fn a_request_moves_to_the_next_upstream_unless_it_may_have_changed_something() {
     run(async {
         let (busy, found) = (Cluster::start(BUSY).await, Cluster::start(FOUND).await);
-        let addresses = [closed().await, busy.base(), found.base()];
+        let addresses = [closed(), busy.base(), found.base()];
         assert_eq!(send(forwarding_to(&addresses), search()).await.status, 200);
         assert_eq!((busy.count(), found.count()), (1, 1));
 

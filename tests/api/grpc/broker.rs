@@ -82,7 +82,7 @@ impl RecordedBroker {
     }
 
     async fn listen(prefix: &str) -> Self {
-        let listener = Listener::bind("127.0.0.1", 0).await.unwrap();
+        let listener = Listener::bind("127.0.0.1", harness::ports::next()).await.unwrap();
         let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
         let state = Arc::new(Mutex::new(State { replies: recorded(), ..Default::default() }));
         let mut handlers = Handlers::new();

@@ -1,5 +1,6 @@
 //! End to end: client, gRPC, actors, gossip, transport and the embedded broker.
 
+use beegate::actors::gateway::Shutdown;
 use beegate::broker::{self, BrokerHandle};
 use harness::{Retry, TEST_TIMEOUT, eventually};
 

@@ -45,7 +45,7 @@ pub struct Provider {
 impl Provider {
     /// Starts one that publishes the key of `signer`.
     pub async fn start(signer: &Signer, tls: bool) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let listener = TcpListener::bind(harness::ports::address()).await.expect("a port");
         let port = listener.local_addr().expect("bound").port();
         let url = format!("http{}://localhost:{port}", if tls { "s" } else { "" });
         let state = State { keys: jwks(&[signer]), ..State::default() };

@@ -1,5 +1,8 @@
 //! The search tables without their threads, for tests that compare them with an engine often.
 
+use std::cell::RefCell;
+use std::rc::Rc;
+
 use rusqlite::Connection;
 use serde_json::Value as Json;
 
@@ -8,12 +11,30 @@ use crate::search::{paging, records, schema, tables};
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
-pub struct Index(Connection);
+pub struct Index(Rc<Connection>);
+
+thread_local! {
+    /// Empty databases. Creating the schema and preparing the statements would cost more than a
+    /// scenario does.
+    static EMPTY: RefCell<Vec<Rc<Connection>>> = RefCell::default();
+}
+
+impl Drop for Index {
+    fn drop(&mut self) {
+        if self.0.execute_batch("ROLLBACK").is_ok() {
+            EMPTY.with_borrow_mut(|empty| empty.push(Rc::clone(&self.0)));
+        }
+    }
+}
 
 impl Index {
     pub fn new() -> Self {
-        let database = Connection::open_in_memory().unwrap();
-        schema::prepare(&database).unwrap().unwrap();
+        let database = EMPTY.with_borrow_mut(Vec::pop).unwrap_or_else(|| {
+            let database = Connection::open_in_memory().unwrap();
+            schema::prepare(&database).unwrap().unwrap();
+            Rc::new(database)
+        });
+        database.execute_batch("BEGIN").unwrap();
         Self(database)
     }
 
