@@ -9,7 +9,7 @@ use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue}
 use http::{Method, Request, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Full, Limited};
 
-use beegate_tls::{self as tls, HttpClient, TlsError};
+use beegate_tls::{self as tls, Egress, HttpClient, TlsError};
 
 /// Maximum size of a response body, in bytes.
 const BODY_MAX: usize = 1 << 20;
@@ -59,8 +59,10 @@ impl Client {
         key: &'static str,
         ca_file: &str,
         timeout: Duration,
+        egress: Egress,
     ) -> Result<Self, TlsError> {
-        Ok(Self { pool: HttpClient::new(tls::client(key, ca_file)?, timeout), timeout })
+        let pool = HttpClient::with_egress(tls::client(key, ca_file)?, timeout, egress);
+        Ok(Self { pool, timeout })
     }
 
     /// Sends a GET request, optionally with a bearer token, and returns the body of a 200.

@@ -29,6 +29,7 @@ use super::subject::SharedSubject;
 use beegate_config::{AuthenticationMode, Config, IdentityProvider};
 use beegate_model::Millis;
 use beegate_runtime::clock::{self, Clock, whole_millis};
+use beegate_tls::Egress;
 
 /// Minimum time between two warnings about tenants, in milliseconds.
 const WARNING_INTERVAL: i64 = 10_000;
@@ -99,7 +100,12 @@ impl Tokens {
         let claim = multi_tenancy && !settings.tenants_claim.is_empty();
         let fetches_tenants = multi_tenancy && !claim && !settings.identity_base_url.is_empty();
         let provider = Provider {
-            client: Client::new("authentication.ca_file", &settings.ca_file, settings.timeout)?,
+            client: Client::new(
+                "authentication.ca_file",
+                &settings.ca_file,
+                settings.timeout,
+                Egress::Environment,
+            )?,
             key_source: key_source(config, oidc)?,
             tenants_url: match fetches_tenants {
                 false => None,

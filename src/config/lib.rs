@@ -62,6 +62,7 @@ pub use sections::workers::{Backlog, JobRule, Workers};
 pub use sources::encoding::decode;
 pub use sources::layers::{Layers, Loaded, Preset};
 pub use sources::loader::Loader;
+pub use sources::merge::USE_PROXY;
 pub use sources::ports::bind_error;
 pub use value::duration::parse as parse_duration;
 

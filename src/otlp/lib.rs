@@ -16,7 +16,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Uri};
-use http_body_util::{BodyExt as _, Full, Limited};
+use http_body_util::Full;
 use rand::RngExt as _;
 use tokio::sync::mpsc::{self, Receiver, error::TryRecvError};
 use tokio::time::Instant;
@@ -206,9 +206,7 @@ impl Worker {
         let (began, requests) = (Instant::now(), batch.len() as u64);
         let mut attempt = 0;
         let failure = loop {
-            let result = tokio::time::timeout(TIMEOUT, self.post(body.clone())).await;
-            let timed_out = || Verdict::Retry { after: None, reason: "timed out".to_owned() };
-            match result.unwrap_or_else(|_elapsed| timed_out()) {
+            match self.post(body.clone()).await {
                 Verdict::Accepted { rejected, reason } => {
                     // A request has up to three spans, and counts as lost if any is rejected.
                     let lost = rejected.min(requests);
@@ -240,16 +238,9 @@ impl Worker {
         *request.method_mut() = http::Method::POST;
         *request.uri_mut() = self.uri.clone();
         request.headers_mut().clone_from(&self.headers);
-        let retry = |error: String| Verdict::Retry { after: None, reason: error };
-        let response = match self.pool.request(request).await {
-            Ok(response) => response,
-            Err(error) => return retry(error.to_string()),
-        };
-        let (head, body) = response.into_parts();
-        // Read the whole body, so that the connection can be reused.
-        match Limited::new(body, RESPONSE_MAX).collect().await {
-            Ok(body) => verdict(head.status, &head.headers, &body.to_bytes()),
-            Err(error) => retry(error.to_string()),
+        match self.pool.fetch(request, TIMEOUT, RESPONSE_MAX).await {
+            Ok(response) => verdict(response.status(), response.headers(), response.body()),
+            Err(reason) => Verdict::Retry { after: None, reason },
         }
     }
 }

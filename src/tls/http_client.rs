@@ -1,15 +1,20 @@
 //! The HTTP client for identity providers, collectors, exporters and the command line.
 
+use std::error::Error;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::Request;
-use http_body_util::Full;
+use http::header::PROXY_AUTHORIZATION;
+use http::{Request, Response, Uri};
+use http_body_util::{BodyExt as _, Full, Limited};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::{Client, ResponseFuture};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::ClientConfig;
+use tower::util::BoxCloneSyncService;
+use tower::{BoxError, service_fn};
+
+use crate::proxy::{Egress, Stream, is_plain, tcp_connector};
 
 /// How long an idle connection stays open: less than common servers allow.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -19,25 +24,66 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 ///
 /// It is not generic, so that hyper's client is compiled once and not in each crate that uses it.
 #[derive(Clone, Debug)]
-pub struct HttpClient(Client<HttpsConnector<HttpConnector>, Full<Bytes>>);
+pub struct HttpClient {
+    pool: Client<HttpsConnector<BoxCloneSyncService<Uri, Stream, BoxError>>, Full<Bytes>>,
+    egress: Egress,
+}
 
 impl HttpClient {
     /// Creates a client with these trust settings, usually from [`client`](crate::client).
     #[must_use]
     pub fn new(tls: ClientConfig, connect_timeout: Duration) -> Self {
-        let mut tcp = HttpConnector::new();
-        tcp.enforce_http(false);
+        Self::with_egress(tls, connect_timeout, Egress::Environment)
+    }
+
+    /// Like [`Self::new`], with the choice whether to use a proxy.
+    #[must_use]
+    pub fn with_egress(tls: ClientConfig, connect_timeout: Duration, egress: Egress) -> Self {
+        let mut tcp = tcp_connector();
         tcp.set_connect_timeout(Some(connect_timeout));
+        let connector = service_fn(move |target| egress.open(tcp.clone(), target));
         let https = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http();
-        let client = Client::builder(TokioExecutor::new())
+        let pool = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_TIMEOUT)
-            .build(https.enable_http1().wrap_connector(tcp));
-        Self(client)
+            .build(https.enable_http1().wrap_connector(BoxCloneSyncService::new(connector)));
+        Self { pool, egress }
     }
 
     /// Sends a request. The caller limits the time and the size of the response.
-    pub fn request(&self, request: Request<Full<Bytes>>) -> ResponseFuture {
-        self.0.request(request)
+    pub fn request(&self, mut request: Request<Full<Bytes>>) -> ResponseFuture {
+        // In a tunnel, this header would reach the server. The connector reports an invalid proxy.
+        if is_plain(request.uri())
+            && let Ok(Some(proxy)) = self.egress.proxy(request.uri())
+            && let Some(credentials) = proxy.basic_auth()
+        {
+            request.headers_mut().insert(PROXY_AUTHORIZATION, credentials.clone());
+        }
+        self.pool.request(request)
     }
+
+    /// Sends a request and reads a response of at most `bytes_max` within `timeout`.
+    ///
+    /// # Errors
+    /// The root cause, without the URL, which may be a secret.
+    pub async fn fetch(
+        &self,
+        request: Request<Full<Bytes>>,
+        timeout: Duration,
+        bytes_max: usize,
+    ) -> Result<Response<Bytes>, String> {
+        let exchange = async {
+            let (head, body) = self.request(request).await?.into_parts();
+            let body = Limited::new(body, bytes_max).collect().await?;
+            Ok::<_, BoxError>(Response::from_parts(head, body.to_bytes()))
+        };
+        match tokio::time::timeout(timeout, exchange).await {
+            Ok(response) => response.map_err(|error| root_cause(&*error)),
+            Err(_elapsed) => Err(format!("no response within {} s", timeout.as_secs())),
+        }
+    }
+}
+
+fn root_cause(error: &dyn Error) -> String {
+    error.source().map_or_else(|| error.to_string(), root_cause)
 }

@@ -9,7 +9,7 @@ use crate::client::{Client, FetchError, Header};
 use crate::core::Refusal;
 use crate::core::current_user::CurrentUser;
 use beegate_config::Config;
-use beegate_tls::TlsError;
+use beegate_tls::{Egress, TlsError};
 
 /// A permission on the cluster's resource type `DOCUMENT`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,7 +62,12 @@ impl Api {
         let timeout = config.authentication.timeout;
         let base = |address: &String| address.trim_end_matches('/').to_owned();
         Ok(Self {
-            client: Client::new("rest.reads_ca_file", &rest.reads_ca_file, timeout)?,
+            client: Client::new(
+                "rest.reads_ca_file",
+                &rest.reads_ca_file,
+                timeout,
+                Egress::Direct,
+            )?,
             addresses: rest.reads_from.iter().map(base).collect(),
             preferred: AtomicUsize::new(0),
         })

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Method, Request, StatusCode};
-use http_body_util::{BodyExt as _, Full, Limited};
+use http_body_util::Full;
 
 use super::opensearch;
 use super::progress::Exported;
@@ -99,15 +99,9 @@ impl Server {
             .header("content-type", kind)
             .body(Full::new(Bytes::from(body)))
             .map_err(|error| error.to_string())?;
-        let response = async {
-            let response = self.client.request(request).await.map_err(|error| causes(&error))?;
-            let status = response.status();
-            let body = Limited::new(response.into_body(), RESPONSE_BYTES).collect().await;
-            Ok::<_, String>((status, body.map_err(|error| error.to_string())?.to_bytes()))
-        };
         let response =
-            self.runtime.block_on(async { tokio::time::timeout(TIMEOUT, response).await });
-        let (status, body) = response.map_err(|_| "the request timed out".to_owned())??;
+            self.runtime.block_on(self.client.fetch(request, TIMEOUT, RESPONSE_BYTES))?;
+        let (status, body) = (response.status(), response.into_body());
         if status.is_success() { Ok(body) } else { Err(describe_error(status, &body)) }
     }
 }
@@ -131,13 +125,4 @@ fn describe_error(status: StatusCode, body: &Bytes) -> String {
     let text = String::from_utf8_lossy(&body[..body.len().min(TEXT)]);
     let text: String = text.chars().filter(|c| !c.is_control()).collect();
     format!("status {status} {}", text.replace('"', "'"))
-}
-
-/// The root cause. The client's own message only says that the request failed.
-fn causes(error: &dyn std::error::Error) -> String {
-    let mut last = error;
-    while let Some(source) = last.source() {
-        last = source;
-    }
-    last.to_string()
 }

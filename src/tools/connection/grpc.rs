@@ -1,20 +1,18 @@
 //! The gRPC channel to a gateway.
 
-use std::io;
 use std::sync::Arc;
 
 use http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tonic::metadata::MetadataMap;
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::{self, Channel, Uri};
 use tonic::{Request, Status};
-use tower::service_fn;
+use tower::{BoxError, service_fn};
 
 use super::target::Endpoint;
 use crate::error::{CallError, root_cause};
@@ -50,23 +48,22 @@ pub(super) async fn connect(
     let invalid = || CallError::Address(address.clone());
     let origin: Uri = to.sibling(to.port).url().parse().map_err(|_| invalid())?;
     let endpoint = transport::Endpoint::from_shared(format!("http://{address}"));
-    let endpoint = endpoint.map_err(|_| invalid())?.origin(origin);
+    let endpoint = endpoint.map_err(|_| invalid())?.origin(origin.clone());
     let connected = if let Some(mut config) = tls {
         config.alpn_protocols = vec![b"h2".to_vec()];
         let tls = TlsConnector::from(Arc::new(config));
         let host = to.host.trim_matches(['[', ']']).to_owned();
         let name = ServerName::try_from(host).map_err(|_| invalid())?;
-        let to = address.clone();
         let connector = service_fn(move |_| {
-            let (tls, name, to) = (tls.clone(), name.clone(), to.clone());
+            let (tls, name, to) = (tls.clone(), name.clone(), origin.clone());
             async move {
-                let stream = TcpStream::connect(to).await?;
-                Ok::<_, io::Error>(TokioIo::new(tls.connect(name, stream).await?))
+                let stream = beegate_tls::connect(to).await?.into_inner();
+                Ok::<_, BoxError>(TokioIo::new(tls.connect(name, stream).await?))
             }
         });
         endpoint.connect_with_connector(connector).await
     } else {
-        endpoint.connect().await
+        endpoint.connect_with_connector(service_fn(beegate_tls::connect)).await
     };
     connected.map_err(|error| CallError::Unreachable { address, cause: root_cause(&error) })
 }

@@ -16,6 +16,7 @@ use beegate_auth::caller_header;
 use beegate_config::Config;
 use beegate_model::{BrokerCaller, Subject, Tenants};
 use beegate_runtime::clock::instant;
+use beegate_tls::Egress;
 
 /// The lifetime of a token whose provider states none, and the longest that is believed.
 const LIFETIME_DEFAULT: Duration = Duration::from_secs(60);
@@ -117,7 +118,7 @@ impl OAuthClient {
         }
         let request =
             Request::post(&self.url).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
-        let client = client("authentication.ca_file", &self.ca_file)?;
+        let client = client("authentication.ca_file", &self.ca_file, Egress::Environment)?;
         let (status, body) = post(&client, request, self.form.clone()).await?;
         let Grant { access_token, expires_in } = serde_json::from_slice(&body)
             .map_err(|_| format!("status {} without a token", status.as_u16()))?;

@@ -13,7 +13,7 @@ use super::credentials::Credentials;
 use super::request::{client, post};
 use beegate_config::Config;
 use beegate_model::DEFAULT_GROUP;
-use beegate_tls::HttpClient;
+use beegate_tls::{Egress, HttpClient};
 
 const PAGE_SIZE: usize = 50;
 
@@ -100,7 +100,8 @@ impl Search {
     }
 
     pub(super) async fn connect(&self, physical_tenant: &str) -> Result<Connection<'_>, String> {
-        let client = self.client.get_or_init(|| client("rest.reads_ca_file", &self.ca_file));
+        let client =
+            self.client.get_or_init(|| client("rest.reads_ca_file", &self.ca_file, Egress::Direct));
         let base = self.addresses[self.failures.load(Relaxed) % self.addresses.len()]
             .trim_end_matches('/');
         let url = match physical_tenant {

@@ -1,0 +1,139 @@
+//! Outgoing connections through the HTTP proxy that the environment names.
+//!
+//! This is opt-in, because platforms set `HTTPS_PROXY` for every process, and a gateway that works
+//! today must not start to send its requests elsewhere.
+
+use std::io;
+use std::net::IpAddr;
+use std::pin::Pin;
+use std::sync::LazyLock;
+use std::task::{Context, Poll};
+
+use http::Uri;
+use http::uri::Scheme;
+use hyper::rt::{Read, ReadBufCursor, Write};
+use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
+use hyper_util::client::proxy::matcher::{Intercept, Matcher};
+use hyper_util::rt::TokioIo;
+use tokio::net::TcpStream;
+use tower::{BoxError, ServiceExt as _};
+
+use beegate_config::USE_PROXY;
+
+static PROXIES: LazyLock<Result<Matcher, String>> =
+    LazyLock::new(|| match std::env::var(USE_PROXY).unwrap_or_default().as_str() {
+        "true" => Ok(Matcher::from_env()),
+        "false" | "" => Ok(Matcher::builder().build()),
+        other => Err(format!("{USE_PROXY} must be true or false, not `{other}`")),
+    });
+
+/// How a client reaches its servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Egress {
+    /// Never through a proxy: for the cluster's REST API, which gets the callers' credentials.
+    Direct,
+    /// Through the environment's proxy, if that is enabled and applies to the server.
+    Environment,
+}
+
+impl Egress {
+    pub(crate) fn proxy(self, target: &Uri) -> Result<Option<Intercept>, BoxError> {
+        let host = target.host().unwrap_or_default().trim_matches(['[', ']']);
+        let is_local = host.eq_ignore_ascii_case("localhost")
+            || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback() || ip.is_unspecified());
+        if self == Self::Direct || is_local {
+            return Ok(None);
+        }
+        match PROXIES.as_ref().map_err(String::as_str)?.intercept(target) {
+            Some(proxy) if !is_plain(proxy.uri()) => {
+                Err(format!("the proxy {} is not an http:// URL", proxy.uri()).into())
+            }
+            proxy => Ok(proxy),
+        }
+    }
+
+    /// Opens a connection for HTTP/1.1. Plain requests go to the proxy itself, because many proxies
+    /// allow tunnels only to port 443.
+    pub(crate) async fn open(self, tcp: HttpConnector, target: Uri) -> Result<Stream, BoxError> {
+        let proxy = self.proxy(&target)?;
+        let ends_at_proxy = proxy.is_some() && is_plain(&target);
+        let socket = match proxy {
+            Some(proxy) if ends_at_proxy => tcp.oneshot(proxy.uri().clone()).await?,
+            proxy => tunnel(tcp, proxy, target).await?,
+        };
+        Ok(Stream { socket, ends_at_proxy })
+    }
+}
+
+/// Connects to the host and port of `target`, through the environment's proxy if that applies.
+///
+/// # Errors
+/// The server or the proxy is unreachable, or the proxy refuses.
+pub async fn connect(target: Uri) -> Result<TokioIo<TcpStream>, BoxError> {
+    tunnel(tcp_connector(), Egress::Environment.proxy(&target)?, target).await
+}
+
+pub(crate) fn tcp_connector() -> HttpConnector {
+    let mut tcp = HttpConnector::new();
+    tcp.enforce_http(false);
+    tcp.set_nodelay(true);
+    tcp
+}
+
+pub(crate) fn is_plain(uri: &Uri) -> bool {
+    uri.scheme() == Some(&Scheme::HTTP)
+}
+
+async fn tunnel(
+    tcp: HttpConnector,
+    proxy: Option<Intercept>,
+    target: Uri,
+) -> Result<TokioIo<TcpStream>, BoxError> {
+    let Some(proxy) = proxy else { return Ok(tcp.oneshot(target).await?) };
+    let mut tunnel = Tunnel::new(proxy.uri().clone(), tcp);
+    if let Some(credentials) = proxy.basic_auth() {
+        tunnel = tunnel.with_auth(credentials.clone());
+    }
+    tunnel.oneshot(target).await.map_err(|error| format!("proxy {}: {error}", proxy.uri()).into())
+}
+
+/// A socket that tells hyper whether its requests need absolute URLs.
+pub(crate) struct Stream {
+    socket: TokioIo<TcpStream>,
+    ends_at_proxy: bool,
+}
+
+impl Connection for Stream {
+    fn connected(&self) -> Connected {
+        self.socket.connected().proxy(self.ends_at_proxy)
+    }
+}
+
+impl Read for Stream {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        task: &mut Context<'_>,
+        buffer: ReadBufCursor<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.socket).poll_read(task, buffer)
+    }
+}
+
+impl Write for Stream {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        task: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.socket).poll_write(task, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.socket).poll_flush(task)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.socket).poll_shutdown(task)
+    }
+}
