@@ -248,7 +248,7 @@ impl Ticket {
     pub fn hold_at(&mut self, place: Place) {
         self.0.hold = Some(Box::new(Hold { place, slot: None }));
         if let Some(permits) = &mut self.0.permits {
-            permits.hold_partition(None);
+            permits.release_for_hold();
         }
     }
 

@@ -112,7 +112,7 @@ pub struct Permits {
     budgets: Local<Budgets>,
     /// The bytes that it holds, in addition to one unit of `limits.in_flight`.
     bytes: usize,
-    _session: Option<Permit>,
+    session: Option<Permit>,
     partition: Option<(Permit, Option<Entered>)>,
 }
 
@@ -120,6 +120,12 @@ impl Permits {
     /// Replaces the permit of the previous attempt's partition.
     pub fn hold_partition(&mut self, held: Option<(Permit, Option<Entered>)>) {
         self.partition = held;
+    }
+
+    /// Makes room on the command's connection and at its partition, while it waits for a leader.
+    pub(crate) fn release_for_hold(&mut self) {
+        self.session = None;
+        self.partition = None;
     }
 
     /// Whether the gateway that issued them is stopping.
@@ -223,7 +229,7 @@ impl Admission {
         let budgets = self.local();
         budgets.in_flight.claim(1, purpose)?;
         budgets.bytes.claim(bytes, purpose).inspect_err(|_| budgets.in_flight.release(1))?;
-        Ok(Permits { budgets, bytes, _session: Some(session), partition: None })
+        Ok(Permits { budgets, bytes, session: Some(session), partition: None })
     }
 
     /// Admits one of the gateway's own commands regardless of the limits. Their number is bounded
@@ -233,7 +239,7 @@ impl Admission {
         let budgets = self.local();
         budgets.in_flight.claim_always(1);
         budgets.bytes.claim_always(bytes);
-        Permits { budgets, bytes, _session: None, partition: None }
+        Permits { budgets, bytes, session: None, partition: None }
     }
 
     /// Lets an admitted command of this size wait for a leader.

@@ -8,6 +8,7 @@ use crate::admission::permits::HoldPermits;
 use crate::runtime::alarm::Alarm;
 use crate::ticket::Ticket;
 use beegate_error::GatewayError;
+use beegate_model::{ClusterView, Millis};
 use beegate_routing::{Awaited, HoldQueue, Place};
 
 /// How many released commands a leader has to respond to at a time, over all threads.
@@ -19,6 +20,8 @@ const MIN_THREAD_WINDOW: usize = 4;
 pub(super) struct Holding {
     pub queue: HoldQueue<HeldCommand>,
     pub pauses: BTreeMap<Awaited, Arc<Pause>>,
+    /// Since when the view has had no leader for each partition that lacks one.
+    pub outages: BTreeMap<Awaited, Millis>,
     /// Whether a sweep is scheduled.
     pub sweeping: bool,
     pub alarm: Alarm,
@@ -40,8 +43,19 @@ impl Holding {
         Self {
             queue: HoldQueue::new((WINDOW / data_threads).max(MIN_THREAD_WINDOW)),
             pauses: BTreeMap::new(),
+            outages: BTreeMap::new(),
             sweeping: false,
             alarm: Alarm::default(),
+        }
+    }
+
+    /// Notes the outages that have begun or ended.
+    pub fn follow(&mut self, view: &ClusterView, now: Millis) {
+        let partitions = view.partitions.iter().map(|partition| Awaited::Partition(partition.id));
+        let any = (!view.partitions.is_empty()).then_some(Awaited::Any);
+        self.outages.retain(|awaited, _| !awaited.has_leader(view));
+        for awaited in partitions.chain(any).filter(|awaited| !awaited.has_leader(view)) {
+            self.outages.entry(awaited).or_insert(now);
         }
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! [`routing::hold`](beegate_routing::hold) decides the order and the pace.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -32,15 +33,24 @@ impl Dispatcher {
         let now = self.parts.shared.clock().now();
         let kind = ticket.command().kind;
         let is_new = ticket.place().is_none();
+        let pauses = self.holding.pauses.entry(awaited);
+        let pause = Arc::clone(pauses.or_insert_with(|| self.parts.pauses.join(awaited, now)));
         let place = ticket.place().unwrap_or_else(|| {
-            let until = self.end_of_wait(&ticket, now);
-            self.holding.queue.new_place(Class::of(kind), now, until)
+            // A leader that gossip still announces may be unreachable.
+            let outage = self
+                .holding
+                .outages
+                .get(&awaited)
+                .map_or(pause.began, |since| pause.began.min(*since));
+            let until = self.end_of_wait(&ticket, outage, now);
+            self.holding.queue.new_place(Class::of(kind), outage, until)
         });
         if is_new && place.until <= now {
-            return self.give_up(ticket, place, &cause);
+            pause.expire();
+            self.holding.queue.begin_pause(awaited, now);
+            self.give_up(ticket, place, &cause);
+            return self.arm(context);
         }
-        let pauses = self.holding.pauses.entry(awaited);
-        let pause = pauses.or_insert_with(|| self.parts.pauses.join(awaited, now));
         let (shared, bytes) = (&self.parts.shared, Ticket::bytes_of(ticket.command()));
         // A command that returns from an attempt must not lose its place to a newer one.
         let permits = if is_new && shared.retry_policy() == RetryPolicy::Uniform {
@@ -64,20 +74,21 @@ impl Dispatcher {
         self.arm(context);
     }
 
-    fn end_of_wait(&self, ticket: &Ticket, now: Millis) -> Millis {
+    fn end_of_wait(&self, ticket: &Ticket, outage: Millis, now: Millis) -> Millis {
         if self.parts.shared.retry_policy() == RetryPolicy::Jvm {
             return ticket.deadline();
         }
         // A command's own timeout is longer than the request timeout if it awaits a result.
         let cluster = &self.parts.shared.config().cluster;
-        ticket.deadline().min(now + cluster.leader_wait.min(cluster.request_timeout).into())
+        let own_end = ticket.deadline().min(now + cluster.request_timeout.into());
+        own_end.min(outage + cluster.leader_wait.into())
     }
 
     /// Fails a command for which no leader came in time.
     fn give_up(&self, ticket: Ticket, place: Place, cause: &GatewayError) {
         let error = match self.parts.shared.retry_policy() {
             RetryPolicy::Uniform => {
-                let waited = (place.until - place.since).0.max(0);
+                let waited = (self.parts.shared.clock().now() - place.since).0;
                 let detail = format!("{cause}; not executed, after {waited} ms without a leader");
                 GatewayError::Connect { detail }
             }
@@ -94,6 +105,7 @@ impl Dispatcher {
     pub(super) fn release(&mut self, context: &mut Context<Self>) {
         let view = self.parts.shared.view_owned();
         let now = self.parts.shared.clock().now();
+        self.holding.follow(&view, now);
         for event in self.holding.queue.poll(now, |awaited| awaited.has_leader(&view)) {
             match event {
                 HoldEvent::Released(command, _) if command.ticket.is_abandoned() => {}

@@ -38,7 +38,7 @@ struct Totals {
 pub(super) struct Pause {
     group: Arc<str>,
     awaited: Awaited,
-    began: Millis,
+    pub began: Millis,
     /// Negative until a dispatcher has seen it end.
     length_millis: AtomicI64,
     held: AtomicU64,
@@ -90,6 +90,12 @@ impl Pause {
         Waiting(Arc::clone(self))
     }
 
+    /// Counts a command for which no leader came in time.
+    pub fn expire(&self) {
+        self.expired.fetch_add(1, Relaxed);
+        self.totals.expired.fetch_add(1, Relaxed);
+    }
+
     /// Counts a command that was not held because too many are.
     pub fn reject(&self) {
         self.rejected.fetch_add(1, Relaxed);
@@ -127,8 +133,7 @@ impl Drop for Pause {
 impl Waiting {
     /// Counts the command as expired.
     pub fn expire(self) {
-        self.0.expired.fetch_add(1, Relaxed);
-        self.0.totals.expired.fetch_add(1, Relaxed);
+        self.0.expire();
     }
 }
 

@@ -57,7 +57,7 @@ impl fmt::Display for Awaited {
 pub struct Place {
     class: Reverse<Class>,
     number: u64,
-    /// When it was first held.
+    /// When the outage that it waits for began.
     pub since: Millis,
     /// When it stops waiting.
     pub until: Millis,
@@ -126,9 +126,9 @@ impl<T> HoldQueue<T> {
     }
 
     /// The place of a command that is held for the first time.
-    pub fn new_place(&mut self, class: Class, now: Millis, until: Millis) -> Place {
+    pub fn new_place(&mut self, class: Class, since: Millis, until: Millis) -> Place {
         self.places += 1;
-        Place { class: Reverse(class), number: self.places, since: now, until }
+        Place { class: Reverse(class), number: self.places, since, until }
     }
 
     /// Begins or prolongs a pause, for a command that found no leader but cannot be held.
