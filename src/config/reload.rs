@@ -27,6 +27,7 @@ pub(super) const RELOADABLE: &[&str] = &[
     "limits.in_flight_per_session",
     "limits.job_streams",
     "limits.max_queue_time",
+    "limits.polled_jobs",
     "limits.polls_per_job_type",
     "limits.pushed_bytes",
     "limits.pushed_jobs",

@@ -11,6 +11,7 @@ pub mod hold;
 pub mod idempotency;
 pub mod job_rules;
 pub mod job_streams;
+pub mod job_timing;
 pub mod long_poll;
 pub mod management;
 pub mod partition;

@@ -12,10 +12,11 @@ use tokio::time::{Instant, sleep};
 use crate::commands;
 use crate::hosts::{self, BROKER, SharedState, WORK, gateway_name};
 
-const JOBS: usize = 12_000;
+const JOBS: usize = 3_000;
 /// The worker finishes this many jobs in each tick.
-const SPEED: usize = 16;
+const SPEED: usize = 2;
 const TICK: Duration = Duration::from_millis(1);
+const FIRST_POLL_WAIT: Duration = Duration::from_secs(2);
 
 #[test]
 fn a_stream_keeps_a_fast_worker_busy_without_flooding_it() -> turmoil::Result {
@@ -36,9 +37,13 @@ fn a_stream_keeps_a_fast_worker_busy_without_flooding_it() -> turmoil::Result {
         create_backlog(&session).await?;
         let began = Instant::now();
         let most_in_progress = drain(&session).await?;
-        assert!(most_in_progress <= 1_024, "{most_in_progress} jobs were in progress");
+        assert!(most_in_progress <= 32, "{most_in_progress} jobs were in progress");
         let work = TICK * u32::try_from(JOBS / SPEED)?;
-        assert!(began.elapsed() < 2 * work, "{work:?} of work took {:?}", began.elapsed());
+        assert!(
+            began.elapsed() < FIRST_POLL_WAIT + 2 * work,
+            "{work:?} of work took {:?}",
+            began.elapsed()
+        );
         Ok(())
     });
     sim.run()

@@ -67,6 +67,8 @@ impl SharedState {
 
 pub fn config() -> Config {
     let mut config = Config::defaults();
+    // The broker has a host of its own.
+    config.broker.enabled = false;
     config.broker.node_id = 0;
     // Searches run on a separate thread, which would make the simulation nondeterministic.
     config.broker.finished_instances = 0;

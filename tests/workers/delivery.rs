@@ -9,16 +9,16 @@ use harness::process::Process;
 use serde_json::json;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::support::{DEPLOYED, QUIET, Worker, change, create, registered, stream};
+use crate::support::{DEPLOYED, QUIET, Worker, change, create, registered, send, stream, until};
 
 /// A streaming worker that reads its jobs and leaves their completion to the test.
-struct Holder {
+pub struct Holder {
     keys: Arc<Mutex<Vec<i64>>>,
     _task: AbortOnDropHandle<()>,
 }
 
 impl Holder {
-    async fn start(gateway: &Process, name: &str) -> Self {
+    pub async fn start(gateway: &Process, name: &str) -> Self {
         let request = stream("mail", name);
         let opened = gateway.client().await.stream_activated_jobs(request).await;
         let mut jobs = opened.expect("opens").into_inner();
@@ -32,13 +32,13 @@ impl Holder {
         Self { keys, _task: AbortOnDropHandle::new(task) }
     }
 
-    fn keys(&self) -> Vec<i64> {
+    pub fn keys(&self) -> Vec<i64> {
         self.keys.lock().unwrap().clone()
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_gets_each_job_from_before_it_once_and_then_pushes_again() {
+async fn a_stream_gets_each_job_from_before_it_once() {
     let gateway = Process::embedded("").await;
     gateway.deploy("mail").await;
     create(&gateway, "mail", 300).await;
@@ -51,25 +51,33 @@ async fn a_stream_gets_each_job_from_before_it_once_and_then_pushes_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_worker_that_completes_nothing_gets_little_beside_a_healthy_one() {
+async fn a_backlog_behind_long_jobs_is_shown_and_a_rule_lets_them_reach_its_limit() {
     let gateway = Process::embedded("").await;
     gateway.deploy("mail").await;
-    let healthy = Worker::streaming(&gateway, stream("mail", "healthy")).await;
-    healthy.receives(DEPLOYED).await;
-    let stuck = Holder::start(&gateway, "stuck").await;
-    create(&gateway, "mail", 600).await;
-    let total = || healthy.count() + stuck.keys().len();
-    eventually("all jobs have a worker", || total() == 600 + DEPLOYED).await;
-    assert!(stuck.keys().len() <= 100, "{}", stuck.keys().len());
+    create(&gateway, "mail", 120).await;
+    let holder = Holder::start(&gateway, "holder").await;
+    let line = gateway.logged("event=job_stream_backlog_blocked").await;
+    assert!(line.contains("limits.polled_jobs"), "{line}");
+    assert_eq!(holder.keys().len(), 32);
+    until(&gateway, "/actors/job-streams", |body| {
+        body["observed"]["shown"][0]["backlog_blocked_by"] == "limits.polled_jobs"
+    })
+    .await;
+    change(&gateway, "PUT", "mail/limit", json!({ "concurrent": 80 })).await;
+    eventually("the limit is reached", || holder.keys().len() == 32 + 80).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_only_worker_gets_a_backlog_although_it_completes_nothing() {
+async fn disconnecting_a_worker_frees_its_slots() {
     let gateway = Process::embedded("").await;
+    change(&gateway, "PUT", "mail/limit", json!({ "concurrent": 1 })).await;
     gateway.deploy("mail").await;
-    create(&gateway, "mail", 30 - DEPLOYED).await;
-    let holder = Holder::start(&gateway, "holder").await;
-    eventually("it has all jobs", || holder.keys().len() == 30).await;
+    let hung = Holder::start(&gateway, "hung").await;
+    eventually("the slot is taken", || hung.keys().len() == 1).await;
+    let healthy = Worker::streaming(&gateway, stream("mail", "healthy")).await;
+    let (status, body) = send("DELETE", format!("{}/workers/hung", gateway.admin), json!({})).await;
+    assert_eq!(status, 202, "{body}");
+    healthy.receives(DEPLOYED - 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

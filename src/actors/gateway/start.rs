@@ -36,6 +36,7 @@ pub struct Shutdown {
     shared: Shared,
     stop: CancellationToken,
     jobs: Jobs,
+    workers: Workers,
     /// The other partition groups.
     paths: Paths,
     /// `None` if the view is fixed.
@@ -107,7 +108,8 @@ impl Gateway {
         let (connector, paths) = (Connector { endpoint, leader_hint }, Paths::default());
         let (gateway, jobs) = assemble(&shared, connector, messenger, None, &paths);
         let stop = CancellationToken::new();
-        Ok((gateway, Shutdown { shared, stop, jobs, paths, cluster: None }))
+        let workers = gateway.workers().clone();
+        Ok((gateway, Shutdown { shared, stop, jobs, workers, paths, cluster: None }))
     }
 }
 
@@ -140,7 +142,8 @@ async fn start_on(
     paths.register(&mut handlers, &jobs);
     let stop = CancellationToken::new();
     topology::serve(&shared.config(), joined, handlers, topology, runtimes, stop.clone());
-    Ok((gateway, Shutdown { shared, stop, jobs, paths, cluster: Some(cluster) }))
+    let workers = gateway.workers().clone();
+    Ok((gateway, Shutdown { shared, stop, jobs, workers, paths, cluster: Some(cluster) }))
 }
 
 fn create_shared(config: Config, metrics: metrics::Registry, fatal: Fatal) -> io::Result<Shared> {
@@ -247,6 +250,7 @@ impl Shutdown {
         let _late = tokio::time::timeout(grace, drained).await;
         let left = admission.in_flight();
         if let Some(cluster) = &self.cluster {
+            self.workers.leave().await;
             cluster.membership.leave().await;
         }
         self.stop.cancel();

@@ -97,7 +97,7 @@ impl Source for Counts {
         // A released series. Delivered jobs are never returned.
         out.sample(RETURNED, &[("reason", "unread")], 0_u64);
         let help = "Undelivered jobs that were left to their timeout, because a return could have \
-                    broken another worker's lock.";
+                    broken another worker's lock or raised an incident.";
         out.family(MAYBE_LOST, Kind::Counter, help);
         out.sample(MAYBE_LOST, &[], self.left_locked.load(Relaxed));
     }
@@ -128,7 +128,7 @@ impl JobReturner {
         self.0.counts.returned.iter().map(|count| count.load(Relaxed)).sum()
     }
 
-    /// Returns jobs with `reason` as their error message, except those whose locks end too soon.
+    /// Returns jobs with `reason` as their error message, except those that must stay locked.
     /// The number of these commands is bounded by the jobs that were activated.
     pub fn jobs(
         &self,
@@ -141,8 +141,11 @@ impl JobReturner {
         for job in returns {
             let now = shared.clock().now();
             let time_left = match why {
+                ReturnReason::TooLarge => job.lock.time_to_reject(now),
+                // A failure without retries raises an incident.
+                _ if job.retries <= 0 => None,
+                ReturnReason::NoCapacity => job.lock.time_to_reject(now),
                 ReturnReason::NotSent | ReturnReason::Late => job.lock.time_to_return(now),
-                ReturnReason::NoCapacity | ReturnReason::TooLarge => job.lock.time_to_reject(now),
             };
             let Some(time_left) = time_left else {
                 counts.left_locked.fetch_add(1, Relaxed);

@@ -1,11 +1,7 @@
 //! What the gateway may still do with an activated job, as its lock runs out (ADR 0008).
 
 use beegate_model::Millis;
-
-/// How long a command may take from the gateway's socket to the broker's log.
-const TRANSIT: Millis = Millis(10_000);
-/// A job may be delivered for this long, however short its timeout is.
-const DELIVERY_MIN: Millis = Millis(500);
+use beegate_routing::job_timing::{DELIVERY_MIN, RETURN_TRANSIT};
 
 /// A broker's lock on a job, on the gateway's monotonic clock. The job's own deadline is not used,
 /// because it refers to the broker's clock.
@@ -28,14 +24,14 @@ impl JobLock {
     /// another worker holds it.
     #[must_use]
     pub fn time_to_return(self, now: Millis) -> Option<Millis> {
-        self.time_left(TRANSIT, now)
+        self.time_left(RETURN_TRANSIT, now)
     }
 
     /// Like [`Self::time_to_return`], for a job that does not fit into a message. Leaving it to a
     /// short timeout would only repeat the activation for ever.
     #[must_use]
     pub fn time_to_reject(self, now: Millis) -> Option<Millis> {
-        self.time_left(TRANSIT.min(Millis(self.timeout.0 / 2)), now)
+        self.time_left(RETURN_TRANSIT.min(Millis(self.timeout.0 / 2)), now)
     }
 
     fn time_left(self, margin: Millis, now: Millis) -> Option<Millis> {

@@ -14,6 +14,7 @@ use super::activity::Activity;
 use super::actor::{JobRequest, KIND, Message, OpenJobCall, Session};
 use super::control::ConnectionControl;
 use super::job_call::JobCall;
+use super::job_result::PendingResult;
 use super::lifetime::{CallId, ConnectionLimits};
 use super::registry::Sessions;
 use super::state::SessionState;
@@ -36,7 +37,7 @@ use beegate_request_log::{Client, current};
 use beegate_routing::IdempotencyKey;
 use beegate_routing::idempotency::Fingerprint;
 use beegate_routing::quota::{Source, Use};
-use beegate_routing::workers::{ClientRef, Mode, Presence, WorkerRef};
+use beegate_routing::workers::{ClientRef, Mode, PollSize, Presence, WorkerRef};
 
 /// A client's session. Cheap to clone, and usable from any thread.
 #[derive(Clone, Debug)]
@@ -131,21 +132,28 @@ impl SessionHandle {
         tenant: Option<&str>,
     ) -> (Result<Reply, GatewayError>, DispatchInfo) {
         self.store_trace_context(&mut command);
+        let Some(intended) = intended_outcome(&command) else {
+            return self.attempt(command, tenant).await;
+        };
+        let mut result = PendingResult::new(&self.path().shared, intended);
+        loop {
+            let responded = self.attempt(command.clone(), tenant).await;
+            let Some(pause) = result.responded(&responded) else { return responded };
+            drop(responded);
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    async fn attempt(&self, command: Command, tenant: Option<&str>) -> Responded {
         let (_held, permits) = match self.admit(&command, tenant) {
             Ok(admitted) => admitted,
             Err(error) => return (Err(error), DispatchInfo::default()),
         };
         let (caller, response) = oneshot::channel();
-        let outcome = intended_outcome(&command);
         self.submit(command, permits, caller);
         // A ticket responds even when it is dropped, so a closed channel is a bug.
         let bug = GatewayError::ActorRestarted { actor: "gateway", partition: None };
-        let (response, dispatch) = response.await.unwrap_or((Err(bug), DispatchInfo::default()));
-        if let Some(outcome) = outcome {
-            let shared = &self.path().shared;
-            shared.workers().finished(shared.group(), outcome, &response, &dispatch);
-        }
-        (response, dispatch)
+        response.await.unwrap_or((Err(bug), DispatchInfo::default()))
     }
 
     fn store_trace_context(&self, command: &mut Command) {
@@ -214,7 +222,8 @@ impl SessionHandle {
     pub fn activate_jobs(&self, mut poll: ActivateJobs) -> JobDeliveries {
         let tenants = poll.tenant_ids.iter().map(String::as_str);
         let held = self.quota(QuotaUse::Work(Use::Call), tenants);
-        let presence = self.record(Mode::Polling, &poll.job_type, &poll.worker, &poll.tenant_ids);
+        let presence =
+            self.record(Some(PollSize::of(&poll)), &poll.job_type, &poll.worker, &poll.tenant_ids);
         trace::fetch(self.path().shared.workers().trace_variable(), &mut poll.fetch_variables);
         self.open_job_call(JobRequest::Poll(poll), held, presence)
     }
@@ -225,7 +234,7 @@ impl SessionHandle {
         let tenants = stream.tenant_ids.iter().map(String::as_str);
         let held = self.quota(QuotaUse::Work(Use::Stream), tenants);
         let StreamJobs { job_type, worker, tenant_ids, .. } = &stream;
-        let presence = self.record(Mode::Streaming, job_type, worker, tenant_ids);
+        let presence = self.record(None, job_type, worker, tenant_ids);
         trace::fetch(self.path().shared.workers().trace_variable(), &mut stream.fetch_variables);
         self.open_job_call(JobRequest::Stream(stream), held, presence)
     }
@@ -233,7 +242,7 @@ impl SessionHandle {
     /// Lists the worker of a poll or stream.
     fn record(
         &self,
-        mode: Mode,
+        poll_size: Option<PollSize>,
         job_type: &str,
         name: &str,
         tenants: &[String],
@@ -245,14 +254,14 @@ impl SessionHandle {
         // A proxy sends the calls of several clients over one connection.
         current(|call| {
             let client = ClientRef {
-                mode,
+                mode: if poll_size.is_some() { Mode::Polling } else { Mode::Streaming },
                 frontend: info.frontend,
                 address: call.and_then(|call| call.forwarded_for).or(peer),
                 caller: self.caller.as_deref().or(certificate),
                 library: call.and_then(|call| call.user_agent()),
                 tenants,
             };
-            shared.workers().opened(worker, client)
+            shared.workers().opened(worker, client, poll_size)
         })
     }
 
@@ -388,6 +397,11 @@ impl JobDeliveries {
     /// Returns the next delivery if it is ready.
     pub fn try_next(&mut self) -> Option<Result<JobDelivery, GatewayError>> {
         self.queue.try_next()
+    }
+
+    /// Returns the quota of a call that has ended, so that another can take its place.
+    pub fn release(&mut self) {
+        self._held = Held::default();
     }
 
     /// Why the session ended the call, if it did. A stream reports this to its client. A poll just

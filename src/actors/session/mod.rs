@@ -15,6 +15,7 @@ pub(crate) mod actor;
 pub(crate) mod control;
 pub(crate) mod handle;
 pub(crate) mod job_call;
+mod job_result;
 pub(crate) mod lifetime;
 pub(crate) mod registry;
 pub(crate) mod shedding;

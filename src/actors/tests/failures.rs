@@ -187,13 +187,15 @@ async fn a_command_over_a_limit_is_rejected_at_once() {
         GatewayError::Overloaded { limit, .. } => limit,
         other => panic!("{other}"),
     };
-    let refused = execute(&session, keyed(1, 3)).await.unwrap_err();
+    let other =
+        |partition| Command { kind: CommandKind::CancelProcessInstance, ..keyed(partition, 3) };
+    let refused = execute(&session, other(1)).await.unwrap_err();
     assert_eq!(limit(refused), "limits.in_flight_per_partition");
     // A full partition affects only itself: creations go elsewhere.
     let elsewhere = call(creation());
     let three = arrived.recv().await.unwrap();
     assert_eq!(three.partition, 2);
-    let refused = execute(&session, keyed(2, 3)).await.unwrap_err();
+    let refused = execute(&session, other(2)).await.unwrap_err();
     assert_eq!(limit(refused), "limits.in_flight_per_session");
     [one, two, three].into_iter().for_each(super::broker::Arrived::complete);
     for call in held.into_iter().chain([elsewhere]) {

@@ -202,3 +202,61 @@ async fn overload_is_rejected_at_once_and_a_rest_creation_tries_every_partition(
     }
     shutdown.stop(TEST_TIMEOUT).await;
 }
+
+#[tokio::test]
+async fn the_wait_counts_from_the_start_of_each_outage() {
+    let broker = FakeBroker::start(&[1]).await;
+    let mut config = patient();
+    config.cluster.leader_wait = Duration::from_secs(2);
+    let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
+    let session = session(&gateway);
+    for outage in 1..=2 {
+        gateway.publish(view((2 * outage).into(), &[None]));
+        for _ in 0..5 {
+            execute(&session, message()).await.unwrap_err();
+        }
+        reaches(&gateway, "beegate_holds_expired_total", "1", 5 * outage).await;
+        reaches(&gateway, "beegate_holds_total", "1", outage).await;
+        gateway.publish(view((2 * outage + 1).into(), &[Some(&broker.address)]));
+        reaches(&gateway, "beegate_partition_pauses_total", "1", outage).await;
+    }
+    shutdown.stop(TEST_TIMEOUT).await;
+}
+
+#[tokio::test]
+async fn held_commands_leave_room_on_their_connection() {
+    let broker = FakeBroker::start(&[1, 2]).await;
+    let mut config = patient();
+    config.limits.in_flight_per_session = 1;
+    let (gateway, shutdown) = gateway(config, view(1, &[None, Some(&broker.address)]));
+    let session = session(&gateway);
+    let held = call(&session, message());
+    reaches(&gateway, "beegate_held_commands", "1", 1).await;
+    execute(&session, rest_creation()).await.unwrap();
+    gateway.publish(view(2, &[Some(&broker.address), Some(&broker.address)]));
+    held.await.unwrap().unwrap();
+    shutdown.stop(TEST_TIMEOUT).await;
+}
+
+#[tokio::test]
+async fn results_over_a_limit_wait_for_room_and_are_sent_once() {
+    let mut configs = [patient(), patient(), patient()];
+    configs[0].limits.in_flight = 2;
+    configs[1].limits.in_flight_per_session = 2;
+    configs[2].limits.in_flight_per_partition = 2;
+    for config in configs {
+        let broker = FakeBroker::start(&[1]).await;
+        let mut arrived = broker.hold();
+        let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
+        let session = session(&gateway);
+        let calls: Vec<Call> = (1..=6).map(|job| call(&session, keyed(1, job))).collect();
+        for _ in &calls {
+            harness::soon(arrived.recv()).await.unwrap().complete();
+        }
+        for call in calls {
+            call.await.unwrap().unwrap();
+        }
+        assert!(arrived.try_recv().is_err());
+        shutdown.stop(TEST_TIMEOUT).await;
+    }
+}

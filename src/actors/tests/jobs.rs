@@ -53,6 +53,7 @@ struct Fixture {
 
 async fn fixture() -> Fixture {
     let mut config = config();
+    config.broker.enabled = false;
     config.limits.pushed_jobs = 1;
     fixture_with(config).await
 }
@@ -168,11 +169,11 @@ async fn a_push_is_accepted_if_a_client_has_space_and_returned_if_that_one_drops
     assert_eq!(returned, Ok(Some(dropped.0)));
 
     // A client that does not read fills its buffer. The next push is rejected with a detail per
-    // client, and the brokers stop pushing.
+    // client.
     assert!(PushStreamResponse::decode(&fixture.push(id, unread.0).await).is_ok());
     let error = StreamError::decode(&fixture.push(id, refused.0).await).unwrap();
     assert_eq!((error.code, error.details.len()), (StreamErrorCode::Exhausted, 1));
-    eventually("removed", || fixture.removed.lock().unwrap().len() == 1).await;
+    assert_eq!(*fixture.removed.lock().unwrap(), []);
 }
 
 #[tokio::test]
@@ -424,4 +425,22 @@ async fn many_clients_learn_that_their_actor_panicked() {
     }
     let reply = fixture.push(stream, 7).await;
     assert_eq!(StreamError::decode(&reply).unwrap().code, StreamErrorCode::NotFound);
+}
+
+#[tokio::test]
+async fn an_undelivered_job_without_retries_stays_locked() {
+    let mut fixture = fixture().await;
+    let mut stream = fixture.open("w");
+    eventually("the stream is registered", || !fixture.added.lock().unwrap().is_empty()).await;
+    let id = fixture.added.lock().unwrap()[0].id;
+    for retries in [0, 1] {
+        let key = Key::new(PartitionId(1), 10).0 + i64::from(retries);
+        fixture
+            .send(id, JobPush { key, record: JobRecord { retries, ..Default::default() } })
+            .await;
+        drop(harness::soon(stream.next()).await);
+    }
+    let returned = harness::soon(fixture.returned_keys.recv()).await;
+    assert_eq!(returned, Some(Key::new(PartitionId(1), 11).0));
+    fixture.shutdown.stop(Duration::ZERO).await;
 }

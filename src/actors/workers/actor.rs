@@ -12,15 +12,12 @@ use crate::runtime::policy::WORKERS;
 use crate::runtime::supervise;
 use crate::shared::Shared;
 use beegate_model::Millis;
+use beegate_routing::job_timing::{COLLECT_AFTER, COLLECT_SOON};
 use beegate_routing::workers::Urgency;
 use beegate_runtime::task;
 
 /// The kind of this actor.
 const KIND: &str = "workers";
-/// How long observations accumulate before they are collected. Streams get more jobs only then.
-const COLLECT_AFTER: Millis = Millis(100);
-/// The same under a limit on jobs in progress, whose slots are unused in the meantime.
-const COLLECT_SOON: Millis = Millis(5);
 /// The minimum interval between two sweeps of the ledger.
 const SWEEP_INTERVAL: Millis = Millis(1_000);
 
@@ -81,11 +78,11 @@ impl WorkersActor {
         if sweeps {
             self.sweep_at = now + SWEEP_INTERVAL;
         }
-        let Settled { results, progress, next_timeout } = self.shared.workers().settle(sweeps);
+        let Settled { results, polls, next_timeout } = self.shared.workers().settle(sweeps);
         self.collect_at = next_timeout;
-        if !results.is_empty() || !progress.is_empty() {
+        if !results.is_empty() || !polls.is_empty() {
             let peers = self.peers.clone();
-            task::spawn_local(async move { peers.forward(results, progress).await });
+            task::spawn_local(async move { peers.forward(results, polls).await });
         }
     }
 
@@ -138,7 +135,11 @@ impl Handler<Mail<Changed>> for WorkersActor {
     fn handle(&mut self, mail: Mail<Changed>, context: &mut Self::Context) {
         match mail.open() {
             Changed::Observations(urgency) => {
-                let delay = if urgency == Urgency::Now { Millis(0) } else { self.collect_after };
+                let delay = match urgency {
+                    Urgency::Normal => self.collect_after,
+                    Urgency::Soon => COLLECT_SOON,
+                    Urgency::Now => Millis(0),
+                };
                 let at = self.shared.clock().now() + delay;
                 self.collect_at = Some(self.collect_at.map_or(at, |earlier| earlier.min(at)));
             }

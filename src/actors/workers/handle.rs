@@ -7,6 +7,7 @@ use std::sync::Arc;
 use futures::future::join_all;
 
 use super::actor::{self, Changed, WorkersActor};
+use super::handover::hand_over;
 use super::metrics::Metrics;
 use super::peers::{AdminPort, PeerError, Peers};
 use super::recent::Recent;
@@ -100,6 +101,11 @@ impl Workers {
     pub(crate) fn register(&self, handlers: &mut Handlers) {
         let actor = self.actor.clone();
         self.peers.register(handlers, move || actor.send(Changed::Rules));
+    }
+
+    /// Lets the fleet use the slots of this gateway, which is stopping.
+    pub(crate) async fn leave(&self) {
+        hand_over(&self.shared, &self.peers).await;
     }
 
     /// Lets the other gateways link to this admin port. Only the first call has an effect.

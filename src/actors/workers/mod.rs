@@ -1,4 +1,5 @@
-//! The operators' view of workers, and their control over job types.
+//! What the fleet's workers do, and the operators' rules for them. The admin port shows the former,
+//! and limits and the polls for streams depend on it.
 //!
 //! ```text
 //! sessions, job actors ─▶ Recorder ◀─┐               ┌─▶ other gateways
@@ -12,6 +13,7 @@
 
 pub(crate) mod actor;
 pub(crate) mod handle;
+mod handover;
 mod metrics;
 mod peers;
 mod recent;

@@ -1,7 +1,7 @@
 //! Requests about workers and rules between the gateways of a fleet.
 //!
-//! Messages are JSON followed by the seal of `fleet.secret`. Rules and disconnects need a valid
-//! seal. Reports and results are also exchanged in a fleet that admits unauthenticated members.
+//! Messages are JSON followed by the seal of `fleet.secret`. Rules, disconnects and handovers need
+//! a valid seal. The others are also exchanged in a fleet that admits unauthenticated members.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -20,16 +20,20 @@ use crate::shared::Shared;
 use beegate_fleet::FleetMember;
 use beegate_model::Millis;
 use beegate_net::{Handlers, Message, Messenger, RequestError, Responder};
-use beegate_routing::job_rules::Exchange;
-use beegate_routing::workers::{JobResult, JobTypeId, Report};
+use beegate_routing::job_rules::{Exchange, Scope};
+use beegate_routing::job_timing::PEER_TIMEOUT;
+use beegate_routing::workers::{
+    JobResult, LimitedJob, NewJob, PollSize, PollerId, Report, Watch, WorkerRef,
+};
 use beegate_wire::Address;
 
 const RULES: &str = "beegate-job-rules";
 const REPORT: &str = "beegate-workers";
 const RESULTS: &str = "beegate-job-results";
-const PROGRESS: &str = "beegate-job-progress";
+const POLLS: &str = "beegate-job-polls";
+const HANDOVER: &str = "beegate-job-handover";
 const DISCONNECT: &str = "beegate-disconnect-worker";
-const TIMEOUT: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_millis(PEER_TIMEOUT.0.unsigned_abs());
 
 /// Why another gateway gave no usable response.
 #[derive(Debug, thiserror::Error)]
@@ -101,7 +105,7 @@ impl Peers {
     fn needs_seal(&self, subject: &str) -> bool {
         let fleet = &self.shared.config().fleet;
         let is_open = fleet.secret.is_empty() || fleet.admit_unauthenticated;
-        [RULES, DISCONNECT].contains(&subject) || fleet.cluster_id.is_empty() || !is_open
+        [RULES, DISCONNECT, HANDOVER].contains(&subject) || fleet.cluster_id.is_empty() || !is_open
     }
 
     fn address(&self, member: &FleetMember) -> Result<Address, PeerError> {
@@ -149,7 +153,7 @@ impl Peers {
         })
     }
 
-    /// Disconnects a worker from this gateway.
+    /// Disconnects a worker from this gateway, and frees the slots of its jobs.
     pub(super) fn disconnect_own(&self, worker: WorkerSelector) {
         let WorkerSelector { name, job_type } = &worker;
         let of_type = job_type.as_ref().map(|job_type| format!(" job_type={job_type:?}"));
@@ -157,7 +161,10 @@ impl Peers {
         let job_type = job_type.clone().map(|job_type| ("job_type", job_type));
         let fields = [("worker", name.clone())].into_iter().chain(job_type).collect();
         self.shared.request_log().audit("worker_disconnected", fields);
-        self.sessions.terminate_worker(worker);
+        self.sessions.terminate_worker(worker.clone());
+        self.shared
+            .workers()
+            .collect(|ledger, _| ledger.release_worker(name, worker.job_type.as_deref()));
     }
 
     /// Disconnects a worker from another gateway.
@@ -170,6 +177,29 @@ impl Peers {
             return Err(PeerError::NoSecret);
         }
         self.request(member, DISCONNECT, encode(worker)).await
+    }
+
+    /// Asks another gateway to count these jobs. Returns whether it does.
+    pub(super) async fn offer_jobs(
+        &self,
+        member: &FleetMember,
+        jobs: &[LimitedJob],
+    ) -> Result<bool, PeerError> {
+        self.request(member, HANDOVER, encode(&jobs)).await
+    }
+
+    fn adopt_jobs(&self, jobs: Vec<LimitedJob>) -> bool {
+        let now = self.shared.clock().now();
+        for LimitedJob { key, worker: name, time_left, scopes } in &jobs {
+            let Some(Scope { physical_tenant, job_type, .. }) = scopes.first() else { continue };
+            let slots =
+                self.shared.job_rules().update(|rules, _| rules.adopt(scopes, *time_left, now));
+            let job = NewJob { key: *key, traceparent: None, watch: Watch::new(None, slots) };
+            let worker = WorkerRef { physical_tenant, job_type, name };
+            self.shared.workers().record(|seen| seen.adopted(worker, job, *time_left, now));
+        }
+        // Checked last: a gateway that begins to stop after this hands them over again.
+        !self.shared.admission().is_stopping()
     }
 
     pub(super) fn own_report(&self) -> Report {
@@ -197,12 +227,12 @@ impl Peers {
         Ok((report, url))
     }
 
-    /// Sends the results of jobs that another gateway may have activated, and the job types that
-    /// make progress here.
-    pub(super) async fn forward(&self, results: Vec<JobResult>, progress: Vec<JobTypeId>) {
+    /// Sends the results of jobs that another gateway may have activated, and the polls of workers
+    /// that may stream there.
+    pub(super) async fn forward(&self, results: Vec<JobResult>, polls: Vec<(PollerId, PollSize)>) {
         let now = self.shared.clock().now();
         let results = (!results.is_empty()).then(|| (RESULTS, encode(&(now, results))));
-        let progress = (!progress.is_empty()).then(|| (PROGRESS, encode(&progress)));
+        let polls = (!polls.is_empty()).then(|| (POLLS, encode(&polls)));
         let members = self.others();
         let send = async |member: &FleetMember, (subject, message): (&str, Bytes)| {
             if let Err(error) = self.request::<()>(member, subject, message).await {
@@ -210,7 +240,7 @@ impl Peers {
                 log::debug!("event=job_results_not_forwarded id={id} cause=\"{error}\"");
             }
         };
-        let messages = || results.clone().into_iter().chain(progress.clone());
+        let messages = || results.clone().into_iter().chain(polls.clone());
         let sends =
             members.iter().flat_map(|member| messages().map(|message| send(member, message)));
         join_all(sends).await;
@@ -236,9 +266,12 @@ impl Peers {
         self.serve(handlers, RESULTS, |this, (sent_at, results): (Millis, Vec<JobResult>)| {
             this.shared.workers().forwarded(results, sent_at);
         });
-        self.serve(handlers, PROGRESS, |this, job_types: Vec<JobTypeId>| {
-            this.shared.workers().progress_reported(job_types);
+        self.serve(handlers, POLLS, |this, polls: Vec<(PollerId, PollSize)>| {
+            for (poller, size) in polls {
+                this.shared.workers().pollers.record(poller, size, this.shared.clock().now());
+            }
         });
+        self.serve(handlers, HANDOVER, Self::adopt_jobs);
     }
 
     fn serve<Q: DeserializeOwned, R: Serialize>(

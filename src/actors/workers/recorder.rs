@@ -4,7 +4,7 @@
 //! them (ADR 0014).
 
 use std::fmt;
-use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicI64, AtomicU8, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -18,20 +18,25 @@ use beegate_metrics::PerThread;
 use beegate_model::{Command, CommandKind, DispatchInfo, Key, Millis, RejectionType, Reply};
 use beegate_request_log::{JobSpan, RequestLog, Trace};
 use beegate_routing::workers::{
-    ClientRef, JobResult, JobTypeId, Ledger, NewJob, Observations, Outcome, Presence, Progress,
-    TracedJob, Urgency, Watch, WorkerRef,
+    ClientRef, JobResult, Ledger, NewJob, Observations, Outcome, PollSize, PollerId, Pollers,
+    Presence, TracedJob, Urgency, Watch, WorkerRef,
 };
 use beegate_runtime::clock::Clock;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
 use beegate_wire::record::{JobRecord, Record as _};
 
+/// The results of a polled batch usually arrive within this many collections.
+const URGENT_COLLECTIONS: u8 = 8;
+
 /// The observations of all threads, and the ledger that they are collected into.
 pub(crate) struct Recorder {
     threads: PerThread<Mutex<Observations>>,
     ledger: Mutex<Ledger>,
     /// Apart from the ledger, whose lock is held for too long for the job stream actors.
-    progress: Mutex<Progress>,
+    pub(crate) pollers: Arc<Pollers>,
+    /// How many more collections are urgent, because jobs were polled for a stream.
+    urgent_collections: AtomicU8,
     retention: AtomicI64,
     /// Notifies the actor that there is something to collect.
     wake: OnceLock<Box<dyn Fn(Urgency) + Send + Sync>>,
@@ -44,8 +49,8 @@ pub(crate) struct Recorder {
 pub(super) struct Settled {
     /// The results that other gateways need.
     pub(super) results: Vec<JobResult>,
-    /// The job types whose progress they should learn of.
-    pub(super) progress: Vec<JobTypeId>,
+    /// The polls that they should learn of.
+    pub(super) polls: Vec<(PollerId, PollSize)>,
     /// When the next job may time out.
     pub(super) next_timeout: Option<Millis>,
 }
@@ -94,10 +99,15 @@ fn type_and_worker(record: &Bytes) -> Result<Option<(&str, &str)>, DecodeError> 
 impl Recorder {
     pub(crate) fn new(config: &Config, request_log: Arc<RequestLog>, clock: Clock) -> Self {
         let variable = &config.tracing.context_variable;
+        let pollers = Arc::default();
         Self {
             threads: PerThread::default(),
-            ledger: Mutex::new(Ledger::new(!config.fleet.cluster_id.is_empty())),
-            progress: Mutex::default(),
+            ledger: Mutex::new(Ledger::new(
+                !config.fleet.cluster_id.is_empty(),
+                Arc::clone(&pollers),
+            )),
+            pollers,
+            urgent_collections: AtomicU8::new(0),
             retention: Millis::from(config.workers.retention).0.into(),
             wake: OnceLock::new(),
             trace_variable: (!variable.is_empty()).then(|| variable.clone()),
@@ -120,10 +130,10 @@ impl Recorder {
         self.trace_variable.as_deref()
     }
 
-    fn record<T>(&self, record: impl FnOnce(&mut Observations) -> T) -> T {
+    pub(super) fn record<T>(&self, record: impl FnOnce(&mut Observations) -> T) -> T {
         let mut observations = lock(self.threads.local());
         let recorded = record(&mut observations);
-        let urgency = observations.request_collection();
+        let urgency = observations.request_collection(self.urgent_collections.load(Relaxed) > 0);
         drop(observations);
         if let Some((wake, urgency)) = self.wake.get().zip(urgency) {
             wake(urgency);
@@ -132,9 +142,14 @@ impl Recorder {
     }
 
     /// Records a new poll or stream.
-    pub(crate) fn opened(&self, worker: WorkerRef<'_>, client: ClientRef<'_>) -> Option<Presence> {
+    pub(crate) fn opened(
+        &self,
+        worker: WorkerRef<'_>,
+        client: ClientRef<'_>,
+        poll_size: Option<PollSize>,
+    ) -> Option<Presence> {
         let now = self.clock.now();
-        self.record(|observations| observations.opened(worker, client, now))
+        self.record(|observations| observations.opened(worker, client, poll_size, now))
     }
 
     /// Records a broker's notification that jobs are available.
@@ -195,7 +210,12 @@ impl Recorder {
             Err(GatewayError::Rejected { rejection: RejectionType::NotFound, .. }) => {
                 (Outcome::Gone, None)
             }
-            Err(_) => return,
+            // These are not the job's worker.
+            Err(GatewayError::Rejected {
+                rejection: RejectionType::Forbidden | RejectionType::Unauthorized,
+                ..
+            }) => return,
+            Err(_) => return self.failed((key, outcome)),
         };
         let took = dispatch.queue.unwrap_or_default() + dispatch.broker_time.unwrap_or_default();
         let micros = u32::try_from(took.as_micros()).unwrap_or(u32::MAX);
@@ -204,9 +224,20 @@ impl Recorder {
         self.record(|observations| observations.finished(result, worker));
     }
 
+    /// Records that such a command has failed, or that its client has stopped waiting.
+    pub(crate) fn failed(&self, (key, intended): (Key, Outcome)) {
+        if !matches!(intended, Outcome::Extended(_)) {
+            self.ended(key, Outcome::ResultFailed);
+        }
+    }
+
     /// Records that a job goes back to its broker.
     pub(crate) fn returned(&self, key: Key) {
-        let result = JobResult { key, outcome: Outcome::Returned, at: self.clock.now(), micros: 0 };
+        self.ended(key, Outcome::Returned);
+    }
+
+    fn ended(&self, key: Key, outcome: Outcome) {
+        let result = JobResult { key, outcome, at: self.clock.now(), micros: 0 };
         self.record(|observations| observations.finished(result, None));
     }
 
@@ -217,16 +248,9 @@ impl Recorder {
         self.record(|observations| results.for_each(|result| observations.forwarded(result)));
     }
 
-    /// Whether a worker of the fleet has lately taken and completed a job of this type.
-    pub(crate) fn has_progress(&self, physical_tenant: &str, job_type: &str) -> bool {
-        lock(&self.progress).has(JobTypeId::new(physical_tenant, job_type), self.clock.now())
-    }
-
-    /// Records the progress that another gateway has reported.
-    pub(super) fn progress_reported(&self, job_types: Vec<JobTypeId>) {
-        let now = self.clock.now();
-        let mut progress = lock(&self.progress);
-        job_types.into_iter().for_each(|job_type| progress.reported(job_type, now));
+    /// Hurries the next collections, because a stream's next poll waits for results.
+    pub(crate) fn polled_for_stream(&self) {
+        self.urgent_collections.store(URGENT_COLLECTIONS, Relaxed);
     }
 
     /// Brings the ledger up to date and passes it to `read`, with the current time.
@@ -237,11 +261,10 @@ impl Recorder {
 
     /// Settles the jobs that have ended, and with `sweeps` updates the rest of the ledger too.
     pub(super) fn settle(&self, sweeps: bool) -> Settled {
-        let (mut ledger, now) = self.update(sweeps);
-        let mut progress = lock(&self.progress);
-        let job_types = ledger.take_progress().into_iter();
+        self.urgent_collections.update(Relaxed, Relaxed, |left| left.saturating_sub(1));
+        let (mut ledger, _) = self.update(sweeps);
         Settled {
-            progress: job_types.filter(|job_type| progress.made(*job_type, now)).collect(),
+            polls: ledger.take_polls_to_forward(),
             results: ledger.take_results_to_forward(),
             next_timeout: ledger.next_deadline(),
         }
@@ -269,7 +292,7 @@ impl Recorder {
             Outcome::ErrorThrown => ("throw error", false),
             Outcome::TimedOut => ("time out", true),
             Outcome::Returned => ("return", false),
-            Outcome::Gone | Outcome::Extended(_) => return,
+            Outcome::Gone | Outcome::ResultFailed | Outcome::Extended(_) => return,
         };
         let Some(trace) = Trace::parse(traceparent.as_bytes()) else { return };
         let (key, time, duration) =

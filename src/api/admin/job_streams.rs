@@ -89,6 +89,8 @@ mod tests {
             brokers: 1,
             confirmed_by: vec![beegate_model::MemberId::new("0")],
             polled: false,
+            worker_polls: false,
+            backlog_blocked_by: None,
         };
         let entries = entries(&stream);
         assert_eq!(entries.len(), 2);

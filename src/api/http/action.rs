@@ -9,7 +9,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::{CACHE_CONTROL, HeaderName, HeaderValue};
 use actix_web::{HttpRequest, HttpResponse};
 use bytes::Bytes;
-use futures::future::join_all;
+use futures::future::{OptionFuture, join_all};
 
 use super::documents::handler::decoded;
 use super::endpoint::{Action, OCTETS, Translate, WriteResponse};
@@ -30,7 +30,7 @@ use crate::call::{
     self, Caller, IDEMPOTENCY_HEADERS, execute, execute_with_key, is_large, offload,
 };
 use crate::fleet::FleetQuery;
-use beegate_actors::gateway::{Gateway, SessionHandle};
+use beegate_actors::gateway::{Gateway, JobDelivery, SessionHandle};
 use beegate_auth::Lease;
 use beegate_config::KeyForm;
 use beegate_error::GatewayError;
@@ -334,10 +334,14 @@ impl Call<'_> {
         let half_close = half_close.unwrap_or_default();
         let may_wait = half_close.is_supported(self.request.version());
         while capacity > 0 {
+            // The jobs at hand must not run out of time while a slow partition is awaited.
+            let patience = deliveries.first().map(JobDelivery::time_left).map(|left| left / 2);
+            let patience = OptionFuture::from(patience.map(tokio::time::sleep));
             let delivery = tokio::select! {
                 biased;
                 () = half_close.eof(), if !may_wait => break,
                 delivery = poll_stream.next() => delivery,
+                Some(()) = patience => break,
             };
             let Some(delivery) = delivery else { break };
             match delivery {

@@ -26,6 +26,7 @@ pub struct Limits {
     pub polls_per_job_type: usize,
     pub reads: usize,
     pub job_streams: usize,
+    pub polled_jobs: usize,
     pub pushed_jobs: usize,
     #[serde(with = "value::size")]
     pub pushed_bytes: usize,

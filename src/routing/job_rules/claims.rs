@@ -11,15 +11,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::rule::Scope;
-use super::slots::Pool;
+use super::slots::{Pool, Slots};
+use crate::job_timing::{ROUND_TIMEOUT, SLOT_RESERVE_MAX};
 use beegate_model::Millis;
 
-/// A round that a peer has not responded to is started again after this time.
-const ROUND_TIMEOUT: Millis = Millis(2_500);
 /// Slots that cannot be divided equally change hands after this time.
 const TURN: Millis = Millis(2_000);
-/// The slots of a gateway that has left stay unused for its job timeout, but no longer than this.
-const RESERVE_MAX: Millis = Millis(60_000);
 
 /// One gateway's position on one limit.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -30,7 +27,7 @@ struct Claim {
     wanted: u32,
     /// Slots that cannot be divided equally go to the lowest tickets.
     ticket: u64,
-    /// Its longest job timeout.
+    /// How long its slots stay unused after it has left: its longest job timeout.
     timeout: Millis,
     /// The slots that it keeps free for gateways that have left. A newer gateway never saw those.
     reserved: u32,
@@ -81,6 +78,8 @@ type Reserves = BTreeMap<(Scope, String, i64), Reserve>;
 pub(super) struct Claims {
     /// This gateway's name in the fleet.
     pub(super) name: String,
+    /// Whether this gateway is stopping, and another counts its jobs.
+    pub(super) has_handed_over: bool,
     incarnation: i64,
     round: u64,
     round_ends: Millis,
@@ -102,6 +101,21 @@ impl Claims {
 
     pub(super) fn pool(&self, scope: &Scope) -> Option<&Arc<Pool>> {
         self.limits.get(scope).map(|limit| &limit.pool)
+    }
+
+    pub(super) fn scopes_of(&self, slots: &Slots) -> Vec<Scope> {
+        let limits = self.limits.iter().filter(|(_, limit)| slots.is_in(&limit.pool));
+        limits.map(|(scope, _)| scope.clone()).collect()
+    }
+
+    pub(super) fn adopt(&mut self, scopes: &[Scope], time_left: Millis, now: Millis) -> Slots {
+        let mut slots = Slots::default();
+        for (_, limit) in self.limits.iter_mut().filter(|(scope, _)| scopes.contains(scope)) {
+            slots.adopt(&limit.pool, now);
+            limit.pool.note_timeout(time_left);
+            limit.claim.slots = limit.claim.slots.saturating_add(1);
+        }
+        slots
     }
 
     /// Replaces the limits. One that remains keeps counting its jobs.
@@ -148,7 +162,12 @@ impl Claims {
     /// This gateway's claims, for a request in the current round.
     pub(super) fn announcement(&self) -> Announcement {
         let claims = self.limits.iter().map(|(scope, limit)| {
-            (scope.clone(), Claim { reserved: reserved(&self.reserves, scope), ..limit.claim })
+            // A round that is under way may have read the successor's claim before it grew.
+            let timeout = if self.has_handed_over { ROUND_TIMEOUT } else { limit.claim.timeout };
+            (
+                scope.clone(),
+                Claim { reserved: reserved(&self.reserves, scope), timeout, ..limit.claim },
+            )
         });
         Announcement { incarnation: self.incarnation, round: self.round, claims: claims.collect() }
     }
@@ -198,7 +217,7 @@ impl Claims {
             return;
         };
         for (scope, Claim { slots, timeout, .. }) in claims {
-            let reserve = Reserve { slots, until: now + timeout.min(RESERVE_MAX) };
+            let reserve = Reserve { slots, until: now + timeout.min(SLOT_RESERVE_MAX) };
             self.reserves.insert((scope, peer.to_owned(), incarnation), reserve);
         }
     }

@@ -11,11 +11,11 @@ use super::claims::{Announcement, Claims};
 use super::conflict::Conflict;
 use super::gate::{Bound, Gate, Restriction};
 use super::rule::{Rule, RuleKind, Scope};
+use super::slots::Slots;
+use crate::job_timing::ROUND_INTERVAL;
 use beegate_model::Millis;
 
-/// How often a gateway asks for tokens, and announces its claims on slots.
-const TOKEN_INTERVAL: Millis = Millis(250);
-/// How often it compares its rules with each peer, and the addition per peer in a large fleet.
+/// How often a gateway compares its rules with each peer, and the addition per peer in a large fleet.
 const SYNC_INTERVAL: Millis = Millis(1_000);
 const SYNC_INTERVAL_PER_PEER: i64 = 20;
 /// After it has found the brokers, a new gateway gives gossip this long to reveal its peers.
@@ -197,13 +197,29 @@ impl JobRules {
         }
     }
 
+    /// The limits under which a job holds these slots.
+    #[must_use]
+    pub fn scopes_of(&self, slots: &Slots) -> Vec<Scope> {
+        self.claims.scopes_of(slots)
+    }
+
+    /// Counts a job of a gateway that is stopping against these limits.
+    pub fn adopt(&mut self, scopes: &[Scope], time_left: Millis, now: Millis) -> Slots {
+        self.claims.adopt(scopes, time_left, now)
+    }
+
+    /// Records that a peer has adopted this gateway's jobs, so its slots are free once it has left.
+    pub fn handed_over(&mut self) {
+        self.claims.has_handed_over = true;
+    }
+
     /// The requests that are due, each with the peer to send it to.
     pub fn requests(&mut self, now: Millis) -> Vec<(String, Exchange)> {
         let sync = now >= self.next_sync;
         if !sync && now < self.next_tokens {
             return Vec::new();
         }
-        self.next_tokens = now + TOKEN_INTERVAL;
+        self.next_tokens = now + ROUND_INTERVAL;
         if sync {
             let interval = Millis(SYNC_INTERVAL_PER_PEER * self.peers.len() as i64);
             self.next_sync = now + interval.max(SYNC_INTERVAL);
@@ -296,7 +312,7 @@ impl JobRules {
         let sync = has_peers.then_some(self.next_sync);
         let has_rounds = (has_peers && !self.buckets.is_empty()) || !self.claims.is_empty();
         let tokens = has_rounds.then_some(self.next_tokens);
-        let loading = (!self.loaded).then_some(now + TOKEN_INTERVAL);
+        let loading = (!self.loaded).then_some(now + ROUND_INTERVAL);
         let has_end = self.configured.iter().any(|rule| rule.expires_at.is_some());
         let step = has_end.then_some(now + STEP_INTERVAL);
         expiries.chain(sync).chain(tokens).chain(loading).chain(step).min()

@@ -78,6 +78,17 @@ pub struct Gate {
     pub(super) types: BTreeMap<String, Vec<Restriction>>,
 }
 
+/// For which of a request's tenants there is a rule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Coverage {
+    /// For none.
+    None,
+    /// Not for all, so rules do not bound the number of its jobs.
+    SomeTenants,
+    /// For each.
+    AllTenants,
+}
+
 /// The decision about an activation request.
 #[derive(Debug)]
 pub enum Admission {
@@ -160,6 +171,18 @@ impl Gate {
     pub fn restricts(&self, job_type: &str, tenants: &[String]) -> bool {
         let mut restrictions = self.types.get(job_type).into_iter().flatten();
         self.closed || restrictions.any(|restriction| restriction.applies_to(tenants))
+    }
+
+    /// For which of these tenants there is a rule.
+    #[must_use]
+    pub fn coverage(&self, job_type: &str, tenants: &[String]) -> Coverage {
+        if !self.restricts(job_type, tenants) {
+            Coverage::None
+        } else if tenants.chunks(1).all(|tenant| self.restricts(job_type, tenant)) {
+            Coverage::AllTenants
+        } else {
+            Coverage::SomeTenants
+        }
     }
 
     /// Checks a request for up to `wanted` jobs.

@@ -32,6 +32,6 @@ mod tests;
 pub use book::{RULES_MAX, TooManyRules};
 pub use conflict::Conflict;
 pub use fleet::{Exchange, JobRules, RuleChange};
-pub use gate::{Admission, Gate, Permit, UNKNOWN_TENANTS};
+pub use gate::{Admission, Coverage, Gate, Permit, UNKNOWN_TENANTS};
 pub use rule::{Rule, RuleKind, Scope, Source};
 pub use slots::Slots;

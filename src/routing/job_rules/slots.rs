@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use crate::job_timing::SLOT_LEASE;
 use beegate_model::Millis;
 
 /// Bounds of the wait for a slot. Between them it is a fraction of the time since a job last took
@@ -12,9 +13,6 @@ const WAIT_MAX: Millis = Millis(250);
 const DEMAND: Millis = Millis(15_000);
 /// How long a request that found no slot counts as demand for all of them.
 const SHORTAGE: Millis = Millis(1_000);
-/// An allowance that is not renewed within this time ends, because other gateways may have taken
-/// it over while this one was frozen.
-const LEASE: Millis = Millis(2_000);
 
 /// Shared by the actor that polls for the job type, the ledger, and the actor that talks to other
 /// gateways.
@@ -98,7 +96,7 @@ impl Pool {
         if now >= state.allowed_until {
             state.allowed = 0;
         }
-        state.allowed_until = now + LEASE;
+        state.allowed_until = now + SLOT_LEASE;
     }
 
     /// Lowers the allowance to at most `slots`, and returns the number in use.
@@ -122,6 +120,16 @@ impl Slots {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
+    }
+
+    pub(super) fn is_in(&self, pool: &Arc<Pool>) -> bool {
+        self.0.iter().any(|own| Arc::ptr_eq(own, pool))
+    }
+
+    /// Takes a slot beyond the allowance, for a job that is already in progress.
+    pub(super) fn adopt(&mut self, pool: &Arc<Pool>, now: Millis) {
+        pool.lock().used += 1;
+        self.add(pool, now);
     }
 
     /// Takes over a slot that a request has reserved.

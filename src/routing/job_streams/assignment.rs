@@ -1,110 +1,116 @@
-//! Assignment of pushed and polled jobs to the clients of their stream.
+//! Assignment of jobs to the clients of their stream.
 
 use uuid::Uuid;
 
-use super::state::{Client, ClientId, Effect, JobStreams, Report, Source, Waiting};
+use super::state::{Client, ClientId, Effect, JobStreams, Origin, Poll, Report, Stream, Waiting};
+use crate::job_timing::CLIENT_WAIT_MAX;
 use beegate_model::{Millis, StreamJobs};
 
-/// How long a job waits for a client. With the delay of its push and the interval between reviews,
-/// this stays below the 5 s that a broker waits for the response (cluster-protocol §8.5).
-pub(super) const WAIT_MAX: Millis = Millis(1_500);
+impl<J> Stream<J> {
+    /// The next client in turn that has room. A polled job is for those below their limit, unless
+    /// pushes have filled them all since the poll began.
+    fn next_client(&mut self, origin: Origin, polled_jobs: usize) -> Option<ClientId> {
+        let limit = self.poll_limit(polled_jobs);
+        let has_demand = |client: &Client| client.demand(limit) > 0;
+        let is_for_any = origin == Origin::Push || !self.clients.values().any(has_demand);
+        let turn = if is_for_any { &mut self.last_pushed_to } else { &mut self.last_polled_for };
+        let mut circle = self.clients.range(ClientId(turn.0 + 1)..).chain(&self.clients);
+        let (next, _) =
+            circle.find(|(_, client)| client.has_room() && (is_for_any || has_demand(client)))?;
+        *turn = *next;
+        Some(*next)
+    }
+
+    fn send(&mut self, job: J, bytes: usize, id: ClientId) -> Effect<J> {
+        if let Some(client) = self.clients.get_mut(&id) {
+            client.in_progress += 1;
+            client.buffered.jobs += 1;
+            client.buffered.bytes += bytes;
+        }
+        self.job_bytes = bytes;
+        self.is_stalled = false;
+        Effect::Send { job, client: id }
+    }
+}
 
 impl<J> JobStreams<J> {
     /// The parameters of a stream that takes pushes. Brokers should not have any other.
     #[must_use]
     pub fn push_target(&self, stream: Uuid) -> Option<&StreamJobs> {
         let stream = self.streams.get(&stream)?;
-        (stream.clients > 0 && stream.source != Source::Rule).then_some(&stream.shape)
+        stream.wants_pushes().then_some(&stream.params)
     }
 
-    /// Sends a job of `bytes` bytes to the least busy client, or queues it until there is one.
-    pub fn offer(&mut self, id: Uuid, job: J, bytes: usize, now: Millis, out: &mut Vec<Effect<J>>) {
-        let Some(stream) = self.streams.get_mut(&id).filter(|stream| stream.clients > 0) else {
-            return out.push(Effect::Refuse { job, clients: 0 });
-        };
-        stream.job_bytes = bytes;
-        if let Some(&client) = stream.ready.values().next() {
-            self.assign(job, bytes, client, now, out);
-        } else if self.waiting_bytes.enter(bytes) {
-            let until = now + WAIT_MAX.min(Millis(stream.shape.timeout_ms / 4));
-            stream.waiting.push_back(Waiting { job, bytes, until });
-        } else {
-            out.push(Effect::Refuse { job, clients: stream.clients });
-            self.overflowed(id, now, out);
-        }
-        self.schedule_review(now);
-    }
-
-    fn assign(
+    /// Sends a job of `bytes` bytes to the next client with room, or queues it until there is one.
+    pub fn offer(
         &mut self,
+        id: Uuid,
         job: J,
         bytes: usize,
-        id: ClientId,
+        origin: Origin,
         now: Millis,
         out: &mut Vec<Effect<J>>,
     ) {
-        let turn = self.next();
-        self.update(id, |client| {
-            client.turn = turn;
-            client.buffered.jobs += 1;
-            client.buffered.bytes += bytes;
-            out.push(Effect::Send { job, client: id, assignment: client.pace.assigned(now) });
-        });
-    }
-
-    /// Changes a client, and returns its stream.
-    pub(super) fn update(
-        &mut self,
-        id: ClientId,
-        change: impl FnOnce(&mut Client),
-    ) -> Option<Uuid> {
-        let client = self.clients.get_mut(&id)?;
-        change(client);
-        client.rerank(id, &mut self.streams.get_mut(&client.stream)?.ready);
-        Some(client.stream)
+        let Some(stream) = self.streams.get_mut(&id).filter(|stream| stream.has_clients()) else {
+            return out.push(Effect::Refuse { job, clients: 0 });
+        };
+        if let (Origin::Poll, Poll::Open { received, .. }) = (origin, &mut stream.poll) {
+            *received += 1;
+        }
+        if let Some(client) = stream.next_client(origin, self.polled_jobs) {
+            out.push(stream.send(job, bytes, client));
+        } else if !stream.is_stalled && self.waiting_bytes.enter(bytes) {
+            let until = now + CLIENT_WAIT_MAX.min(Millis(stream.params.timeout_ms / 4));
+            stream.waiting.push_back(Waiting { job, bytes, origin, until });
+            self.timers.insert((until, id));
+        } else {
+            out.push(Effect::Refuse { job, clients: stream.clients.len() });
+            self.cancel_poll(id, out);
+        }
     }
 
     /// Uses the room that the stream's clients have: first for its queued jobs, then for a poll.
     pub(super) fn fill(&mut self, id: Uuid, now: Millis, out: &mut Vec<Effect<J>>) {
-        while let Some(stream) = self.streams.get_mut(&id) {
-            let Some(&client) = stream.ready.values().next() else { return };
-            let Some(Waiting { job, bytes, .. }) = stream.waiting.pop_front() else {
-                return self.poll(id, now, out);
-            };
+        let Some(stream) = self.streams.get_mut(&id) else { return };
+        while let Some(origin) = stream.waiting.front().map(|oldest| oldest.origin)
+            && let Some(client) = stream.next_client(origin, self.polled_jobs)
+            && let Some(Waiting { job, bytes, .. }) = stream.waiting.pop_front()
+        {
             self.waiting_bytes.leave(bytes);
-            self.assign(job, bytes, client, now, out);
+            out.push(stream.send(job, bytes, client));
+        }
+        match stream.waiting.front() {
+            Some(oldest) if oldest.until <= now => self.stall(id, out),
+            Some(_) => {}
+            None => self.poll(id, now, out),
         }
     }
 
-    /// Records what became of a client's jobs. One poll asks for all the room that they leave.
+    /// Records what became of a client's jobs.
     pub fn reported(
         &mut self,
         id: ClientId,
-        reports: &[Report],
+        report: Report,
         now: Millis,
         out: &mut Vec<Effect<J>>,
     ) {
-        let record = |client: &mut Client| {
-            for report in reports {
-                match *report {
-                    Report::Settled(bytes) => {
-                        client.buffered.jobs -= 1;
-                        client.buffered.bytes -= bytes;
-                    }
-                    Report::Ended(end, assignment) => client.pace.ended(end, assignment, now),
-                }
-            }
-        };
-        if let Some(stream) = self.update(id, record) {
-            self.fill(stream, now, out);
-        }
+        let Some(&stream_id) = self.stream_of.get(&id) else { return };
+        let Some(stream) = self.streams.get_mut(&stream_id) else { return };
+        let Some(client) = stream.clients.get_mut(&id) else { return };
+        client.buffered.jobs -= report.freed.jobs;
+        client.buffered.bytes -= report.freed.bytes;
+        client.in_progress -= report.ended;
+        self.fill(stream_id, now, out);
     }
 
-    pub(super) fn refuse_waiting(&mut self, id: Uuid, out: &mut Vec<Effect<J>>) {
+    /// Leaves the stream's jobs to other workers, until one of its clients reads again.
+    pub(super) fn stall(&mut self, id: Uuid, out: &mut Vec<Effect<J>>) {
+        self.cancel_poll(id, out);
         let Some(stream) = self.streams.get_mut(&id) else { return };
+        stream.is_stalled = true;
         for Waiting { job, bytes, .. } in std::mem::take(&mut stream.waiting) {
             self.waiting_bytes.leave(bytes);
-            out.push(Effect::Refuse { job, clients: stream.clients });
+            out.push(Effect::Refuse { job, clients: stream.clients.len() });
         }
     }
 }

@@ -5,27 +5,12 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 
 use super::state::{Effect, JobStreams, Registration, Stream};
-use beegate_model::{MemberId, Millis, StreamJobs};
+use beegate_model::{MemberId, Millis};
 
 /// Delay before a failed request is retried (command-api §4.7).
 pub(super) const RETRY: Millis = Millis(1_000);
 /// Interval at which a registration is refreshed.
 const VERIFY: Millis = Millis(30_000);
-
-/// A stream, as it is listed.
-#[derive(Clone, Copy, Debug)]
-pub struct StreamInfo<'a> {
-    /// Its id.
-    pub id: Uuid,
-    /// Its parameters.
-    pub params: &'a StreamJobs,
-    /// Its number of clients.
-    pub clients: usize,
-    /// The number of brokers that it is registered at.
-    pub brokers: usize,
-    /// Whether it gets its jobs only from polls, because of a rule or a backlog.
-    pub polled: bool,
-}
 
 impl<J> Stream<J> {
     /// Adds the stream at the brokers that are ready, or removes it, as it now requires. A request
@@ -43,7 +28,7 @@ impl<J> Stream<J> {
                     self.brokers.insert(broker.clone(), Registration::Adding);
                     out.push(Effect::Add { stream, broker: broker.clone() });
                 }
-                Some(Registration::AddAt(_)) if !wants_pushes => {
+                Some(Registration::Confirmed(_) | Registration::AddAt(_)) if !wants_pushes => {
                     self.brokers.insert(broker.clone(), Registration::Removing);
                     out.push(Effect::Remove { stream, broker: broker.clone() });
                 }
@@ -101,7 +86,7 @@ impl<J> JobStreams<J> {
         for stream in self.streams.values_mut() {
             stream.brokers.remove(broker);
         }
-        self.streams.retain(|_, s| s.clients > 0 || !s.brokers.is_empty());
+        self.streams.retain(|_, stream| stream.has_clients() || !stream.brokers.is_empty());
     }
 
     /// The outcome of an add.
@@ -124,9 +109,10 @@ impl<J> JobStreams<J> {
             *registration = Registration::Removing;
             out.push(Effect::Remove { stream, broker: broker.clone() });
         } else {
-            let pause = if success { VERIFY } else { RETRY };
-            *registration = Registration::AddAt(now + pause);
-            self.retries.insert((now + pause, stream, broker.clone()));
+            let due = now + if success { VERIFY } else { RETRY };
+            *registration =
+                if success { Registration::Confirmed(due) } else { Registration::AddAt(due) };
+            self.retries.insert((due, stream, broker.clone()));
         }
     }
 
@@ -163,7 +149,7 @@ impl<J> JobStreams<J> {
             let Some(registration) = entry.and_then(|entry| entry.brokers.get_mut(&broker)) else {
                 continue;
             };
-            if *registration == Registration::AddAt(at) {
+            if [Registration::Confirmed(at), Registration::AddAt(at)].contains(registration) {
                 *registration = Registration::Adding;
                 out.push(Effect::Add { stream, broker });
             } else if *registration == Registration::RemoveAt(at) {
@@ -171,26 +157,5 @@ impl<J> JobStreams<J> {
                 out.push(Effect::Remove { stream, broker });
             }
         }
-    }
-
-    /// The streams that have clients.
-    pub fn list(&self) -> impl Iterator<Item = StreamInfo<'_>> {
-        self.streams.iter().filter(|(_, stream)| stream.clients > 0).map(|(id, stream)| {
-            let registered = stream.brokers.values();
-            StreamInfo {
-                id: *id,
-                params: &stream.shape,
-                clients: stream.clients,
-                brokers: registered.filter(|state| matches!(state, Registration::AddAt(_))).count(),
-                polled: !stream.wants_pushes(),
-            }
-        })
-    }
-
-    /// Brokers that confirmed the registration of a stream.
-    pub fn confirmed_by(&self, stream: Uuid) -> impl Iterator<Item = &MemberId> {
-        let brokers = self.streams.get(&stream).into_iter().flat_map(|stream| &stream.brokers);
-        let confirmed = brokers.filter(|(_, state)| matches!(state, Registration::AddAt(_)));
-        confirmed.map(|(broker, _)| broker)
     }
 }

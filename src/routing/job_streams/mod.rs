@@ -1,26 +1,21 @@
 //! Job streams: where their jobs come from, and which client gets each.
 //!
-//! ```text
-//! pushes ─┐                         ┌─▶ client ─▶ results ─┐
-//!         ├─▶ stream ─▶ assignment ─┤                      ├─▶ its window ─▶ room for a poll
-//! polls ──┘                         └─▶ client ─▶ results ─┘
-//! ```
-//!
 //! This is a sans-IO state machine. Clients with the same type, worker, timeout, variables and
 //! tenants share one stream and its id (cluster-protocol §8.3). Invariants:
 //!
-//! - A stream is registered with every broker while it has clients, and neither a rule nor a
-//!   backlog. Registrations are refreshed periodically, because a broker can lose them silently.
-//! - A stream whose clients have room has one poll, except in the pause after a burst.
+//! - A stream is registered with every broker while it has clients and no rule. Registrations are
+//!   refreshed periodically, because a broker can lose them silently.
+//! - A pushed job goes to the next client in turn that has room in its buffer. Otherwise it waits
+//!   briefly, and is refused before its broker would time out. Results play no part.
+//! - Without a rule, the gateway polls only for a worker that does not, and only while a client has
+//!   fewer than `limits.polled_jobs` in progress (ADR 0017).
 //! - Each job that is offered leaves once: it is sent to one client, or it is refused.
-//! - A client gets a job only if it has space in its buffer and in its window of jobs in progress.
-//!   Otherwise the job waits briefly, and is refused before its broker would time out.
 
 mod assignment;
 mod brokers;
-mod pace;
+mod listing;
+mod polling;
 mod push_delay;
-mod source;
 mod state;
 mod waiting_bytes;
 
@@ -30,13 +25,15 @@ use std::sync::atomic::AtomicUsize;
 
 use uuid::Uuid;
 
-pub use brokers::StreamInfo;
+pub use listing::StreamInfo;
 pub use push_delay::PushDelays;
-pub use state::{Buffer, ClientId, Effect, JobStreams, Report};
+pub use state::{Buffer, ClientId, Effect, JobStreams, Origin, Report};
 
+use crate::job_rules::Coverage;
+use crate::job_timing::{FIRST_POLL_WAIT, POLLER_MEMORY};
+use crate::workers::{PollerId, Pollers};
 use beegate_model::{Millis, StreamJobs};
-use pace::Pace;
-use state::{Client, Poll, Source, Stream};
+use state::{Client, Poll, Stream};
 use waiting_bytes::WaitingBytes;
 
 /// A client that opens a stream.
@@ -48,22 +45,26 @@ pub struct NewClient {
     pub fresh_id: Uuid,
     /// How much may be buffered for it.
     pub buffer: Buffer,
-    /// Whether a job rule covers it.
-    pub is_covered: bool,
+    /// How far job rules apply to it.
+    pub coverage: Coverage,
+    /// Identifies the polls of its worker.
+    pub poller: PollerId,
 }
 
 impl<J> JobStreams<J> {
     /// A registry with ids above `id`, so that they differ from those of its predecessor. Registries
     /// with the same `waiting_bytes` share the limit for queued jobs.
     #[must_use]
-    pub fn new(id: u64, waiting_bytes: Arc<AtomicUsize>) -> Self {
+    pub fn new(id: u64, waiting_bytes: Arc<AtomicUsize>, pollers: Arc<Pollers>) -> Self {
         Self {
             streams: BTreeMap::new(),
             by_params: HashMap::new(),
-            clients: BTreeMap::new(),
+            stream_of: BTreeMap::new(),
             brokers: BTreeMap::new(),
             retries: BTreeSet::new(),
-            next_review: None,
+            timers: BTreeSet::new(),
+            polled_jobs: 0,
+            pollers,
             waiting_bytes: WaitingBytes { held: 0, total: waiting_bytes },
             next_id: id,
         }
@@ -84,66 +85,58 @@ impl<J> JobStreams<J> {
     /// The stream's parameters, for a registration or a poll.
     #[must_use]
     pub fn params(&self, stream: Uuid) -> Option<&StreamJobs> {
-        self.streams.get(&stream).map(|stream| &stream.shape)
-    }
-
-    fn next(&mut self) -> u64 {
-        self.next_id += 1;
-        self.next_id
+        self.streams.get(&stream).map(|stream| &stream.params)
     }
 
     /// Adds a client to the stream with its parameters.
     pub fn open(&mut self, new: NewClient, now: Millis, out: &mut Vec<Effect<J>>) -> ClientId {
-        let NewClient { params, fresh_id, buffer, is_covered } = new;
-        let turn = self.next();
-        let client_id = ClientId(turn);
+        let NewClient { params, fresh_id, buffer, coverage, poller } = new;
         let id = *self.by_params.entry(params.clone()).or_insert(fresh_id);
-        let mut client = Client {
-            stream: id,
-            capacity: buffer,
-            buffered: Buffer::default(),
-            pace: Pace::new(Millis(params.timeout_ms), now),
-            rank: None,
-            turn,
-        };
-        let stream = self.streams.entry(id).or_insert_with(|| Stream {
-            shape: params,
-            clients: 0,
-            ready: BTreeMap::new(),
-            waiting: VecDeque::new(),
-            source: if is_covered { Source::Rule } else { Source::Pushes },
-            poll: Poll::NotBefore(now),
-            job_bytes: 0,
-            brokers: BTreeMap::new(),
+        let stream = self.streams.entry(id).or_insert_with(|| {
+            self.timers.insert((now + FIRST_POLL_WAIT, id));
+            Stream {
+                clients: BTreeMap::new(),
+                last_pushed_to: ClientId(0),
+                last_polled_for: ClientId(0),
+                waiting: VecDeque::new(),
+                is_stalled: false,
+                coverage,
+                poller,
+                polls_count_since: now - POLLER_MEMORY.max(Millis(params.timeout_ms)),
+                own_polls: None,
+                poll: Poll::NotBefore(now + FIRST_POLL_WAIT),
+                may_have_backlog: true,
+                job_bytes: 0,
+                brokers: BTreeMap::new(),
+                params,
+            }
         });
-        stream.clients += 1;
+        self.next_id += 1;
+        let client_id = ClientId(self.next_id);
+        let client = Client { capacity: buffer, buffered: Buffer::default(), in_progress: 0 };
+        stream.clients.insert(client_id, client);
         stream.update_registrations(id, &self.brokers, out);
-        client.rerank(client_id, &mut stream.ready);
-        self.clients.insert(client_id, client);
+        self.stream_of.insert(client_id, id);
         self.fill(id, now, out);
         client_id
     }
 
     /// Removes a client. The stream is removed with its last client.
     pub fn close(&mut self, client: ClientId, out: &mut Vec<Effect<J>>) {
-        let Some(Client { stream: id, rank, .. }) = self.clients.remove(&client) else { return };
+        let Some(id) = self.stream_of.remove(&client) else { return };
         let Some(stream) = self.streams.get_mut(&id) else { return };
-        stream.clients -= 1;
-        if let Some(rank) = rank {
-            stream.ready.remove(&rank);
-        }
-        if stream.clients > 0 {
+        stream.clients.remove(&client);
+        if stream.has_clients() {
             return;
         }
-        self.by_params.remove(&stream.shape);
+        self.by_params.remove(&stream.params);
         stream.update_registrations(id, &self.brokers, out);
-        self.cancel_poll(id, out);
-        self.refuse_waiting(id, out);
+        self.stall(id, out);
         self.drop_if_done(id);
     }
 
     fn drop_if_done(&mut self, id: Uuid) {
-        let is_done = |stream: &Stream<J>| stream.clients == 0 && stream.brokers.is_empty();
+        let is_done = |stream: &Stream<J>| !stream.has_clients() && stream.brokers.is_empty();
         if self.streams.get(&id).is_some_and(is_done) {
             self.streams.remove(&id);
         }
@@ -153,19 +146,14 @@ impl<J> JobStreams<J> {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
         let retry = self.retries.first().map(|(at, ..)| *at);
-        self.next_review.into_iter().chain(retry).min()
+        self.timers.first().map(|(at, _)| *at).into_iter().chain(retry).min()
     }
 
-    /// Processes the timers that are due. `has_progress` is whether any worker of the fleet is
-    /// completing jobs of a type.
-    pub fn handle_timeout(
-        &mut self,
-        has_progress: impl Fn(&str) -> bool,
-        now: Millis,
-        out: &mut Vec<Effect<J>>,
-    ) {
-        if self.next_review.is_some_and(|at| at <= now) {
-            self.review(has_progress, now, out);
+    /// Processes the timers that are due.
+    pub fn handle_timeout(&mut self, now: Millis, out: &mut Vec<Effect<J>>) {
+        while let Some(&(_, id)) = self.timers.first().filter(|(at, _)| *at <= now) {
+            self.timers.pop_first();
+            self.fill(id, now, out);
         }
         self.retry_due(now, out);
     }

@@ -7,14 +7,13 @@
 
 use std::collections::BTreeMap;
 
+use crate::job_timing::PUSH_DELAY_MAX;
 use beegate_model::{Key, Millis};
 
-/// A push that is delayed by more is rejected.
-pub(super) const DELAY_MAX: Millis = Millis(2_500);
 /// A longer delay can only be a wrong clock.
 const IMPLAUSIBLE: Millis = Millis(86_400_000);
 /// Delayed pushes arrive in a burst. A difference that stays within [`STEADY`] for this long is a
-/// change of a clock.
+/// change of a clock, and an activation time that stays the same is a pinned clock.
 const LASTING: Millis = Millis(1_000);
 const STEADY: i64 = 500;
 /// Clocks drift apart by less than one part in this many.
@@ -27,11 +26,17 @@ struct Sample {
     at: Millis,
 }
 
+impl Sample {
+    fn activated(self) -> Millis {
+        self.at - self.difference
+    }
+}
+
 #[derive(Debug)]
 struct Leader {
     offset: Sample,
-    /// When the last job that was not rejected was activated, by the broker's clock.
-    activated: Option<Millis>,
+    /// The time at which its clock stands still, as in process tests.
+    pinned_at: Option<Millis>,
     /// The first of the pushes that are being rejected.
     late: Option<Sample>,
 }
@@ -52,7 +57,7 @@ impl PushDelays {
         let offset = Sample { difference, at: now };
         self.leaders.entry(job.partition_number()).or_insert(Leader {
             offset,
-            activated: None,
+            pinned_at: None,
             late: None,
         })
     }
@@ -67,28 +72,29 @@ impl PushDelays {
 
     /// The delay of a pushed `job` that was `activated` at that time of the broker's clock; `None` if
     /// the broker may have given up on it.
-    pub fn of(&mut self, job: Key, activated: Millis, now: Millis) -> Option<Millis> {
+    pub fn observe(&mut self, job: Key, activated: Millis, now: Millis) -> Option<Millis> {
         let sample = Sample { difference: now - activated, at: now };
         let leader = self.leader(job, now);
         let delay = sample.difference - leader.offset.difference;
-        // A clock that stands still, as in process tests, says nothing about delays.
-        let is_pinned = leader.activated == Some(activated);
-        if delay.0 <= 0 || delay > IMPLAUSIBLE || is_pinned {
+        if delay.0 <= 0 || delay > IMPLAUSIBLE || leader.pinned_at == Some(activated) {
             leader.offset = sample;
-        } else if delay <= DELAY_MAX {
+        } else if delay <= PUSH_DELAY_MAX {
             let drift = Millis((now - leader.offset.at).0 / DRIFT).min(delay);
             if drift.0 > 0 {
                 leader.offset = Sample { difference: leader.offset.difference + drift, at: now };
             }
         } else {
-            let is_like = |late: &Sample| (late.difference - sample.difference).0.abs() <= STEADY;
+            let is_like = |late: &Sample| {
+                late.activated() == activated
+                    || (late.difference - sample.difference).0.abs() <= STEADY
+            };
             let late = *leader.late.insert(leader.late.filter(is_like).unwrap_or(sample));
             if now - late.at < LASTING {
                 return None;
             }
+            leader.pinned_at = (late.activated() == activated).then_some(activated);
             leader.offset = sample;
         }
-        leader.activated = Some(activated);
         leader.late = None;
         let offset = leader.offset.difference;
         self.smallest = self.smallest.min(offset);
@@ -104,7 +110,7 @@ mod tests {
     fn delays(pushes: &[(i64, i64)]) -> Vec<Option<i64>> {
         let mut delays = PushDelays::default();
         let delay = |&(activated, now)| {
-            delays.of(Key(1), Millis(activated), Millis(now)).map(|delay| delay.0)
+            delays.observe(Key(1), Millis(activated), Millis(now)).map(|delay| delay.0)
         };
         pushes.iter().map(delay).collect()
     }
@@ -133,15 +139,22 @@ mod tests {
         let mut delays = PushDelays::default();
         let [behind, ahead, other] = [1, 2, 3].map(|n| Key::new(beegate_model::PartitionId(n), 1));
         delays.calibrate(behind, Millis(0), Millis(59_990), Millis(60_000));
-        assert_eq!(delays.of(behind, Millis(100), Millis(60_100)), Some(Millis(0)));
+        assert_eq!(delays.observe(behind, Millis(100), Millis(60_100)), Some(Millis(0)));
         delays.calibrate(ahead, Millis(120_000), Millis(59_990), Millis(60_000));
-        assert_eq!(delays.of(ahead, Millis(120_100), Millis(66_000)), None);
-        assert_eq!(delays.of(other, Millis(120_100), Millis(66_000)), None);
+        assert_eq!(delays.observe(ahead, Millis(120_100), Millis(66_000)), None);
+        assert_eq!(delays.observe(other, Millis(120_100), Millis(66_000)), None);
     }
 
     #[test]
-    fn a_pinned_or_absurd_clock_rejects_nothing() {
-        assert_eq!(delays(&[(5, 5), (5, 60_000)]), [Some(0); 2]);
+    fn jobs_of_one_millisecond_do_not_hide_a_freeze() {
+        let pushes = [(100, 100), (100, 101), (100, 8_000), (100, 8_001), (200, 8_002)];
+        assert_eq!(delays(&pushes), [Some(0), Some(1), None, None, None]);
+    }
+
+    #[test]
+    fn a_pinned_clock_costs_one_second_of_pushes_and_an_absurd_one_none() {
+        let pushes = [(5, 5), (5, 60_000), (5, 61_000), (5, 900_000)];
+        assert_eq!(delays(&pushes), [Some(0), None, Some(0), Some(0)]);
         assert_eq!(delays(&[(0, 1_800_000_000_000)]), [Some(0)]);
     }
 }

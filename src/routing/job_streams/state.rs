@@ -1,12 +1,13 @@
 //! The state of job streams, their clients and the jobs in flight.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::sync::Arc;
 
 use uuid::Uuid;
 
-use super::pace::Pace;
 use super::waiting_bytes::WaitingBytes;
-use crate::workers::{Assignment, JobEnd};
+use crate::job_rules::Coverage;
+use crate::workers::{PollSize, PollerId, Pollers};
 use beegate_model::{MemberId, Millis, StreamJobs};
 
 /// A client of a stream.
@@ -36,7 +37,7 @@ pub enum Effect<J> {
         /// The broker.
         broker: MemberId,
     },
-    /// Start a long poll with the stream's parameters. Pass its jobs to [`JobStreams::polled`], and
+    /// Start a long poll with the stream's parameters. Pass its jobs to [`JobStreams::offer`], and
     /// report its end with [`JobStreams::poll_ended`].
     Poll {
         /// The stream.
@@ -49,14 +50,12 @@ pub enum Effect<J> {
         /// The stream.
         stream: Uuid,
     },
-    /// Send the job to this client, and later pass each [`Report`] to [`JobStreams::reported`].
+    /// Send the job to this client, and later pass a [`Report`] to [`JobStreams::reported`].
     Send {
         /// The job.
         job: J,
         /// The client.
         client: ClientId,
-        /// For [`Report::Ended`].
-        assignment: Assignment,
     },
     /// Leave the job to its broker, because no client takes it.
     Refuse {
@@ -67,25 +66,22 @@ pub enum Effect<J> {
     },
 }
 
-/// What became of a job that was sent to a client.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Report {
-    /// A job of this many bytes has left the client's buffer, delivered or not.
-    Settled(usize),
-    /// It is no longer in progress.
-    Ended(JobEnd, Assignment),
+/// What became of the jobs that were sent to a client.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Report {
+    /// What has left its buffer, delivered or not.
+    pub freed: Buffer,
+    /// How many are no longer in progress.
+    pub ended: usize,
 }
 
-/// Where a stream's new jobs come from.
+/// How a job reached its stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Source {
-    /// Brokers push them.
-    Pushes,
-    /// They are polled in turn with the backlog. Holds the last time at which there were more jobs
-    /// than its clients could take.
-    Backlog(Millis),
-    /// They are polled, because a rule covers the stream.
-    Rule,
+pub enum Origin {
+    /// A broker pushed it.
+    Push,
+    /// The stream's poll activated it.
+    Poll,
 }
 
 /// The poll of a stream.
@@ -104,33 +100,44 @@ pub(super) enum Poll {
 pub(super) struct Waiting<J> {
     pub(super) job: J,
     pub(super) bytes: usize,
+    pub(super) origin: Origin,
     pub(super) until: Millis,
 }
-
-/// A client's place among those that take a job: its jobs in progress, and its turn.
-pub(super) type Rank = (usize, u64);
 
 /// A stream, shared by all clients with the same parameters.
 #[derive(Debug)]
 pub(super) struct Stream<J> {
-    pub(super) shape: StreamJobs,
-    /// Zero while the stream is being removed.
-    pub(super) clients: usize,
-    /// The clients that take a job, the least busy first.
-    pub(super) ready: BTreeMap<Rank, ClientId>,
+    pub(super) params: StreamJobs,
+    /// Empty while the stream is being removed.
+    pub(super) clients: BTreeMap<ClientId, Client>,
+    pub(super) last_pushed_to: ClientId,
+    pub(super) last_polled_for: ClientId,
     /// Jobs that wait for a client, oldest first.
     pub(super) waiting: VecDeque<Waiting<J>>,
-    pub(super) source: Source,
+    /// Whether a job has waited in vain, so that the next ones should not.
+    pub(super) is_stalled: bool,
+    pub(super) coverage: Coverage,
+    /// Identifies its worker's own polls, of which those since `polls_count_since` count.
+    pub(super) poller: PollerId,
+    pub(super) polls_count_since: Millis,
+    /// The size of the latest; `None` if the worker was not seen to poll.
+    pub(super) own_polls: Option<PollSize>,
     pub(super) poll: Poll,
+    /// False after a poll that got fewer jobs than it asked for.
+    pub(super) may_have_backlog: bool,
     /// The size of its latest job.
     pub(super) job_bytes: usize,
     pub(super) brokers: BTreeMap<MemberId, Registration>,
 }
 
 impl<J> Stream<J> {
+    pub(super) fn has_clients(&self) -> bool {
+        !self.clients.is_empty()
+    }
+
     /// Whether it should be registered at the brokers.
     pub(super) fn wants_pushes(&self) -> bool {
-        self.clients > 0 && self.source == Source::Pushes
+        self.has_clients() && self.coverage == Coverage::None
     }
 }
 
@@ -139,13 +146,16 @@ impl<J> Stream<J> {
 pub struct JobStreams<J> {
     pub(super) streams: BTreeMap<Uuid, Stream<J>>,
     pub(super) by_params: HashMap<StreamJobs, Uuid>,
-    pub(super) clients: BTreeMap<ClientId, Client>,
+    pub(super) stream_of: BTreeMap<ClientId, Uuid>,
     /// Known brokers, and whether each is ready for registrations.
     pub(super) brokers: BTreeMap<MemberId, bool>,
     /// Scheduled retries and refreshes. Some may be obsolete.
     pub(super) retries: BTreeSet<(Millis, Uuid, MemberId)>,
-    /// `None` while all streams are idle.
-    pub(super) next_review: Option<Millis>,
+    /// When a stream may poll, or one of its jobs has waited too long. Some may be obsolete.
+    pub(super) timers: BTreeSet<(Millis, Uuid)>,
+    /// `limits.polled_jobs`.
+    pub(super) polled_jobs: usize,
+    pub(super) pollers: Arc<Pollers>,
     pub(super) waiting_bytes: WaitingBytes,
     pub(super) next_id: u64,
 }
@@ -155,7 +165,9 @@ pub struct JobStreams<J> {
 pub(super) enum Registration {
     /// An add is in flight.
     Adding,
-    /// The last add succeeded or failed; the next is due at this time.
+    /// The broker has it; a refresh is due at this time.
+    Confirmed(Millis),
+    /// An add failed; the retry is due at this time.
     AddAt(Millis),
     /// A remove is in flight.
     Removing,
@@ -176,34 +188,14 @@ pub struct Buffer {
 /// A client and its jobs.
 #[derive(Debug)]
 pub(super) struct Client {
-    pub(super) stream: Uuid,
     pub(super) capacity: Buffer,
     pub(super) buffered: Buffer,
-    pub(super) pace: Pace,
-    /// Its key in [`Stream::ready`], if it takes a job.
-    pub(super) rank: Option<Rank>,
-    /// Orders equally busy clients: the one that got a job least recently comes first.
-    pub(super) turn: u64,
+    pub(super) in_progress: usize,
 }
 
 impl Client {
-    pub(super) fn takes_job(&self) -> bool {
+    pub(super) fn has_room(&self) -> bool {
         let Buffer { jobs, bytes } = self.buffered;
-        let has_space = jobs == 0 || (jobs < self.capacity.jobs && bytes < self.capacity.bytes);
-        has_space && self.pace.takes_job()
-    }
-
-    /// Updates its place among the stream's `ready` clients.
-    pub(super) fn rerank(&mut self, id: ClientId, ready: &mut BTreeMap<Rank, ClientId>) {
-        let rank = self.takes_job().then_some((self.pace.in_progress(), self.turn));
-        if rank == self.rank {
-            return;
-        }
-        if let Some(old) = std::mem::replace(&mut self.rank, rank) {
-            ready.remove(&old);
-        }
-        if let Some(rank) = rank {
-            ready.insert(rank, id);
-        }
+        jobs == 0 || (jobs < self.capacity.jobs && bytes < self.capacity.bytes)
     }
 }

@@ -1,19 +1,17 @@
 //! Tests of the registry's invariants.
 
-use super::assignment::WAIT_MAX;
 use super::brokers::RETRY;
-use super::pace::INITIAL_WINDOW;
-use super::source::{CALM, POLL_PAUSE, REVIEW};
 use super::waiting_bytes::WAITING_BYTES;
 use super::*;
-use crate::workers::{Assignment, JobEnd};
+use crate::job_timing::{CLIENT_WAIT_MAX, STREAM_POLL_PAUSE};
+use crate::workers::{PollSize, WorkerRef};
 use beegate_model::MemberId;
 
 const TIMEOUT: Millis = Millis(60_000);
 const BUFFER: Buffer = Buffer { jobs: 3, bytes: 1_000 };
-const PROMPT: JobEnd = JobEnd::Finished { took: Millis(10), allowed: TIMEOUT };
+const POLLED_JOBS: usize = 32;
 
-fn shape(worker: &str) -> StreamJobs {
+fn params(worker: &str) -> StreamJobs {
     StreamJobs {
         extra_properties: Vec::new(),
         job_type: "t".into(),
@@ -23,6 +21,14 @@ fn shape(worker: &str) -> StreamJobs {
         tenant_ids: vec!["<default>".into()],
         authorization: Default::default(),
     }
+}
+
+fn poller(name: &str) -> PollerId {
+    WorkerRef { physical_tenant: "default", job_type: "t", name }.poller(&[])
+}
+
+fn freed(bytes: usize) -> Report {
+    Report { freed: Buffer { jobs: 1, bytes }, ended: 0 }
 }
 
 fn broker(id: &str) -> MemberId {
@@ -45,8 +51,8 @@ fn poll(stream: u128, max_jobs: usize) -> Effect<u32> {
     Effect::Poll { stream: id(stream), max_jobs }
 }
 
-fn send(job: u32, client: ClientId, load: usize) -> Effect<u32> {
-    Effect::Send { job, client, assignment: Assignment { load, reviews: 0 } }
+fn send(job: u32, client: ClientId) -> Effect<u32> {
+    Effect::Send { job, client }
 }
 
 fn cancel(stream: u128) -> Effect<u32> {
@@ -60,7 +66,6 @@ struct Rig {
     now: Millis,
     /// The clients whose connections take each job at once.
     readers: Vec<ClientId>,
-    has_progress: bool,
     jobs: u32,
 }
 
@@ -70,12 +75,13 @@ impl Rig {
     }
 
     fn sharing(waiting_bytes: Arc<AtomicUsize>) -> Self {
-        let mut streams = JobStreams::new(0, waiting_bytes);
+        let mut streams = JobStreams::new(0, waiting_bytes, Arc::default());
         let mut out = Vec::new();
+        streams.configure(POLLED_JOBS, |_| Coverage::None, Millis(0), &mut out);
         streams.broker_joined(broker("0"), &mut out);
         streams.cleaned(&broker("0"), &mut out);
         assert_eq!(std::mem::take(&mut out), [Effect::RemoveAll { broker: broker("0") }]);
-        Self { streams, out, now: Millis(0), readers: Vec::new(), has_progress: false, jobs: 0 }
+        Self { streams, out, now: Millis(0), readers: Vec::new(), jobs: 0 }
     }
 
     fn effects(&mut self) -> Vec<Effect<u32>> {
@@ -84,10 +90,11 @@ impl Rig {
 
     fn open(&mut self, worker: &str, fresh: u128) -> ClientId {
         let new = NewClient {
-            params: shape(worker),
+            params: params(worker),
             fresh_id: id(fresh),
             buffer: BUFFER,
-            is_covered: false,
+            coverage: Coverage::None,
+            poller: poller(worker),
         };
         self.streams.open(new, self.now, &mut self.out)
     }
@@ -115,36 +122,39 @@ impl Rig {
             if let Effect::Send { client, .. } = *effect
                 && self.readers.contains(&client)
             {
-                self.streams.reported(client, &[Report::Settled(10)], self.now, &mut self.out);
+                self.streams.reported(client, freed(10), self.now, &mut self.out);
             }
             index += 1;
         }
     }
 
-    fn offer(&mut self, count: usize, is_polled: bool) {
-        let offer = if is_polled { JobStreams::polled } else { JobStreams::offer };
+    fn offer(&mut self, count: usize, origin: Origin) {
         for _ in 0..count {
             let index = self.out.len();
             self.jobs += 1;
-            offer(&mut self.streams, id(1), self.jobs, 10, self.now, &mut self.out);
+            self.streams.offer(id(1), self.jobs, 10, origin, self.now, &mut self.out);
             self.read(index);
         }
     }
 
     fn push(&mut self, count: usize) {
-        self.offer(count, false);
+        self.offer(count, Origin::Push);
     }
 
     /// Ends the poll of stream 1 with this many jobs.
     fn polled(&mut self, count: usize) {
-        self.offer(count, true);
+        self.offer(count, Origin::Poll);
         self.streams.poll_ended(id(1), self.now, &mut self.out);
     }
 
     fn finish(&mut self, client: ClientId, count: usize) {
         let index = self.out.len();
-        let reports = vec![Report::Ended(PROMPT, Assignment { load: 1, reviews: 0 }); count];
-        self.streams.reported(client, &reports, self.now, &mut self.out);
+        self.streams.reported(
+            client,
+            Report { ended: count, ..Report::default() },
+            self.now,
+            &mut self.out,
+        );
         self.read(index);
     }
 
@@ -153,10 +163,29 @@ impl Rig {
         while let Some(due) = self.streams.next_deadline().filter(|due| *due <= end) {
             let index = self.out.len();
             self.now = due;
-            self.streams.handle_timeout(|_| self.has_progress, due, &mut self.out);
+            self.streams.handle_timeout(due, &mut self.out);
             self.read(index);
         }
         self.now = end;
+    }
+
+    fn configure(&mut self, polled_jobs: usize, coverage: Coverage) {
+        self.streams.configure(polled_jobs, |_| coverage, self.now, &mut self.out);
+        self.wait(Millis(0));
+    }
+
+    /// Fills every poll from a backlog of 1,000 jobs.
+    fn serve_backlog(&mut self) {
+        self.wait(FIRST_POLL_WAIT);
+        while let Poll::Open { asked, .. } = self.streams.streams[&id(1)].poll
+            && self.jobs < 1_000
+        {
+            self.polled(asked.min(1_000 - self.jobs as usize));
+        }
+    }
+
+    fn info(&self) -> StreamInfo<'_> {
+        self.streams.list().next().unwrap()
     }
 
     fn sent_to(&self, to: ClientId) -> usize {
@@ -179,10 +208,12 @@ impl Rig {
 fn equal_clients_share_a_registration_and_a_poll_that_end_with_the_last_of_them() {
     let mut rig = Rig::new();
     let first = rig.open("w", 1);
-    assert_eq!(rig.effects(), [add(1, "0"), poll(1, INITIAL_WINDOW)]);
+    assert_eq!(rig.effects(), [add(1, "0")]);
     let second = rig.open("w", 2);
     let other = rig.open("x", 3);
-    assert_eq!(rig.effects(), [add(3, "0"), poll(3, INITIAL_WINDOW)]);
+    assert_eq!(rig.effects(), [add(3, "0")]);
+    rig.wait(FIRST_POLL_WAIT);
+    assert_eq!(rig.effects(), [poll(1, 64), poll(3, 32)]);
     rig.added(1, true);
     rig.streams.close(first, &mut rig.out);
     assert_eq!(rig.effects(), []);
@@ -205,9 +236,13 @@ fn a_failed_add_is_repeated_and_a_good_one_verified() {
     rig.open("w", 1);
     rig.effects();
     rig.added(1, false);
+    assert!(rig.info().confirmed_by.is_empty());
     rig.wait(RETRY);
     assert_eq!(rig.effects(), [add(1, "0")]);
     rig.added(1, true);
+    assert_eq!(rig.info().confirmed_by, [&broker("0")]);
+    rig.wait(FIRST_POLL_WAIT);
+    rig.effects();
     assert_eq!(rig.streams.next_deadline(), Some(RETRY + Millis(30_000)), "no timer while idle");
     rig.wait(Millis(30_000));
     assert_eq!(rig.effects(), [add(1, "0")]);
@@ -229,14 +264,14 @@ fn streams_are_registered_with_new_and_restarted_brokers() {
 }
 
 #[test]
-fn equally_busy_clients_take_turns_and_the_least_busy_comes_first() {
+fn clients_take_turns_whatever_their_results() {
     let mut rig = Rig::new();
     let (a, b) = (rig.join(true), rig.join(true));
     rig.push(4);
     rig.finish(b, 2);
     rig.push(3);
-    let turns = [(a, 1), (b, 1), (a, 2), (b, 2), (b, 1), (b, 2), (a, 3)].into_iter().zip(1..);
-    let expected: Vec<_> = turns.map(|((client, load), job)| send(job, client, load)).collect();
+    let turns = [a, b, a, b, a, b, a].into_iter().zip(1..);
+    let expected: Vec<_> = turns.map(|(client, job)| send(job, client)).collect();
     assert_eq!(rig.effects(), expected);
 }
 
@@ -257,90 +292,91 @@ fn a_client_that_does_not_read_holds_its_buffer_and_the_next_one_gets_the_others
 fn a_buffer_counts_bytes_and_takes_one_job_of_any_size() {
     let mut rig = Rig::new();
     let client = rig.join(false);
-    rig.streams.offer(id(1), 1, 5_000, rig.now, &mut rig.out);
-    rig.streams.offer(id(1), 2, 10, rig.now, &mut rig.out);
-    assert_eq!(rig.effects(), [send(1, client, 1)]);
-    rig.streams.reported(client, &[Report::Settled(5_000)], rig.now, &mut rig.out);
-    assert_eq!(rig.effects(), [send(2, client, 2)]);
+    rig.streams.offer(id(1), 1, 5_000, Origin::Push, rig.now, &mut rig.out);
+    rig.streams.offer(id(1), 2, 10, Origin::Push, rig.now, &mut rig.out);
+    assert_eq!(rig.effects(), [send(1, client)]);
+    rig.streams.reported(client, freed(5_000), rig.now, &mut rig.out);
+    assert_eq!(rig.effects(), [send(2, client)]);
 }
 
 #[test]
-fn a_backlog_is_polled_as_results_arrive_and_then_pushes_resume() {
+fn each_client_gets_a_backlog_up_to_its_limit_and_pushes_beyond_it() {
     let mut rig = Rig::new();
-    let client = rig.join(true);
-    rig.polled(INITIAL_WINDOW);
-    assert_eq!(rig.requests(), [remove(1, "0")], "new jobs wait their turn; the window is full");
-    rig.removed(1);
-    rig.wait(Millis(900));
-    assert_eq!(rig.effects(), []);
-    rig.finish(client, 3);
-    assert_eq!(rig.requests(), [poll(1, 6)], "each prompt result makes room for two jobs");
-    rig.polled(2);
-    assert_eq!(rig.requests(), [poll(1, 4)]);
-    rig.polled(1);
-    assert_eq!(rig.requests(), [poll(1, 3)]);
-    rig.wait(CALM + REVIEW);
-    assert_eq!(rig.requests(), [add(1, "0")]);
+    let (hung, healthy) = (rig.join(true), rig.join(true));
+    rig.serve_backlog();
+    assert_eq!(rig.info().blocked_since, Some(rig.now));
+    rig.finish(healthy, 10);
+    assert_eq!(rig.info().blocked_since, None);
+    rig.serve_backlog();
+    assert_eq!((rig.sent_to(hung), rig.sent_to(healthy)), (32, 42));
+    rig.push(1_000);
+    assert_eq!((rig.sent_to(hung), rig.sent_to(healthy)), (532, 542));
+    assert_eq!(rig.requests(), [poll(1, 64), poll(1, 10)]);
 }
 
 #[test]
-fn polls_pause_after_a_burst_until_the_next_review() {
-    let mut rig = Rig::new();
-    let client = rig.join(true);
-    for jobs in [16, 32, 64, 128, 256, 512] {
-        rig.push(jobs);
-        rig.finish(client, jobs);
+fn the_worker_the_setting_and_the_rules_decide_how_much_of_a_backlog_is_polled() {
+    let four = Some(PollSize::FreeCapacity(4));
+    for (own_polls, setting, coverage, expected) in [
+        (None, 100, Coverage::None, 100),
+        (None, 0, Coverage::None, 0),
+        (four, 32, Coverage::None, 0),
+        (Some(PollSize::Batch), 32, Coverage::None, 0),
+        (four, 32, Coverage::AllTenants, 4),
+        (Some(PollSize::Batch), 32, Coverage::AllTenants, 1_000),
+        (None, 0, Coverage::AllTenants, 1_000),
+        (None, 0, Coverage::SomeTenants, 32),
+    ] {
+        let mut rig = Rig::new();
+        let client = rig.join(true);
+        rig.configure(setting, coverage);
+        rig.wait(FIRST_POLL_WAIT - Millis(1));
+        if let Some(size) = own_polls {
+            rig.streams.pollers.record(poller("w"), size, rig.now);
+        }
+        rig.serve_backlog();
+        assert_eq!(rig.sent_to(client), expected, "{own_polls:?}, {setting}, {coverage:?}");
     }
-    rig.polled(INITIAL_WINDOW);
-    rig.effects();
-    rig.polled(256);
-    assert_eq!(rig.requests(), [poll(1, 240)]);
-    rig.polled(240);
-    assert_eq!(rig.requests(), [], "although half of the window is free");
-    rig.wait(REVIEW);
-    assert_eq!(rig.requests(), [poll(1, 256)]);
 }
 
 #[test]
-fn a_stream_that_finishes_nothing_stops_getting_jobs_while_another_worker_does() {
-    let mut rig = Rig::new();
-    rig.has_progress = true;
-    let client = rig.join(true);
-    rig.push(100);
-    rig.wait(WAIT_MAX + REVIEW);
-    assert_eq!((rig.sent_to(client), rig.refused()), (64, 36));
-    assert_eq!(rig.requests(), [remove(1, "0"), cancel(1)]);
-    rig.removed(1);
-    rig.polled(0);
-    rig.wait(Millis(50_000));
-    assert_eq!(rig.effects(), []);
-    rig.has_progress = false;
-    rig.wait(REVIEW);
-    assert_eq!(rig.effects(), [poll(1, 64)], "now it is the only one");
+fn only_a_recent_poll_of_the_same_worker_counts_and_then_for_the_life_of_the_stream() {
+    for (worker, age, expected) in [("w", 60_000, 0), ("w", 60_001, 32), ("other", 0, 32)] {
+        let mut rig = Rig::new();
+        rig.streams.pollers.record(poller(worker), PollSize::Batch, rig.now);
+        rig.wait(Millis(age));
+        let client = rig.join(true);
+        rig.wait(Millis(86_400_000));
+        rig.finish(client, 0);
+        rig.serve_backlog();
+        assert_eq!(rig.sent_to(client), expected, "{worker}, {age}");
+    }
 }
 
 #[test]
-fn the_only_worker_gets_all_pushes_although_it_finishes_nothing() {
+fn pushes_for_a_client_that_stopped_reading_are_refused_without_a_wait() {
     let mut rig = Rig::new();
-    let client = rig.join(true);
-    rig.push(1_000);
-    rig.wait(WAIT_MAX + REVIEW);
-    rig.push(1_000);
-    assert_eq!((rig.sent_to(client), rig.refused()), (2_000, 0));
-    assert_eq!(rig.requests(), []);
+    let client = rig.join(false);
+    rig.wait(FIRST_POLL_WAIT);
+    rig.push(BUFFER.jobs + 1);
+    rig.wait(CLIENT_WAIT_MAX);
+    rig.push(1);
+    assert_eq!((rig.refused(), rig.requests()), (2, vec![poll(1, 32), cancel(1)]));
+    rig.streams.reported(client, freed(10), rig.now, &mut rig.out);
+    rig.push(2);
+    assert_eq!((rig.sent_to(client), rig.refused()), (1, 0));
 }
 
 #[test]
 fn a_stream_under_a_rule_is_only_polled() {
     let mut rig = Rig::new();
     rig.join(true);
-    rig.streams.apply_rules(|_| true, rig.now, &mut rig.out);
+    rig.configure(POLLED_JOBS, Coverage::AllTenants);
     rig.wait(Millis(60_000));
-    assert_eq!(rig.effects(), [remove(1, "0")]);
+    assert_eq!(rig.effects(), [remove(1, "0"), poll(1, 32)]);
     assert_eq!(rig.streams.push_target(id(1)), None);
     // The remove is still in flight, so the add must wait for it.
-    rig.streams.apply_rules(|_| false, rig.now, &mut rig.out);
-    rig.wait(CALM + REVIEW);
+    rig.configure(POLLED_JOBS, Coverage::None);
     assert_eq!(rig.effects(), []);
     rig.removed(1);
     assert_eq!(rig.effects(), [add(1, "0")]);
@@ -350,11 +386,13 @@ fn a_stream_under_a_rule_is_only_polled() {
 fn a_poll_that_fails_is_repeated_after_a_pause() {
     let mut rig = Rig::new();
     rig.join(true);
+    rig.wait(FIRST_POLL_WAIT);
+    rig.effects();
     rig.polled(0);
-    rig.wait(POLL_PAUSE - Millis(1));
+    rig.wait(STREAM_POLL_PAUSE - Millis(1));
     assert_eq!(rig.effects(), []);
-    rig.wait(REVIEW);
-    assert_eq!(rig.effects(), [poll(1, INITIAL_WINDOW)]);
+    rig.wait(Millis(1));
+    assert_eq!(rig.effects(), [poll(1, 32)]);
 }
 
 #[test]
@@ -376,7 +414,7 @@ fn registries_share_the_limit_for_queued_jobs() {
         rig.push(BUFFER.jobs);
         rig
     });
-    first.streams.offer(id(1), 0, WAITING_BYTES, Millis(0), &mut first.out);
+    first.streams.offer(id(1), 0, WAITING_BYTES, Origin::Push, Millis(0), &mut first.out);
     second.push(1);
     assert_eq!((first.refused(), second.refused()), (0, 1));
     drop(first);

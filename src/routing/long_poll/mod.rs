@@ -17,14 +17,13 @@
 //! - **Overload is not emptiness.** A partition that failed is retried after a backoff. The JVM
 //!   gateway fails the poll at once, so its client polls again and adds to the load. Here the poll
 //!   waits until its timeout, and fails only if a partition is still overloaded.
-//! - **A slow partition delays no other.** A poll queries a few partitions concurrently, and
-//!   continues without one that does not respond within a second. Late jobs are still delivered.
+//! - **Only what can be delivered.** A poll ends only after the responses to its requests, and never
+//!   asks for more than it can take. Other polls skip a slow partition while it has a request.
 //! - **Rules hold.** Every request passes the [`Gate`](crate::job_rules::Gate). Polls that it holds
 //!   back wait as if there were no jobs.
 //!
 //! Clients see the behaviour of command-api §4: every poll makes a pass over all partitions, a pass
-//! that finds jobs completes the poll, and the timeout starts after the first empty pass. The JVM
-//! gateway queries the partitions sequentially, so a slow one delays all.
+//! that finds jobs completes the poll, and the timeout starts after the first empty pass.
 
 mod ids;
 mod parked;

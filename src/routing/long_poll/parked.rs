@@ -73,7 +73,7 @@ impl Parked {
         i32::try_from(part).unwrap_or(0)
     }
 
-    /// Releases the reservation of a request that has completed or is overdue.
+    /// Releases the reservation of a request that has completed.
     pub(super) fn release(&mut self, params: u64, reserved: i32) {
         if let Some(group) = self.groups.get_mut(&params).filter(|_| reserved > 0) {
             group.reserved -= i64::from(reserved);

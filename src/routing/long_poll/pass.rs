@@ -3,7 +3,7 @@
 use super::ids::{ActivationId, PollId};
 use super::poll::{Poll, Request};
 use super::queue::{Clock, Queue, QueueKey};
-use super::scheduler::{LongPolls, RESPONSE_TIMEOUT};
+use super::scheduler::LongPolls;
 use super::types::{Output, Wait};
 use crate::job_rules::Admission;
 use beegate_model::{Millis, PartitionId};
@@ -53,7 +53,7 @@ impl LongPolls {
             poll.todo.push_front(partition);
             return false;
         }
-        let for_others = if poll.wait == Wait::Never {
+        let for_others = if poll.wait == Wait::Never || queue.state_mut(partition).is_slow {
             0
         } else {
             let eligible = self.ring.iter().filter(|p| queue.is_eligible(**p, clock)).count();
@@ -90,12 +90,10 @@ impl LongPolls {
             for_others,
             epoch: queue.epoch_of(partition),
             at: now,
-            overdue: false,
             permit,
         };
         let activation = ActivationId(self.next());
         self.requests.insert(activation, request);
-        self.request_timers.insert((now + RESPONSE_TIMEOUT, activation));
         out.push(Output::Activate { activation, poll: id, partition, max_jobs });
         true
     }

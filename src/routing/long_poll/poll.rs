@@ -65,9 +65,9 @@ impl Poll {
         free / parts + i32::from(free % parts != 0)
     }
 
-    /// The number of jobs that it can still take.
+    /// The number of jobs that it can take besides those of its requests in flight.
     pub(super) fn capacity(&self) -> usize {
-        usize::try_from(self.remaining).unwrap_or(0)
+        usize::try_from(self.remaining - self.requested).unwrap_or(0)
     }
 
     /// Assigns jobs to its client.
@@ -90,8 +90,6 @@ pub(super) struct Request {
     pub(super) for_others: i32,
     pub(super) epoch: u64,
     pub(super) at: Millis,
-    /// Whether its poll has stopped waiting for it. Its jobs are still delivered.
-    pub(super) overdue: bool,
     /// Its bounds, if a rule applies.
     pub(super) permit: Option<Box<Permit>>,
 }

@@ -74,6 +74,8 @@ pub(super) struct PartitionState {
     /// Consecutive responses that may have left jobs behind.
     pub(super) full_responses: u32,
     pub(super) empty: Option<EmptyResponse>,
+    /// Whether its last response took so long that other polls may end before the next one.
+    pub(super) is_slow: bool,
     /// The end of the backoff.
     pub(super) retry_at: Millis,
     /// Consecutive failures.

@@ -8,16 +8,13 @@ use super::poll::{Poll, Request};
 use super::queue::{Clock, EmptyResponse, PartitionState, Queue, QueueKey};
 use super::types::{NewPoll, Output, PartitionResponse, Settings, Share};
 use crate::job_rules::{Gate, Permit};
+use crate::job_timing::SLOW_RESPONSE;
 use beegate_model::{Millis, PartitionId};
 
-/// Extra time that a timed-out poll waits for a response in flight.
-const GRACE: Millis = Millis(500);
 /// How long notifications are distrusted after jobs were found without one.
 const UNANNOUNCED: Millis = Millis(60_000);
 /// Maximum retries per pass for a partition that returns a truncated response without jobs.
 const MAX_EMPTY_TRUNCATIONS: u32 = 3;
-/// How long a poll waits for one partition before it continues without it.
-pub(super) const RESPONSE_TIMEOUT: Millis = Millis(1_000);
 
 /// The queue has reached its configured number of polls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,8 +32,6 @@ pub struct LongPolls {
     pub(super) polls: BTreeMap<PollId, Box<Poll>>,
     pub(super) requests: BTreeMap<ActivationId, Request>,
     pub(super) timers: BTreeSet<(Millis, PollId)>,
-    /// The times at which requests become overdue.
-    pub(super) request_timers: BTreeSet<(Millis, ActivationId)>,
     pub(super) wakes: BTreeSet<(Millis, QueueKey)>,
     pub(super) idle: usize,
     pub(super) gate: Arc<Gate>,
@@ -60,7 +55,6 @@ impl LongPolls {
             polls: BTreeMap::new(),
             requests: BTreeMap::new(),
             timers: BTreeSet::new(),
-            request_timers: BTreeSet::new(),
             wakes: BTreeSet::new(),
             idle: 0,
             gate: Arc::default(),
@@ -121,9 +115,8 @@ impl LongPolls {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
         let timer = self.timers.first().map(|(at, _)| *at);
-        let overdue = self.request_timers.first().map(|(at, _)| *at);
         let wake = self.wakes.first().map(|(at, _)| *at);
-        timer.into_iter().chain(overdue).chain(wake).min()
+        timer.into_iter().chain(wake).min()
     }
 
     /// Panics if a poll is waiting although a partition is eligible.
@@ -234,7 +227,8 @@ impl LongPolls {
         now: Millis,
         out: &mut Vec<Output>,
     ) -> Vec<Share> {
-        let Some(mut request) = self.take_request(request) else { return Vec::new() };
+        let Some(mut request) = self.requests.remove(&request) else { return Vec::new() };
+        self.release(&request);
         self.record_response(&request, response, now);
         // Unused tokens must be back before the next request.
         request.permit = None;
@@ -247,7 +241,7 @@ impl LongPolls {
                 self.remove(request.poll, now);
                 Vec::new()
             }
-            _ if alive && !request.overdue => {
+            _ if alive => {
                 self.continue_pass(&request, response, now, out);
                 Vec::new()
             }
@@ -255,16 +249,6 @@ impl LongPolls {
         };
         self.wake(&request.queue, now, out);
         shares
-    }
-
-    /// Removes a request that has completed.
-    fn take_request(&mut self, id: ActivationId) -> Option<Request> {
-        let request = self.requests.remove(&id)?;
-        if !request.overdue {
-            self.request_timers.remove(&(request.at + RESPONSE_TIMEOUT, id));
-            self.release(&request);
-        }
-        Some(request)
     }
 
     /// Releases what the request reserved of its partition and its poll.
@@ -296,6 +280,7 @@ impl LongPolls {
                 let unannounced =
                     count > 0 && state.empty.is_some_and(|e| e.epoch == request.epoch);
                 state.responded();
+                state.is_slow = now > request.at + SLOW_RESPONSE;
                 let requested = usize::try_from(request.max_jobs).unwrap_or(0);
                 let full = count > 0 && (truncated || count >= requested);
                 state.full_responses =
@@ -388,7 +373,7 @@ impl LongPolls {
         poll.delivered += count;
         let returned = i32::try_from(of.saturating_sub(count)).unwrap_or(i32::MAX);
         poll.remaining = poll.remaining.saturating_add(returned);
-        if poll.delivering == 0 && (poll.remaining <= 0 || poll.expired) {
+        if poll.is_parked() && (poll.remaining <= 0 || poll.expired) {
             return self.finish(Output::Complete { poll: id }, id, now, out);
         }
         let queue = poll.queue.clone();
@@ -463,11 +448,6 @@ impl LongPolls {
             self.timers.remove(&(at, id));
             self.timed_out(id, now, out);
         }
-        while let Some((at, id)) = self.request_timers.first().copied().filter(|(at, _)| *at <= now)
-        {
-            self.request_timers.remove(&(at, id));
-            self.overdue(id, now, out);
-        }
         while self.wakes.first().is_some_and(|(at, _)| *at <= now) {
             for key in self.take_due_queues(now) {
                 self.wake(&key, now, out);
@@ -489,31 +469,11 @@ impl LongPolls {
         due.into_iter().map(|(_, key)| key).collect()
     }
 
-    /// Continues the poll without this response, so that a slow partition delays no other.
-    fn overdue(&mut self, id: ActivationId, now: Millis, out: &mut Vec<Output>) {
-        let Some(mut request) = self.requests.remove(&id) else { return };
-        self.release(&request);
-        if let Some(queue) = self.queues.get_mut(&request.queue) {
-            queue.state_mut(request.partition).failed(false, now);
-        }
-        request.overdue = true;
-        let (poll, queue) = (request.poll, request.queue.clone());
-        self.requests.insert(id, request);
-        self.step(poll, now, out);
-        self.wake(&queue, now, out);
-    }
-
     fn timed_out(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) {
         let Some(poll) = self.polls.get_mut(&id) else { return };
-        if poll.delivering > 0 {
-            poll.expired = true;
-            poll.deadline = None;
-        } else if poll.requests > 0 && !poll.expired {
-            poll.expired = true;
-            let at = now + GRACE;
-            poll.deadline = Some(at);
-            self.timers.insert((at, id));
-        } else {
+        poll.expired = true;
+        poll.deadline = None;
+        if poll.is_parked() {
             self.expire(id, now, out);
         }
     }

@@ -330,13 +330,14 @@ fn late_jobs_go_to_an_equivalent_poll_or_are_yielded() {
 }
 
 #[test]
-fn a_timed_out_poll_waits_briefly_for_its_response() {
+fn a_timed_out_poll_waits_for_its_response() {
     let mut polls = scheduler(1);
     let (id, out) = arrive(&mut polls, 1, Wait::For(Millis(100)), 0);
     respond_all_empty(&mut polls, out, 0);
     let out = outputs(|out| polls.notified("t", &[], Millis(90), out));
     let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     assert_eq!(outputs(|out| polls.handle_timeout(Millis(100), out)), []);
+    assert_eq!(polls.next_deadline(), None);
     let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
     let shares = polls.responded(activation, jobs, Millis(120), &mut Vec::new());
     assert_eq!(shares, [Share { poll: id, count: 1 }]);
@@ -414,46 +415,24 @@ fn no_request_is_sent_during_a_delivery() {
 }
 
 #[test]
-fn a_slow_partition_delays_no_other_and_its_jobs_are_delivered() {
+fn a_slow_partition_delays_one_poll_which_gets_its_jobs() {
     let mut polls = scheduler(2);
-    let (id, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
+    let (first, out) = arrive(&mut polls, 1, Wait::For(Millis(100)), 0);
     let [Output::Activate { activation: slow, partition: PartitionId(1), .. }] = out[..] else {
         panic!("{out:?}")
     };
-    assert_eq!(polls.next_deadline(), Some(Millis(1_000)));
-    let out = outputs(|out| polls.handle_timeout(Millis(1_000), out));
-    let [Output::Activate { activation, partition: PartitionId(2), max_jobs: 1, .. }] = out[..]
-    else {
-        panic!("{out:?}")
-    };
-    assert_eq!(outputs(|out| _ = polls.responded(activation, NO_JOBS, Millis(1_010), out)), []);
-    assert_eq!(polls.parked(), 1);
+    assert_eq!(outputs(|out| polls.handle_timeout(Millis(4_000), out)), []);
+    let (second, out) = arrive(&mut polls, 1, Wait::For(NEVER), 4_000);
+    assert!(matches!(out[..], [Output::Activate { partition: PartitionId(2), .. }]), "{out:?}");
+    respond_all_empty(&mut polls, out, 4_001);
+    arrive(&mut polls, 1, Wait::For(NEVER), 4_002);
     let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
-    let shares = polls.responded(slow, jobs, Millis(5_000), &mut Vec::new());
-    assert_eq!(shares, [Share { poll: id, count: 1 }]);
-    let end = outputs(|out| polls.taken(id, 1, 1, Millis(5_001), out));
-    assert_eq!(end, [Output::Complete { poll: id }]);
-}
-
-#[test]
-fn late_jobs_beyond_what_the_poll_takes_go_to_the_next_one() {
-    let mut polls = scheduler(2);
-    let (first, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
-    let [Output::Activate { activation: slow, .. }] = out[..] else { panic!("{out:?}") };
-    let out = outputs(|out| polls.handle_timeout(Millis(1_000), out));
-    let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
-    let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
-    let shares = polls.responded(activation, jobs, Millis(1_001), &mut Vec::new());
+    let mut out = Vec::new();
+    let shares = polls.responded(slow, jobs, Millis(5_000), &mut out);
     assert_eq!(shares, [Share { poll: first, count: 1 }]);
-    let mut other = Vec::new();
-    let second = polls.arrive(poll(1, Wait::For(NEVER)), Millis(1_002), &mut other).unwrap();
-    for output in other {
-        if let Output::Activate { activation, .. } = output {
-            polls.responded(activation, NO_JOBS, Millis(1_003), &mut Vec::new());
-        }
-    }
-    let shares = polls.responded(slow, jobs, Millis(1_004), &mut Vec::new());
-    assert_eq!(shares, [Share { poll: second, count: 1 }], "the first has all it wanted");
+    // The third poll may end before the next response, so nothing is activated for it.
+    let [Output::Activate { poll, max_jobs: 1, .. }] = out[..] else { panic!("{out:?}") };
+    assert_eq!(poll, second);
 }
 
 #[test]

@@ -4,28 +4,29 @@
 //! deadline. A result may pass another gateway, so gateways forward the results of jobs that they
 //! did not activate.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::observations::{Activation, Calls, JOBS_MAX, JobResult, Observations, Outcome, Worker};
-use super::progress::JobTypeId;
+use serde::{Deserialize, Serialize};
+
+use super::observations::{
+    Activation, Calls, JOBS_MAX, JobResult, Observations, Outcome, Worker, shortened,
+};
+use super::pollers::{PollSize, PollerId, Pollers};
 use super::report::{
     Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Mode, Report,
     WorkerReport, is_without_worker,
 };
 use super::table::Table;
-use super::watch::JobEnd;
+use crate::job_rules::{JobRules, Scope};
+use crate::job_timing::RESULT_FORWARDING;
 use beegate_model::{Key, Millis};
 
 /// Maximum number of workers with their own metric series.
 pub const SERIES_MAX: usize = 200;
-/// In a fleet, a result may take this long to arrive from another gateway.
-const FORWARDING: Millis = Millis(5_000);
 /// The minimum interval between two searches for jobs that have timed out.
 const EXPIRY_INTERVAL: Millis = Millis(250);
-/// The completion of an older job does not show that its worker still takes new ones.
-const RECENT: Millis = Millis(30_000);
 
 #[derive(Debug)]
 struct TypeState {
@@ -75,6 +76,19 @@ pub struct TracedJob {
     pub result: JobResult,
 }
 
+/// A job that holds slots, as a stopping gateway hands it to another.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct LimitedJob {
+    /// Its key.
+    pub key: Key,
+    /// Its worker's name.
+    pub worker: String,
+    /// The time until its deadline.
+    pub time_left: Millis,
+    /// The limits that count it.
+    pub scopes: Vec<Scope>,
+}
+
 /// The workers of one gateway.
 #[derive(Debug, Default)]
 pub struct Ledger {
@@ -87,8 +101,8 @@ pub struct Ledger {
     jobs: BTreeMap<(Key, Millis), Activation>,
     /// No job is searched for timeouts before this time. `None` if there is no job.
     next_expiry: Option<Millis>,
-    /// The job types of which a recent job was completed.
-    progress: BTreeSet<JobTypeId>,
+    pollers: Arc<Pollers>,
+    polls_to_forward: Vec<(PollerId, PollSize)>,
     /// The jobs of the workers without a series.
     others: JobCounts,
     series: usize,
@@ -97,16 +111,16 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// An empty ledger.
+    /// An empty ledger, which records polls in `pollers`.
     #[must_use]
-    pub fn new(in_fleet: bool) -> Self {
-        Self { in_fleet, ..Self::default() }
+    pub fn new(in_fleet: bool, pollers: Arc<Pollers>) -> Self {
+        Self { in_fleet, pollers, ..Self::default() }
     }
 
     /// Applies observations. Returns the traced jobs that have ended.
     pub fn collect(&mut self, mut observed: Vec<Observations>, now: Millis) -> Vec<TracedJob> {
         let mut traced = Vec::new();
-        observed.iter_mut().for_each(|one| self.add_activity(one));
+        observed.iter_mut().for_each(|one| self.add_activity(one, now));
         let mut results: Vec<_> = observed.iter().flat_map(|one| &one.results).collect();
         results.sort_by_key(|(result, _)| result.at);
         for (result, forwarded) in results {
@@ -160,7 +174,7 @@ impl Ledger {
         }
     }
 
-    fn add_activity(&mut self, observed: &mut Observations) {
+    fn add_activity(&mut self, observed: &mut Observations, now: Millis) {
         for activity in observed.workers.values() {
             self.touch_worker(&activity.worker, activity.at);
             self.count(activity.worker.id, activity.jobs);
@@ -173,6 +187,11 @@ impl Ledger {
         for (id, (name, at)) in &observed.announced {
             let state = self.touch_type(*id, name, *at);
             state.announced = state.announced.max(Some(*at));
+        }
+        for (poller, size) in observed.calls.values().filter_map(|calls| calls.poll) {
+            if self.pollers.record(poller, size, now) && self.in_fleet {
+                self.polls_to_forward.push((poller, size));
+            }
         }
         self.open.extend(std::mem::take(&mut observed.calls).into_values());
         for job in observed.activations.drain(..) {
@@ -212,30 +231,23 @@ impl Ledger {
             |job: &Activation| result.outcome == Outcome::Returned && job.since > result.at;
         let id =
             self.jobs.range(running).next().filter(|(_, job)| !is_later(job)).map(|(id, _)| *id);
-        let Some(mut job) = id.and_then(|id| self.jobs.remove(&id)) else { return false };
-        let took = (result.at - job.since).max(Millis(0));
-        let mut end = JobEnd::Finished { took, allowed: job.deadline - job.since };
+        let Some(job) = id.and_then(|id| self.jobs.remove(&id)) else { return false };
         match result.outcome {
             Outcome::Extended(timeout) => {
-                self.track(Activation { since: result.at, deadline: result.at + timeout, ..job });
+                self.track(Activation { deadline: result.at + timeout, ..job });
+                return true;
+            }
+            Outcome::ResultFailed => {
+                self.track(Activation { watch: None, ..job });
                 return true;
             }
             Outcome::Returned => {
                 self.count(job.worker, JobCounts { returned: 1, ..JobCounts::default() });
-                end = JobEnd::Other;
             }
             Outcome::TimedOut => {
                 self.count(job.worker, JobCounts { timed_out: 1, ..JobCounts::default() });
-                end = JobEnd::TimedOut;
-            }
-            Outcome::Completed if took < RECENT => {
-                let worker = self.workers.0.get(&job.worker);
-                self.progress.extend(worker.map(|row| JobTypeId(row.value.worker.type_id)));
             }
             _ => {}
-        }
-        if let Some(watch) = &mut job.watch {
-            watch.end(end);
         }
         if let (Some(traceparent), Some(row)) = (job.traceparent, self.workers.0.get(&job.worker)) {
             let worker = &row.value.worker;
@@ -246,7 +258,7 @@ impl Ledger {
     }
 
     fn grace(&self) -> Millis {
-        if self.in_fleet { FORWARDING } else { Millis(1) }
+        if self.in_fleet { RESULT_FORWARDING } else { Millis(1) }
     }
 
     fn expire(&mut self, now: Millis, traced: &mut Vec<TracedJob>) {
@@ -276,9 +288,35 @@ impl Ledger {
         self.next_expiry
     }
 
-    /// Removes the job types of which a recently activated job was completed.
-    pub fn take_progress(&mut self) -> BTreeSet<JobTypeId> {
-        std::mem::take(&mut self.progress)
+    /// Frees the slots of a worker's jobs, of one type or of any.
+    pub fn release_worker(&mut self, name: &str, job_type: Option<&str>) {
+        let name = shortened(name);
+        let job_type = job_type.map(shortened);
+        let is_selected = |worker: &Worker| {
+            worker.name == name && job_type.iter().all(|only| *only == worker.job_type.job_type)
+        };
+        for job in self.jobs.values_mut() {
+            if self.workers.0.get(&job.worker).is_some_and(|row| is_selected(&row.value.worker)) {
+                job.watch = None;
+            }
+        }
+    }
+
+    /// The jobs that hold slots under these rules.
+    #[must_use]
+    pub fn limited_jobs(&self, rules: &JobRules, now: Millis) -> Vec<LimitedJob> {
+        let limited = |job: &Activation| {
+            let scopes = rules.scopes_of(&job.watch.as_ref()?.slots);
+            let worker = self.workers.0.get(&job.worker).map(|row| row.value.worker.name.clone());
+            let worker = worker.unwrap_or_default();
+            Some(LimitedJob { key: job.key, worker, time_left: job.deadline - now, scopes })
+        };
+        self.jobs.values().filter(|job| job.is_limited()).filter_map(limited).collect()
+    }
+
+    /// Removes the polls that other gateways should learn of.
+    pub fn take_polls_to_forward(&mut self) -> Vec<(PollerId, PollSize)> {
+        std::mem::take(&mut self.polls_to_forward)
     }
 
     /// Removes the results that other gateways need.

@@ -9,20 +9,20 @@
 
 mod ledger;
 mod observations;
-mod progress;
+mod pollers;
 mod report;
 mod table;
 #[cfg(test)]
 mod tests;
 mod watch;
 
-pub use ledger::{Ledger, SERIES_MAX, Series, TracedJob};
+pub use ledger::{Ledger, LimitedJob, SERIES_MAX, Series, TracedJob};
 pub use observations::{
     ClientRef, JobResult, NAME_MAX, NewJob, Observations, Outcome, Presence, Urgency, WorkerRef,
 };
-pub use progress::{JobTypeId, Progress};
+pub use pollers::{PollSize, PollerId, Pollers};
 pub use report::{
     Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Limits, Mode, Report,
     WorkerReport,
 };
-pub use watch::{Assignment, JobEnd, Observer, Watch};
+pub use watch::{Observer, Watch};

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 
 use serde::{Deserialize, Serialize};
 
-use super::progress::JobTypeId;
+use super::pollers::{PollSize, PollerId};
 use super::report::{Client, JobCounts, JobTypeName, Mode};
 use super::table::id;
 use super::watch::Watch;
@@ -23,7 +23,7 @@ const TENANTS_MAX: usize = 16;
 const NAMES_MAX: usize = 20_000;
 pub(super) const JOBS_MAX: usize = 100_000;
 
-fn shortened(name: &str) -> String {
+pub(super) fn shortened(name: &str) -> String {
     match name.len() {
         ..=NAME_MAX => name.to_owned(),
         _ => {
@@ -46,6 +46,14 @@ pub struct WorkerRef<'a> {
     pub job_type: &'a str,
     /// The worker's name.
     pub name: &'a str,
+}
+
+impl WorkerRef<'_> {
+    /// Identifies its polls for these tenants.
+    #[must_use]
+    pub fn poller(self, tenants: &[String]) -> PollerId {
+        PollerId::new(id(&self), tenants)
+    }
 }
 
 /// A [`Client`], borrowed from its call.
@@ -87,6 +95,8 @@ pub(super) struct Calls {
     pub(super) id: u64,
     pub(super) worker: Arc<Worker>,
     pub(super) client: Client,
+    /// The first of them, if they are polls.
+    pub(super) poll: Option<(PollerId, PollSize)>,
     pub(super) last_seen: AtomicI64,
 }
 
@@ -115,6 +125,10 @@ pub enum Outcome {
     Returned,
     /// It no longer exists, for example because its instance was cancelled.
     Gone,
+    /// Its worker is done, but the result may not have reached the broker. Older gateways know no
+    /// such outcome, and free the job's slots for the one above.
+    #[serde(rename(serialize = "gone"))]
+    ResultFailed,
     /// It has this new timeout.
     Extended(Millis),
     /// Its deadline has passed.
@@ -148,7 +162,7 @@ pub struct NewJob {
 #[derive(Debug)]
 pub(super) struct Activation {
     pub(super) key: Key,
-    /// When it was activated, or its timeout was last extended.
+    /// When it was activated.
     pub(super) since: Millis,
     pub(super) deadline: Millis,
     pub(super) worker: u64,
@@ -160,7 +174,7 @@ impl Activation {
     /// Whether a limit counts it. Such a job is tracked even in a full table, because dropping it
     /// would free its slot. The limit bounds their number.
     pub(super) fn is_limited(&self) -> bool {
-        self.watch.as_ref().is_some_and(|watch| watch.is_limited())
+        self.watch.as_ref().is_some_and(|watch| !watch.slots.is_empty())
     }
 }
 
@@ -176,12 +190,14 @@ pub(super) struct Activity {
 pub enum Urgency {
     /// After the usual delay.
     Normal,
-    /// There are many results, and streams get no jobs in their place until they are collected.
+    /// A backlog waits for results.
+    Soon,
+    /// It waits, and there are enough for a whole poll.
     Now,
 }
 
-/// The number of results that are collected without delay.
-const MANY_RESULTS: usize = 128;
+/// The number of results that make room for a whole poll.
+const MANY_RESULTS: usize = 32;
 
 /// One thread's observations.
 #[derive(Debug, Default)]
@@ -200,10 +216,13 @@ pub struct Observations {
 
 impl Observations {
     /// Called after each observation. Returns how soon to collect it, unless that is already
-    /// requested.
-    pub fn request_collection(&mut self) -> Option<Urgency> {
-        let urgency =
-            if self.results.len() < MANY_RESULTS { Urgency::Normal } else { Urgency::Now };
+    /// requested. `has_backlog` is whether a stream gets more jobs for its results.
+    pub fn request_collection(&mut self, has_backlog: bool) -> Option<Urgency> {
+        let urgency = match self.results.len() {
+            MANY_RESULTS.. if has_backlog => Urgency::Now,
+            1.. if has_backlog => Urgency::Soon,
+            _ => Urgency::Normal,
+        };
         (self.requested.replace(urgency) != Some(urgency)).then_some(urgency)
     }
 
@@ -239,7 +258,7 @@ impl Observations {
             let WorkerRef { physical_tenant, job_type, name } = worker;
             let worker = Worker {
                 id: worker_id,
-                type_id: JobTypeId::new(physical_tenant, job_type).0,
+                type_id: id(&(physical_tenant, job_type)),
                 job_type: type_name(physical_tenant, job_type),
                 name: shortened(name),
             };
@@ -254,6 +273,7 @@ impl Observations {
         &mut self,
         worker: WorkerRef<'_>,
         client: ClientRef<'_>,
+        poll_size: Option<PollSize>,
         now: Millis,
     ) -> Option<Presence> {
         // Brokers reject an empty type.
@@ -265,14 +285,20 @@ impl Observations {
         if self.calls.len() >= NAMES_MAX && !self.calls.contains_key(&id) {
             return None;
         }
-        let new = || Calls { id, worker, client: client.owned(), last_seen: now.0.into() };
+        let new = || Calls {
+            id,
+            poll: poll_size.map(|size| (PollerId::new(worker.id, client.tenants), size)),
+            worker,
+            client: client.owned(),
+            last_seen: now.0.into(),
+        };
         Some(Presence(Arc::clone(self.calls.entry(id).or_insert_with(|| Arc::new(new())))))
     }
 
     /// Records a broker's notification that jobs are available.
     pub fn announced(&mut self, physical_tenant: &str, job_type: &str, now: Millis) {
         if self.announced.len() < NAMES_MAX {
-            let known = self.announced.entry(JobTypeId::new(physical_tenant, job_type).0);
+            let known = self.announced.entry(id(&(physical_tenant, job_type)));
             known.or_insert_with(|| (type_name(physical_tenant, job_type), now)).1 = now;
         }
     }
@@ -288,12 +314,21 @@ impl Observations {
         let Some(activity) = self.activity(worker, now) else { return };
         activity.jobs.activated += jobs.len() as u64;
         let worker = activity.worker.id;
-        for NewJob { key, traceparent, watch } in jobs {
-            let job =
-                Activation { key, since: now, deadline: now + timeout, worker, traceparent, watch };
-            if self.activations.len() < JOBS_MAX || job.is_limited() {
-                self.activations.push(job);
-            }
+        jobs.for_each(|job| self.track(worker, job, timeout, now));
+    }
+
+    /// Records a job that a stopping gateway has activated and counted.
+    pub fn adopted(&mut self, worker: WorkerRef<'_>, job: NewJob, time_left: Millis, now: Millis) {
+        self.activity(worker, now);
+        self.track(id(&worker), job, time_left, now);
+    }
+
+    fn track(&mut self, worker: u64, job: NewJob, timeout: Millis, now: Millis) {
+        let NewJob { key, traceparent, watch } = job;
+        let job =
+            Activation { key, since: now, deadline: now + timeout, worker, traceparent, watch };
+        if self.activations.len() < JOBS_MAX || job.is_limited() {
+            self.activations.push(job);
         }
     }
 

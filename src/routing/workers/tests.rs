@@ -17,14 +17,14 @@ fn worker<'a>(job_type: &'a str, name: &'a str) -> WorkerRef<'a> {
 
 impl Gateway {
     fn new(in_fleet: bool) -> Self {
-        Self { seen: Observations::default(), ledger: Ledger::new(in_fleet) }
+        Self { seen: Observations::default(), ledger: Ledger::new(in_fleet, Default::default()) }
     }
 
     fn open(&mut self, worker: WorkerRef<'_>, now: i64) -> Presence {
         let (mode, frontend, library) = (Mode::Polling, Frontend::Grpc, Some("zbctl"));
         let client =
             ClientRef { mode, frontend, address: None, caller: None, library, tenants: &[] };
-        self.seen.opened(worker, client, Millis(now)).unwrap()
+        self.seen.opened(worker, client, Some(PollSize::Batch), Millis(now)).unwrap()
     }
 
     fn activate(&mut self, name: &str, keys: &[i64], now: i64) {
@@ -51,13 +51,13 @@ impl Gateway {
 fn a_result_that_arrives_during_a_collection_requests_the_next_one() {
     let mut gateway = Gateway::new(false);
     gateway.activate("w", &[1], 0);
-    assert_eq!(gateway.seen.request_collection(), Some(Urgency::Normal));
+    assert_eq!(gateway.seen.request_collection(true), Some(Urgency::Normal));
     drop(gateway.seen.take_results());
     let requests = (1..=200).filter_map(|key| {
         gateway.finish("w", key, Outcome::Completed, 10);
-        Some((key, gateway.seen.request_collection()?))
+        Some((key, gateway.seen.request_collection(true)?))
     });
-    assert_eq!(requests.collect::<Vec<_>>(), [(1, Urgency::Normal), (128, Urgency::Now)]);
+    assert_eq!(requests.collect::<Vec<_>>(), [(1, Urgency::Soon), (32, Urgency::Now)]);
 }
 
 #[test]
@@ -165,4 +165,28 @@ fn a_flood_of_names_is_bounded_and_displaces_no_connected_worker() {
     assert!(report.truncated && workers.iter().any(|worker| worker.name == "w"));
     assert!(workers.iter().all(|worker| worker.name.len() <= NAME_MAX + '…'.len_utf8()));
     assert!(gateway.ledger.series().len() <= SERIES_MAX + 1);
+}
+
+#[test]
+fn a_failed_result_still_times_out_and_is_forwarded_in_a_form_that_older_gateways_read() {
+    let mut gateway = Gateway::new(false);
+    gateway.activate("w", &[1], 0);
+    gateway.finish("w", 1, Outcome::ResultFailed, 10);
+    assert_eq!(gateway.report(2_000).job_types[0].jobs.timed_out, 1);
+    assert_eq!(serde_json::json!(Outcome::ResultFailed), "gone");
+}
+
+#[test]
+fn the_fleet_learns_of_a_polling_worker_once_in_five_seconds() {
+    let mut gateway = Gateway::new(true);
+    let poller = worker("t", "w").poller(&["<default>".to_owned()]);
+    assert_ne!(poller, worker("t", "w").poller(&["acme".to_owned()]));
+    for (now, reminders) in [(0, 1), (4_999, 0), (5_000, 1)] {
+        gateway.open(worker("t", "w"), now);
+        gateway.report(now);
+        assert_eq!(
+            gateway.ledger.take_polls_to_forward(),
+            vec![(poller, PollSize::Batch); reminders]
+        );
+    }
 }

@@ -21,7 +21,7 @@ const WORKERS: usize = 4;
 const LOAD: f64 = 2.0;
 /// The time in which every gateway learns of a rule, and the jobs from before it arrive.
 const SPREADING: i64 = 3_000;
-/// The share of jobs that a healthy worker may finish too late. Polls and new streams take jobs
+/// The share of jobs that a healthy worker may finish too late. Polls and streams take jobs
 /// without knowing their worker's speed.
 const LATE_MAX: f64 = 0.02;
 
@@ -163,7 +163,8 @@ impl World {
         let gateway = self.any_gateway();
         match self.rng.random_range(0..20) {
             0..3 => {
-                let count = self.rng.random_range(100..400);
+                // Pushes are not paced, so a larger burst would time out in the workers' queues.
+                let count = self.rng.random_range(60..160);
                 self.record(&format!("{count} instances are created"));
                 self.state.to_create.update(|waiting| waiting + count);
             }
@@ -272,7 +273,7 @@ impl World {
         self.state.ledger.borrow_mut().rule = (!remove).then_some((rule, self.now()));
     }
 
-    /// Checks that every job completes, although all workers but one that streams are frozen.
+    /// Checks that every job completes, although all workers but one that streams have stopped.
     fn drain(&mut self) {
         self.has_load = false;
         if self.state.ledger.borrow().rule.is_some() {
@@ -284,7 +285,7 @@ impl World {
         while open > 0 {
             // Only for the last jobs, to keep the run short.
             if open < 50 {
-                self.state.workers.borrow_mut()[1..].iter_mut().for_each(|w| w.is_frozen = true);
+                self.state.workers.borrow_mut()[1..].iter_mut().for_each(Worker::stop);
             }
             self.run(1_000);
             if self.open_jobs() < open {

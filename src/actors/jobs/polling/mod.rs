@@ -18,6 +18,6 @@ mod shards;
 mod wait;
 
 pub use activated::{PolledJob, StreamPoller};
-pub use actor::{Activate, JobActivation, JobsAvailable, KIND, Poller};
+pub use actor::{Activate, JobActivation, JobsAvailable, KIND, Poller, Reconfigured};
 pub use gauges::PollStatus;
 pub use shards::Shards;

@@ -9,14 +9,15 @@ use bytes::Bytes;
 use rand::RngExt as _;
 use uuid::Uuid;
 
-use super::feed::{Feed, is_covered};
+use super::feed::{Feed, coverage};
 use super::ids::fresh_id;
 use super::job::{Polled, Pushed, Reported, StreamJob};
 use super::messages::REMOVE_ALL;
 use super::published::Published;
 use super::reports::Reports;
+use super::status::Warning;
 use crate::jobs::job_return::JobReturner;
-use crate::jobs::polling;
+use crate::jobs::polling::{self, Reconfigured};
 use crate::jobs::queue::{CallerLeft, JobCaller};
 use crate::runtime::alarm::Alarm;
 use crate::runtime::counter::Counted;
@@ -28,6 +29,7 @@ use beegate_model::{BrokerId, MemberId, Millis, Release, StreamJobs};
 use beegate_net::Messenger;
 use beegate_routing::job_rules::Gate;
 use beegate_routing::job_streams::{Buffer, ClientId, Effect, JobStreams, NewClient, PushDelays};
+use beegate_routing::workers::WorkerRef;
 use beegate_runtime::random;
 use beegate_wire::Address;
 
@@ -123,7 +125,8 @@ pub struct JobStreamActor {
     pub(super) clients: BTreeMap<ClientId, Box<Client>>,
     pub(super) gate: Arc<Gate>,
     feeds: BTreeMap<Uuid, Feed>,
-    pub(super) delays: PushDelays,
+    /// `None` if the only broker is in this process. Tests set its clock at will.
+    pub(super) delays: Option<PushDelays>,
     pub(super) brokers: BTreeMap<MemberId, Peer>,
     pub(super) pushed: u64,
     pub(super) accepted: u64,
@@ -140,8 +143,8 @@ pub struct JobStreamActor {
     /// Whether the status has changed since it was published.
     pub(super) stale: bool,
     pub(super) ending: Option<Ending>,
-    /// Streams that are registered at no broker, and when to warn about each next.
-    pub(super) unregistered: BTreeMap<Uuid, Millis>,
+    /// When to warn next about each stream that lacks jobs.
+    pub(super) warnings: BTreeMap<(Uuid, Warning), Millis>,
     pub(super) alarm: Alarm,
 }
 
@@ -149,13 +152,16 @@ impl JobStreamActor {
     pub(super) fn new(parts: JobStreamParts) -> Self {
         let incarnation = parts.incarnations.fetch_add(1, Relaxed);
         let waiting_bytes = Arc::clone(&parts.waiting_bytes);
+        let pollers = Arc::clone(&parts.shared.workers().pollers);
+        let has_remote_brokers = !parts.shared.config().embedded_broker()
+            || parts.shared.config().broker.cluster_size > 1;
         let mut actor = Self {
+            delays: has_remote_brokers.then(PushDelays::default),
             gate: parts.shared.job_rules().gate(parts.shared.group()),
             parts,
-            streams: JobStreams::new(incarnation << INCARNATION_SHIFT, waiting_bytes),
+            streams: JobStreams::new(incarnation << INCARNATION_SHIFT, waiting_bytes, pollers),
             clients: BTreeMap::new(),
             feeds: BTreeMap::new(),
-            delays: PushDelays::default(),
             brokers: BTreeMap::new(),
             pushed: 0,
             accepted: 0,
@@ -168,7 +174,7 @@ impl JobStreamActor {
             published_at: Millis(0),
             stale: false,
             ending: None,
-            unregistered: BTreeMap::new(),
+            warnings: BTreeMap::new(),
             alarm: Alarm::default(),
         };
         if actor.parts.shard > 0 {
@@ -205,7 +211,13 @@ impl JobStreamActor {
         let new = NewClient {
             fresh_id: fresh_id(shared.group(), *shard),
             buffer,
-            is_covered: is_covered(&self.gate, &params),
+            coverage: coverage(&self.gate, &params),
+            poller: WorkerRef {
+                physical_tenant: shared.group(),
+                job_type: &job_type,
+                name: &worker,
+            }
+            .poller(&params.tenant_ids),
             params,
         };
         let mut out = Vec::new();
@@ -232,7 +244,7 @@ impl JobStreamActor {
                     self.feeds.insert(stream, feed);
                 }
                 Effect::CancelPoll { stream } => drop(self.feeds.remove(&stream)),
-                Effect::Send { job, client, assignment } => self.send(*job, client, assignment),
+                Effect::Send { job, client } => self.send(*job, client),
                 Effect::Refuse { job, clients } => self.refuse(*job, clients),
             }
         }
@@ -262,6 +274,15 @@ impl JobStreamActor {
         self.stale = true;
     }
 
+    /// Applies the current settings and rules.
+    fn configure(&mut self, context: &mut Context<Self>) {
+        let polled_jobs = self.parts.shared.config().limits.polled_jobs;
+        let now = self.now();
+        let mut out = Vec::new();
+        self.streams.configure(polled_jobs, |stream| coverage(&self.gate, stream), now, &mut out);
+        self.finish(out, context);
+    }
+
     /// Performs `effects`, publishes the status and sets the timer.
     fn finish(&mut self, effects: Effects, context: &mut Context<Self>) {
         self.perform(effects);
@@ -272,11 +293,10 @@ impl JobStreamActor {
 
     fn set_timer(&mut self, context: &mut Context<Self>) {
         let sweep = Some(self.next_sweep).filter(|_| self.callers_left);
-        let unregistered = self.unregistered.values().min().copied();
+        let warning = self.warnings.values().min().copied();
         let end = self.ending.filter(|_| !self.clients.is_empty()).map(|ending| ending.next);
         let check = Some(self.next_check).filter(|_| !self.undiscovered.is_empty());
-        let others =
-            [sweep, unregistered, end, check, self.next_publication()].into_iter().flatten();
+        let others = [sweep, warning, end, check, self.next_publication()].into_iter().flatten();
         if let Some(due) = others.chain(self.streams.next_deadline()).min() {
             self.alarm.set_by(due, self.parts.shared.clock(), context, Self::due);
         }
@@ -294,12 +314,12 @@ impl JobStreamActor {
                 self.close(client, &mut out);
             }
         }
-        self.warn_about_unregistered(now);
+        if self.warnings.values().any(|at| *at <= now) {
+            self.warn(now);
+        }
         // Clients are closed first, so that no job is assigned to one of them.
         self.end_some(now, &mut out);
-        let shared = &self.parts.shared;
-        let has_progress = |job_type: &str| shared.workers().has_progress(shared.group(), job_type);
-        self.streams.handle_timeout(has_progress, now, &mut out);
+        self.streams.handle_timeout(now, &mut out);
         self.finish(out, context);
     }
 
@@ -322,7 +342,7 @@ impl Actor for JobStreamActor {
     type Context = Context<Self>;
 
     fn started(&mut self, context: &mut Self::Context) {
-        self.finish(Vec::new(), context);
+        self.configure(context);
     }
 }
 
@@ -439,11 +459,17 @@ impl Handler<Mail<GateChanged>> for JobStreamActor {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<GateChanged>, context: &mut Self::Context) {
-        let GateChanged(gate) = mail.open();
-        let mut out = Vec::new();
-        self.streams.apply_rules(|stream| is_covered(&gate, stream), self.now(), &mut out);
-        self.gate = gate;
-        self.finish(out, context);
+        GateChanged(self.gate) = mail.open();
+        self.configure(context);
+    }
+}
+
+impl Handler<Mail<Reconfigured>> for JobStreamActor {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<Reconfigured>, context: &mut Self::Context) {
+        let Reconfigured = mail.open();
+        self.configure(context);
     }
 }
 

@@ -14,12 +14,11 @@ use crate::jobs::polling::{PolledJob, StreamPoller};
 use crate::runtime::mailbox::Mailbox;
 use beegate_model::{Key, Millis, StreamErrorCode};
 use beegate_routing::job_rules::Slots;
-use beegate_routing::job_streams::ClientId;
-use beegate_routing::workers::{Assignment, Watch, WorkerRef};
+use beegate_routing::job_streams::{ClientId, Origin};
+use beegate_routing::job_timing::PUSH_AGE_MAX;
+use beegate_routing::workers::{Watch, WorkerRef};
 use beegate_wire::sbe::stream::{PushStreamResponse, RemoveStreamRequest};
 
-/// An older push is not accepted, because the broker waits only 5 s (cluster-protocol §8.5).
-const PUSH_AGE_MAX: Millis = Millis(4_500);
 /// The size of a job without its variables and headers, roughly.
 const JOB_BYTES: usize = 400;
 
@@ -62,7 +61,11 @@ impl JobStreamActor {
         let timeout = Millis(params.timeout_ms);
         let now = self.now();
         let activated = Millis(job.record.deadline) - timeout;
-        let Some(delay) = self.delays.of(job.key, activated, now) else {
+        let delay = match &mut self.delays {
+            Some(delays) => delays.observe(job.key, activated, now),
+            None => Some(Millis(0)),
+        };
+        let Some(delay) = delay else {
             self.refused += 1;
             let text = "the push arrived too late".to_owned();
             return responder.reply(failure(StreamErrorCode::Exhausted, text, 0));
@@ -72,27 +75,30 @@ impl JobStreamActor {
         let lock = JobLock { since: now - delay, timeout };
         let push = Some(OpenPush(Some(responder)));
         let job = Box::new(StreamJob { job, lock, bytes, slots: Slots::default(), push });
-        self.streams.offer(stream, job, bytes, now, out);
+        self.streams.offer(stream, job, bytes, Origin::Push, now, out);
     }
 
     pub(super) fn polled(&mut self, stream: Uuid, jobs: Vec<PolledJob>, out: &mut Effects) {
         let now = self.now();
+        self.parts.shared.workers().polled_for_stream();
         for PolledJob { job, lock, slots } in jobs {
             let activated = Millis(job.record.deadline) - lock.timeout;
-            self.delays.calibrate(job.key, activated, lock.since, now);
+            if let Some(delays) = &mut self.delays {
+                delays.calibrate(job.key, activated, lock.since, now);
+            }
             let variables = job.record.variables.as_msgpack().len();
             let bytes = JOB_BYTES + variables + job.record.custom_headers.0.len();
             let job = Box::new(StreamJob { job, lock, bytes, slots, push: None });
-            self.streams.polled(stream, job, bytes, now, out);
+            self.streams.offer(stream, job, bytes, Origin::Poll, now, out);
         }
     }
 
     /// Hands a job to a client. A push is accepted first: if the gateway dies in between, the job
     /// stays locked instead of running twice.
-    pub(super) fn send(&mut self, job: StreamJob, id: ClientId, assignment: Assignment) {
+    pub(super) fn send(&mut self, job: StreamJob, id: ClientId) {
         let StreamJob { job, lock, bytes, slots, push } = job;
         let Some(client) = self.clients.get(&id) else { return };
-        let watch = Watch::new(Some((client.reports.clone(), assignment)), slots);
+        let watch = Watch::new(Some(client.reports.clone()), slots);
         let reports = Arc::clone(&client.reports);
         if let Some(push) = push {
             if push.is_closed() || self.now() > lock.since + PUSH_AGE_MAX {
@@ -133,10 +139,10 @@ impl JobStreamActor {
     pub(super) fn reported(&mut self, Reported(id): Reported, out: &mut Effects) {
         let Some(client) = self.clients.get(&id) else { return };
         // Taken first, so that the room which a cancellation has freed is never used.
-        let reports = client.reports.take();
+        let report = client.reports.take();
         if client.caller.is_gone() {
             return self.close(id, out);
         }
-        self.streams.reported(id, &reports, self.now(), out);
+        self.streams.reported(id, report, self.now(), out);
     }
 }

@@ -6,15 +6,13 @@ use crate::jobs::queue::{CallerLeft, DeliveryQueue, JobCaller};
 use crate::jobs::{polling, tenants};
 use crate::runtime::mailbox::Mailbox;
 use beegate_model::{ActivateJobs, Frontend, StreamJobs};
-use beegate_routing::job_rules::Gate;
+use beegate_routing::job_rules::{Coverage, Gate};
+use beegate_routing::job_timing::STREAM_POLL_TIMEOUT;
 
-/// The scheduler probes the brokers by itself while a poll waits.
-const POLL_TIMEOUT_MS: i64 = 600_000;
-
-/// Whether a rule covers the stream.
-pub(super) fn is_covered(gate: &Gate, stream: &StreamJobs) -> bool {
+/// How far rules apply to the stream.
+pub(super) fn coverage(gate: &Gate, stream: &StreamJobs) -> Coverage {
     let StreamJobs { job_type, tenant_ids, extra_properties, authorization, .. } = stream;
-    gate.restricts(job_type, &tenants::effective(tenant_ids, extra_properties, authorization))
+    gate.coverage(job_type, &tenants::effective(tenant_ids, extra_properties, authorization))
 }
 
 /// An open poll. Dropping it cancels the poll.
@@ -61,7 +59,7 @@ fn request(stream: StreamJobs, max_jobs: usize) -> ActivateJobs {
         extra_properties: stream.extra_properties,
         fetch_variables: stream.fetch_variables,
         tenant_ids: stream.tenant_ids,
-        request_timeout_ms: POLL_TIMEOUT_MS,
+        request_timeout_ms: STREAM_POLL_TIMEOUT.0,
         authorization: stream.authorization,
         max_response_bytes: None,
     }

@@ -3,7 +3,7 @@
 //!
 //! Brokers, job-activation → **job-streams** → frontends.
 //! [`JobStreams`](beegate_routing::job_streams::JobStreams) makes the decisions. The actor sends
-//! its requests, holds the clients' queues, and learns from the ledger of workers how jobs end.
+//! its requests, holds the clients' queues, and learns from the ledger of workers when jobs end.
 //!
 //! Invariant: a pushed job reaches a client only after the push was accepted in time.
 

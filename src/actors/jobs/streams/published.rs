@@ -61,14 +61,20 @@ pub struct ListedStream {
     pub brokers: usize,
     /// The brokers that confirmed the registration.
     pub confirmed_by: Vec<MemberId>,
-    /// Whether its jobs come only from polls, because of a rule or a backlog.
+    /// Whether its jobs come only from polls, because of a rule.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub polled: bool,
+    /// Whether its worker was seen to poll for itself.
+    pub worker_polls: bool,
+    /// The setting that keeps the gateway from polling, although older jobs may be waiting.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backlog_blocked_by: Option<&'static str>,
 }
 
 impl ListedStream {
-    pub(super) fn new(stream: StreamInfo<'_>, confirmed_by: Vec<MemberId>) -> Self {
-        let StreamInfo { id, params, clients, brokers, polled } = stream;
+    pub(super) fn new(stream: StreamInfo<'_>) -> Self {
+        let StreamInfo { id, params, clients, confirmed_by, polled, worker_polls, blocked_since } =
+            stream;
         Self {
             id: id.to_string(),
             job_type: params.job_type.clone(),
@@ -77,9 +83,11 @@ impl ListedStream {
             fetch_variables: params.fetch_variables.clone(),
             tenants: params.tenant_ids.clone(),
             clients,
-            brokers,
-            confirmed_by,
+            brokers: confirmed_by.len(),
+            confirmed_by: confirmed_by.into_iter().cloned().collect(),
             polled,
+            worker_polls,
+            backlog_blocked_by: blocked_since.map(|_| "limits.polled_jobs"),
         }
     }
 }

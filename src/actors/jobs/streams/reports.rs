@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use beegate_routing::job_streams::{Buffer, Report};
-use beegate_routing::workers::{Assignment, JobEnd, Observer};
+use beegate_routing::workers::Observer;
 
 /// The reports that the actor has not taken yet.
 pub(super) struct Reports {
@@ -18,8 +18,7 @@ pub(super) struct Reports {
 
 #[derive(Default)]
 struct Pending {
-    reports: Vec<Report>,
-    freed: Buffer,
+    report: Report,
     is_announced: bool,
 }
 
@@ -32,17 +31,16 @@ impl Reports {
     /// A job has left the buffer. If it was not delivered, the client may be gone.
     pub fn settled(&self, bytes: usize, is_delivered: bool) {
         let mut pending = self.lock();
-        pending.reports.push(Report::Settled(bytes));
-        pending.freed.jobs += 1;
-        pending.freed.bytes += bytes;
-        let Buffer { jobs, bytes } = pending.freed;
+        pending.report.freed.jobs += 1;
+        pending.report.freed.bytes += bytes;
+        let Buffer { jobs, bytes } = pending.report.freed;
         if !is_delivered || jobs >= self.buffer.jobs / 2 || bytes >= self.buffer.bytes / 2 {
             self.announce(pending);
         }
     }
 
-    pub fn take(&self) -> Vec<Report> {
-        std::mem::take(&mut *self.lock()).reports
+    pub fn take(&self) -> Report {
+        std::mem::take(&mut *self.lock()).report
     }
 
     fn announce(&self, mut pending: MutexGuard<'_, Pending>) {
@@ -58,9 +56,9 @@ impl Reports {
 }
 
 impl Observer for Reports {
-    fn ended(&self, end: JobEnd, assignment: Assignment) {
+    fn ended(&self) {
         let mut pending = self.lock();
-        pending.reports.push(Report::Ended(end, assignment));
+        pending.report.ended += 1;
         self.announce(pending);
     }
 }
@@ -91,7 +89,7 @@ mod tests {
                 notified.try_iter().count()
             });
             assert_eq!(notifications, expected);
-            assert_eq!(reports.take(), sizes.map(Report::Settled));
+            assert_eq!(reports.take().freed, Buffer { jobs: 4, bytes: sizes.iter().sum() });
         }
     }
 
@@ -99,8 +97,8 @@ mod tests {
     fn a_failed_delivery_and_the_end_of_a_job_are_announced_at_once() {
         let (reports, notified) = reports();
         reports.settled(1, false);
-        assert_eq!((notified.try_iter().count(), reports.take().len()), (1, 1));
-        reports.ended(JobEnd::TimedOut, Assignment { load: 1, reviews: 0 });
-        assert_eq!((notified.try_iter().count(), reports.take().len()), (1, 1));
+        assert_eq!((notified.try_iter().count(), reports.take().freed.jobs), (1, 1));
+        reports.ended();
+        assert_eq!((notified.try_iter().count(), reports.take().ended), (1, 1));
     }
 }

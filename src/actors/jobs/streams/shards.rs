@@ -75,6 +75,8 @@ impl Shards {
         let first = start(0, actors.clone(), Arc::new(Totals(published.clone())));
         actors.insert(0, first.clone());
         shared.on_broker(move |event| first.send(event.clone()));
+        let all = actors.clone();
+        shared.on_config(move |_| all.iter().for_each(|actor| actor.send(polling::Reconfigured)));
         let followers = actors.clone();
         shared.job_rules().subscribe(shared.group(), move |changed| {
             followers.iter().for_each(|one| one.send(changed.clone()));

@@ -1,4 +1,4 @@
-//! The status of job streams for the admin port, and warnings about unregistered streams.
+//! The status of job streams for the admin port, and warnings about streams that lack jobs.
 
 use std::sync::Arc;
 
@@ -7,12 +7,36 @@ use super::published::{LISTED_MAX, ListedStream, StreamsStatus};
 use beegate_model::Millis;
 use beegate_routing::job_streams::StreamInfo;
 
-/// A stream that is registered at no broker for this long is logged, and again after each
-/// [`REMINDER`].
+/// A [`Warning`] is logged when its cause has lasted this long, and again after each [`REMINDER`].
 const WARN_AFTER: Millis = Millis(10_000);
 const REMINDER: Millis = Millis(60_000);
 /// The minimum interval between two publications of the status.
 const PUBLISH_INTERVAL: Millis = Millis(100);
+
+/// Why a stream may not get the jobs that it could.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Warning {
+    WithoutBrokers,
+    /// It has had no poll since this time.
+    BacklogBlocked(Millis),
+}
+
+impl Warning {
+    fn log(self, stream: &StreamInfo<'_>) {
+        let StreamInfo { id, params, clients, .. } = stream;
+        match self {
+            Self::WithoutBrokers => log::warn!(
+                "event=job_stream_without_brokers stream={id} type={} clients={clients}",
+                params.job_type,
+            ),
+            Self::BacklogBlocked(_) => log::warn!(
+                "event=job_stream_backlog_blocked type={:?} worker={:?} limit=limits.polled_jobs",
+                params.job_type,
+                params.worker,
+            ),
+        }
+    }
+}
 
 impl JobStreamActor {
     /// Publishes the status if it has changed and the interval has passed.
@@ -22,10 +46,8 @@ impl JobStreamActor {
             return;
         }
         (self.published_at, self.stale) = (now, false);
-        self.warn_about_unregistered(now);
-        let listed = self.streams.list().take(LISTED_MAX).map(|stream| {
-            ListedStream::new(stream, self.streams.confirmed_by(stream.id).cloned().collect())
-        });
+        self.warn(now);
+        let listed = self.streams.list().take(LISTED_MAX).map(ListedStream::new);
         self.parts.observed.store(Arc::new(StreamsStatus {
             streams: self.streams.len(),
             clients: self.clients.len(),
@@ -44,22 +66,21 @@ impl JobStreamActor {
         self.stale.then(|| self.published_at + PUBLISH_INTERVAL)
     }
 
-    /// Warns about streams that get no pushes because they are registered at no broker.
-    pub(super) fn warn_about_unregistered(&mut self, now: Millis) {
-        let known = std::mem::take(&mut self.unregistered);
-        for StreamInfo { id: stream, params, clients, brokers, polled } in self.streams.list() {
-            if brokers > 0 || polled || self.ending.is_some() {
-                continue;
+    /// Logs the warnings that are due, and schedules the others.
+    pub(super) fn warn(&mut self, now: Millis) {
+        let known = std::mem::take(&mut self.warnings);
+        for stream in self.streams.list().filter(|_| self.ending.is_none()) {
+            let is_unregistered = stream.confirmed_by.is_empty() && !stream.polled;
+            let unregistered = is_unregistered.then_some(Warning::WithoutBrokers);
+            let blocked = stream.blocked_since.map(Warning::BacklogBlocked);
+            for warning in unregistered.into_iter().chain(blocked) {
+                let mut due = known.get(&(stream.id, warning)).copied().unwrap_or(now + WARN_AFTER);
+                if due <= now {
+                    due = now + REMINDER;
+                    warning.log(&stream);
+                }
+                self.warnings.insert((stream.id, warning), due);
             }
-            let mut due = known.get(&stream).copied().unwrap_or(now + WARN_AFTER);
-            if due <= now {
-                due = now + REMINDER;
-                log::warn!(
-                    "event=job_stream_without_brokers stream={stream} type={} clients={clients}",
-                    params.job_type,
-                );
-            }
-            self.unregistered.insert(stream, due);
         }
     }
 }

@@ -1,0 +1,57 @@
+//! A stopping gateway hands the jobs that hold slots to another gateway, which sees their results.
+//! Otherwise the fleet would have to keep its whole share unused, as after a crash.
+
+use std::collections::BTreeSet;
+
+use futures::future::join_all;
+
+use super::peers::Peers;
+use crate::shared::Shared;
+use beegate_fleet::FleetMember;
+use beegate_model::Key;
+use beegate_routing::job_timing::HANDOVER_OVERLAP;
+use beegate_routing::workers::{JobResult, LimitedJob, Outcome};
+
+/// Call this when the gateway activates no more jobs.
+pub(super) async fn hand_over(shared: &Shared, peers: &Peers) {
+    let rules = shared.job_rules();
+    if !rules.read(|rules| rules.active().any(|rule| rule.concurrent.is_some())) {
+        return;
+    }
+    let limited_jobs = || {
+        shared.workers().collect(|ledger, now| rules.read(|rules| ledger.limited_jobs(rules, now)))
+    };
+    let jobs = limited_jobs();
+    let mut members = peers.others();
+    members.retain(|member| member.authenticated && !member.suspect);
+    if !jobs.is_empty() && !is_adopted(peers, &members, &jobs).await {
+        return;
+    }
+    // A result may have passed the successor just before it knew the job.
+    let clock = shared.clock();
+    tokio::time::sleep(clock.until(clock.now() + HANDOVER_OVERLAP)).await;
+    let running: BTreeSet<Key> = limited_jobs().iter().map(|job| job.key).collect();
+    let ended = jobs.iter().map(|job| job.key).filter(|key| !running.contains(key));
+    let result = |key| JobResult { key, outcome: Outcome::Gone, at: clock.now(), micros: 0 };
+    peers.forward(ended.map(result).collect(), Vec::new()).await;
+
+    rules.update(|rules, _| rules.handed_over());
+    let announce = async |member: &FleetMember| {
+        let id = &member.announcement.member_id;
+        let update = rules.read(|rules| rules.update_for(id, clock.now()));
+        if let Err(error) = peers.exchange(member, update).await {
+            log::warn!("event=slots_not_released id={id} cause=\"{error}\"");
+        }
+    };
+    join_all(members.iter().map(announce)).await;
+}
+
+async fn is_adopted(peers: &Peers, members: &[FleetMember], jobs: &[LimitedJob]) -> bool {
+    let successor = members.iter().min_by_key(|member| member.announcement.draining);
+    let Some(successor) = successor else { return false };
+    peers.offer_jobs(successor, jobs).await.unwrap_or_else(|error| {
+        let id = &successor.announcement.member_id;
+        log::warn!("event=jobs_not_handed_over id={id} cause=\"{error}\"");
+        false
+    })
+}

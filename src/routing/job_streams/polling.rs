@@ -1,0 +1,105 @@
+//! Polling on behalf of streams.
+//!
+//! A broker pushes a job only at the moment it becomes activatable. The jobs that are older, timed
+//! out or rejected need a poll, and so do all jobs under a rule.
+
+use uuid::Uuid;
+
+use super::state::{Client, Effect, JobStreams, Poll, Stream};
+use crate::job_rules::Coverage;
+use crate::job_timing::STREAM_POLL_PAUSE;
+use crate::workers::PollSize;
+use beegate_model::{Millis, StreamJobs};
+
+/// Maximum number of jobs in one poll: for each client, and in all.
+const CLIENT_BATCH: usize = 32;
+const POLL_JOBS: usize = 256;
+/// Maximum total size of the jobs in one poll.
+const POLL_BYTES: usize = 1 << 20;
+
+impl<J> Stream<J> {
+    /// The gateway polls for a client while it has fewer jobs in progress than this. `configured`
+    /// is `limits.polled_jobs`.
+    pub(super) fn poll_limit(&self, configured: usize) -> usize {
+        match (self.coverage, self.own_polls) {
+            (Coverage::None, Some(_)) => 0,
+            (Coverage::None, None) => configured,
+            // These polls replace the pushes: beside a stream, a worker's own are up to a minute apart.
+            (_, Some(PollSize::FreeCapacity(jobs))) => jobs,
+            (Coverage::SomeTenants, _) => configured.max(CLIENT_BATCH),
+            (Coverage::AllTenants, _) => usize::MAX,
+        }
+    }
+}
+
+impl Client {
+    /// How many jobs may be polled for it.
+    pub(super) fn demand(&self, limit: usize) -> usize {
+        limit.saturating_sub(self.in_progress).min(CLIENT_BATCH)
+    }
+}
+
+impl<J> JobStreams<J> {
+    /// Starts a poll for what the stream's clients may still get, unless one is open.
+    pub(super) fn poll(&mut self, id: Uuid, now: Millis, out: &mut Vec<Effect<J>>) {
+        let Some(stream) = self.streams.get_mut(&id) else { return };
+        if !matches!(stream.poll, Poll::NotBefore(at) if at <= now) {
+            return;
+        }
+        // Never forgotten, because a worker does not poll while its jobs run, however long.
+        let latest = self.pollers.latest(stream.poller, stream.polls_count_since);
+        stream.own_polls = latest.or(stream.own_polls);
+        let limit = stream.poll_limit(self.polled_jobs);
+        if limit == 0 {
+            return;
+        }
+        let most = (POLL_BYTES / stream.job_bytes.max(1)).clamp(1, POLL_JOBS);
+        let readers = stream.clients.values().filter(|client| client.has_room());
+        let demands = readers.map(|client| client.demand(limit)).filter(|jobs| *jobs > 0);
+        let asked = demands.take(most).sum::<usize>().min(most);
+        if asked > 0 {
+            stream.poll = Poll::Open { since: now, asked, received: 0 };
+            out.push(Effect::Poll { stream: id, max_jobs: asked });
+        }
+    }
+
+    /// The stream's poll has ended.
+    pub fn poll_ended(&mut self, id: Uuid, now: Millis, out: &mut Vec<Effect<J>>) {
+        let Some(stream) = self.streams.get_mut(&id) else { return };
+        let ended = std::mem::replace(&mut stream.poll, Poll::NotBefore(now));
+        if let Poll::Open { since, asked, received } = ended {
+            stream.may_have_backlog = received >= asked;
+            if received == 0 && now < since + STREAM_POLL_PAUSE {
+                stream.poll = Poll::NotBefore(since + STREAM_POLL_PAUSE);
+                self.timers.insert((since + STREAM_POLL_PAUSE, id));
+            }
+        }
+        self.fill(id, now, out);
+    }
+
+    /// Applies `limits.polled_jobs` and the job rules.
+    pub fn configure(
+        &mut self,
+        polled_jobs: usize,
+        coverage: impl Fn(&StreamJobs) -> Coverage,
+        now: Millis,
+        out: &mut Vec<Effect<J>>,
+    ) {
+        self.polled_jobs = polled_jobs;
+        for (id, stream) in &mut self.streams {
+            stream.coverage = coverage(&stream.params);
+            stream.update_registrations(*id, &self.brokers, out);
+            self.timers.insert((now, *id));
+        }
+    }
+
+    /// Ends the stream's poll, which would otherwise fetch the jobs that the stream refuses.
+    pub(super) fn cancel_poll(&mut self, id: Uuid, out: &mut Vec<Effect<J>>) {
+        let Some(stream) = self.streams.get_mut(&id) else { return };
+        stream.may_have_backlog = true;
+        if let Poll::Open { .. } = stream.poll {
+            stream.poll = Poll::Cancelled;
+            out.push(Effect::CancelPoll { stream: id });
+        }
+    }
+}
