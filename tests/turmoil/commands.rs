@@ -8,7 +8,7 @@ use beegate::model::{
 };
 use beegate::wire::record::{
     AuthInfo, Binary, DeploymentRecord, DeploymentResource, Document, JobRecord,
-    ProcessInstanceCreationRecord, Record,
+    ProcessInstanceCreationRecord, ProcessInstanceRecord, Record,
 };
 use bytes::Bytes;
 
@@ -83,6 +83,18 @@ pub fn fail(job: Key, retries: i32) -> Command {
         Route::Key(job),
         &JobRecord { retries, ..Default::default() },
     )
+}
+
+/// Gives a job a new timeout.
+pub fn extend(job: Key, timeout: i64) -> Command {
+    let record = JobRecord { timeout, ..Default::default() };
+    command(CommandKind::UpdateJobTimeout, job, Route::Key(job), &record)
+}
+
+/// Cancels an instance.
+pub fn cancel(instance: Key) -> Command {
+    let record = ProcessInstanceRecord::default();
+    command(CommandKind::CancelProcessInstance, instance, Route::Key(instance), &record)
 }
 
 /// Polls for jobs of this type.

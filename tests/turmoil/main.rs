@@ -4,7 +4,7 @@
 //! randomness come from [turmoil](https://docs.rs/turmoil) (feature `simulation`). A run has one
 //! broker with three partitions and two gateways under load. It injects faults, repairs the
 //! network, and then applies the checks in `scenario.rs`. A second simulation, in `jobs`, follows
-//! jobs through a fleet.
+//! jobs through a fleet, and `comparison` runs workloads against a plain gateway too.
 //!
 //! `SIM_SEED=n` runs one seed, `SIM_SEEDS=n` runs n in addition to the pinned ones, and
 //! `SIM_STEPS=n` sets the number of faults per run. A failure prints its seed; add it to
@@ -14,10 +14,13 @@ use std::sync::Mutex;
 
 mod backlog;
 mod commands;
+mod comparison;
 mod hosts;
 mod jobs;
 mod ledger;
 mod scenario;
+mod slots;
+mod stage;
 
 /// Default number of seeds in addition to the pinned ones (`SIM_SEEDS`).
 const SEEDS: u64 = 1;
@@ -27,6 +30,8 @@ const FAULTS: u64 = 6;
 /// The same two numbers for the simulation of jobs.
 const JOB_SEEDS: u64 = 2;
 const JOB_EVENTS: u64 = 14;
+/// Three consecutive seeds give each workload to each library.
+const COMPARISON_SEEDS: u64 = 3;
 
 /// Reads a number from the environment.
 fn setting(name: &str) -> Option<u64> {
@@ -77,6 +82,11 @@ fn jobs_run_once_and_none_starves() {
     let events = setting("SIM_STEPS").unwrap_or(JOB_EVENTS);
     let seeds = seeds(include_str!("jobs/seeds.txt"), JOB_SEEDS);
     run_all(seeds, |seed| format!("{:?}", jobs::run(seed, events)));
+}
+
+#[test]
+fn no_workload_is_worse_than_with_a_plain_gateway() {
+    run_all(seeds(include_str!("jobs/seeds.txt"), COMPARISON_SEEDS), comparison::run);
 }
 
 #[test]

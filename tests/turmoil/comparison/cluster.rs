@@ -1,0 +1,44 @@
+//! What workers see of a cluster and its gateways.
+
+use std::time::Duration;
+
+use beegate::model::Key;
+use tokio::sync::mpsc;
+
+/// The retries of a new job.
+pub const RETRIES: i32 = 3;
+/// Gateways 0 and 1 are a fleet. This one is not part of it.
+pub const OUTSIDER: usize = 2;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Job {
+    pub key: Key,
+    /// Its index in the workload.
+    pub number: usize,
+    pub retries: i32,
+}
+
+/// A poll or stream. All replicas use one name.
+#[derive(Clone, Copy, Debug)]
+pub struct Call {
+    pub gateway: usize,
+    pub job_timeout: Duration,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Update {
+    Complete,
+    Fail,
+    Extend(Duration),
+}
+
+pub trait Cluster: 'static {
+    /// Creates an instance with one job, and returns its key.
+    async fn create(&self, number: usize) -> Key;
+    async fn cancel(&self, instance: Key);
+    /// A `wait` of `None` turns long polling off.
+    async fn poll(&self, call: Call, max_jobs: usize, wait: Option<Duration>) -> Vec<Job>;
+    /// The capacity of `connection` stands for the buffers of HTTP/2 and TCP.
+    async fn stream(&self, call: Call, connection: mpsc::Sender<Job>);
+    async fn update(&self, gateway: usize, job: Job, update: Update);
+}
