@@ -16,6 +16,8 @@ use tonic::Status;
 use super::framing::framed;
 use super::head::Head;
 use super::jobs::{Encoder, Form, Jobs};
+use super::library::Library;
+use super::renewal::{Owner, Renewal, Renewals};
 use super::request::{self, BodyRules};
 use super::response::{Response, Stop};
 use super::rpcs::{Action, Input, Rpc};
@@ -40,6 +42,7 @@ pub struct Common {
     pub gateway: Gateway,
     /// Authenticates callers, if authentication is enabled.
     pub guard: Option<Guard>,
+    pub renewals: Renewals,
     /// The caller while authentication is disabled.
     pub anonymous: Arc<Caller>,
     /// The proxies that are trusted to name a call's client.
@@ -89,7 +92,7 @@ struct Call<'a> {
 /// The body of a response.
 enum Content {
     Message(Bytes),
-    Jobs(JobDeliveries, Form, Arc<str>),
+    Jobs(Jobs),
     Service(tonic::body::Body),
 }
 
@@ -107,9 +110,7 @@ impl Connection {
             let (call, mut response) = this.begin(&request, back);
             let outcome = unless_panicked(pin!(this.respond(&call, body, &mut response))).await;
             match outcome {
-                Ok(Some((deliveries, form, tenant))) => {
-                    this.deliver(deliveries, form, tenant, call.bytes, response);
-                }
+                Ok(Some(jobs)) => deliver(jobs, call.bytes, response),
                 outcome => response.end(outcome.map(drop)),
             }
         }));
@@ -141,7 +142,7 @@ impl Connection {
         call: &Call<'_>,
         body: RecvStream,
         response: &mut Response,
-    ) -> Result<Option<(JobDeliveries, Form, Arc<str>)>, Stop> {
+    ) -> Result<Option<Jobs>, Stop> {
         call::check_connection_capacity(call.others, self.common.calls_max)
             .map_err(|full| self.status(&full))?;
         call.head.check(&call.request.method)?;
@@ -156,7 +157,7 @@ impl Connection {
         match content? {
             Content::Message(message) => response.send(message).await?,
             Content::Service(body) => services::relay(body, response).await?,
-            Content::Jobs(deliveries, form, tenant) => return Ok(Some((deliveries, form, tenant))),
+            Content::Jobs(jobs) => return Ok(Some(jobs)),
         }
         Ok(None)
     }
@@ -193,11 +194,13 @@ impl Connection {
             Action::Poll => {
                 let deliveries =
                     session.activate_jobs(input.poll(limit)?).end_when(caller.revoked());
-                Content::Jobs(deliveries, Form::Poll, Arc::clone(gateway.group()))
+                Content::Jobs(self.jobs(deliveries, Form::Poll, gateway))
             }
             Action::Stream => {
                 let deliveries = session.stream_jobs(input.stream()?).end_when(caller.revoked());
-                Content::Jobs(deliveries, Form::Stream, Arc::clone(gateway.group()))
+                let form = Form::Stream(Library::of(call.head.request_log.user_agent));
+                let renewal = self.renewal(call, input, session).map(Box::new);
+                Content::Jobs(Jobs { renewal, ..self.jobs(deliveries, form, gateway) })
             }
             Action::Topology => {
                 let pb::TopologyRequest {} = input.request()?;
@@ -230,35 +233,62 @@ impl Connection {
                 .session
                 .with_caller(caller.name().cloned(), caller.is_client())
                 .with_expiry(caller.expires());
+            if let Some((owner, header)) = self.owner(call, &caller).zip(call.head.authorization) {
+                self.common.renewals.offer(&owner, header);
+            }
             scope.caller = caller;
         }
         Ok(Rc::new(scope))
     }
 
-    /// Continues in a new, smaller task without the state of the request, because many calls wait
-    /// for hours.
-    fn deliver(
+    /// The caller, if its token expires and its library would not reopen a stream then.
+    fn owner(&self, call: &Call<'_>, caller: &Caller) -> Option<Owner> {
+        let headers = &call.head.request_log;
+        if caller.expires().is_none() || Library::of(headers.user_agent) != Library::Node {
+            return None;
+        }
+        let peer = self.scope.session.client().peer.map(|peer| peer.ip());
+        Owner::of(caller, headers.forwarded_for.or(peer))
+    }
+
+    fn renewal(
         &self,
-        deliveries: JobDeliveries,
-        form: Form,
-        physical_tenant: Arc<str>,
-        bytes: RequestBytes,
-        mut response: Response,
-    ) {
+        call: &Call<'_>,
+        input: Input<'_>,
+        session: &SessionHandle,
+    ) -> Option<Renewal> {
+        Some(Renewal {
+            tokens: self.common.renewals.subscribe(self.owner(call, input.caller)?),
+            guard: self.common.guard.clone()?,
+            shutdown: self.common.services.shutdown.clone(),
+            rpc: input.rpc,
+            message: input.message,
+            gateway: input.gateway.clone(),
+            session: session.clone(),
+            compatibility: input.compatibility,
+        })
+    }
+
+    fn jobs(&self, deliveries: JobDeliveries, form: Form, gateway: &Gateway) -> Jobs {
         let Common { max_message_size: limit, compatibility, .. } = *self.common;
-        let socket = Rc::clone(&self.socket);
-        let encoder = Encoder { form, limit, compatibility, physical_tenant };
-        let mut jobs = Jobs { deliveries, socket, encoder };
-        tokio::task::spawn_local(async move {
-            let outcome = unless_panicked(pin!(jobs.send(&mut response))).await;
-            drop(bytes);
-            response.end(outcome);
-        });
+        let encoder =
+            Encoder { form, limit, compatibility, physical_tenant: Arc::clone(gateway.group()) };
+        Jobs { deliveries, renewal: None, socket: Rc::clone(&self.socket), encoder }
     }
 
     fn status(&self, error: &GatewayError) -> Status {
         status(error, self.common.compatibility)
     }
+}
+
+/// Continues in a new, smaller task without the state of the request, because many calls wait for
+/// hours.
+fn deliver(mut jobs: Jobs, bytes: RequestBytes, mut response: Response) {
+    tokio::task::spawn_local(async move {
+        let outcome = unless_panicked(pin!(jobs.send(&mut response))).await;
+        drop(bytes);
+        response.end(outcome);
+    });
 }
 
 /// A panic fails only its own call, with INTERNAL.

@@ -8,11 +8,13 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use futures::FutureExt as _;
+use futures::{FutureExt as _, TryFutureExt as _};
 use tonic::Status;
 
 use super::convert::activated;
 use super::framing::{self, PREFIX};
+use super::library::Library;
+use super::renewal::Renewal;
 use super::response::{Response, Stop};
 use super::status::status;
 use super::transport::ClientSocket;
@@ -37,12 +39,13 @@ pub enum Form {
     /// ActivateJobs: a message for each delivery.
     Poll,
     /// StreamActivatedJobs: a message for each job.
-    Stream,
+    Stream(Library),
 }
 
 /// The jobs of one call.
 pub struct Jobs {
     pub deliveries: JobDeliveries,
+    pub renewal: Option<Box<Renewal>>,
     pub socket: Rc<ClientSocket>,
     pub encoder: Encoder,
 }
@@ -73,22 +76,36 @@ impl Outgoing {
 impl Jobs {
     /// Sends jobs until the call ends.
     pub async fn send(&mut self, response: &mut Response) -> Result<(), Stop> {
-        if let Form::Stream = self.encoder.form {
-            response.begin()?;
+        let Form::Stream(library) = self.encoder.form else {
+            return self.send_deliveries(response).await;
+        };
+        response.begin()?;
+        loop {
+            self.send_deliveries(response).await?;
+            let reason = self.deliveries.end_reason();
+            if let (Some(EndReason::Unauthenticated(_)), Some(renewal)) =
+                (&reason, &mut self.renewal)
+            {
+                self.deliveries.release();
+                let mut reopening = Box::pin(renewal.reopen().err_into());
+                if let Some(deliveries) = response.wait(reopening.as_mut()).await? {
+                    self.deliveries = deliveries;
+                    continue;
+                }
+            }
+            return Ok(library.end_of_stream(reason)?);
         }
+    }
+
+    async fn send_deliveries(&mut self, response: &mut Response) -> Result<(), Stop> {
         loop {
             let next = response.wait(pin!(self.deliveries.next().map(Ok))).await?;
             // Boxed, to keep the future of a waiting call small.
             let burst = match next {
                 Some(first) => Box::pin(self.send_burst(first, response)),
-                None => break,
+                None => return Ok(()),
             };
             burst.await?;
-        }
-        match (self.encoder.form, self.deliveries.end_reason()) {
-            (Form::Poll, _) | (_, None) => Ok(()),
-            (_, Some(EndReason::Unauthenticated(why))) => Err(Status::unauthenticated(why).into()),
-            (_, Some(EndReason::Unavailable(why))) => Err(Status::unavailable(why).into()),
         }
     }
 
@@ -163,7 +180,7 @@ impl Encoder {
         out.reserve(PREFIX + jobs.iter().map(activated::size_hint).sum::<usize>());
         let (returned, reason) = match self.form {
             Form::Poll => self.write_batch(&jobs, out)?,
-            Form::Stream => self.write_pushed(&jobs, out),
+            Form::Stream(_) => self.write_pushed(&jobs, out),
         };
         Ok(Outgoing { delivery, returned, reason })
     }

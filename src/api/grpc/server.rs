@@ -18,6 +18,7 @@ use super::handshake::Handshake;
 use super::health::HealthService;
 use super::metrics::metrics;
 use super::reflection::Reflection;
+use super::renewal::Renewals;
 use super::services::Services;
 use super::transport::{ClientIo, ClientSocket};
 use super::xds::Xds;
@@ -188,6 +189,7 @@ fn common(
     let metrics = Arc::new(metrics());
     gateway.metrics().add(metrics.clone());
     Ok(Common {
+        renewals: Renewals::default(),
         services: Services {
             health: HealthService::new(serving),
             fleet: (!emulate_8_6).then(|| fleet.clone()),

@@ -4,6 +4,7 @@ mod cluster;
 mod contract;
 mod examples;
 mod fleet;
+mod job_streams;
 mod json_cases;
 mod libraries;
 mod licences;
@@ -40,6 +41,7 @@ pub fn run(arguments: &[&str]) -> Result<()> {
             xtask::concurrently(suites, |check| check(&binary)).map(drop)
         }
         ["--json-cases"] => json_cases::check(&gateway::build()?),
+        ["--job-streams"] => job_streams::check(&Tours::prepare()?, &gateway::build()?),
         ["--proxies"] => proxies::alone(),
         ["--opensearch"] => opensearch::alone(),
         ["--recorded"] => recorded::alone(),
@@ -50,7 +52,7 @@ pub fn run(arguments: &[&str]) -> Result<()> {
         ["--fleet", brokers @ ..] => fleet::alone(brokers),
         other => {
             bail!(
-                "`interop` needs --embedded, --cluster, --examples, --json-cases, --newest, --opensearch, --proxies, --recorded, --restarts, --rolling HOST:PORT, --xds or \
+                "`interop` needs --embedded, --cluster, --examples, --job-streams, --json-cases, --newest, --opensearch, --proxies, --recorded, --restarts, --rolling HOST:PORT, --xds or \
                  --fleet, not {other:?}"
             )
         }
@@ -76,6 +78,7 @@ fn embedded() -> Result<()> {
     newest::check(&libraries, &binary)?;
     tours.schema(&target)?;
     traces::check(&tours, &binary)?;
+    job_streams::check(&tours, &binary)?;
     recorded::run(&tours, &binary)?;
     let took = gateway.stop()?;
     println!("stopped within {:.1} s of SIGTERM", took.as_secs_f64());

@@ -1,0 +1,125 @@
+"""Checks that official libraries still get pushes after their token has expired and after a restart.
+
+BEEGATE_WORKERS is a JSON object of job types and the commands of their workers. Each command is given
+the gRPC address and a URL for tokens, and completes its jobs. The libraries also poll, which would hide
+a lost stream, so the test reads the gateway's count of accepted pushes.
+"""
+
+import json
+import os
+import subprocess
+import tempfile
+import threading
+import time
+from contextlib import ExitStack
+from http.server import ThreadingHTTPServer
+from pathlib import Path
+
+from identity_provider import AUDIENCE, Provider, signer
+from launcher import TIMEOUT, gateway, request
+
+WORKERS = json.loads(os.environ["BEEGATE_WORKERS"])
+TOKEN_SECONDS = 8
+# The Node SDK never reopens a stream.
+REOPENING = [name for name in WORKERS if name != "node"]
+MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="test">
+  <process id="work" isExecutable="true">
+    <startEvent id="start"/><sequenceFlow id="flow" sourceRef="start" targetRef="task"/>
+    <serviceTask id="task"><extensionElements><zeebe:taskDefinition type="=library"/></extensionElements></serviceTask>
+  </process>
+</definitions>"""
+
+
+class Issuer(Provider):
+    """Issues tokens at /token: for POST as in OAuth, and for GET as the value of a header."""
+
+    protocol_version = "HTTP/1.0"
+    lifetime = TOKEN_SECONDS
+
+    def token(self):
+        issuer = f"http://{self.headers['Host']}/realm"
+        return signer().token(iss=issuer, sub="worker", aud=AUDIENCE, exp=int(time.time()) + self.lifetime)
+
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.respond(200, {"access_token": self.token(), "token_type": "Bearer", "expires_in": self.lifetime})
+
+    def do_GET(self):
+        if self.path != "/token":
+            super().do_GET()
+            return
+        header = f"Bearer {self.token()}".encode()
+        self.send_response(200)
+        self.send_header("Content-Length", str(len(header)))
+        self.end_headers()
+        self.wfile.write(header)
+
+
+def until(what, condition):
+    deadline = time.monotonic() + TIMEOUT
+    while not condition():
+        assert time.monotonic() < deadline, f"timed out: {what}"
+        time.sleep(0.1)
+
+
+def streams(front):
+    return request(f"{front.admin}/actors/job-streams")["observed"]
+
+
+def wait_for_stream(front, library):
+    def is_registered():
+        return any(stream["type"] == library and stream["brokers"] for stream in streams(front)["shown"])
+
+    until(f"{library} has a stream", is_registered)
+
+
+def check_push(broker, front, library, event):
+    wait_for_stream(front, library)
+    before = streams(front)["accepted"]
+    creation = {"processDefinitionId": "work", "variables": {"library": library}, "awaitCompletion": True}
+    request(f"{broker.rest}/v2/process-instances", creation)
+    until(f"the job of {library} was pushed", lambda: streams(front)["accepted"] == before + 1)
+    print(f"ok - {library} gets a push after {event}", flush=True)
+
+
+def deploy(broker):
+    with tempfile.TemporaryDirectory() as folder:
+        model = Path(folder) / "work.bpmn"
+        model.write_text(MODEL)
+        addresses = [f"--address={broker.grpc}", f"--rest-address={broker.rest}"]
+        subprocess.run([os.environ["BEEGATE_BINARY"], "deploy", model, *addresses], env={}, check=True)
+
+
+def main(stack):
+    issuer = stack.enter_context(ThreadingHTTPServer(("127.0.0.1", 0), Issuer))
+    threading.Thread(target=issuer.serve_forever, daemon=True).start()
+    issuer_url = f"http://127.0.0.1:{issuer.server_port}"
+    broker = stack.enter_context(gateway())
+    deploy(broker)
+    settings = [
+        f"cluster.initial_contact_points={broker.contact}", "drain.delay=0s", "authentication.mode=oidc",
+        f"authentication.issuer={issuer_url}/realm", f"authentication.audience={AUDIENCE}",
+    ]
+    front = stack.enter_context(gateway(*settings))
+    for library, command in WORKERS.items():
+        worker = subprocess.Popen([*command, front.grpc, f"{issuer_url}/token"], stdin=subprocess.PIPE)
+        stack.callback(stack.enter_context(worker).kill)
+        wait_for_stream(front, library)
+
+    # Every stream so far ends within this time, and none of the later ones during the checks.
+    Issuer.lifetime = 3600
+    time.sleep(TOKEN_SECONDS + 2)
+    for library in WORKERS:
+        check_push(broker, front, library, "its token has expired")
+
+    front.process.terminate()
+    assert front.process.wait(TIMEOUT) == 0
+    front = stack.enter_context(gateway(*settings, f"grpc.port={front.grpc.split(':')[1]}"))
+    for library in REOPENING:
+        check_push(broker, front, library, "a restart")
+
+
+if __name__ == "__main__":
+    with ExitStack() as resources:
+        main(resources)

@@ -1,0 +1,41 @@
+//! The streams of the Java, Python, Node and Go libraries outlive tokens and restarts.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::Result;
+
+use super::libraries::{self, attempt, require_program};
+use super::tours::Tours;
+use crate::{cache, run, skipped};
+
+/// Builds the workers whose toolchains are installed, and runs the test with them.
+pub fn check(tours: &Tours, binary: &Path) -> Result<()> {
+    let mut workers = BTreeMap::from([("python", words(&tours.script("streaming_worker.py")))]);
+    if let Some(java) = libraries::newest_java("beegate.tour.StreamingWorker")? {
+        workers.insert("java", words(&java));
+    }
+    if let Some(folder) = libraries::node()? {
+        workers.insert("node", words(Command::new("node").arg(folder.join("streaming_worker.js"))));
+    }
+    if !skipped(require_program("go", "version"))? {
+        let program = cache()?.join("go-streaming-worker");
+        let options = ["build", "-C", "tests/interop/go-client", "-mod=readonly", "-o"];
+        attempt(|| {
+            run(Command::new("go")
+                .env("CGO_ENABLED", "0")
+                .args(options)
+                .arg(&program)
+                .arg("./streaming"))
+        })?;
+        workers.insert("go", words(&Command::new(program)));
+    }
+    let mut test = tours.script("test_job_streams.py");
+    run(test.env("BEEGATE_BINARY", binary).env("BEEGATE_WORKERS", serde_json::to_string(&workers)?))
+}
+
+fn words(command: &Command) -> Vec<String> {
+    let words = [command.get_program()].into_iter().chain(command.get_args());
+    words.map(|word| word.to_string_lossy().into_owned()).collect()
+}
