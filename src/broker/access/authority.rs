@@ -141,11 +141,11 @@ impl Authority {
         beegate_engine::authorize(kind, command)
     }
 
-    /// The reason why Camunda would reject a caller's change, if authorizations are enforced.
+    /// The reason why Camunda would reject a caller's change.
     #[must_use]
     pub fn validate(&self, access: &Access, change: &Change) -> Option<Rejection> {
         if !self.enforces() {
-            return None;
+            return validation::unsupported(change);
         }
         let stored = Stored {
             users: self.callers().stored_users,

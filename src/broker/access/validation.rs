@@ -1,8 +1,8 @@
-//! The changes to the directory that Camunda rejects. They are checked where authorizations are
-//! enforced, so that a setup that works here also works in a cluster.
+//! The changes to the directory that Camunda rejects because of its permission model, so that a
+//! setup that works here also works in a cluster.
 
 use super::defaults::{RESOURCES, is_default_role};
-use crate::metadata::{Authorization, Change, Directory, Entity, EntityType, Item, Membership};
+use crate::metadata::{Authorization, Change, Directory, DirectoryError, Entity, EntityType, Item};
 use beegate_model::RejectionType;
 
 /// The type and the reason of a rejection.
@@ -17,14 +17,13 @@ pub struct Stored {
     pub groups: bool,
 }
 
-/// The rejection of an invalid change.
+/// The rejection of a change that is invalid while authorizations are enforced.
 pub fn rejection(directory: &Directory, stored: Stored, change: &Change) -> Option<Rejection> {
     let is_missing = |entity: &Entity| {
         let must_exist = match entity.kind {
             EntityType::User => stored.users,
             EntityType::Group => stored.groups,
-            EntityType::Role | EntityType::MappingRule => true,
-            EntityType::Client | EntityType::Tenant | EntityType::Unspecified => false,
+            _ => false,
         };
         must_exist && !directory.contains(entity)
     };
@@ -33,17 +32,19 @@ pub fn rejection(directory: &Directory, stored: Stored, change: &Change) -> Opti
         Change::Update(item) => protected(directory.stored(item)?, "update", "modified"),
         Change::Delete(item) => protected(directory.stored(item)?, "delete", "deleted"),
     };
-    protected.or_else(|| match change {
-        Change::Create(Item::Membership(membership)) => {
-            is_missing(&membership.member).then(|| missing_member(membership))
+    let missing = match change {
+        Change::Create(Item::Membership(membership)) if directory.contains(&membership.owner) => {
+            Some(membership.member.clone()).filter(is_missing)
         }
         Change::Create(Item::Authorization(authorization))
         | Change::Update(Item::Authorization(authorization)) => {
-            let owner = &authorization.owner;
-            unsupported(authorization).or_else(|| is_missing(owner).then(|| missing_owner(owner)))
+            authorization.identities().find(is_missing)
         }
         _ => None,
-    })
+    };
+    protected
+        .or_else(|| unsupported(change))
+        .or_else(|| Some(DirectoryError::Dangling(missing?).rejection(change)))
 }
 
 /// Rejects a change of a default role, or of one of its authorizations.
@@ -64,41 +65,20 @@ fn protected(stored: &Item, verb: &str, participle: &str) -> Option<Rejection> {
     Some((RejectionType::InvalidState, reason))
 }
 
-fn words(kind: EntityType) -> String {
-    kind.name().to_lowercase().replace('_', " ")
-}
-
-fn missing_member(Membership { owner, member }: &Membership) -> Rejection {
-    let reason = format!(
-        "Expected to add an entity with ID '{}' and type '{}' to {} with ID '{}', but the entity \
-         doesn't exist.",
-        member.id,
-        member.kind.name(),
-        words(owner.kind),
-        owner.id
-    );
-    (RejectionType::NotFound, reason)
-}
-
-fn missing_owner(Entity { kind, id }: &Entity) -> Rejection {
-    let reason = format!(
-        "Expected to create or update authorization with ownerId or resourceId '{id}', but a {} \
-         with this ID does not exist.",
-        words(*kind)
-    );
-    (RejectionType::NotFound, reason)
-}
-
-fn unsupported(
-    Authorization { resource_type, permissions, .. }: &Authorization,
-) -> Option<Rejection> {
+/// Rejects an authorization with a permission that its resource type lacks.
+pub fn unsupported(change: &Change) -> Option<Rejection> {
+    let (Change::Create(item) | Change::Update(item)) = change else { return None };
+    let Item::Authorization(Authorization { resource_type, permissions, .. }) = item else {
+        return None;
+    };
     let resource = RESOURCES.iter().find(|(name, _)| name == resource_type);
     let supported: Vec<_> = resource.into_iter().flat_map(|(_, all)| all.split(' ')).collect();
     let permissions = permissions.iter().map(String::as_str);
     let wrong: Vec<_> = permissions.filter(|permission| !supported.contains(permission)).collect();
     let reason = format!(
-        "Expected to create or update authorization with permission types '[{}]' and resource type \
+        "Expected to {} authorization with permission types '[{}]' and resource type \
          '{resource_type}', but these permissions are not supported. Supported permission types are: '[{}]'",
+        change.verb(),
         wrong.join(", "),
         supported.join(", ")
     );

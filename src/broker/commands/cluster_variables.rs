@@ -48,9 +48,9 @@ pub async fn change(
     let name = variable.name.clone();
     let tenant = variable.tenant.clone();
     let value_type = ValueType::ClusterVariable;
-    let rejected = |rejection, problem: &str| Response::Rejection {
+    let rejected = |(rejection, reason)| Response::Rejection {
         rejection,
-        reason: format!("Expected to change cluster variable '{name}', but {problem}"),
+        reason,
         value: value.clone(),
         key: Key::NONE,
         value_type,
@@ -58,23 +58,21 @@ pub async fn change(
     };
     if has_secrets {
         let why = "the embedded broker has no secret store for the kind SECRET_REFERENCE";
-        let rejection = rejected(RejectionType::InvalidArgument, why);
+        let rejection = rejected((RejectionType::InvalidArgument, why.to_owned()));
         return responder.reply(reply::response(partition, rejection));
     }
-    let response = match context.metadata.change(operation(Item::Variable(variable))).await {
+    let change = operation(Item::Variable(variable));
+    let response = match context.metadata.change(change.clone()).await {
         Ok(_) => {
             // The stored value, so that concurrent changes cannot overtake each other.
             context.publish(ClusterWide::Variable(context.metadata.cluster_variable(tenant, name)));
             // An event's intent is its command's intent plus one.
             Response::Event { key: Key::NONE, value_type, intent: intent + 1, value }
         }
-        Err(DirectoryError::AlreadyExists) => {
-            rejected(RejectionType::AlreadyExists, "it already exists")
-        }
         Err(DirectoryError::Unavailable(reason)) => {
             return responder.reply(reply::unavailable(&reason));
         }
-        Err(_) => rejected(RejectionType::NotFound, "it does not exist"),
+        Err(error) => rejected(error.rejection(&change)),
     };
     responder.reply(reply::response(partition, response));
 }

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde_json::Value as Json;
 
 use super::context::Context;
 use crate::metadata::{
@@ -29,7 +28,6 @@ enum Operation {
 /// A command on the directory.
 #[derive(Clone, Copy, Debug)]
 pub struct DirectoryCommand {
-    kind: CommandKind,
     collection: Collection,
     operation: Operation,
 }
@@ -76,7 +74,7 @@ pub fn command(value_type: ValueType, intent: u8) -> Option<DirectoryCommand> {
         }
         _ => return None,
     };
-    Some(DirectoryCommand { kind, collection, operation })
+    Some(DirectoryCommand { collection, operation })
 }
 
 /// Executes the command and responds.
@@ -119,13 +117,8 @@ impl DirectoryCommand {
             value = json_to_msgpack(&json, JsonDialect::Strict).unwrap_or(value);
         }
         let item = Item::from_fields(self.collection, &fields);
-        let id = match &item {
-            Item::Authorization(_) => fields.get("authorizationKey").cloned().unwrap_or_default(),
-            other => Json::from(other.id()),
-        };
-        let but = |problem: &str| {
-            format!("Expected to {} {value_type} {id}, but {problem}", self.kind.intent_name())
-        };
+        let id = item.id();
+        let change = self.change(item, &fields);
         let rejected = |(rejection, reason)| {
             let value = value.clone();
             let key = Key::NONE;
@@ -134,38 +127,26 @@ impl DirectoryCommand {
             reply::response(partition, response)
         };
         if let Some(problem) = invalid {
-            return rejected((RejectionType::InvalidArgument, but(&problem)));
+            let reason =
+                format!("Expected to {} global task listener '{id}', but {problem}", change.verb());
+            return rejected((RejectionType::InvalidArgument, reason));
         }
-        let change = self.change(item, &fields);
         if let Some(rejection) = context.authority.validate(&access, &change) {
             return rejected(rejection);
         }
-        let result = context.metadata.change(change).await;
+        let result = context.metadata.change(change.clone()).await;
         if is_listener {
             context.publish(ClusterWide::TaskListeners(context.metadata.task_listeners()));
         }
-        let error = match result {
+        match result {
             Ok(key) => {
                 // An event's intent is its command's intent plus one.
                 let event = Response::Event { key, value_type, intent: intent + 1, value };
-                return reply::response(partition, event);
+                reply::response(partition, event)
             }
-            Err(error) => error,
-        };
-        let rejection = match &error {
-            DirectoryError::AlreadyExists => RejectionType::AlreadyExists,
-            DirectoryError::NotFound | DirectoryError::Dangling(_) => RejectionType::NotFound,
-            DirectoryError::Protected => RejectionType::InvalidArgument,
-            DirectoryError::Unavailable(reason) => return reply::unavailable(reason),
-        };
-        let problem = match (error, self.operation) {
-            (DirectoryError::AlreadyExists, Operation::AddMember) => {
-                but("it already has this member")
-            }
-            (DirectoryError::NotFound, Operation::RemoveMember) => but("it has no such member"),
-            (error, _) => but(&error.to_string()),
-        };
-        rejected((rejection, problem))
+            Err(DirectoryError::Unavailable(reason)) => reply::unavailable(&reason),
+            Err(error) => rejected(error.rejection(&change)),
+        }
     }
 
     /// The change for the item in a record. With a member, that item is its owner.

@@ -38,7 +38,7 @@ impl EntityType {
         }
     }
 
-    fn parse(name: &str) -> Self {
+    pub(super) fn parse(name: &str) -> Self {
         let all =
             [Self::Client, Self::Group, Self::MappingRule, Self::Role, Self::Tenant, Self::User];
         all.into_iter().find(|kind| kind.name() == name).unwrap_or(Self::Unspecified)

@@ -99,6 +99,11 @@ pub struct MappingRule {
 }
 
 impl MappingRule {
+    /// The name and the value of its claim.
+    pub(super) fn claim(&self) -> (&str, &str) {
+        (&self.claim_name, &self.claim_value)
+    }
+
     /// Whether the claim of a token is the value, or a list that contains it.
     #[must_use]
     pub fn matches(&self, token: &Json) -> bool {
@@ -163,6 +168,15 @@ pub struct Authorization {
 }
 
 impl Authorization {
+    /// Its owner, and its resource if that is one identity.
+    pub fn identities(&self) -> impl Iterator<Item = Entity> {
+        let resource = match (EntityType::parse(&self.resource_type), &self.scope) {
+            (kind, Scope::Id(id)) if kind != EntityType::Unspecified => Some(kind.with_id(id)),
+            _ => None,
+        };
+        std::iter::once(self.owner.clone()).chain(resource)
+    }
+
     /// The form in which engines and searches check it.
     pub(super) fn to_grant(&self) -> Grant {
         Grant {

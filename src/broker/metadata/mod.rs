@@ -15,6 +15,7 @@ mod entity;
 mod handle;
 mod identities;
 mod item;
+mod rejections;
 mod rules;
 mod task_listeners;
 #[cfg(test)]

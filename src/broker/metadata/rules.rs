@@ -20,15 +20,33 @@ pub enum Change {
     Delete(Item),
 }
 
+impl Change {
+    /// What it does, for messages.
+    #[must_use]
+    pub const fn verb(&self) -> &'static str {
+        match self {
+            Self::Create(_) => "create",
+            Self::Update(_) => "update",
+            Self::Delete(_) => "delete",
+        }
+    }
+}
+
 /// The reason why a change failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DirectoryError {
-    /// The item does not exist, or the owner of a new membership.
+    /// The item does not exist, or the owner of a membership.
     #[error("it does not exist")]
     NotFound,
     /// The item already exists.
     #[error("it already exists")]
     AlreadyExists,
+    /// The membership does not exist, though its owner does.
+    #[error("it has no such member")]
+    NotMember,
+    /// Another mapping rule has the same claim.
+    #[error("another mapping rule has its claim")]
+    ClaimTaken,
     /// It refers to an identity that does not exist.
     #[error("{} {} does not exist", .0.kind.name(), serde_json::Value::from(.0.id.as_str()))]
     Dangling(Entity),
@@ -47,8 +65,21 @@ pub enum DirectoryError {
 pub fn entries(directory: &Directory, change: &Change) -> Result<Vec<Entry>, DirectoryError> {
     let (Change::Create(item) | Change::Update(item) | Change::Delete(item)) = change;
     match (change, directory.stored(item)) {
+        (Change::Create(Item::MappingRule(rule)), Some(Item::MappingRule(stored)))
+            if rule.claim() == stored.claim() =>
+        {
+            Err(DirectoryError::ClaimTaken)
+        }
         (Change::Create(_), Some(_)) => Err(DirectoryError::AlreadyExists),
         (Change::Create(_), None) => put(directory, item),
+        (Change::Delete(Item::Membership(membership)), None)
+            if directory.contains(&membership.owner) =>
+        {
+            if membership.member.kind == EntityType::MappingRule {
+                check_exists(directory, &membership.member)?;
+            }
+            Err(DirectoryError::NotMember)
+        }
         (_, None) => Err(DirectoryError::NotFound),
         (Change::Update(Item::Authorization(_)), Some(_)) => put(directory, item),
         (Change::Update(_), Some(stored)) => {
@@ -63,7 +94,7 @@ pub fn entries(directory: &Directory, change: &Change) -> Result<Vec<Entry>, Dir
 fn put(directory: &Directory, item: &Item) -> Result<Vec<Entry>, DirectoryError> {
     match item {
         Item::Authorization(authorization) => {
-            check_exists(directory, &authorization.owner)?;
+            authorization.identities().try_for_each(|named| check_exists(directory, &named))?;
             if directory.has_overlap(authorization) {
                 return Err(DirectoryError::AlreadyExists);
             }
@@ -73,6 +104,12 @@ fn put(directory: &Directory, item: &Item) -> Result<Vec<Entry>, DirectoryError>
                 return Err(DirectoryError::NotFound);
             }
             check_exists(directory, &membership.member)?;
+        }
+        Item::MappingRule(rule) => {
+            let mut others = directory.mapping_rules().filter(|other| other.id != rule.id);
+            if others.any(|other| other.claim() == rule.claim()) {
+                return Err(DirectoryError::ClaimTaken);
+            }
         }
         _ => {}
     }

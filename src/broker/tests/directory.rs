@@ -57,7 +57,10 @@ async fn memberships_are_stored_until_they_are_deleted() {
     command(b, Kind::CreateTenant, &tenant).await.expect("made");
     let (refused, reason) = command(b, Kind::CreateTenant, &tenant).await.expect_err("is there");
     assert_eq!(refused, RejectionType::AlreadyExists);
-    assert_eq!(reason, r#"Expected to CREATE TENANT "north", but it already exists"#);
+    assert_eq!(
+        reason,
+        "Expected to create tenant with ID 'north', but a tenant with this ID already exists"
+    );
     let changed = [("tenantId", "north"), ("description", "cold")];
     command(b, Kind::UpdateTenant, &changed).await.expect("changed");
     let expected = json!({"tenantId": "north", "name": "North", "description": "cold"});

@@ -158,6 +158,7 @@ impl Values {
     pub async fn create(owner: &Client<'_>) -> Self {
         let mut values = Self::default();
         ensure_entities(owner, "extra").await;
+        ensure_entities(owner, "other").await;
         ensure(owner, "POST /v2/groups", json!({"groupId": "staff", "name": "Staff"})).await;
         owner.must("PUT /v2/groups/staff/users/ann", "").await;
         values.renew(owner, ALL).await;

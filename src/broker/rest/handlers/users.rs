@@ -134,12 +134,11 @@ async fn store(
         password_hash,
     };
     let metadata = backend.search.metadata();
-    metadata.change(change(Item::User(user.clone()))).await.map_err(|error| match error {
+    let change = change(Item::User(user.clone()));
+    metadata.change(change.clone()).await.map_err(|error| match error {
         DirectoryError::Unavailable(reason) => reason.into(),
-        DirectoryError::AlreadyExists => {
-            ApiError::Conflict(format!("Expected to create user '{name}', but it already exists"))
-        }
-        _ => ApiError::NoSuchPath,
+        DirectoryError::AlreadyExists => ApiError::Conflict(error.rejection(&change).1),
+        _ => ApiError::NotFound(error.rejection(&change).1),
     })?;
     Ok(metadata.current().user(name).cloned().unwrap_or(user))
 }
