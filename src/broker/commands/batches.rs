@@ -189,7 +189,7 @@ async fn send(
             RejectionType::NotFound => Err(ItemError::Ended(Outcome::Gone)),
             // It is already in the requested state, possibly through this item before a restart.
             RejectionType::InvalidState
-                if matches!(item.change, Change::Suspend | Change::Resume) =>
+                if matches!(item.change, Change::Cancel | Change::Suspend | Change::Resume) =>
             {
                 Err(ItemError::Ended(Outcome::Gone))
             }
@@ -259,7 +259,7 @@ pub async fn apply_action(
             return responder.reply(reply::unavailable(&reason));
         }
         Err(ActionError::InvalidState(state)) => {
-            rejected(RejectionType::InvalidState, format!("it is in state '{state}'"))
+            rejected(RejectionType::InvalidState, format!("it has an invalid state '{state}'."))
         }
     };
     responder.reply(reply::response(partition, response));

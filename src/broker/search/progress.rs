@@ -180,7 +180,11 @@ pub fn apply_action(
             true => ("ACTIVE", None),
             false => ("COMPLETED", Some(now)),
         },
-        (_, state) => return Ok(Err(ActionError::InvalidState(state.to_owned()))),
+        (_, state @ ("ACTIVE" | "SUSPENDED")) => {
+            return Ok(Err(ActionError::InvalidState(state.to_owned())));
+        }
+        // Camunda's engine forgets an operation when it ends.
+        _ => return Ok(Err(ActionError::NotFound)),
     };
     let mut entries = vec![with_state(operation, becomes, ends)];
     if action == BatchAction::Cancel {

@@ -108,10 +108,6 @@ async fn instances_are_suspended_and_resumed_and_their_jobs_updated() {
         create(&broker, 2, order).await;
     }
     let every = json!({"filter": {"processDefinitionId": "order"}});
-    let batch = all(&broker, "process-instances/suspension", every.clone()).await;
-    assert_eq!(counts(&batch), [3, 3, 0]);
-    assert_eq!(batch["batchOperationType"], "SUSPEND_PROCESS_INSTANCE");
-    assert!(take_jobs(&broker, 2).await.is_empty());
     let changes = json!({"filter": {"type": "charge"}, "changeset": {"retries": 9, "priority": 4}});
     let batch = all(&broker, "jobs/batch-update", changes).await;
     assert_eq!(
@@ -120,6 +116,10 @@ async fn instances_are_suspended_and_resumed_and_their_jobs_updated() {
     );
     let jobs = found(&broker, "jobs", json!({"retries": 9, "priority": 4})).await;
     assert_eq!(jobs.len(), 3);
+    let batch = all(&broker, "process-instances/suspension", every.clone()).await;
+    assert_eq!(counts(&batch), [3, 3, 0]);
+    assert_eq!(batch["batchOperationType"], "SUSPEND_PROCESS_INSTANCE");
+    assert!(take_jobs(&broker, 2).await.is_empty());
     // One is canceled in the meantime, so it cannot be resumed.
     let first = found(&broker, "process-instances", json!({"state": "SUSPENDED"})).await;
     let one = json!({"filter": {"processInstanceKey": first[0]["processInstanceKey"]}});
@@ -138,17 +138,17 @@ async fn modifications_and_migrations_succeed_or_report_the_reason() {
     create(&broker, 1, "o-1").await;
     create(&broker, 3, "o-2").await;
     let every = json!({"processDefinitionId": "order"});
-    let moves = |from: &str| {
+    let moves = |from: &str, to: &str| {
         json!({
             "filter": every,
-            "moveInstructions": [{"sourceElementId": from, "targetElementId": "paid"}],
+            "moveInstructions": [{"sourceElementId": from, "targetElementId": to}],
         })
     };
-    let batch = all(&broker, "process-instances/modification", moves("charge")).await;
+    let batch = all(&broker, "process-instances/modification", moves("charge", "paid")).await;
     assert_eq!(counts(&batch), [2, 2, 0]);
     let waiting = json!({"elementId": "paid", "state": "ACTIVE"});
     assert_eq!(found(&broker, "element-instances", waiting).await.len(), 2);
-    let batch = all(&broker, "process-instances/modification", moves("nowhere")).await;
+    let batch = all(&broker, "process-instances/modification", moves("paid", "nowhere")).await;
     assert_eq!(counts(&batch), [2, 0, 2]);
     let of_it = json!({"batchOperationKey": batch["batchOperationKey"], "state": "FAILED"});
     let items = found(&broker, "batch-operation-items", of_it).await;

@@ -105,8 +105,8 @@ static CASES: &[Case] = &[
     case("POST /v2/jobs/batch-update", r#"{"filter": {"type": "work"}, "changeset": {"retries": 9}}"#, "BATCH CREATE_BATCH_OPERATION_UPDATE_JOB *"),
     case("POST /v2/decision-instances/deletion", r#"{"filter": {"decisionDefinitionId": "rate"}}"#, "BATCH CREATE_BATCH_OPERATION_DELETE_DECISION_INSTANCE *"),
     case("read /v2/batch-operation*", "", "BATCH READ *"),
-    // The batch operation has completed.
-    case("POST /v2/batch-operations/{batchOperationKey}/*", "", "BATCH UPDATE *").or(409),
+    // The batch operation has completed, so a permitted command does not find it.
+    case("POST /v2/batch-operations/{batchOperationKey}/*", "", "BATCH UPDATE *").or(404),
 
     case("POST /v2/process-definitions/statistics/process-instances-by-version", ORDERS, READ),
     case("read /v2/process-definitions/statistics/*", "", READ),
@@ -222,7 +222,7 @@ static CASES: &[Case] = &[
     shared("DELETE /v2/roles/*", "", "ROLE UPDATE some"),
     shared("read /v2/mapping-rules/*", "", "MAPPING_RULE READ some"),
     shared("POST /v2/mapping-rules", RULE, "MAPPING_RULE CREATE *"),
-    shared("PUT /v2/mapping-rules/*", r#"{"name": "n", "claimName": "c", "claimValue": "v"}"#, "MAPPING_RULE UPDATE some"),
+    shared("PUT /v2/mapping-rules/*", r#"{"name": "n", "claimName": "d", "claimValue": "{order}"}"#, "MAPPING_RULE UPDATE some"),
     shared("DELETE /v2/mapping-rules/*", "", "MAPPING_RULE DELETE some"),
     shared("read /v2/authorizations/*", "", "AUTHORIZATION READ *"),
     shared("POST /v2/authorizations", AUTHORIZATION, "AUTHORIZATION CREATE *"),

@@ -1,6 +1,6 @@
 //! Requests that start a batch operation, or delete one instance from the history.
 //!
-//! Every field of a filter narrows the batch. One that contradicts the operation is refused.
+//! The fields of a filter narrow the batch, except those that Camunda overrides for the operation.
 
 use rusqlite::Connection;
 use rusqlite::types::Value;
@@ -125,9 +125,12 @@ fn plan(
     let mut request = parse(&call.request.body)?;
     let change = take_change(&mut request).map_err(str::to_owned)?;
     check_no_other_change(&request).map_err(str::to_owned)?;
-    let filter = request.filter.unwrap_or_default();
-    let matching = filter::condition(change.table(), &filter)?;
+    let mut filter = request.filter.unwrap_or_default();
+    // Overridden fields must be valid too.
+    filter::condition(change.table(), &filter)?;
     check_filter(&change, &filter)?;
+    filter.retain(|name, _| !is_overridden(&change, name));
+    let matching = filter::condition(change.table(), &filter)?;
     select(database, call, &change, &matching, request.operation_reference)
 }
 
@@ -167,10 +170,22 @@ fn check_no_other_change(request: &BatchRequest) -> Result<(), &'static str> {
     }
 }
 
+/// An operation that applies to only one state selects that state, whatever the filter says.
+fn is_overridden(change: &Change, field: &str) -> bool {
+    match field {
+        "state" => matches!(change.instance_states(), Some([_])),
+        "parentProcessInstanceKey" => matches!(change, Change::Suspend | Change::Resume),
+        _ => false,
+    }
+}
+
 fn check_filter(change: &Change, filter: &Map<String, Json>) -> Result<(), Invalid> {
     // An empty filter is more likely an error than a request to change everything.
     if is_blank_filter(filter) {
         return Err("No filter provided.".to_owned());
+    }
+    if *change != Change::Cancel {
+        return Ok(());
     }
     if let (Some(eligible), Some(state)) = (change.instance_states(), filter.get("state")) {
         let listed = state["$in"].as_array().into_iter().flatten();
@@ -184,9 +199,7 @@ fn check_filter(change: &Change, filter: &Map<String, Json>) -> Result<(), Inval
         }
     }
     // Camunda 8.10 drops this field, and would cancel every root instance that the others match.
-    if *change == Change::Cancel
-        && filter.get("parentProcessInstanceKey").is_some_and(asks_for_value)
-    {
+    if filter.get("parentProcessInstanceKey").is_some_and(asks_for_value) {
         return Err("filter.parentProcessInstanceKey: only root instances can be cancelled; \
                     cancel the parent instead"
             .to_owned());

@@ -45,7 +45,7 @@ async fn a_batch_operation_is_suspended_resumed_and_canceled() {
     assert_eq!(search.next_items(2).await, Ok(Vec::new()));
     assert_eq!(
         search.apply_action(now, batch, BatchAction::Resume, Access::UNRESTRICTED).await,
-        Err(ActionError::InvalidState("CANCELED".into()))
+        Err(ActionError::NotFound)
     );
     assert_eq!(
         search.apply_action(now, Key(1), BatchAction::Cancel, Access::UNRESTRICTED).await,
@@ -180,7 +180,14 @@ async fn a_batch_operation_takes_the_eligible_instances_that_a_search_finds() {
                 continue;
             }
             let mut expected: Vec<_> = eligible.iter().map(|index| keys[*index].clone()).collect();
-            expected.retain(|key| matching.contains(key));
+            let ignored: &[&str] = match path.trim_start_matches("process-instances/") {
+                "cancellation" | "deletion" => &[],
+                "suspension" | "resumption" => &["state", "parentProcessInstanceKey"],
+                _ => &["state"],
+            };
+            if ignored.iter().all(|field| filter.get(field).is_none()) {
+                expected.retain(|key| matching.contains(key));
+            }
             body["filter"] = filter.clone();
             let items = selected(&fixture, path, body, "processInstanceKey").await;
             assert_eq!(items, expected, "{path} {filter}");
@@ -223,7 +230,7 @@ async fn a_filter_that_contradicts_its_batch_operation_or_selects_everything_is_
         ] {
             assert_eq!(refused(path, body.clone(), blank).await, "No filter provided.");
         }
-        if path.ends_with("deletion") {
+        if !path.ends_with("cancellation") {
             continue;
         }
         for state in
