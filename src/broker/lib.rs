@@ -90,10 +90,15 @@ fn engines(config: &config::Broker) -> Engines<Engine> {
     let keep_history = !config.data.is_empty();
     let keep_records = config.records_events();
     let release = version::release(config.camunda_version);
+    let options = beegate_engine::ProcessOptions {
+        ordered_inputs: config.input_mappings == config::MappingMode::Ordered,
+        ordered_outputs: config.output_mappings == config::MappingMode::Ordered,
+        unique_business_ids: config.unique_business_ids,
+    };
     let max_variable_bytes = config.variables_size / usize::from(partitions.max(1));
     Arc::new(move |id| {
         let config = EngineConfig { max_variable_bytes, ..EngineConfig::new(id, partitions) };
-        Engine::new(EngineConfig { keep_history, keep_records, release, ..config })
+        Engine::new(EngineConfig { keep_history, keep_records, release, options, ..config })
     })
 }
 

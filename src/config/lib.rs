@@ -38,7 +38,7 @@ pub use sections::authentication::{
     Authentication, AuthenticationMode, CertificateSource, IdentityProvider, PasswordHash,
     TenantRule, User,
 };
-pub use sections::broker::{Broker, BrokerCallers, CamundaVersion};
+pub use sections::broker::{Broker, BrokerCallers, CamundaVersion, MappingMode};
 pub use sections::cluster::{Cluster, Membership};
 pub use sections::compatibility::Compatibility;
 pub use sections::documents::{DocumentStore, Documents};

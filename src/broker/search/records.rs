@@ -117,7 +117,9 @@ fn write_one(
         }
         Change::BusinessIdAssigned(element_ref) => {
             let id = element_ref.names.as_deref().map(|names| &*names.business_id);
-            rows.change(Row::new(&PROCESS_INSTANCES, element_ref.key).set("businessId", id));
+            let since = element_ref.names.as_deref().and_then(|names| names.business_id_since);
+            let row = Row::new(&PROCESS_INSTANCES, element_ref.key);
+            rows.change(row.set("businessId", id).set("businessIdSince", since));
             Ok(())
         }
         Change::Suspended { element_ref, resumed } => {
@@ -160,7 +162,8 @@ fn write_one(
 }
 
 fn began(at: Millis, element_ref: &ElementRef) -> Row {
-    let element = element_ref.definition.process.element(element_ref.element);
+    let named_after = element_ref.first_element.unwrap_or(element_ref.element);
+    let element = element_ref.definition.process.element(named_after);
     if element_ref.scope.is_some() {
         return Row::new(&ELEMENT_INSTANCES, element_ref.key)
             .at(element_ref)

@@ -18,10 +18,17 @@ pub const ROOT: Column = key("rootProcessInstanceKey").computed(
      WHERE p.processInstanceKey = t.processInstanceKey",
 );
 
-/// The business id of a row's process instance.
-const BUSINESS_ID: Column = text("businessId").computed(
-    "SELECT p.businessId FROM \"process-instances\" p WHERE p.processInstanceKey = t.processInstanceKey",
-);
+/// The business id of a row's process instance, unless it was assigned after this key of the row.
+macro_rules! business_id {
+    ($key:literal) => {
+        text("businessId").computed(concat!(
+            "SELECT p.businessId FROM \"process-instances\" p WHERE p.processInstanceKey = \
+             t.processInstanceKey AND (p.businessIdSince > t.",
+            $key,
+            ") IS NOT TRUE"
+        ))
+    };
+}
 
 /// SQL for a column of the wait that belongs to a subscription. It comes from another partition
 /// than the rest of the row. A start event is listed under the negated key of the instance that it
@@ -104,6 +111,7 @@ pub static PROCESS_INSTANCES: Table = Table {
         key("rootProcessInstanceKey"),
         json("tags"),
         text("businessId"),
+        key("businessIdSince").visibility(Visibility::Private),
         date("suspendedDate"),
     ],
     indices: &[
@@ -193,7 +201,7 @@ pub static JOBS: Table = Table {
         ROOT,
         text("elementId"),
         key("elementInstanceKey"),
-        BUSINESS_ID,
+        business_id!("jobKey"),
         // Jobs of earlier releases have none.
         number("priority").computed("coalesce(t.priorityGiven, 0)"),
         number("priorityGiven").visibility(Visibility::Never),
@@ -253,7 +261,7 @@ pub static USER_TASKS: Table = Table {
         json("customHeaders"),
         number("priority"),
         json("tags"),
-        BUSINESS_ID,
+        business_id!("userTaskKey"),
         text("tenantId"),
     ],
     indices: &["processInstanceKey"],
@@ -283,7 +291,7 @@ pub static MESSAGE_SUBSCRIPTIONS: Table = Table {
         date("lastUpdatedDate"),
         text("messageName"),
         text("correlationKey"),
-        BUSINESS_ID,
+        business_id!("elementInstanceKey"),
         constant("messageSubscriptionType", constants::SUBSCRIPTION_TYPE)
             .computed("iif(t.startEventId IS NULL, 'PROCESS_EVENT', 'START_EVENT')"),
         text("processDefinitionName").computed(of_definition!("d.name", "",)),
@@ -320,7 +328,7 @@ pub static CORRELATED_MESSAGES: Table = Table {
         key("processInstanceKey"),
         ROOT,
         key("subscriptionKey"),
-        BUSINESS_ID,
+        business_id!("elementInstanceKey"),
         text("tenantId"),
     ],
     indices: &["processInstanceKey"],
@@ -382,7 +390,7 @@ pub static DECISION_INSTANCES: Table = Table {
         key("processInstanceKey"),
         ROOT,
         key("elementInstanceKey"),
-        BUSINESS_ID,
+        business_id!("decisionEvaluationKey"),
         text("tenantId"),
         json("evaluatedInputs").visibility(Visibility::Lookup),
         json("matchedRules").visibility(Visibility::Lookup),

@@ -32,6 +32,9 @@ pub struct Broker {
     #[serde(skip)]
     pub callers: BrokerCallers,
     pub camunda_version: CamundaVersion,
+    pub input_mappings: MappingMode,
+    pub output_mappings: MappingMode,
+    pub unique_business_ids: bool,
     #[serde(deserialize_with = "crate::host::deserialize")]
     pub host: String,
     pub command_port: u16,
@@ -57,6 +60,16 @@ pub struct BrokerCallers {
     pub initial_users: Vec<User>,
     /// `rest.id_pattern`, which the names of new users must match.
     pub id_pattern: Option<IdPattern>,
+}
+
+/// How the variable mappings of an element are evaluated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MappingMode {
+    /// As one FEEL context.
+    Combined,
+    /// One by one.
+    Ordered,
 }
 
 /// The Camunda release whose rules the embedded broker follows.

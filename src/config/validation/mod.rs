@@ -54,6 +54,10 @@ impl Config {
         if !(1..=254).contains(&self.broker.partitions) {
             errors.push("`broker.partitions` must be between 1 and 254".to_owned());
         }
+        // A message starts an instance on the partition of its correlation key, not of its business id.
+        if self.broker.unique_business_ids && self.broker.partitions > 1 {
+            errors.push("`broker.unique_business_ids` needs `broker.partitions = 1`".to_owned());
+        }
         self.validate_siblings(errors);
         if self.broker.command_port != 0 && self.broker.command_port == self.broker.internal_port {
             errors.push("`broker.command_port` and `broker.internal_port` must differ".to_owned());

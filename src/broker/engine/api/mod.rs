@@ -3,6 +3,7 @@
 pub mod access;
 pub mod cluster_variables;
 pub mod cluster_wide;
+pub mod options;
 pub mod request;
 pub mod supervisor;
 
@@ -57,6 +58,8 @@ pub struct EngineConfig {
     /// The Camunda release whose rules apply to deployments and expressions. `None` means the
     /// newest, with our FEEL and DMN extensions.
     pub release: Option<beegate_model::Release>,
+    /// The rules that are configurable in Camunda too.
+    pub options: options::ProcessOptions,
     /// Cluster variables and global task listeners.
     pub cluster_wide: Arc<ClusterSettings>,
     /// Is asked before each piece of work.
@@ -83,6 +86,7 @@ impl EngineConfig {
             keep_history: false,
             keep_records: false,
             release: None,
+            options: options::ProcessOptions::default(),
             cluster_wide: Arc::default(),
             supervisor: None,
         }

@@ -20,14 +20,10 @@ pub fn activate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         );
         return reject(RejectionType::NotFound, reason);
     }
-    let what = format!("activate activities for ad-hoc sub-process with key '{key}'");
-    suspension::check(tx, key, &what)?;
+    suspension::check(tx, key)?;
     let (requested, cancel_rest) = (&record.activate_elements, record.cancel_remaining_instances);
-    match element::plan_ad_hoc(tx, key, requested, false, cancel_rest) {
-        Ok(plan) => element::execute_ad_hoc_plan(tx, key, plan),
-        Err((rejection, problem)) => {
-            return reject(rejection, format!("Expected to {what}, but {problem}."));
-        }
-    }
+    let plan = element::plan_ad_hoc(tx, key, requested, false, cancel_rest)
+        .or_else(|(rejection, reason)| reject(rejection, reason))?;
+    element::execute_ad_hoc_plan(tx, key, plan);
     event(key, ValueType::AdHocSubProcessInstruction, intents::ACTIVATED, &record)
 }

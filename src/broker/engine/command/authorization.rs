@@ -237,8 +237,9 @@ impl<'a> Check<'a> {
         if let Some(other) = self.tx.state.resources.get(key) {
             return self.existing(&other.tenant, permission(Some(other.kind)), &other.id);
         }
-        let definition = self.tx.state.definitions.of_any_tenant(key).ok_or(Denial::NotFound)?;
-        self.process(definition, permission(None))
+        let draining = || self.tx.state.draining().find(|definition| definition.key == key);
+        let definition = self.tx.state.definitions.of_any_tenant(key).or_else(draining);
+        self.process(definition.ok_or(Denial::NotFound)?, permission(None))
     }
 
     fn creation(&self) -> Checked {
@@ -331,10 +332,11 @@ impl<'a> Check<'a> {
             name: self.text("name")?.into(),
             correlation_key: self.text("correlationKey")?.into(),
         };
-        for subscription in self.tx.state.messages.free(&address) {
+        let business_id = self.text("businessId")?;
+        for subscription in self.tx.state.messages.free(&address, business_id) {
             self.require(UPDATE_INSTANCE, &subscription.process_id)?;
         }
-        element::ready_start_subscriptions(self.tx, &address, &BTreeSet::new())
+        element::ready_start_subscriptions(self.tx, &address, business_id, &BTreeSet::new())
             .iter()
             .try_for_each(|start| self.require(CREATE_INSTANCE, &start.process_id))
     }

@@ -5,26 +5,13 @@ use super::suspension;
 use crate::api::CommandInput;
 use crate::element;
 use crate::execution::transaction::Transaction;
-use crate::state::Phase;
 use beegate_model::intent::process_instance;
 use beegate_model::{RejectionType, ValueType};
-use beegate_wire::record::{ProcessInstanceRecord, Record};
 
 /// PROCESS_INSTANCE CANCEL.
 pub fn cancel(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
-    ProcessInstanceRecord::from_bytes(&command.value)?;
     let key = command.key;
-    let instance = tx
-        .state
-        .elements
-        .get(key)
-        .filter(|instance| instance.scope.is_none() && instance.phase != Phase::Terminating);
-    let Some(instance) = instance else {
-        let reason = format!(
-            "Expected to cancel a process instance with key '{key}', but no such process was found"
-        );
-        return reject(RejectionType::NotFound, reason);
-    };
+    let instance = suspension::running(tx, command, "cancel")?;
     if instance.caller.is_some() {
         let root = tx.state.root_of(key);
         let reason = format!(

@@ -20,7 +20,8 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let variables = entries(&record.variables)?;
     check_size(tx, &record.variables)?;
     for (definition, event) in starts(tx, &record)? {
-        let instance = element::start_process_by_event(tx, &definition, event, variables.clone());
+        let instance =
+            element::start_process_by_event(tx, &definition, event, variables.clone(), None);
         record.started_process_instances.push(StartedProcessInstance {
             process_definition_key: definition.key.0,
             process_instance_key: instance.0,
@@ -44,8 +45,8 @@ pub fn starts(
     };
     if key >= 0 && definitions.is_empty() {
         let reason = format!(
-            "Expected to evaluate conditional start events of process definition with key '{key}', \
-             but no such process definition was found"
+            "Expected to evaluate conditional for process definition key '{key}', but no such \
+             process was found."
         );
         return reject(RejectionType::NotFound, reason);
     }

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::business_id;
 use super::outcome::{Outcome, Processed, Refusal, check_size, reject};
+use super::{business_id, dry_run};
 use crate::api::{CommandInput, Response};
 use crate::element::{self, Launch, NotActivatable};
 use crate::execution::transaction::Transaction;
@@ -75,14 +75,13 @@ fn validate(tx: &Transaction<'_>, command: &CommandInput) -> Result<Creation, Re
     let mut seen = BTreeSet::new();
     tags.retain(|tag| seen.insert(tag.clone()));
     check_tags(&tags)?;
-    if let Some(problem) = business_id::invalid(&business_id) {
-        let reason = format!(
-            "Expected to create instance of process with a valid business id, but {problem}."
-        );
-        return reject(RejectionType::InvalidArgument, reason);
+    business_id::check_new(tx, &definition, &business_id)?;
+    let names = Labels::new(tags, business_id);
+    if !record.start_instructions.is_empty() {
+        let entered = starts.iter().flat_map(|start| element::scopes(&definition.process, *start));
+        let entered = entered.collect();
+        dry_run::check_subscriptions(tx, &definition, names.clone(), variables.clone(), &entered)?;
     }
-    let is_named = !tags.is_empty() || !business_id.is_empty();
-    let names = is_named.then(|| Box::new(Labels { tags, business_id }));
     let launch = Launch { starts, ends_after, names };
     Ok(Creation { record, definition, launch, variables })
 }
@@ -232,14 +231,20 @@ fn starts(
                 if !element::scopes(process, element).any(is_repeated) {
                     return Ok(element);
                 }
-                format!("the element with id '{id}' is inside a multi-instance subprocess")
+                format!(
+                    "the element with id '{id}' is inside a multi-instance subprocess. The creation \
+                     of elements inside a multi-instance subprocess is not supported"
+                )
             }
             Err(NotActivatable::Unknown) => format!("no element found with id '{id}'"),
             Err(NotActivatable::Type(name)) => {
                 format!("the element with id '{id}' targets unsupported element type '{name}'")
             }
             Err(NotActivatable::AfterEventGateway) => {
-                format!("the element with id '{id}' belongs to an event-based gateway")
+                format!(
+                    "the element with id '{id}' belongs to an event-based gateway. The creation of \
+                     elements belonging to an event-based gateway is not supported"
+                )
             }
         };
         let reason = format!(

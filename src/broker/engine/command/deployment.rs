@@ -205,6 +205,7 @@ fn links(element: &Element) -> Vec<Link<'_>> {
 /// skips ids that are expressions and elements inside sub-processes, which fail at run time.
 fn check_bindings(processes: &[Candidate], others: &[OtherCandidate], problems: &mut String) {
     for Candidate { process, resource_name, .. } in processes {
+        let mut missing = String::new();
         let is_top_level = |element: &&Element| element.flow_scope == Some(ElementIndex::PROCESS);
         for element in process.elements.iter().filter(is_top_level) {
             for (kind, id, binding) in links(element) {
@@ -221,14 +222,28 @@ fn check_bindings(processes: &[Candidate], others: &[OtherCandidate], problems: 
                     }
                 };
                 if !found {
-                    problems.push_str(&format!(
-                        "\n'{resource_name}': - Element: {}\n    - ERROR: Expected to find {what} \
-                         with id '{id}' in current deployment, but not found.\n",
-                        element.id
+                    missing.push_str(&format!(
+                        "- Element: {} > extensionElements > {}\n    - ERROR: Expected to find \
+                         {what} with id '{id}' in current deployment, but not found.\n",
+                        element.id,
+                        linking_extension(element)
                     ));
                 }
             }
         }
+        if !missing.is_empty() {
+            problems.push_str(&format!("\n'{resource_name}':\n{missing}"));
+        }
+    }
+}
+
+/// The extension that has the links of an element.
+const fn linking_extension(element: &Element) -> &'static str {
+    match element.kind {
+        ElementKind::CallActivity(_) => "calledElement",
+        ElementKind::DecisionTask(_) => "calledDecision",
+        ElementKind::UserTask(_) => "formDefinition",
+        _ => "linkedResources > linkedResource",
     }
 }
 

@@ -6,7 +6,7 @@ use crate::api::CommandInput;
 use crate::api::cluster_variables::ClusterVariables;
 use crate::execution::transaction::Transaction;
 use crate::state::{Event, Name, entries};
-use beegate_feel::{Expression, Warning};
+use beegate_feel::Expression;
 use beegate_model::intent::expression as intents;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::msgpack::Writer;
@@ -31,11 +31,16 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         variables.splice(..0, of_tenant.map(|all| (Name(ClusterVariables::NAME.into()), all)));
     }
     let refused = |why: String| reject(RejectionType::InvalidArgument, why);
+    if record.expression.trim().is_empty() {
+        return refused("The expression must not be blank or empty".to_owned());
+    }
     let expression = match Expression::parse_as(&record.expression, tx.config.release) {
         Ok(expression) => expression,
         Err(error) => {
             let text = &record.expression;
-            return refused(format!("failed to parse expression '{text}': {error}"));
+            return refused(format!(
+                "Failed to parse expression: failed to parse expression '{text}': {error}"
+            ));
         }
     };
     let command_scope = CommandScope { tx, variables: &variables, scope };
@@ -46,7 +51,7 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut result = Writer::default();
     found.value.to_msgpack(&mut result);
     record.result = Binary(result.finish());
-    record.warnings = found.warnings.iter().map(Warning::to_string).collect();
+    record.warnings = found.warnings.into_iter().map(|warning| warning.message).collect();
     let key = tx.new_key();
     tx.emit(Event::KeyUsed { key });
     event(key, ValueType::Expression, intents::EVALUATED, &record)

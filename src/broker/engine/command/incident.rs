@@ -1,6 +1,7 @@
 //! Resolving incidents.
 
 use super::outcome::{Processed, event, reject};
+use super::suspension;
 use crate::api::CommandInput;
 use crate::execution::transaction::Transaction;
 use crate::execution::{incident, overload};
@@ -20,6 +21,7 @@ pub fn resolve(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         );
         return reject(RejectionType::NotFound, reason);
     };
+    suspension::check(tx, found.element_instance)?;
     let job = found.job.and_then(|job| tx.state.jobs.get(job));
     if let Some(job) =
         job.filter(|job| job.retries <= 0 && tx.config.release != Some(Release::V8_6))

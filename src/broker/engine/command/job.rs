@@ -24,7 +24,7 @@ fn existing<'a>(
     action: &str,
 ) -> Result<&'a Job, Refusal> {
     match tx.state.jobs.get(command.key) {
-        Some(job) => Ok(job),
+        Some(job) => suspension::check(tx, job.element_instance).map(|()| job),
         None => {
             let key = command.key;
             let reason =
@@ -41,8 +41,6 @@ fn reportable<'a>(
     action: &str,
 ) -> Result<&'a Job, Refusal> {
     let job = existing(tx, command, action)?;
-    let what = format!("{action} job with key '{}'", job.key);
-    suspension::check(tx, job.element_instance, &what)?;
     match job.state {
         JobState::Activatable | JobState::Activated => Ok(job),
         state => {
@@ -56,15 +54,16 @@ fn reportable<'a>(
     }
 }
 
-/// Rejects a command whose lease token is not the job's current one.
+/// Rejects a command that lacks the current token of a leased job.
 fn check_lease(job: &Job, token: &str) -> Result<(), Refusal> {
-    if job.lease == token {
+    if job.lease.is_empty() || job.lease == token {
         return Ok(());
     }
-    let reason = format!(
-        "Expected the lease token of job with key '{}', but the job was activated again, or with another token",
-        job.key
-    );
+    let problem = match token {
+        "" => "a matching lease token must be provided because the job is currently leased",
+        _ => "the supplied lease token does not match the lease token of the job",
+    };
+    let reason = format!("Expected to process job with key '{}', but {problem}", job.key);
     reject(RejectionType::InvalidState, reason)
 }
 
@@ -78,29 +77,23 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let JobCompletion { result, business_id } = JobCompletion::from_bytes(&command.value)?;
     let named = match business_id.as_str() {
         "" => None,
-        id => business_id::assignment(tx, job.process_instance, id)?,
+        id => Some(business_id::assignment(tx, job.process_instance, id)?),
     };
     if let Some(ListenerEvent::Task(event)) = job.listener {
-        if !variables.is_empty() {
-            let reason = format!(
-                "Expected to complete job with key '{}' without variables, because it is the job \
-                 of a task listener",
-                job.key
-            );
-            return reject(RejectionType::InvalidArgument, reason);
-        }
-        element::check_task_result(tx, job.element_instance, event, &result)
-            .or_else(|problem| result_refused(&job, RejectionType::InvalidArgument, &problem))?;
+        element::check_task_result(tx, &job, event, &result, !variables.is_empty())
+            .or_else(|reason| reject(RejectionType::InvalidArgument, reason))?;
         removed(tx, &job, named);
         element::task_listener_completed(tx, &job, result);
         return job_event(&job, record.variables, intents::COMPLETED);
     }
     if job.for_ad_hoc {
         let scope = job.element_instance;
-        let (done, cancel_rest) =
-            (result.is_completion_condition_fulfilled, result.is_cancel_remaining_instances);
-        let plan = element::plan_ad_hoc(tx, scope, &result.activate_elements, done, cancel_rest)
-            .or_else(|(rejection, problem)| result_refused(&job, rejection, &problem))?;
+        let (requested, done) =
+            (&result.activate_elements, result.is_completion_condition_fulfilled);
+        // A result that neither activates nor completes has no effect.
+        let cancel_rest = result.is_cancel_remaining_instances && (done || !requested.is_empty());
+        let plan = element::plan_ad_hoc(tx, scope, requested, done, cancel_rest)
+            .or_else(|(rejection, reason)| reject(rejection, reason))?;
         removed(tx, &job, named);
         scope::propagate(tx, scope, variables);
         element::execute_ad_hoc_plan(tx, scope, plan);
@@ -120,12 +113,6 @@ fn removed(tx: &mut Transaction<'_>, job: &Job, named: Option<Event>) {
         tx.emit(named);
     }
     tx.emit(Event::JobRemoved { key: job.key, element_instance: job.element_instance });
-}
-
-fn result_refused<T>(job: &Job, rejection: RejectionType, problem: &str) -> Result<T, Refusal> {
-    let key = job.key;
-    let reason = format!("Expected to complete job with key '{key}' with a result, but {problem}");
-    reject(rejection, reason)
 }
 
 /// JOB FAIL.
@@ -238,7 +225,7 @@ fn updatable<'a>(
     record: &JobRecord,
 ) -> Result<&'a Job, Refusal> {
     let job = existing(tx, command, "update")?;
-    if !record.job_lease_token.is_empty() && !job.lease.is_empty() {
+    if !record.job_lease_token.is_empty() {
         check_lease(job, &record.job_lease_token)?;
     }
     Ok(job)

@@ -72,9 +72,9 @@ pub fn correlate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed 
         request: Some(command.request),
         business_id: BusinessIdRecord::from_bytes(&command.value)?.business_id,
     };
-    let (address, none) = (&message.address, &message.correlated);
-    if correlation::candidates(tx, address, none).is_empty()
-        && element::ready_start_subscriptions(tx, address, none).is_empty()
+    let Message { address, business_id, correlated, .. } = &message;
+    if correlation::candidates(tx, &message).is_empty()
+        && element::ready_start_subscriptions(tx, address, business_id, correlated).is_empty()
     {
         let reason = correlation::no_subscription(address);
         // Its record needs a key.

@@ -30,12 +30,15 @@ pub fn migrate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         );
         return reject(RejectionType::NotFound, reason);
     };
-    suspension::check(tx, key, "migrate process instance")?;
+    suspension::check(tx, key)?;
     let target = Key(record.target_process_definition_key);
     let tenant = &instance.definition.tenant;
     if tx.state.draining().any(|draining| draining.key == target && draining.tenant == *tenant) {
-        let problem = format!("the target process definition '{target}' is being deleted");
-        return refuse(key, RejectionType::InvalidState, &problem);
+        let reason = format!(
+            "Expected to migrate process instance to process definition with key '{target}' but it \
+             is being deleted"
+        );
+        return reject(RejectionType::InvalidState, reason);
     }
     let Some(target) = tx.state.definitions.get(target, tenant) else {
         let reason = format!(

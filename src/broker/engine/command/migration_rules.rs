@@ -48,12 +48,16 @@ impl Rules<'_> {
     }
 
     fn same_scope(&self, scope: ElementIndex, source: &Element, mapped: &Element) -> Checked {
-        if self.plan.elements.get(&scope).copied() == mapped.flow_scope {
+        let expected = self.plan.elements.get(&scope).copied();
+        if expected == mapped.flow_scope {
             return Ok(());
         }
+        let [expected, actual] = [expected, mapped.flow_scope]
+            .map(|scope| scope.map_or("", |scope| &self.target.process.element(scope).id));
         let problem = format!(
-            "the flow scope of active element with id '{}' is changed. The flow scope of an element \
-             cannot be changed during migration.",
+            "the flow scope of active element with id '{}' is changed. The flow scope of the active \
+             element is expected to be '{expected}' but was '{actual}'. The flow scope of an element \
+             cannot be changed during migration yet.",
             source.id
         );
         Err((InvalidState, problem))

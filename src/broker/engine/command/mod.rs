@@ -13,6 +13,7 @@ mod conditional;
 mod creation;
 mod decision;
 mod deployment;
+mod dry_run;
 mod expression;
 mod incident;
 mod job;
@@ -21,6 +22,7 @@ mod message;
 mod migration;
 mod migration_rules;
 mod modification;
+mod modification_rules;
 mod outcome;
 mod resource;
 mod resource_files;
@@ -32,15 +34,14 @@ mod variable;
 mod variables_scope;
 
 use authorization::Denial;
+use dry_run::on_empty_partition;
 use outcome::{Outcome, Processed, Refusal, reject};
 
 use crate::api::{CommandInput, EngineConfig, Response};
 use crate::execution::overload;
 use crate::execution::transaction::Transaction;
-use crate::jobs::streams::Streams;
 use crate::records::explanation::Cause;
-use crate::state::State;
-use beegate_model::{CommandKind, ErrorCode, Millis, PartitionId, RejectionType, ValueType};
+use beegate_model::{CommandKind, ErrorCode, PartitionId, RejectionType, ValueType};
 
 /// Executes a command and responds to it.
 pub fn execute(tx: &mut Transaction<'_>, command: CommandInput) {
@@ -67,13 +68,6 @@ pub fn authorize(kind: CommandKind, command: &CommandInput) -> Option<Response> 
         Denial::NotFound => not_found(),
     };
     Some(refused(command.clone(), refusal))
-}
-
-/// Runs `work` on a partition that has no state, and discards its effects.
-fn on_empty_partition<T>(config: &EngineConfig, work: impl FnOnce(&mut Transaction<'_>) -> T) -> T {
-    let (mut state, mut streams) = (State::new(config.partition), Streams::default());
-    let (mut records, mut out) = (Vec::new(), Vec::new());
-    work(&mut Transaction::new(config, &mut state, &mut streams, &mut records, &mut out, Millis(0)))
 }
 
 fn not_found() -> Refusal {

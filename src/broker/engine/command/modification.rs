@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::by_element::{self, refuse};
+use super::modification_rules::{NO_ANCESTOR, Rules, ancestor_of};
 use super::outcome::{Processed, Refusal, check_size, event, reject};
-use super::suspension;
+use super::{by_element, dry_run, suspension};
 use crate::api::CommandInput;
-use crate::element::{self, NotActivatable, Unreachable};
+use crate::element::{self, Target, Unreachable};
 use crate::execution::transaction::Transaction;
-use crate::state::{ElementInstance, Entries, Phase, State, entries};
-use beegate_bpmn::{ElementIndex, Process};
+use crate::state::{ElementInstance, Entries, State, entries};
+use crate::variables::scope;
+use beegate_bpmn::ElementIndex;
 use beegate_model::intent::process_instance_modification;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{
@@ -20,8 +21,7 @@ use beegate_wire::record::{
 struct Activation {
     element: ElementIndex,
     ancestor: Option<Key>,
-    /// The innermost existing scope of the element.
-    scope: Key,
+    target: Target,
     variables: Vec<(ElementIndex, Entries)>,
 }
 
@@ -29,25 +29,28 @@ struct Activation {
 pub fn modify(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut record = ProcessInstanceModificationRecord::from_bytes(&command.value)?;
     let key = Key(record.process_instance_key);
-    let found = tx
-        .state
-        .elements
-        .get(key)
-        .filter(|instance| instance.scope.is_none() && instance.phase == Phase::Active);
+    let found = tx.state.elements.get(key).filter(|instance| instance.scope.is_none());
     let Some(instance) = found else {
         let reason = format!(
             "Expected to modify process instance but no process instance found with key '{key}'"
         );
         return reject(RejectionType::NotFound, reason);
     };
-    suspension::check(tx, key, "modify process instance")?;
-    let by_element = ModificationByElement::from_bytes(&command.value)?;
-    by_element::resolve(tx.state, instance, by_element, &mut record)?;
-    let activations = activations(tx, instance, &record)?;
-    let ended = terminations(tx, instance, &record, &activations)?;
+    suspension::check(tx, key)?;
+    let rules = Rules { state: tx.state, instance };
+    let request = ModificationByElement::from_bytes(&command.value)?;
+    rules.check_request(&request)?;
+    by_element::resolve(tx.state, key, &request, &mut record);
+    rules.check_references(&record)?;
+    let activations = record.activate_instructions.iter().map(|given| activation(tx, rules, given));
+    let activations = activations.collect::<Result<Vec<_>, _>>()?;
+    let ended = record.terminate_instructions.iter().map(|given| Key(given.element_instance_key));
+    let ended: Vec<Key> = ended.collect();
+    check_terminations(rules, &ended, &activations)?;
+    check_subscriptions(tx, instance, &activations)?;
     for (activation, instruction) in activations.into_iter().zip(&mut record.activate_instructions)
     {
-        let Activation { element, ancestor, scope, variables } = activation;
+        let Activation { element, ancestor, target: Target { scope, .. }, variables } = activation;
         // An earlier instruction may have entered the scope, or a second instance of it.
         let found = element::target_scope(tx.state, key, ancestor, element);
         let found = found.or_else(|_| element::target_scope(tx.state, key, Some(scope), element));
@@ -60,196 +63,105 @@ pub fn modify(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     event(command.key, value_type, process_instance_modification::MODIFIED, &record)
 }
 
-fn quoted<T: std::fmt::Display>(items: impl IntoIterator<Item = T>) -> String {
-    let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
-    format!("'{}'", items.join("', '"))
-}
-
-fn activations(
-    tx: &Transaction<'_>,
-    instance: &ElementInstance,
-    record: &ProcessInstanceModificationRecord,
-) -> Result<Vec<Activation>, Refusal> {
-    let process = &instance.definition.process;
-    let instructions = &record.activate_instructions;
-    let unknown: Vec<&str> = instructions
-        .iter()
-        .map(|instruction| instruction.element_id.as_str())
-        .filter(|id| element::activatable(process, id) == Err(NotActivatable::Unknown))
-        .collect();
-    if !unknown.is_empty() {
-        let problem = format!(
-            "it contains one or more activate instructions with an element that could not be \
-             found: {}",
-            quoted(unknown)
-        );
-        return refuse(process, &problem);
-    }
-    instructions.iter().map(|i| activation(tx, instance, process, i)).collect()
-}
-
 fn activation(
     tx: &Transaction<'_>,
-    instance: &ElementInstance,
-    process: &Process,
+    rules: Rules<'_>,
     instruction: &ActivateInstruction,
 ) -> Result<Activation, Refusal> {
-    let id = &instruction.element_id;
-    let element = element::activatable(process, id).or_else(|reason| {
-        let what = match reason {
-            NotActivatable::Unknown => "unknown elements".to_owned(),
-            NotActivatable::Type(name) => format!("elements with type '{name}'"),
-            NotActivatable::AfterEventGateway => {
-                "events belonging to an event-based gateway".to_owned()
-            }
-        };
-        let problem = format!(
-            "it contains one or more activate instructions for elements that are unsupported: \
-             '{id}'. The activation of {what} is not supported."
-        );
-        refuse(process, &problem)
-    })?;
-    let ancestor = ancestor(tx.state, instance, process, instruction)?;
-    let scope = match element::target_scope(tx.state, instance.key, ancestor, element) {
-        Ok(target) => target.scope,
-        Err(Unreachable::MultiInstance(repeated)) => {
-            let problem = format!(
-                "it contains one or more activate instructions that would result in the activation \
-                 of multi-instance element '{}', which is currently unsupported.",
-                process.element(repeated).id
-            );
-            return refuse(process, &problem);
-        }
-        Err(Unreachable::Ambiguous) => {
-            let problem = format!(
-                "it contains one or more activate instructions for an element that has a flow \
-                 scope with more than one active instance: '{id}'. Can't decide in which instance \
-                 of the flow scope the element should be activated. Please specify an ancestor \
-                 element instance key for this activate instruction."
-            );
-            return refuse(process, &problem);
-        }
-        Err(Unreachable::NoAncestor) => {
-            let problem = format!(
-                "it contains one or more activate instructions with an ancestor scope key that is \
-                 not an ancestor of the element to activate: '{}'",
-                instruction.ancestor_scope_key
-            );
-            return refuse(process, &problem);
-        }
-    };
-    let variables = variables(tx, process, element, instruction)?;
-    Ok(Activation { element, ancestor, scope, variables })
-}
-
-/// The ancestor scope of an instruction. Zero and negative keys mean none.
-fn ancestor(
-    state: &State,
-    instance: &ElementInstance,
-    process: &Process,
-    instruction: &ActivateInstruction,
-) -> Result<Option<Key>, Refusal> {
-    let key = Key(instruction.ancestor_scope_key);
-    if key.0 <= 0 {
-        return Ok(None);
-    }
-    let problem = match state.elements.get(key).filter(|scope| scope.phase == Phase::Active) {
-        Some(scope) if scope.process_instance == instance.key => return Ok(Some(key)),
-        Some(_) => "does not belong to the modified process instance",
-        None => "does not exist, or is not in an active state",
-    };
-    let problem = format!(
-        "it contains one or more activate instructions with an ancestor scope key that {problem}: \
-         '{key}'"
-    );
-    refuse(process, &problem)
-}
-
-fn variables(
-    tx: &Transaction<'_>,
-    process: &Process,
-    element: ElementIndex,
-    instruction: &ActivateInstruction,
-) -> Result<Vec<(ElementIndex, Entries)>, Refusal> {
+    let process = &rules.instance.definition.process;
+    // The ids were checked. An empty one stands for the process.
+    let find = |id| process.find(id).unwrap_or(ElementIndex::PROCESS);
+    let (element, ancestor) = (find(&instruction.element_id), ancestor_of(instruction));
     let mut variables = Vec::new();
-    for instruction in &instruction.variable_instructions {
-        let scope = match instruction.element_id.as_str() {
-            "" => Some(ElementIndex::PROCESS),
-            id if process.find(id).is_none() => {
-                let problem = format!(
-                    "it contains one or more variable instructions with a scope element id that \
-                     could not be found: '{id}'"
-                );
-                return refuse(process, &problem);
-            }
-            id => process.find(id).filter(|scope| {
-                *scope == element || element::scopes(process, element).any(|known| known == *scope)
-            }),
-        };
-        let Some(scope) = scope else {
-            return refuse(
-                process,
-                "it contains one or more variable instructions with a scope element that doesn't \
-                 belong to the activating element's flow scope. These variables should be set \
-                 before or after the modification.",
+    for given in &instruction.variable_instructions {
+        let scope = find(&given.element_id);
+        if scope != element && element::scopes(process, element).all(|known| known != scope) {
+            return rules.refuse_instructions(
+                "variable",
+                "with a scope element that doesn't belong to the activating element's flow scope. \
+                 These variables should be set before or after the modification.",
             );
-        };
-        check_size(tx, &instruction.variables)?;
-        variables.push((scope, entries(&instruction.variables)?));
+        }
+        check_size(tx, &given.variables)?;
+        variables.push((scope, entries(&given.variables)?));
     }
-    Ok(variables)
+    let problem = match element::target_scope(tx.state, rules.instance.key, ancestor, element) {
+        Ok(target) => return Ok(Activation { element, ancestor, target, variables }),
+        Err(Unreachable::MultiInstance(repeated)) => format!(
+            "that would result in the activation of multi-instance element '{}', which is \
+             currently unsupported.",
+            process.element(repeated).id
+        ),
+        Err(Unreachable::Ambiguous(scope)) => format!(
+            "for an element that has a flow scope with more than one active instance: '{}'. Can't \
+             decide in which instance of the flow scope the element should be activated. Please \
+             specify an ancestor element instance key for this activate instruction.",
+            process.element(scope).id
+        ),
+        Err(Unreachable::NoAncestor) => NO_ANCESTOR.to_owned(),
+    };
+    rules.refuse_instructions("activate", &problem)
 }
 
-/// The element instances to terminate, with their descendants and the scopes that would be left
-/// empty. Parents come first.
-fn terminations(
+/// Each new sub-process must be able to subscribe to its events, with the variables set until then.
+fn check_subscriptions(
     tx: &Transaction<'_>,
-    instance: &ElementInstance,
-    record: &ProcessInstanceModificationRecord,
+    ElementInstance { definition, names, .. }: &ElementInstance,
     activations: &[Activation],
-) -> Result<Vec<Key>, Refusal> {
-    let state = &tx.state;
-    let process = &instance.definition.process;
-    let keys = record.terminate_instructions.iter().map(|i| Key(i.element_instance_key));
-    let keys: BTreeSet<Key> = keys.collect();
-    let is_active = |key: &Key| {
-        let found = state.elements.get(*key);
-        found.is_some_and(|found| {
-            found.process_instance == instance.key && found.phase != Phase::Terminating
-        })
-    };
-    let unknown: Vec<&Key> = keys.iter().filter(|key| !is_active(key)).collect();
-    if !unknown.is_empty() {
-        let problem = format!(
-            "it contains one or more terminate instructions with an element instance that could \
-             not be found: {}",
-            quoted(unknown)
-        );
-        return refuse(process, &problem);
+) -> Result<(), Refusal> {
+    let mut checked = BTreeSet::new();
+    for (position, Activation { element, target, .. }) in activations.iter().enumerate() {
+        let entered: BTreeSet<_> =
+            target.entered().filter(|scope| checked.insert(*scope)).collect();
+        if entered.is_empty() {
+            continue;
+        }
+        let enclosing: Vec<_> = element::scopes(&definition.process, *element).collect();
+        let given = activations[..=position].iter().flat_map(|activation| &activation.variables);
+        let given = given.filter(|(scope, _)| enclosing.contains(scope));
+        let mut variables = scope::visible(tx.state, target.scope);
+        variables.extend(given.flat_map(|(_, entries)| entries.clone()));
+        dry_run::check_subscriptions(tx, definition, names.clone(), variables, &entered)?;
     }
-    let retained: BTreeSet<Key> = activations.iter().map(|activation| activation.scope).collect();
-    let required = retained.iter().flat_map(|scope| state.elements.enclosing(*scope));
-    let required: BTreeSet<Key> = required.filter(|scope| keys.contains(scope)).collect();
-    if !required.is_empty() {
-        let problem = format!(
-            "it contains one or more activate instructions for elements whose required flow scope \
-             instance is also being terminated: {}",
-            quoted(required)
-        );
-        return refuse(process, &problem);
+    Ok(())
+}
+
+/// Terminations must spare the scopes of activations, and a called process instance.
+fn check_terminations(
+    rules: Rules<'_>,
+    ended: &[Key],
+    activations: &[Activation],
+) -> Result<(), Refusal> {
+    let Rules { state, instance } = rules;
+    let ended: BTreeSet<Key> = ended.iter().copied().collect();
+    let mut conflicts = Vec::new();
+    for Activation { element, target, .. } in activations {
+        let id = &instance.definition.process.element(*element).id;
+        let required = state.elements.enclosing(target.scope).filter(|key| ended.contains(key));
+        conflicts.extend(required.map(|key| {
+            format!("element '{id}' requires flow scope instance '{key}' which is being terminated")
+        }));
     }
-    let ended = with_emptied_scopes(state, keys, &retained);
-    if ended.contains(&instance.key) && instance.caller.is_some() {
-        return refuse(
-            process,
+    if !conflicts.is_empty() {
+        let problem = format!(
+            "for elements whose required flow scope instance is also being terminated: {}. Please \
+             provide a valid ancestor scope key for the activation or avoid terminating the \
+             required flow scope.",
+            conflicts.join(", ")
+        );
+        return rules.refuse_instructions("activate", &problem);
+    }
+    let retained = activations.iter().map(|activation| activation.target.scope).collect();
+    if instance.caller.is_some()
+        && with_emptied_scopes(state, ended, &retained).contains(&instance.key)
+    {
+        return rules.refuse(
             "the given instructions would terminate the instance. The instance was created by a \
              call activity in the parent process. To terminate this instance please modify the \
              parent process instead.",
         );
     }
-    let mut all = state.elements.of_process_instance(instance.key);
-    all.retain(|key| state.elements.enclosing(*key).any(|scope| ended.contains(&scope)));
-    Ok(all)
+    Ok(())
 }
 
 fn with_emptied_scopes(

@@ -44,18 +44,13 @@ pub fn delete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     if let Some(other) = tx.state.resources.get(resource).cloned() {
         return delete_other(tx, &other, record);
     }
-    if tx.state.draining().any(|definition| definition.key == resource) {
-        let reason = format!(
-            "Expected to delete resource with key `{resource}`, but it is already being deleted"
-        );
-        return reject(RejectionType::InvalidState, reason);
+    // Only a key that this partition has assigned can be that of a draining definition.
+    let was_assigned = (tx.state.keys.key(1)..tx.first_key).contains(&resource);
+    match tx.state.definitions.of_any_tenant(resource) {
+        Some(definition) => record.tenant_id = definition.tenant.to_string(),
+        None if was_assigned => {}
+        None => return reject(RejectionType::NotFound, deletion::not_found(resource)),
     }
-    let Some(definition) = tx.state.definitions.of_any_tenant(resource) else {
-        let reason =
-            format!("Expected to delete resource but no resource found with key `{resource}`");
-        return reject(RejectionType::NotFound, reason);
-    };
-    record.tenant_id = definition.tenant.to_string();
     deletion::begin(tx, resource, command.request, record.to_bytes());
     Ok(Outcome::Held)
 }

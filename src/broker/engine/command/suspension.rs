@@ -6,12 +6,12 @@ use crate::execution::suspension;
 use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Event, Phase};
 use beegate_model::intent::process_instance;
-use beegate_model::{Key, RejectionType, ValueType};
+use beegate_model::{Key, RejectionType, Release, ValueType};
 use beegate_wire::record::{ProcessInstanceRecord, Record};
 
 /// PROCESS_INSTANCE SUSPEND.
 pub fn suspend(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
-    let record = existing(tx, command, "suspend")?;
+    let record = record(running(tx, command, "suspend")?);
     let key = command.key;
     if tx.state.suspensions.contains(key) {
         let reason = format!(
@@ -25,7 +25,7 @@ pub fn suspend(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
 
 /// PROCESS_INSTANCE RESUME.
 pub fn resume(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
-    let record = existing(tx, command, "resume")?;
+    let record = record(running(tx, command, "resume")?);
     let key = command.key;
     if !tx.state.suspensions.contains(key) {
         let reason = format!(
@@ -37,29 +37,24 @@ pub fn resume(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     event(key, ValueType::ProcessInstance, process_instance::RESUMED, &record)
 }
 
-/// The record of the process instance that a command addresses.
-fn existing(
-    tx: &Transaction<'_>,
+/// The process instance that a command addresses, unless it is being terminated.
+pub fn running<'a>(
+    tx: &'a Transaction<'_>,
     command: &CommandInput,
     action: &str,
-) -> Result<ProcessInstanceRecord, Refusal> {
+) -> Result<&'a ElementInstance, Refusal> {
     ProcessInstanceRecord::from_bytes(&command.value)?;
     let key = command.key;
-    let found = tx
-        .state
-        .elements
-        .get(key)
-        .filter(|instance| instance.scope.is_none() && instance.phase != Phase::Terminating);
-    match found {
-        Some(instance) => Ok(record(instance)),
-        None => {
-            let reason = format!(
-                "Expected to {action} a process instance with key '{key}', but no such process was \
-                 found"
-            );
-            reject(RejectionType::NotFound, reason)
+    let found = tx.state.elements.get(key).filter(|instance| instance.scope.is_none());
+    let (rejection, problem) = match found {
+        Some(instance) if instance.phase != Phase::Terminating => return Ok(instance),
+        Some(_) if tx.config.release.is_none_or(|release| release >= Release::V8_10) => {
+            (RejectionType::InvalidState, "it is already being terminated")
         }
-    }
+        _ => (RejectionType::NotFound, "no such process was found"),
+    };
+    let reason = format!("Expected to {action} a process instance with key '{key}', but {problem}");
+    reject(rejection, reason)
 }
 
 /// The record of a process instance, for responses.
@@ -76,15 +71,12 @@ pub fn record(instance: &ElementInstance) -> ProcessInstanceRecord {
     }
 }
 
-/// Rejects a command that would advance a suspended process instance. `what` names the action in
-/// the rejection.
-pub fn check(tx: &Transaction<'_>, element_instance: Key, what: &str) -> Result<(), Refusal> {
-    match suspension::of(tx.state, element_instance) {
-        None => Ok(()),
-        Some(instance) => {
-            let reason =
-                format!("Expected to {what}, but its process instance '{instance}' is suspended");
-            reject(RejectionType::InvalidState, reason)
-        }
-    }
+/// Rejects a command on an element instance if its process instance is suspended.
+pub fn check(tx: &Transaction<'_>, element_instance: Key) -> Result<(), Refusal> {
+    let Some(key) = suspension::of(tx.state, element_instance) else { return Ok(()) };
+    let reason = format!(
+        "Expected to process command for process instance with key '{key}', but the process \
+         instance is suspended."
+    );
+    reject(RejectionType::InvalidState, reason)
 }

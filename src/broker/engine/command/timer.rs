@@ -19,7 +19,7 @@ pub fn fire(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
             format!("Expected to trigger a timer with key '{key}', but no such timer was found");
         return reject(RejectionType::NotFound, reason);
     };
-    suspension::check(tx, owner, &format!("trigger the timer with key '{key}'"))?;
+    suspension::check(tx, owner)?;
     trigger::timer(tx, key);
     Ok(Outcome::Done(Response::Event {
         key,

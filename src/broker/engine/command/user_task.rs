@@ -22,27 +22,24 @@ fn existing(
     command: &CommandInput,
     action: &str,
 ) -> Result<UserTask, Refusal> {
-    match tx.state.user_tasks.get(command.key) {
-        Some(UserTask { key, change: Some(change), .. }) => {
-            let state = change.event.name();
-            let reason = format!(
-                "Expected to {action} user task with key '{key}', but it is in state '{state}'"
-            );
-            reject(RejectionType::InvalidState, reason)
-        }
-        Some(task) => {
-            let what = format!("{action} user task with key '{}'", task.key);
-            suspension::check(tx, task.element_instance, &what)?;
-            Ok(task.clone())
-        }
-        None => {
-            let reason = format!(
-                "Expected to {action} user task with key '{}', but no such user task was found",
-                command.key
-            );
-            reject(RejectionType::NotFound, reason)
-        }
-    }
+    let Some(task) = tx.state.user_tasks.get(command.key) else {
+        let reason = format!(
+            "Expected to {action} user task with key '{}', but no such user task was found",
+            command.key
+        );
+        return reject(RejectionType::NotFound, reason);
+    };
+    check_changeable(tx, task, action)?;
+    Ok(task.clone())
+}
+
+fn check_changeable(tx: &Transaction<'_>, task: &UserTask, action: &str) -> Result<(), Refusal> {
+    suspension::check(tx, task.element_instance)?;
+    let Some(pending) = &task.change else { return Ok(()) };
+    let (key, state) = (task.key, pending.event.name());
+    let reason =
+        format!("Expected to {action} user task with key '{key}', but it is in state '{state}'");
+    reject(RejectionType::InvalidState, reason)
 }
 
 /// The action of the command, or the default.
@@ -154,15 +151,7 @@ pub fn update_variables(
     update: VariableUpdate,
     variables: Document,
 ) -> Processed {
-    let what = format!("trigger update transition for user task with key '{}'", task.key);
-    if let Some(pending) = &task.change {
-        let reason = format!("Expected to {what}, but it is in state '{}'", pending.event.name());
-        return reject(RejectionType::InvalidState, reason);
-    }
+    check_changeable(tx, &task, "trigger update transition for")?;
     let new = UserTaskChange::new(TaskEvent::Updating, task.clone());
-    // The response would wait for a job that no worker can activate.
-    if element::has_task_listener(tx, &task, &new) {
-        suspension::check(tx, task.element_instance, &what)?;
-    }
     change(tx, command, task, UserTaskChange { variables, variable_update: Some(update), ..new })
 }

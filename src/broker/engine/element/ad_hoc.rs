@@ -158,7 +158,9 @@ pub fn child_completed(tx: &mut Transaction<'_>, child: &Context) -> Result<(), 
     let done = match &model.completion_condition {
         Some(condition) if is_open => {
             let collected = output.as_ref().and_then(|value| collection_with(tx.state, key, value));
-            expression::evaluate_after(tx, key, collected.as_slice(), condition)?.boolean()?
+            expression::evaluate_after(tx, key, collected.as_slice(), condition)
+                .and_then(|result| result.boolean())
+                .map_err(|failure| failure.after("Failed to evaluate completion condition."))?
         }
         // Without a condition or a worker, it ends with its last child.
         None => model.worker.is_none() && container.children == 1,
@@ -197,7 +199,7 @@ pub struct Plan {
 /// Validates instructions for an active ad-hoc sub-process.
 ///
 /// # Errors
-/// The type of the rejection, and the end of its sentence.
+/// The type of the rejection, and its reason.
 pub fn plan(
     tx: &Transaction<'_>,
     sub_process: Key,
@@ -205,28 +207,34 @@ pub fn plan(
     done: bool,
     cancel_rest: bool,
 ) -> Result<Plan, (RejectionType, String)> {
+    let subject = format!("ad-hoc sub-process with key '{sub_process}'");
+    let but =
+        |problem: &str| format!("Expected to activate activities for {subject}, but {problem}.");
     if !is_ad_hoc(tx.state, sub_process) {
-        return Err((RejectionType::InvalidArgument, "it is no ad-hoc sub-process".to_owned()));
+        return Err((RejectionType::InvalidArgument, but("it is not an ad-hoc sub-process")));
     }
     let found = tx.state.elements.get(sub_process);
     let found = found.filter(|found| found.phase == Phase::Active && !found.interrupted);
     let Some(context) = found.map(Context::of) else {
-        return Err((RejectionType::InvalidState, "it is not active".to_owned()));
+        return Err((RejectionType::InvalidState, but("it is not active")));
     };
     if done && !requested.is_empty() {
-        let problem = "it cannot be done and activate elements at once";
-        return Err((RejectionType::InvalidArgument, problem.to_owned()));
+        let reason = format!(
+            "No elements can be activated for {subject} because the completion condition is \
+             fulfilled."
+        );
+        return Err((RejectionType::InvalidArgument, reason));
     }
     let ids = requested.iter().map(|instruction| instruction.element_id.as_str());
     let indices = all_inside(&context, ids).map_err(|unknown| {
         let problem = format!("the given elements [{}] do not exist", unknown.join(", "));
-        (RejectionType::NotFound, problem)
+        (RejectionType::NotFound, but(&problem))
     })?;
     let mut elements = Vec::with_capacity(requested.len());
     for (element, ActivateElement { element_id, variables }) in indices.into_iter().zip(requested) {
         let variables = entries(variables).map_err(|error| {
             let problem = format!("the variables of '{element_id}' cannot be read: {error}");
-            (RejectionType::InvalidArgument, problem)
+            (RejectionType::InvalidArgument, but(&problem))
         })?;
         elements.push((element, variables));
     }

@@ -35,6 +35,12 @@ pub fn called(
     };
     let Some(found) = found else {
         let process = format!("process with BPMN process id '{id}'");
+        if let Some(Definition { version, key, .. }) = draining(tx, context, call, &id) {
+            return Err(failure(format!(
+                "Expected to call {process} and version {version} (key {key}), but it is being \
+                 deleted."
+            )));
+        }
         return Err(failure(match &call.binding {
             Binding::Latest => format!("Expected {process} to be deployed, but not found."),
             Binding::Deployment => {
@@ -55,6 +61,25 @@ pub fn called(
     Ok(found.clone())
 }
 
+/// The deleted version that a call would have selected, if that still has instances.
+fn draining<'a>(
+    tx: &'a Transaction<'_>,
+    context: &Context,
+    call: &CallActivity,
+    id: &str,
+) -> Option<&'a Definition> {
+    let caller = &context.definition;
+    let versions = tx.state.draining().map(Arc::as_ref);
+    versions
+        .filter(|called| called.tenant == caller.tenant && called.process_id() == id)
+        .filter(|called| match &call.binding {
+            Binding::Latest => true,
+            Binding::Deployment => called.deployment_key == caller.deployment_key,
+            Binding::VersionTag(tag) => called.process.version_tag.as_deref() == Some(&**tag),
+        })
+        .max_by_key(|called| called.version)
+}
+
 /// The business id of the called process instance; empty if it gets none.
 pub fn business_id(
     tx: &Transaction<'_>,
@@ -62,8 +87,7 @@ pub fn business_id(
     call: &CallActivity,
 ) -> Result<String, Failure> {
     let Some(source) = &call.business_id else {
-        let labels = tx.state.labels(context.process_instance);
-        return Ok(labels.map(|labels| labels.business_id.clone()).unwrap_or_default());
+        return Ok(tx.state.business_id(context.process_instance).to_owned());
     };
     let result = expression::evaluate(tx, context.key, source)?;
     let text = source.text();
@@ -87,8 +111,8 @@ pub fn business_id(
     };
     if id.chars().count() > BUSINESS_ID_CHARS_MAX {
         return Err(result.failure(format!(
-            "Expected to resolve a valid business id for the call activity, but it has more than \
-             {BUSINESS_ID_CHARS_MAX} characters."
+            "Expected to resolve a valid business id for the call activity, but it exceeds the \
+             max length of {BUSINESS_ID_CHARS_MAX}."
         )));
     }
     Ok(id)

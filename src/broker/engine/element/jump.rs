@@ -68,6 +68,11 @@ enum Level {
 }
 
 impl Level {
+    const fn element(self) -> ElementIndex {
+        let (Self::Whole(element) | Self::Iteration(element) | Self::Flow(element)) = self;
+        element
+    }
+
     fn of(instance: &ElementInstance) -> Self {
         match instance.part {
             Part::Whole | Part::Body => Self::Whole(instance.element),
@@ -105,11 +110,19 @@ pub struct Target {
     missing: Vec<Level>,
 }
 
+impl Target {
+    /// The sub-processes that get new instances.
+    pub fn entered(&self) -> impl Iterator<Item = ElementIndex> {
+        let sub_processes = self.missing.iter().filter(|level| matches!(level, Level::Whole(_)));
+        sub_processes.map(|level| level.element())
+    }
+}
+
 /// The reason why an element has no scope to be activated in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unreachable {
-    /// A scope has more than one active instance.
-    Ambiguous,
+    /// This scope has more than one active instance.
+    Ambiguous(ElementIndex),
     /// It would need a new inner instance of this multi-instance sub-process.
     MultiInstance(ElementIndex),
     /// The ancestor does not enclose it.
@@ -143,7 +156,7 @@ pub fn target_scope(
                 missing.pop();
             }
             (None, _) => break,
-            (Some(_), Some(_)) => return Err(Unreachable::Ambiguous),
+            (Some(_), Some(_)) => return Err(Unreachable::Ambiguous(next.element())),
         }
     }
     for level in missing.iter().rev() {
@@ -220,4 +233,17 @@ pub fn subscribe_entered(tx: &mut Transaction<'_>, key: Key) {
     {
         incident::raise(tx, key, kind, message, None);
     }
+}
+
+/// Evaluates the events of a scope with the variables of a process instance.
+///
+/// # Errors
+/// The reason why it could not subscribe to them.
+pub fn check_events(
+    tx: &Transaction<'_>,
+    process_instance: &ElementInstance,
+    scope: ElementIndex,
+) -> Result<(), Failure> {
+    let context = Context { index: scope, ..Context::of(process_instance) };
+    subscriptions::evaluate(tx, &context, |_| true).map(drop)
 }

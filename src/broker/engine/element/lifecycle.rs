@@ -1,5 +1,7 @@
 //! The lifecycle that all element instances share; see `LIFECYCLE.md`.
 
+use std::collections::BTreeSet;
+
 use super::context::{Context, Failure};
 use super::{
     ad_hoc, call_activity, compensation, decision_task, event_sub_process, gateway, inclusive_join,
@@ -341,17 +343,53 @@ pub fn terminate(tx: &mut Transaction<'_>, key: Key, interruption: Option<Occurr
     }
 }
 
-/// Terminates element instances for a modification, which calls no canceling listeners of user
-/// tasks. `keys` includes all their descendants in the process instance, parents first.
+/// Terminates element instances for a modification, and after each the scopes that it leaves empty.
+/// The only listeners that run are those of an emptied process instance.
 pub fn terminate_by_modification(tx: &mut Transaction<'_>, keys: &[Key]) {
-    // Every instance is marked before any is removed, so that no scope completes in between.
-    let mut keys = keys.to_vec();
-    keys.retain(|key| begin_termination(tx, *key, None));
+    let mut remaining = BTreeSet::new();
     for key in keys {
+        let scopes: Vec<Key> = tx.state.elements.enclosing(*key).skip(1).collect();
+        terminate_at_once(tx, *key);
+        for key in scopes {
+            let emptied = tx.state.elements.get(key).filter(|scope| scope.is_empty());
+            if emptied.is_some_and(|emptied| emptied.scope.is_some()) {
+                terminate_at_once(tx, key);
+                continue;
+            }
+            if emptied.is_some() {
+                begin_termination(tx, key, None);
+            }
+            remaining.insert(key);
+            break;
+        }
+    }
+    for scope in remaining {
+        check_scope(tx, scope);
+    }
+}
+
+/// Removes an element instance with its descendants and called processes, without waiting for
+/// listeners. That includes those whose termination already waits for one.
+fn terminate_at_once(tx: &mut Transaction<'_>, root: Key) {
+    let (mut pending, mut terminating) = (vec![root], Vec::new());
+    while let Some(key) = pending.pop() {
+        let Some(instance) = tx.state.elements.get(key) else { continue };
+        terminating.push((key, instance.scope.is_none()));
+        if !begin_termination(tx, key, None) {
+            job_task::cancel(tx, key);
+            incident::discard(tx, key);
+        }
         if let Some(task) = tx.state.user_tasks.of_element_instance(key) {
             tx.emit(Event::UserTaskRemoved { key: task });
         }
-        terminate_children(tx, key);
+        pending.extend(tx.state.elements.children(key));
+    }
+    for (key, is_process) in terminating.into_iter().rev() {
+        if is_process {
+            process::terminated(tx, key);
+        } else {
+            tx.emit(Event::ElementTerminated { key });
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Input and output mappings.
 
 use super::context::{Context, Failure};
-use super::expression;
+use super::{combined_mapping, expression};
 use crate::api::cluster_variables::ClusterVariables;
 use crate::execution::transaction::Transaction;
 use crate::state::{Entries, IncidentKind, Name, Part};
@@ -85,13 +85,36 @@ enum Direction {
     Output,
 }
 
-/// Evaluates mappings in order. Each sees the results of the earlier ones.
+/// Evaluates mappings in the configured mode.
 fn evaluate(
     tx: &Transaction<'_>,
     scope: Key,
     mappings: &[Mapping],
     direction: Direction,
 ) -> Result<Entries, Failure> {
+    let is_ordered = match direction {
+        Direction::Input => tx.config.options.ordered_inputs,
+        Direction::Output => tx.config.options.ordered_outputs,
+    };
+    let results = if is_ordered {
+        evaluate_in_order(tx, scope, mappings, direction)
+    } else {
+        combined_mapping::evaluate(tx, scope, mappings, direction == Direction::Output)
+    };
+    let results =
+        results.map_err(|failure| Failure { kind: IncidentKind::IoMapping, ..failure })?;
+    let entry =
+        |(name, value): (String, Value)| (Name(name.into_boxed_str()), expression::bytes(&value));
+    Ok(results.into_iter().map(entry).collect())
+}
+
+/// Evaluates mappings one by one. Each sees the results of the earlier ones.
+fn evaluate_in_order(
+    tx: &Transaction<'_>,
+    scope: Key,
+    mappings: &[Mapping],
+    direction: Direction,
+) -> Result<Vec<(String, Value)>, Failure> {
     let mut results: Vec<(String, Value)> = Vec::new();
     // Unlike `results`, these include the other fields of a variable that an input maps into.
     let mut visible: Vec<(String, Value)> = Vec::new();
@@ -103,9 +126,7 @@ fn evaluate(
             continue;
         }
         let Some((name, path)) = target.split_first() else { continue };
-        let value = expression::evaluate_after(tx, scope, &visible, source)
-            .map_err(|failure| Failure { kind: IncidentKind::IoMapping, ..failure })?
-            .value;
+        let value = expression::evaluate_after(tx, scope, &visible, source)?.value;
         let stored = || {
             let bytes = scope::lookup(tx.state, scope, &Name(name.as_str().into()))?;
             Value::from_msgpack(&mut Reader::new(&bytes)).ok()
@@ -116,9 +137,7 @@ fn evaluate(
         assign(&mut results, name, merged, |old| with_field(old, path, value.clone(), direction));
         assign(&mut visible, name, existing, |old| with_field(old, path, value, direction));
     }
-    let entry =
-        |(name, value): (String, Value)| (Name(name.into_boxed_str()), expression::bytes(&value));
-    Ok(results.into_iter().map(entry).collect())
+    Ok(results)
 }
 
 /// Changes a variable of the list, or appends it.

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use super::process;
 use crate::execution::transaction::Transaction;
-use crate::state::{Address, Definition, Event, Message, StartLock, StartSubscription, entries};
+use crate::state::{
+    Address, Definition, Event, Labels, Message, StartLock, StartSubscription, entries,
+};
 use crate::trigger::message::settle;
 use beegate_bpmn::Trigger;
 use beegate_model::Key;
@@ -14,7 +16,7 @@ use beegate_model::Key;
 /// first instance.
 pub fn message_published(tx: &mut Transaction<'_>, message: Key) -> Option<Key> {
     let content = tx.state.messages.get(message)?.clone();
-    let ready = ready(tx, &content.address, &content.correlated);
+    let ready = ready(tx, &content.address, &content.business_id, &content.correlated);
     let mut first = None;
     for subscription in ready {
         let started = begin(tx, &content, &subscription);
@@ -27,12 +29,14 @@ pub fn message_published(tx: &mut Transaction<'_>, message: Key) -> Option<Key> 
 pub fn ready(
     tx: &Transaction<'_>,
     address: &Address,
+    business_id: &str,
     correlated: &BTreeSet<Arc<str>>,
 ) -> Vec<StartSubscription> {
     let starts = &tx.state.starts;
     let free = |subscription: &&StartSubscription| {
         let process_id = subscription.process_id.clone();
         !correlated.contains(&process_id)
+            && !process::is_business_id_taken(tx, &address.tenant, &process_id, business_id)
             && !starts.is_locked(&StartLock { process_id, address: address.clone() })
     };
     starts.listening(&address.tenant, &address.name).filter(free).cloned().collect()
@@ -44,13 +48,10 @@ fn begin(tx: &mut Transaction<'_>, message: &Message, start: &StartSubscription)
     let variables = entries(&message.variables).ok()?;
     let process_id = start.process_id.clone();
     tx.emit(Event::MessageTaken { message: message.key, process_id: process_id.clone() });
-    let instance = process::start_by_event(tx, &definition, start.event, variables);
+    let labels = Labels::new(Vec::new(), message.business_id.clone());
+    let instance = process::start_by_event(tx, &definition, start.event, variables, labels);
     let (process_instance, event) = (instance, start.event);
     tx.emit(Event::MessageStartedInstance { message: message.key, process_instance, event });
-    if !message.business_id.is_empty() {
-        let business_id = message.business_id.clone();
-        tx.emit(Event::BusinessIdAssigned { process_instance: instance, business_id });
-    }
     if !message.address.correlation_key.is_empty() {
         let lock = StartLock { process_id, address: message.address.clone() };
         tx.emit(Event::StartLocked { process_instance: instance, lock });
@@ -64,15 +65,31 @@ pub fn instance_ended(tx: &mut Transaction<'_>, process_instance: Key) {
     tx.emit(Event::StartUnlocked { process_instance });
     let StartLock { process_id, address } = &lock;
     let Some(latest) = tx.state.definitions.latest(&address.tenant, process_id) else { return };
+    let may_start = |message: &Message| {
+        !process::is_business_id_taken(tx, &address.tenant, process_id, &message.business_id)
+    };
     // The lock held back the messages of all start events.
     let buffered = tx.state.starts.of_definition(latest.key).filter_map(|start| {
         let address = Address { name: start.name.clone(), ..address.clone() };
-        Some((start, tx.state.messages.next_for(&address, process_id)?))
+        Some((start, tx.state.messages.next_for(&address, process_id, may_start)?))
     });
     if let Some((start, message)) = buffered.min_by_key(|(_, message)| message.key) {
         let (start, message) = (start.clone(), message.clone());
         begin(tx, &message, &start);
         settle(tx, message.key);
+    }
+}
+
+/// Starts a process for the oldest buffered message that a unique business id held back.
+pub fn business_id_freed(tx: &mut Transaction<'_>, process_id: &str, business_id: &str) {
+    let start_for = |message: &Message| {
+        let mut starts = ready(tx, &message.address, business_id, &message.correlated).into_iter();
+        Some((starts.find(|start| *start.process_id == *process_id)?, message.clone()))
+    };
+    let has_id = |message: &&Message| message.business_id == business_id;
+    let next = tx.state.messages.iter().filter(has_id).find_map(start_for);
+    if let Some((start, message)) = next {
+        begin(tx, &message, &start);
     }
 }
 

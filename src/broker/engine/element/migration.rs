@@ -84,7 +84,15 @@ fn new_waits(
     let is_closed =
         |event| instance.interrupted && target.element().event_sub_processes.contains(&event);
     let is_new = |event| !retained.contains(&event) && !is_closed(event);
-    let waits = subscriptions::evaluate(tx, target, is_new).map_err(|failure| failure.message)?;
+    let waits = subscriptions::evaluate(tx, target, is_new).map_err(|failure| {
+        format!(
+            "active element with id '{}' is mapped to element with id '{}' that must be subscribed \
+             to a catch event. {}",
+            instance.definition.process.element(instance.element).id,
+            target.element().id,
+            failure.message
+        )
+    })?;
     for wait in &waits {
         let Wait::Message { event, name, .. } = wait else { continue };
         let id = SubscriptionId { element_instance: instance.key, name: name.as_str().into() };

@@ -4,6 +4,7 @@
 mod ad_hoc;
 mod call_activity;
 mod catch_event;
+mod combined_mapping;
 mod compensation;
 mod context;
 mod decision_task;
@@ -40,8 +41,8 @@ pub use error::{Thrown, catch, find_catcher, uncaught};
 pub use expression::{holds, visible};
 pub use inclusive_join::join;
 pub use jump::{
-    NotActivatable, Unreachable, activatable, begin as activate_at, scopes, subscribe_entered,
-    target_scope,
+    NotActivatable, Target, Unreachable, activatable, begin as activate_at, check_events, scopes,
+    subscribe_entered, target_scope,
 };
 pub use lifecycle::{
     activate, check_scope, complete, finish, prepare, terminate, terminate_by_modification,
@@ -53,12 +54,12 @@ pub use message_start::{
 pub use migration::{catch_events, migrate};
 pub use multi_instance::iterate;
 pub use process::{
-    Launch, labelled as labelled_process, start as start_process,
+    Launch, is_business_id_taken, labelled as labelled_process, start as start_process,
     start_by_event as start_process_by_event,
 };
 pub use subscriptions::{event_name, stop_waiting, timer_firing};
 pub use task_listener::{
     change as change_user_task, check as check_task_result, completed as task_listener_completed,
-    has_listener as has_task_listener, retry as retry_user_task,
+    retry as retry_user_task,
 };
 pub use time::next_firing;

@@ -46,7 +46,7 @@ pub fn start(
 /// Encodes the record of a process instance together with its tags and business id.
 pub fn labelled(record: &impl Record, names: Option<&Labels>) -> Bytes {
     let plain = record.to_bytes();
-    let Some(Labels { tags, business_id }) = names else { return plain };
+    let Some(Labels { tags, business_id, .. }) = names else { return plain };
     let more = [("tags", property_bytes(tags)), ("businessId", property_bytes(business_id))];
     // A record is always a map.
     with_properties(&plain, &more).unwrap_or(plain)
@@ -66,10 +66,11 @@ pub fn start_by_event(
     definition: &Arc<Definition>,
     event: ElementIndex,
     carried: Entries,
+    names: Option<Box<Labels>>,
 ) -> Key {
     let entry = Entry::Event(Box::new(Occurrence { event, variables: carried }));
     let new = ElementInstance::process(Key::NONE, definition.clone());
-    create(tx, ElementInstance { entry, ..new }, Entries::new())
+    create(tx, ElementInstance { entry, names, ..new }, Entries::new())
 }
 
 /// Starts a process that a call activity calls, `depth` calls deep.
@@ -81,8 +82,7 @@ pub fn start_called(
     depth: usize,
     business_id: String,
 ) {
-    let labels = Labels { business_id, tags: Vec::new() };
-    let names = (!labels.business_id.is_empty()).then(|| Box::new(labels));
+    let names = Labels::new(Vec::new(), business_id);
     let new = ElementInstance::process(Key::NONE, definition.clone());
     create(tx, ElementInstance { caller: Some(caller), depth, names, ..new }, variables);
 }
@@ -170,8 +170,7 @@ pub fn completed(tx: &mut Transaction<'_>, context: &Context) {
     if let Some(caller) = caller {
         tx.push(Step::Return { key: caller, variables: scope::visible(tx.state, key) });
     }
-    tx.emit(Event::ElementCompleted { key });
-    message_start::instance_ended(tx, key);
+    remove(tx, key, Event::ElementCompleted { key });
 }
 
 /// Removes a canceled process instance. A request that awaits its result is rejected; a JVM broker
@@ -203,6 +202,30 @@ pub fn terminated(tx: &mut Transaction<'_>, key: Key) {
     if let Some(caller) = tx.state.elements.get(key).and_then(|process| process.caller) {
         tx.push(Step::CheckScope { key: caller });
     }
-    tx.emit(Event::ElementTerminated { key });
+    remove(tx, key, Event::ElementTerminated { key });
+}
+
+/// Emits the end of a process instance, and starts the instances that had to wait for it.
+fn remove(tx: &mut Transaction<'_>, key: Key, end: Event) {
+    let business_id = tx.state.business_id(key);
+    let freed = (tx.config.options.unique_business_ids && !business_id.is_empty())
+        .then(|| Some((tx.state.elements.get(key)?.definition.clone(), business_id.to_owned())));
+    tx.emit(end);
     message_start::instance_ended(tx, key);
+    if let Some((definition, business_id)) = freed.flatten() {
+        message_start::business_id_freed(tx, definition.process_id(), &business_id);
+    }
+}
+
+/// Whether business ids must be unique, and a running root instance of the process has this one.
+pub fn is_business_id_taken(
+    tx: &Transaction<'_>,
+    tenant: &str,
+    process_id: &str,
+    id: &str,
+) -> bool {
+    tx.config.options.unique_business_ids
+        && tx.state.elements.with_business_id(id).any(|ElementInstance { definition, .. }| {
+            *definition.tenant == *tenant && definition.process_id() == process_id
+        })
 }

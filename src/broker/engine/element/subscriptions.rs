@@ -215,6 +215,7 @@ fn open(
         process_instance: context.process_instance,
         process_id: context.definition.process_id().into(),
         interrupting,
+        business_id: Some(tx.state.business_id(context.process_instance).into()),
     };
     tx.send(partition, RemoteCommand::Subscribe(Box::new(command)));
 }

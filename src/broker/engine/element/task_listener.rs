@@ -30,11 +30,6 @@ fn store(tx: &mut Transaction<'_>, task: UserTask, change: UserTaskChange) {
     tx.emit(Event::UserTaskChanged { task: Box::new(task) });
 }
 
-/// Whether a change has to wait for a listener.
-pub fn has_listener(tx: &Transaction<'_>, task: &UserTask, change: &UserTaskChange) -> bool {
-    listener(tx, task, change).is_some()
-}
-
 /// The next listener to call, with the context of its element.
 fn listener(
     tx: &Transaction<'_>,
@@ -92,39 +87,42 @@ fn call(
 /// Checks that a worker's result is valid for this event.
 ///
 /// # Errors
-/// The reason, as the end of a rejection sentence.
+/// The reason for the rejection.
 pub fn check(
     tx: &Transaction<'_>,
-    element_instance: Key,
+    job: &Job,
     event: TaskEvent,
     result: &JobResult,
+    has_variables: bool,
 ) -> Result<(), String> {
-    if result.denied && matches!(event, TaskEvent::Creating | TaskEvent::Canceling) {
-        return Err(format!(
-            "denying is not supported for task listeners of type '{}'",
-            event.name()
-        ));
-    }
-    if result.denied && !result.corrected_attributes.is_empty() {
-        return Err("it denies the change and corrects it at once".to_owned());
-    }
+    const EXPECTED: &str = "Expected to complete task listener job";
+    let corrected = &result.corrected_attributes;
     // While a task is being created, its stored assignee is that of the model.
-    let task = tx.state.user_tasks.at(element_instance);
-    if event == TaskEvent::Creating
+    let task = tx.state.user_tasks.at(job.element_instance);
+    let overrides_model = event == TaskEvent::Creating
         && task.is_some_and(|task| !task.assignee.is_empty())
-        && result.corrected_attributes.iter().any(|name| name == "assignee")
-    {
-        return Err(
-            "a creating listener cannot correct an assignee that the model defines; use an \
-                    assigning listener"
-                .to_owned(),
-        );
-    }
-    let mut corrected = result.corrected_attributes.iter();
-    match corrected.find(|name| !TASK_ATTRIBUTES.contains(&name.as_str())) {
-        Some(other) => Err(format!("a user task has no attribute '{other}' that can be corrected")),
-        None => Ok(()),
-    }
+        && corrected.iter().any(|name| name == "assignee");
+    let unknown = corrected.iter().find(|name| !TASK_ATTRIBUTES.contains(&name.as_str()));
+    let problem = if has_variables {
+        "Task Listener job completion with variables payload provided is not yet supported".into()
+    } else if result.denied && matches!(event, TaskEvent::Creating | TaskEvent::Canceling) {
+        format!("Denying result is not supported for '{}' task listener jobs", event.name())
+    } else if result.denied && !corrected.is_empty() {
+        format!("{EXPECTED} with corrections, but the job result is denied")
+    } else if overrides_model {
+        format!(
+            "{EXPECTED}, but correcting the assignee on 'CREATING' event is not supported when the \
+             user task has an assignee defined in the model"
+        )
+    } else if let Some(name) = unknown {
+        format!("{EXPECTED} with a corrections result, but property '{name}' cannot be corrected")
+    } else {
+        return Ok(());
+    };
+    Err(format!(
+        "{problem} (job key '{}', type '{}', processInstanceKey '{}').",
+        job.key, job.job_type, job.process_instance
+    ))
 }
 
 /// Applies a worker's corrections.

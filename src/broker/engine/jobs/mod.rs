@@ -66,7 +66,7 @@ pub fn activated_record(
     record.root_process_instance_key = tx.state.root_of(job.process_instance).0;
     if let Some(labels) = tx.state.labels(job.process_instance) {
         record.tags.clone_from(&labels.tags);
-        record.business_id.clone_from(&labels.business_id);
+        labels.business_id_of(job.key).clone_into(&mut record.business_id);
     }
     if with_lease {
         record.job_lease_token = format!("{:016x}", tx.random());
@@ -97,8 +97,8 @@ pub fn block_oversized(tx: &mut Transaction<'_>, key: Key, size: usize) {
     let element_instance = job.element_instance;
     tx.emit(Event::JobBlocked { key });
     let message = format!(
-        "job {key} takes {size} bytes with its variables, more than the {limit} of a message; \
-         fetch fewer variables or make them smaller"
+        "The job with key '{key}' can not be activated, because with {size} bytes it is larger than \
+         the configured message size of {limit}. Fetch fewer variables or make them smaller."
     );
     let kind = IncidentKind::MessageSizeExceeded;
     incident::raise(tx, element_instance, kind, message, Some(key));

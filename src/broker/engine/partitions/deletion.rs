@@ -17,11 +17,13 @@ use beegate_model::intent::resource_deletion;
 use beegate_model::{Key, PartitionId, RejectionType, Release, ValueType};
 
 /// Deletes a definition at once, or after all partitions have reported that they do not run it.
+/// For one that is already deleted, their reports decide on the rejection.
 pub fn begin(tx: &mut Transaction<'_>, definition: Key, request: RequestId, value: Bytes) {
     let key = tx.new_key();
     let partitions: BTreeSet<_> = (1..=tx.config.partitions).map(PartitionId).collect();
     let deletion = Deletion { key, definition, request, value, awaited: partitions.clone() };
-    if tx.config.release.is_some_and(|release| release >= Release::V8_8) {
+    let is_deployed = tx.state.definitions.of_any_tenant(definition).is_some();
+    if is_deployed && tx.config.release.is_some_and(|release| release >= Release::V8_8) {
         tx.emit(Event::KeyUsed { key });
         return finish(tx, deletion);
     }
@@ -40,27 +42,38 @@ pub fn on_query(tx: &mut Transaction<'_>, from: PartitionId, deletion: Key, defi
 /// Handles a partition's report. The definition is deleted after the last one.
 pub fn on_report(tx: &mut Transaction<'_>, from: PartitionId, key: Key, running: bool) {
     let Some(deletion) = tx.state.deletions.get(&key).cloned() else { return };
-    if running {
-        tx.emit(Event::DeletionEnded { key });
-        let definition = deletion.definition;
-        let response = Response::Rejection {
-            rejection: RejectionType::InvalidState,
-            reason: format!(
-                "Expected to delete resource with key `{definition}` but there are still running \
-                 instances"
-            ),
-            value: deletion.value,
-            key: Key::NONE,
-            value_type: ValueType::ResourceDeletion,
-            intent: resource_deletion::DELETE,
-        };
-        return tx.reply(deletion.request, response);
+    if !running && deletion.awaited.iter().any(|partition| *partition != from) {
+        return tx.emit(Event::UnusedReported { key, partition: from });
     }
-    tx.emit(Event::UnusedReported { key, partition: from });
-    if deletion.awaited.iter().all(|partition| *partition == from) {
-        tx.emit(Event::DeletionEnded { key });
-        finish(tx, deletion);
-    }
+    tx.emit(Event::DeletionEnded { key });
+    let definition = deletion.definition;
+    let is_deployed = tx.state.definitions.of_any_tenant(definition).is_some();
+    let reason = match (is_deployed, running) {
+        (true, false) => return finish(tx, deletion),
+        (true, true) => format!(
+            "Expected to delete resource with key `{definition}` but there are still running \
+             instances"
+        ),
+        (false, true) => format!(
+            "Expected to delete process definition with key `{definition}`, but it is already \
+             being deleted."
+        ),
+        (false, false) => not_found(definition),
+    };
+    let response = Response::Rejection {
+        rejection: if running { RejectionType::InvalidState } else { RejectionType::NotFound },
+        reason,
+        value: deletion.value,
+        key: Key::NONE,
+        value_type: ValueType::ResourceDeletion,
+        intent: resource_deletion::DELETE,
+    };
+    tx.reply(deletion.request, response);
+}
+
+/// The reason for rejecting the deletion of an unknown resource.
+pub fn not_found(resource: Key) -> String {
+    format!("Expected to delete resource but no resource found with key `{resource}`")
 }
 
 fn finish(tx: &mut Transaction<'_>, deletion: Deletion) {

@@ -50,6 +50,8 @@ pub struct ElementRef {
     pub is_body: bool,
     /// Whether it is the inner instance of an ad-hoc sub-process, in which one activation runs.
     pub is_inner_instance: bool,
+    /// For such an instance while it activates: the element that it begins with.
+    pub first_element: Option<ElementIndex>,
     /// For a process instance: its tags and business id.
     pub names: Option<Box<Labels>>,
 }

@@ -37,6 +37,7 @@ impl State {
             caller,
             is_body: instance.part == Part::Body,
             is_inner_instance: matches!(instance.part, Part::Flow(_)),
+            first_element: instance.first_element(),
             names: instance.names.clone(),
         }
     }
@@ -167,7 +168,9 @@ fn change(state: &State, event: &Event) -> Option<Change> {
         Event::ElementTerminating { key, .. } => stepped(state, *key, "ELEMENT_TERMINATING")?,
         Event::BusinessIdAssigned { process_instance, business_id } => {
             let mut element_ref = state.element_ref_of(*process_instance)?;
-            element_ref.names.get_or_insert_default().business_id.clone_from(business_id);
+            let labels = element_ref.names.get_or_insert_default();
+            labels.business_id.clone_from(business_id);
+            labels.business_id_since = Some(state.keys.peek());
             Change::BusinessIdAssigned(element_ref)
         }
         Event::InstanceSuspended { process_instance } => Change::Suspended {

@@ -36,7 +36,7 @@ impl TaskStep {
             state: pending.map_or("CREATED", TaskEvent::name),
             task: visible,
             record: record(task),
-            owner: state.owner(task.process_instance),
+            owner: state.owner(task.process_instance, task.key),
             denial: None,
         }
     }

@@ -183,9 +183,7 @@ impl State {
                 self.migrate(process_instance, &definition, &plan);
             }
             Event::BusinessIdAssigned { process_instance, business_id } => {
-                self.elements.update(process_instance, |process| {
-                    process.names.get_or_insert_default().business_id = business_id;
-                });
+                self.elements.assign_business_id(process_instance, business_id, self.keys.peek());
             }
             Event::InstanceSuspended { process_instance } => {
                 self.suspend(process_instance, Suspension::default());

@@ -140,9 +140,36 @@ pub struct Labels {
     pub tags: Vec<String>,
     /// Its business id.
     pub business_id: String,
+    /// For a business id that was assigned later: the first key after that.
+    #[serde(default)]
+    pub business_id_since: Option<Key>,
+}
+
+impl Labels {
+    /// Those of a new process instance; `None` if both are empty.
+    #[must_use]
+    pub fn new(tags: Vec<String>, business_id: String) -> Option<Box<Self>> {
+        let is_empty = tags.is_empty() && business_id.is_empty();
+        (!is_empty).then(|| Box::new(Self { tags, business_id, business_id_since: None }))
+    }
+
+    /// The business id of the job or user task with this key. An assignment is not retroactive.
+    #[must_use]
+    pub fn business_id_of(&self, key: Key) -> &str {
+        if self.business_id_since.is_none_or(|since| since <= key) { &self.business_id } else { "" }
+    }
 }
 
 impl ElementInstance {
+    /// The element that an activating inner instance of an ad-hoc sub-process begins with.
+    #[must_use]
+    pub fn first_element(&self) -> Option<ElementIndex> {
+        match (self.part, &self.entry) {
+            (Part::Flow(_), Entry::Elements(elements)) => elements.first().copied(),
+            _ => None,
+        }
+    }
+
     /// A new process instance.
     #[must_use]
     pub fn process(key: Key, definition: Arc<Definition>) -> Self {
@@ -206,6 +233,13 @@ pub struct Elements {
     children: BTreeSet<(Key, Key)>,
     processes: usize,
     by_definition: BTreeMap<Key, BTreeSet<Key>>,
+    /// The root instances that have a business id.
+    by_business_id: BTreeSet<(String, Key)>,
+}
+
+fn business_id_entry(instance: &ElementInstance) -> Option<(String, Key)> {
+    let id = &instance.names.as_ref()?.business_id;
+    (instance.caller.is_none() && !id.is_empty()).then(|| (id.clone(), instance.key))
 }
 
 impl Elements {
@@ -293,6 +327,21 @@ impl Elements {
         self.by_definition.get(&definition)
     }
 
+    /// The root instances with a business id.
+    pub fn with_business_id(&self, id: &str) -> impl Iterator<Item = &ElementInstance> {
+        let range = (id.to_owned(), Key(i64::MIN))..=(id.to_owned(), Key(i64::MAX));
+        self.by_business_id.range(range).filter_map(|(_, key)| self.get(*key))
+    }
+
+    /// Gives a business id to a process instance that has none.
+    pub fn assign_business_id(&mut self, process_instance: Key, id: String, since: Key) {
+        let Some(instance) = self.by_key.get_mut(&process_instance) else { return };
+        let labels = instance.names.get_or_insert_default();
+        labels.business_id = id;
+        labels.business_id_since = Some(since);
+        self.by_business_id.extend(business_id_entry(instance));
+    }
+
     /// Keys of the running process instances, oldest first.
     #[cfg(test)]
     pub fn process_instance_keys(&self) -> Vec<Key> {
@@ -316,6 +365,7 @@ impl Elements {
     pub fn restore(&mut self, instance: Box<ElementInstance>) {
         if instance.scope.is_none() {
             self.processes += 1;
+            self.by_business_id.extend(business_id_entry(&instance));
             let running = self.by_definition.entry(instance.definition.key).or_default();
             running.insert(instance.key);
         }
@@ -346,6 +396,9 @@ impl Elements {
             }
             None => {
                 self.processes -= 1;
+                if let Some(entry) = business_id_entry(&instance) {
+                    self.by_business_id.remove(&entry);
+                }
                 self.uncount_instance(instance.definition.key, key);
             }
         }

@@ -23,6 +23,12 @@ impl Keys {
         self.next
     }
 
+    /// The next key.
+    #[must_use]
+    pub fn peek(&self) -> Key {
+        self.key(self.next)
+    }
+
     /// The key with this counter.
     #[must_use]
     pub fn key(&self, counter: u64) -> Key {

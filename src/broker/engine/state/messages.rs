@@ -51,7 +51,7 @@ pub struct Message {
     pub pending: usize,
     /// The request that waits for its correlation.
     pub request: Option<RequestId>,
-    /// The business id for a process instance that it starts; may be empty.
+    /// The business id of the instances that it reaches or starts; empty to reach any.
     #[serde(default)]
     pub business_id: String,
 }
@@ -75,6 +75,18 @@ pub struct Subscription {
     pub interrupting: bool,
     /// The message being correlated. No other is sent meanwhile.
     pub correlating: Option<Key>,
+    /// The business id of the process instance when it subscribed; may be empty. `None` if a release
+    /// that did not store it opened the subscription.
+    #[serde(default)]
+    pub business_id: Option<Box<str>>,
+}
+
+impl Subscription {
+    /// Whether a message with this business id may reach it.
+    #[must_use]
+    pub fn accepts(&self, business_id: &str) -> bool {
+        business_id.is_empty() || self.business_id.as_deref().is_none_or(|own| own == business_id)
+    }
 }
 
 /// The messages to one address.
@@ -115,13 +127,20 @@ impl Messages {
         self.by_key.get(&key)
     }
 
-    /// The oldest message to an address that a process has not received.
+    /// The oldest wanted message to an address that a process has not received.
     #[must_use]
-    pub fn next_for(&self, address: &Address, process_id: &str) -> Option<&Message> {
+    pub fn next_for(
+        &self,
+        address: &Address,
+        process_id: &str,
+        is_wanted: impl Fn(&Message) -> bool,
+    ) -> Option<&Message> {
         let mailbox = self.by_address.get(address)?;
         let received = mailbox.received.get(process_id).copied().unwrap_or(Key(i64::MIN));
         let messages = mailbox.keys.range(received..).filter_map(|key| self.by_key.get(key));
-        messages.into_iter().find(|message| !message.correlated.contains(process_id))
+        messages
+            .into_iter()
+            .find(|message| !message.correlated.contains(process_id) && is_wanted(message))
     }
 
     /// Whether a message with this id is buffered.
@@ -232,13 +251,17 @@ impl Messages {
         }
     }
 
-    /// The oldest free subscription of each process to an address.
+    /// The oldest free subscription of each process that a message would reach.
     pub fn free<'a>(
         &'a self,
         address: &Address,
+        business_id: &'a str,
     ) -> impl Iterator<Item = &'a Subscription> + use<'a> {
         let by_process = self.free.get(address).into_iter().flat_map(BTreeMap::values);
-        by_process.filter_map(|keys| self.subscriptions.get(keys.first()?))
+        by_process.filter_map(move |keys| {
+            let mut subscriptions = keys.iter().filter_map(|key| self.subscriptions.get(key));
+            subscriptions.find(|subscription| subscription.accepts(business_id))
+        })
     }
 
     /// The subscription with this identity.

@@ -150,12 +150,21 @@ impl State {
         instance.is_none_or(|instance| instance.phase == Phase::Terminating)
     }
 
-    /// What the jobs and user tasks of a process instance show of it.
+    /// The business id of a process instance; may be empty.
     #[must_use]
-    pub fn owner(&self, process_instance: Key) -> Owner {
-        let Labels { tags, business_id } =
-            self.labels(process_instance).cloned().unwrap_or_default();
-        Owner { root: self.root_of(process_instance), tags, business_id }
+    pub fn business_id(&self, process_instance: Key) -> &str {
+        self.labels(process_instance).map_or("", |labels| &labels.business_id)
+    }
+
+    /// What the job or user task with this key shows of its process instance.
+    #[must_use]
+    pub fn owner(&self, process_instance: Key, key: Key) -> Owner {
+        let labels = self.labels(process_instance);
+        Owner {
+            root: self.root_of(process_instance),
+            tags: labels.map(|labels| labels.tags.clone()).unwrap_or_default(),
+            business_id: labels.map_or("", |labels| labels.business_id_of(key)).to_owned(),
+        }
     }
 
     /// The root of a process instance's call hierarchy.

@@ -133,6 +133,9 @@ pub struct SubscribeCommand {
     pub process_id: Arc<str>,
     /// Whether the first message ends the wait.
     pub interrupting: bool,
+    /// The business id of the process instance; `None` if an earlier release stored the command.
+    #[serde(default)]
+    pub business_id: Option<Box<str>>,
 }
 
 /// Content of [`RemoteCommand::Correlate`].

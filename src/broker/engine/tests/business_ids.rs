@@ -74,10 +74,8 @@ fn a_running_instance_gets_one_business_id() {
     };
     let instance = cluster.create(1, "p", json!({}));
     assert_eq!(rejected(&assign(&mut cluster, instance, "")).0, RejectionType::InvalidArgument);
-    for _ in 0..2 {
-        done::<BusinessIdRecord>(&assign(&mut cluster, instance, "b-1"));
-        assert_eq!(name_of(&cluster, instance).as_deref(), Some("b-1"));
-    }
+    done::<BusinessIdRecord>(&assign(&mut cluster, instance, "b-1"));
+    assert_eq!(name_of(&cluster, instance).as_deref(), Some("b-1"));
     let other = assign(&mut cluster, instance, "b-2");
     assert!(rejected(&other).1.ends_with("but it already has a business id assigned"));
     assert_eq!(rejected(&assign(&mut cluster, Key(1), "b")).0, RejectionType::NotFound);
@@ -161,4 +159,12 @@ fn a_called_process_inherits_the_business_id_unless_the_call_sets_one() {
         let own = json!({"key": job.process_instance_key, "businessId": id});
         assert_eq!(to_json(&job.variables)["own"], own, "{attribute}");
     }
+}
+
+#[test]
+fn a_subscription_stored_without_a_business_id_accepts_any() {
+    let fields = (1, (2, "m"), ("<default>", "m", "k"), 1, 3, "p", true, None::<i64>);
+    let stored = rmp_serde::to_vec(&fields).unwrap();
+    let subscription: crate::state::Subscription = rmp_serde::from_slice(&stored).unwrap();
+    assert!(subscription.accepts("order"));
 }

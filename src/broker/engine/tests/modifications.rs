@@ -227,11 +227,9 @@ fn two_iterations() -> String {
 }
 
 #[test]
-fn tokens_moved_out_of_a_multi_instance_activity_become_one() {
+fn a_multi_instance_activity_moves_as_one_token() {
     let repeated_task = repeated(&task("sub", "a"), &for_each("[1, 2, 3]", false));
-    for (activity, source) in
-        [(repeated_task, "sub"), (two_iterations(), "sub"), (two_iterations(), "a")]
-    {
+    for (activity, source) in [(repeated_task, "sub"), (two_iterations(), "sub")] {
         for infer_ancestor_scope in [false, true] {
             let (mut cluster, instance) = running(&activity);
             move_tokens(

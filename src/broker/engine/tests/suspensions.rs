@@ -39,7 +39,8 @@ fn jobs_cannot_be_activated_or_completed() {
     let (kind, reason) = rejected(&refused);
     assert_eq!(kind, RejectionType::InvalidState);
     let expected = format!(
-        "Expected to complete job with key '{job}', but its process instance '{first}' is suspended"
+        "Expected to process command for process instance with key '{first}', but the process \
+         instance is suspended."
     );
     assert_eq!(reason, expected);
     rejected(&cluster.fail(job, 1, 0));
@@ -202,14 +203,14 @@ fn user_task_commands_and_modifications_are_rejected() {
         ..ProcessInstanceModificationRecord::default()
     };
     let refused = cluster.call(1, CommandKind::ModifyProcessInstance, instance, &record);
-    assert!(rejected(&refused).1.ends_with("is suspended"));
+    assert!(rejected(&refused).1.ends_with("is suspended."));
     cluster.resume(instance);
     cluster.call(1, CommandKind::CompleteUserTask, user_task, &UserTaskRecord::default());
     cluster.check_empty();
 }
 
 #[test]
-fn incidents_are_resolved_and_variables_set_meanwhile() {
+fn variables_are_set_meanwhile_and_incidents_resolved_afterwards() {
     let mut cluster = Cluster::new(1);
     let typed = element("serviceTask", "t", r#"<zeebe:taskDefinition type="=kind"/>"#);
     cluster.deploy(&one(&typed));
@@ -217,10 +218,9 @@ fn incidents_are_resolved_and_variables_set_meanwhile() {
     let (incident, ..) = cluster.incidents(1).remove(0);
     cluster.suspend(instance);
     cluster.set_variables(instance, json!({"kind": "work"}), false);
-    done::<beegate_wire::record::IncidentRecord>(&cluster.resolve(incident));
-    assert!(cluster.incidents(1).is_empty());
-    assert!(cluster.activate(1, "work", 1).is_empty());
+    assert_eq!(rejected(&cluster.resolve(incident)).0, RejectionType::InvalidState);
     cluster.resume(instance);
+    done::<beegate_wire::record::IncidentRecord>(&cluster.resolve(incident));
     let (job, _) = cluster.take(1, "work");
     cluster.complete(job, json!({}));
     cluster.check_empty();

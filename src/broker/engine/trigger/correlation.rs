@@ -4,7 +4,6 @@
 //! process instance holds the wait. A message goes to the oldest subscription of each process, once
 //! per process. The response from the instance's partition settles the correlation.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::api::Response;
@@ -35,6 +34,7 @@ pub fn subscribe(tx: &mut Transaction<'_>, from: PartitionId, command: Subscribe
         process_id: command.process_id,
         interrupting: command.interrupting,
         correlating: None,
+        business_id: command.business_id,
     };
     tx.emit(Event::SubscriptionOpened { subscription: Box::new(subscription) });
     serve(tx, &id);
@@ -54,7 +54,8 @@ fn serve(tx: &mut Transaction<'_>, id: &SubscriptionId) {
     let Some(subscription) = messages.subscription(id).filter(|s| s.correlating.is_none()) else {
         return;
     };
-    let message = messages.next_for(&subscription.address, &subscription.process_id);
+    let is_accepted = |message: &Message| subscription.accepts(&message.business_id);
+    let message = messages.next_for(&subscription.address, &subscription.process_id, is_accepted);
     if let Some(message) = message.map(|message| message.key) {
         begin(tx, id, message);
     }
@@ -78,12 +79,9 @@ fn begin(tx: &mut Transaction<'_>, id: &SubscriptionId, message: Key) {
 }
 
 /// The oldest free subscription of each process that has not received the message.
-pub fn candidates(
-    tx: &Transaction<'_>,
-    address: &Address,
-    correlated: &BTreeSet<Arc<str>>,
-) -> Vec<SubscriptionId> {
-    let free = tx.state.messages.free(address);
+pub fn candidates(tx: &Transaction<'_>, message: &Message) -> Vec<SubscriptionId> {
+    let Message { address, business_id, correlated, .. } = message;
+    let free = tx.state.messages.free(address, business_id);
     let mut chosen: Vec<_> =
         free.filter(|subscription| !correlated.contains(&subscription.process_id)).collect();
     chosen.sort_unstable_by_key(|subscription| subscription.key);
@@ -93,7 +91,7 @@ pub fn candidates(
 /// Publishes a message: buffers it and sends it to the matching subscriptions.
 pub fn publish(tx: &mut Transaction<'_>, message: Message) {
     let key = message.key;
-    let receivers = candidates(tx, &message.address, &message.correlated);
+    let receivers = candidates(tx, &message);
     tx.emit(Event::MessagePublished { message: Box::new(message) });
     for id in receivers {
         begin(tx, &id, key);
@@ -165,10 +163,7 @@ pub fn resume(tx: &mut Transaction<'_>, id: &SubscriptionId) {
 fn try_others(tx: &mut Transaction<'_>, message: Key, process_id: Arc<str>) {
     tx.emit(Event::CorrelationUndone { message, process_id: process_id.clone() });
     let Some(content) = tx.state.messages.get(message) else { return };
-    let mut others = content.correlated.clone();
-    others.remove(&process_id);
-    let address = content.address.clone();
-    let next = candidates(tx, &address, &others).into_iter().find(|candidate| {
+    let next = candidates(tx, content).into_iter().find(|candidate| {
         let subscription = tx.state.messages.subscription(candidate);
         subscription.is_some_and(|subscription| subscription.process_id == process_id)
     });

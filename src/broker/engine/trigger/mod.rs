@@ -80,6 +80,6 @@ fn trigger_owner(tx: &mut Transaction<'_>, owner: Key, event: ElementIndex, vari
     if tx.state.elements.get(owner).is_some() {
         element::trigger(tx, owner, event, variables);
     } else if let Some(definition) = tx.state.definitions.of_any_tenant(owner).cloned() {
-        element::start_process_by_event(tx, &definition, event, variables);
+        element::start_process_by_event(tx, &definition, event, variables, None);
     }
 }

@@ -56,6 +56,7 @@ fn trigger(
             (CommandKind::ThrowError, view.jobs.choose(random)?.key, json!({"errorCode": "failed"}))
         }
         5 => (CommandKind::FailJob, view.jobs.choose(random)?.key, json!({"retries": 0})),
+        _ if !view.suspended.is_empty() => return None,
         _ => return view.incidents.choose(random).map(|incident| resolve(world, incident)),
     };
     world.call(kind, key, properties).ok().map(drop)

@@ -122,7 +122,7 @@ fn a_deeply_nested_escalation_event_does_not_complete_when_it_is_interrupted() {
 }
 
 #[test]
-fn mappings_are_evaluated_one_by_one() {
+fn mappings_are_evaluated_as_one_context() {
     let outputs = [
         ("=1", "x"),
         ("=x", "order.first"),
@@ -132,7 +132,7 @@ fn mappings_are_evaluated_one_by_one() {
     ];
     let (mut world, instance) = started(&mapped_task("a", "work", &io(&[], &outputs)), &[]);
     world.run(|_| true);
-    assert_eq!(variable(&mut world, instance, "order"), json!({"first": 1, "sum": 3}));
+    assert_eq!(variable(&mut world, instance, "order"), json!({"first": 2, "sum": null}));
 }
 
 #[test]
@@ -269,7 +269,7 @@ fn an_ad_hoc_sub_process_without_a_condition_ends_with_its_event_sub_process() {
 }
 
 #[test]
-fn a_sub_process_that_a_modification_enters_subscribes_once_its_incident_is_resolved() {
+fn a_modification_enters_a_sub_process_only_if_it_can_subscribe() {
     let inside = [start("in"), task("inner", "work"), flows("in>inner")].concat();
     let body = [
         task("a", "work"),
@@ -278,14 +278,11 @@ fn a_sub_process_that_a_modification_enters_subscribes_once_its_incident_is_reso
         flows("a>box, late>a"),
     ];
     let (mut world, instance) = started(&body.concat(), &[]);
-    world
-        .modify(
-            instance,
-            json!({"activateInstructions": [{"elementId": "inner", "ancestorScopeKey": -1}]}),
-        )
-        .unwrap();
+    let enter = json!({"activateInstructions": [{"elementId": "inner", "ancestorScopeKey": -1}]});
+    assert!(world.modify(instance, enter.clone()).unwrap_err().contains("catch event(s) of 'box'"));
     world.set_local(instance, json!({"missing": "k"})).unwrap();
-    resolve(&mut world).unwrap();
+    world.modify(instance, enter).unwrap();
+    assert_eq!(world.check().instances("box").len(), 1);
     world.publish("late");
     assert!(world.check().instances("box").is_empty());
 }

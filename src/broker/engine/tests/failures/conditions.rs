@@ -1,5 +1,6 @@
-//! Executes `incidents.txt` and `rejections.txt`. The former describes their format.
+//! Executes `incidents.txt`, `rejections.txt` and `behaviours.txt`. The first describes their format.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use beegate_model::{CommandKind, Key, Release};
@@ -10,7 +11,7 @@ use serde_json::{Value as Json, json};
 
 use super::notation::{Block, blocks, check_all, file, matches};
 use crate::Response;
-use crate::tests::harness::{Cluster, deployment, document, write};
+use crate::tests::harness::{Cluster, deployment, document, json as to_json, write};
 
 /// The state of one row.
 struct Run {
@@ -60,6 +61,24 @@ impl Run {
                 });
                 self.send(CommandKind::MigrateProcessInstance, instance, encode(&record));
             }
+            "create" => {
+                let mut record = parse(rest);
+                record["bpmnProcessId"] = "p".into();
+                self.send(CommandKind::CreateProcessInstance, Key::NONE, encode(&record));
+            }
+            "publish" => {
+                let mut record = json!({"name": "m", "correlationKey": "k", "timeToLive": 0});
+                for (name, value) in parse(rest).as_object().expect("an object") {
+                    record[name] = value.clone();
+                }
+                self.send(CommandKind::PublishMessage, Key::NONE, encode(&record));
+            }
+            "inputs" | "outputs" => self.deploy_mappings(verb.trim_end_matches('s'), rest),
+            "option" => self.enable(first),
+            "name" => drop(self.keys.insert(first.to_owned(), Key(json.parse().expect("a key")))),
+            "active" => assert_eq!(self.active().join(" "), rest),
+            "locals" => assert_eq!(self.locals(Key(first.parse().expect("a key"))), parse(json)),
+            "poll" => assert_eq!(self.poll(first), parse(json)),
             "wait" => self.cluster.advance(first.parse().expect("milliseconds")),
             name => {
                 let kind = CommandKind::ALL.iter().find(|kind| format!("{kind:?}") == name);
@@ -82,6 +101,56 @@ impl Run {
 
     fn deploy(&mut self, references: &str) {
         let files: Vec<_> = references.split_whitespace().map(file).collect();
+        self.deploy_files(&files);
+    }
+
+    /// Deploys two tasks, of which the first has mappings such as `a.b <- =1; c <- text`.
+    fn deploy_mappings(&mut self, direction: &str, mappings: &str) {
+        let mappings = mappings.split("; ").map(|mapping| {
+            let (target, source) = mapping.split_once(" <- ").expect("a mapping");
+            format!("<z:{direction} source='{source}' target='{target}'/>")
+        });
+        let extension =
+            format!("<z:ioMapping>{}</z:ioMapping><z:task", String::from_iter(mappings));
+        let (name, model) = file("two-tasks");
+        self.deploy_files(&[(name, model.replacen("<z:task", &extension, 1))]);
+    }
+
+    fn enable(&mut self, option: &str) {
+        let options = &mut self.cluster.engines[0].config.options;
+        match option {
+            "ordered-inputs" => options.ordered_inputs = true,
+            "ordered-outputs" => options.ordered_outputs = true,
+            "unique-business-ids" => options.unique_business_ids = true,
+            _ => panic!("no option {option}"),
+        }
+    }
+
+    /// The ids of all element instances, sorted. That of a process has its business id.
+    fn active(&self) -> Vec<String> {
+        let instances = self.cluster.engines[0].state.elements.iter();
+        let mut ids = Vec::from_iter(instances.map(|instance| {
+            let id = &instance.definition.process.element(instance.element).id;
+            let labels = instance.names.as_ref();
+            labels.map_or(id.clone(), |labels| format!("{id}:{}", labels.business_id))
+        }));
+        ids.sort();
+        ids
+    }
+
+    fn locals(&self, scope: Key) -> Json {
+        let variables = self.cluster.engines[0].state.variables.local(scope);
+        to_json(&crate::state::document(
+            variables.map(|(name, value)| (name, Cow::from(value))).collect::<Vec<_>>(),
+        ))
+    }
+
+    /// Activates jobs, and returns their business ids.
+    fn poll(&mut self, job_type: &str) -> Json {
+        self.cluster.activate(1, job_type, 10).into_iter().map(|(_, job)| job.business_id).collect()
+    }
+
+    fn deploy_files(&mut self, files: &[(String, String)]) {
         let files: Vec<_> = files.iter().map(|(name, content)| (&**name, &**content)).collect();
         self.send(CommandKind::Deploy, Key::NONE, deployment(&files).to_bytes());
         let Some(Response::Event { value, .. }) = &self.response else { return };
@@ -155,17 +224,29 @@ impl Run {
 /// Encodes a record. Its `variables` are a document inside a binary value.
 fn encode(record: &Json) -> Bytes {
     let mut out = Writer::default();
-    let properties = record.as_object().expect("an object");
-    out.map(properties.len());
-    for (name, value) in properties {
-        out.str(name);
-        if name == "variables" {
-            out.bin(document(value.clone()).as_msgpack());
-        } else {
-            write(value, &mut out);
-        }
-    }
+    encode_into(record, &mut out);
     out.finish()
+}
+
+fn encode_into(value: &Json, out: &mut Writer) {
+    match value {
+        Json::Object(properties) => {
+            out.map(properties.len());
+            for (name, value) in properties {
+                out.str(name);
+                if name == "variables" {
+                    out.bin(document(value.clone()).as_msgpack());
+                } else {
+                    encode_into(value, out);
+                }
+            }
+        }
+        Json::Array(items) => {
+            out.array(items.len());
+            items.iter().for_each(|item| encode_into(item, out));
+        }
+        other => write(other, out),
+    }
 }
 
 /// Executes a row with its first release and with its last.
@@ -174,8 +255,9 @@ fn check(row: &Block) {
     let (releases, basis) = origin.split_once(' ').expect("a basis");
     assert!(["source", "recording", "docs", "inferred"].contains(&basis), "{basis}");
     let (first, last) = releases.split_once('-').unwrap_or((releases, "8.10"));
-    let mut lines = row.lines.iter().filter(|line| !line.starts_with("Camunda: "));
-    let expected = lines.next_back().and_then(|line| line.strip_prefix("=> ")).expect("an outcome");
+    let lines =
+        row.lines.iter().filter(|line| !line.starts_with("Camunda: ") && !line.starts_with("=> "));
+    let expected = row.lines.iter().find_map(|line| line.strip_prefix("=> ")).unwrap_or("accepted");
     for release in [last, first] {
         let mut run = Run::new(Release::of(release));
         lines.clone().for_each(|step| run.step(step));
@@ -196,4 +278,9 @@ fn incidents_are_those_of_camunda() {
 #[test]
 fn rejections_are_those_of_camunda() {
     check_table(include_str!("rejections.txt"));
+}
+
+#[test]
+fn behaviours_are_those_of_camunda() {
+    check_table(include_str!("behaviours.txt"));
 }

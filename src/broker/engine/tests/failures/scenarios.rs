@@ -1,7 +1,9 @@
 //! What happens before and after the failures that the tables list.
 
-use beegate_model::{CommandKind, Key, Release};
-use beegate_wire::record::DeploymentRecord;
+use beegate_model::{CommandKind, Key, RejectionType, Release};
+use beegate_wire::record::{
+    DeploymentRecord, ProcessInstanceModificationRecord, TerminateInstruction,
+};
 use serde_json::json;
 
 use super::notation::{file, process};
@@ -78,6 +80,7 @@ fn a_deleted_process_drains_on_every_partition() {
     assert!(matches!(cluster.delete(deleted), Response::Event { .. }));
     assert_eq!(reports(&mut cluster), 1);
     cluster.check_restart();
+    assert_eq!(rejected(&cluster.delete(deleted)).0, RejectionType::InvalidState);
 
     let latest = cluster.create(2, "p", json!({}));
     let latest = cluster.engines[1].state.elements.get(latest).expect("an instance");
@@ -88,6 +91,29 @@ fn a_deleted_process_drains_on_every_partition() {
     cluster.complete(job, json!({}));
     assert_eq!(reports(&mut cluster), 1);
     assert_eq!(cluster.running(), 1);
+    assert_eq!(rejected(&cluster.delete(deleted)).0, RejectionType::NotFound);
+}
+
+#[test]
+fn a_modification_terminates_an_emptied_scope_after_its_element() {
+    let mut cluster = cluster(1, Release::V8_10);
+    deploy(&mut cluster, "sub-process");
+    let instance = cluster.create(1, "p", json!({}));
+    let element_instance_key = cluster.take(1, "work").1.element_instance_key;
+    cluster.engines[0].take_records();
+    let record = ProcessInstanceModificationRecord {
+        process_instance_key: instance.0,
+        terminate_instructions: vec![TerminateInstruction { element_instance_key }],
+        ..ProcessInstanceModificationRecord::default()
+    };
+    cluster.call(1, CommandKind::ModifyProcessInstance, instance, &record);
+    let steps =
+        cluster.engines[0].take_records().into_iter().filter_map(|record| match record.change {
+            Change::ElementStepped { element_ref, .. }
+            | Change::ElementEnded { element_ref, .. } => Some(element_ref.element().id.clone()),
+            _ => None,
+        });
+    assert_eq!(steps.collect::<Vec<_>>(), ["a", "a", "c", "c", "p", "p"]);
 }
 
 #[test]
