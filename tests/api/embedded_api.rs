@@ -15,7 +15,7 @@ use crate::setup::{self, Frontends};
 const DEMO: &str = "Basic ZGVtbzpkZW1v";
 
 /// Runs a test against the REST port of a gateway whose embedded broker serves the searches.
-async fn embedded(change: impl FnOnce(&mut Config), test: impl AsyncFnOnce(SocketAddr)) {
+pub async fn embedded(change: impl FnOnce(&mut Config), test: impl AsyncFnOnce(SocketAddr)) {
     let mut config = setup::config();
     config.rest.keys = Keys::String;
     change(&mut config);
@@ -41,7 +41,7 @@ fn upload(path: &str, field: &str, file: &str, content: &str) -> Request {
     request
 }
 
-async fn deploy(to: SocketAddr, model: &str) {
+pub async fn deploy(to: SocketAddr, model: &str) {
     let response = upload("/v2/deployments", "resources", "a.bpmn", model).send(to).await;
     assert_eq!(response.status, 200, "{response:?}");
 }

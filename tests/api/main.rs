@@ -4,6 +4,7 @@ mod access;
 mod admin;
 mod bad_input;
 mod base_path;
+mod behaviours;
 mod deliveries;
 mod embedded_api;
 mod explanations;

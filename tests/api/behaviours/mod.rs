@@ -1,0 +1,108 @@
+//! Executes the tables of what Camunda's REST API responds. A table runs on one broker, top to bottom.
+//!
+//! A row is `METHOD PATH [BODY] => STATUS [EXPECTED]`. The expected value is a part of the problem's
+//! detail, or JSON whose objects may omit properties. There, a new `"@name"` captures a key for later
+//! rows. `AWAIT` repeats a GET until it matches, and `DEPLOY ID ELEMENTS` deploys a process.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use beegate::config::{Config, MappingMode};
+use harness::TEST_TIMEOUT;
+use serde_json::Value;
+
+use crate::embedded_api::{deploy, embedded};
+use crate::fixture::process;
+use crate::http::Request;
+
+type Keys = BTreeMap<String, String>;
+
+fn matches(expected: &Value, actual: &Value, keys: &mut Keys) -> bool {
+    match (expected, actual) {
+        (Value::String(name), Value::String(key)) if name.starts_with('@') => {
+            keys.insert(name.clone(), key.clone());
+            true
+        }
+        (Value::Object(expected), _) => expected.iter().all(|(name, expected)| {
+            actual.get(name).is_some_and(|actual| matches(expected, actual, keys))
+        }),
+        (Value::Array(expected), Value::Array(actual)) => {
+            expected.len() == actual.len()
+                && expected
+                    .iter()
+                    .zip(actual)
+                    .all(|(expected, actual)| matches(expected, actual, keys))
+        }
+        _ => expected == actual,
+    }
+}
+
+fn first_word(text: &str) -> (&str, &str) {
+    text.split_once(' ').unwrap_or((text, ""))
+}
+
+/// Executes a row, and returns the response if it is not as expected.
+async fn mismatch(to: SocketAddr, row: &str, keys: &mut Keys) -> Option<String> {
+    let row = keys.iter().fold(row.to_owned(), |row, (name, key)| row.replace(name, key));
+    let (method, rest) = first_word(&row);
+    if method == "DEPLOY" {
+        let (id, elements) = first_word(rest);
+        deploy(to, &process(id, elements)).await;
+        return None;
+    }
+    let (request, outcome) = rest.split_once(" => ").expect("an outcome");
+    let ((path, body), (status, expected)) = (first_word(request), first_word(outcome));
+    let started = Instant::now();
+    loop {
+        let request = Request::new(&method.replace("AWAIT", "GET"), &format!("/v2/{path}"));
+        let response = if body.is_empty() { request } else { request.json(body) }.send(to).await;
+        let is_expected = response.status.to_string() == status
+            && if expected.starts_with('{') {
+                matches(&serde_json::from_str(expected).expect("JSON"), &response.json(), keys)
+            } else {
+                response.body.contains(expected)
+            };
+        if is_expected || method != "AWAIT" || started.elapsed() > TEST_TIMEOUT {
+            return (!is_expected)
+                .then(|| format!("* {row}\n  {} {}", response.status, response.body));
+        }
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+}
+
+async fn check(table: &str, configure: fn(&mut Config)) {
+    embedded(configure, async |to| {
+        let (mut keys, mut mismatches) = (Keys::new(), Vec::new());
+        for row in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+            mismatches.extend(mismatch(to, row, &mut keys).await);
+        }
+        assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn identities_are_those_of_camunda() {
+    check(include_str!("identities.txt"), |_| ()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn batches_are_those_of_camunda() {
+    check(include_str!("batches.txt"), |_| ()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn searches_are_those_of_camunda() {
+    check(include_str!("searches.txt"), |_| ()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_options_reach_the_engine() {
+    check(include_str!("options.txt"), |config| {
+        config.broker.partitions = 1;
+        config.broker.input_mappings = MappingMode::Ordered;
+        config.broker.unique_business_ids = true;
+    })
+    .await;
+}
