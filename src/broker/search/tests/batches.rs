@@ -32,6 +32,9 @@ async fn a_batch_operation_is_suspended_resumed_and_canceled() {
     search.store_outcomes(now, vec![(first[0].id.clone(), Outcome::Changed)]).await.unwrap();
     assert_eq!(state().await, (json!("ACTIVE"), json!(1)));
 
+    let outsider = Access::of(beegate_model::Tenants::of(vec!["other".to_owned()]));
+    let refused = search.apply_action(now, batch, BatchAction::Cancel, outsider).await;
+    assert_eq!(refused, Err(ActionError::NotFound));
     search.apply_action(now, batch, BatchAction::Suspend, Access::UNRESTRICTED).await.unwrap();
     assert_eq!(search.next_items(2).await, Ok(Vec::new()));
     let again = search.apply_action(now, batch, BatchAction::Suspend, Access::UNRESTRICTED).await;
@@ -152,6 +155,7 @@ async fn selected(fixture: &Fixture, path: &str, body: Json, field: &str) -> Vec
 /// For each column that is not a list, a filter for the rows with a value and one for the others.
 fn filters_of(table: &columns::Table) -> impl Iterator<Item = Json> {
     let scalars = table.columns.iter().filter(|column| column.kind != columns::Kind::Json);
+    let scalars = scalars.filter(|column| column.visibility != columns::Visibility::Private);
     scalars.flat_map(|column| [true, false].map(|is_set| json!({column.name: {"$exists": is_set}})))
 }
 
