@@ -32,6 +32,9 @@ async fn a_batch_operation_is_suspended_resumed_and_canceled() {
     search.store_outcomes(now, vec![(first[0].id.clone(), Outcome::Changed)]).await.unwrap();
     assert_eq!(state().await, (json!("ACTIVE"), json!(1)));
 
+    let outsider = Access::of(beegate_model::Tenants::of(vec!["other".to_owned()]));
+    let refused = search.apply_action(now, batch, BatchAction::Cancel, outsider).await;
+    assert_eq!(refused, Err(ActionError::NotFound));
     search.apply_action(now, batch, BatchAction::Suspend, Access::UNRESTRICTED).await.unwrap();
     assert_eq!(search.next_items(2).await, Ok(Vec::new()));
     let again = search.apply_action(now, batch, BatchAction::Suspend, Access::UNRESTRICTED).await;
@@ -45,7 +48,7 @@ async fn a_batch_operation_is_suspended_resumed_and_canceled() {
     assert_eq!(search.next_items(2).await, Ok(Vec::new()));
     assert_eq!(
         search.apply_action(now, batch, BatchAction::Resume, Access::UNRESTRICTED).await,
-        Err(ActionError::InvalidState("CANCELED".into()))
+        Err(ActionError::NotFound)
     );
     assert_eq!(
         search.apply_action(now, Key(1), BatchAction::Cancel, Access::UNRESTRICTED).await,
@@ -152,6 +155,7 @@ async fn selected(fixture: &Fixture, path: &str, body: Json, field: &str) -> Vec
 /// For each column that is not a list, a filter for the rows with a value and one for the others.
 fn filters_of(table: &columns::Table) -> impl Iterator<Item = Json> {
     let scalars = table.columns.iter().filter(|column| column.kind != columns::Kind::Json);
+    let scalars = scalars.filter(|column| column.visibility != columns::Visibility::Private);
     scalars.flat_map(|column| [true, false].map(|is_set| json!({column.name: {"$exists": is_set}})))
 }
 
@@ -180,7 +184,14 @@ async fn a_batch_operation_takes_the_eligible_instances_that_a_search_finds() {
                 continue;
             }
             let mut expected: Vec<_> = eligible.iter().map(|index| keys[*index].clone()).collect();
-            expected.retain(|key| matching.contains(key));
+            let ignored: &[&str] = match path.trim_start_matches("process-instances/") {
+                "cancellation" | "deletion" => &[],
+                "suspension" | "resumption" => &["state", "parentProcessInstanceKey"],
+                _ => &["state"],
+            };
+            if ignored.iter().all(|field| filter.get(field).is_none()) {
+                expected.retain(|key| matching.contains(key));
+            }
             body["filter"] = filter.clone();
             let items = selected(&fixture, path, body, "processInstanceKey").await;
             assert_eq!(items, expected, "{path} {filter}");
@@ -223,7 +234,7 @@ async fn a_filter_that_contradicts_its_batch_operation_or_selects_everything_is_
         ] {
             assert_eq!(refused(path, body.clone(), blank).await, "No filter provided.");
         }
-        if path.ends_with("deletion") {
+        if !path.ends_with("cancellation") {
             continue;
         }
         for state in
