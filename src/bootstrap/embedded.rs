@@ -7,6 +7,7 @@ use super::dev::{Dev, DevError};
 use super::seed::{Seed, SeedError};
 use beegate_actors::gateway::{Gateway, MemberOptions};
 use beegate_api::admin::{BrokerProblem, EVENTS, Lifecycle, Observation, TestBroker, Time};
+use beegate_api::http::DocumentStore;
 use beegate_broker::{self as broker, BrokerError, BrokerHandle};
 use beegate_config::Config;
 use beegate_tools::dev::{Addresses, DevArguments};
@@ -92,7 +93,7 @@ impl Embedded {
     }
 
     /// The broker's controls for process tests, served on the monitoring port.
-    pub(super) fn test_broker(&self) -> TestBroker {
+    pub(super) fn test_broker(&self, documents: Option<Arc<DocumentStore>>) -> TestBroker {
         let for_time = self.broker.controls();
         let for_purge = self.broker.controls();
         let for_health = self.broker.controls();
@@ -112,8 +113,13 @@ impl Embedded {
                 })
             }),
             purge: Box::new(move || {
-                let controls = for_purge.clone();
-                Box::pin(async move { controls.purge().await })
+                let (controls, documents) = (for_purge.clone(), documents.clone());
+                let clear = async move {
+                    let Some(documents) = documents else { return Ok(()) };
+                    let cleared = documents.clear().await;
+                    cleared.map_err(|error| format!("the documents cannot be deleted: {error}"))
+                };
+                Box::pin(async move { controls.purge_with(clear).await })
             }),
             schedule: Box::new(move || (for_schedule.now(), next_due())),
             streams: Box::new(self.broker.job_streams()),

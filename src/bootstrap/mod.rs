@@ -322,24 +322,23 @@ impl Frontends {
         let authenticator = Authenticator::start(config)?;
         gateway.metrics().add(Arc::new(reload::ReloadMetrics(live.clone())));
         gateway.metrics().add(Arc::new(AuthMetrics::new(authenticator.clone())));
-        let rest = match config.rest.enabled {
-            true => Some(Http::new(
-                &http::serve_guarded(
-                    config,
-                    gateway.clone(),
-                    authenticator.clone(),
-                    lifecycle.clone(),
-                )
-                .map_err(|e| http_error("rest", &config.rest.host, config.rest.port, e))?,
-            )),
-            false => None,
+        let serve_rest = || {
+            http::serve_with_documents(
+                config,
+                gateway.clone(),
+                authenticator.clone(),
+                lifecycle.clone(),
+            )
+            .map_err(|e| http_error("rest", &config.rest.host, config.rest.port, e))
         };
+        let (rest, documents) = config.rest.enabled.then(serve_rest).transpose()?.unzip();
+        let rest = rest.map(|listening| Http::new(&listening));
         let monitoring = serve_monitoring_reloadable(
             config,
             live,
             gateway.clone(),
             lifecycle.clone(),
-            embedded.map(Embedded::test_broker),
+            embedded.map(|embedded| embedded.test_broker(documents)),
         )
         .map_err(|e| {
             http_error("monitoring", &config.monitoring.host, config.monitoring.port, e)

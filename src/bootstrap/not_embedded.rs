@@ -1,9 +1,11 @@
 //! Takes the place of `embedded.rs` in a build without the feature `broker`.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 
 use beegate_actors::gateway::{Gateway, MemberOptions};
 use beegate_api::admin::{Lifecycle, Observation, TestBroker};
+use beegate_api::http::DocumentStore;
 use beegate_config::Config;
 use beegate_tools::dev::{Addresses, DevArguments};
 
@@ -36,7 +38,7 @@ impl Embedded {
         match self.0 {}
     }
 
-    pub(super) fn test_broker(&self) -> TestBroker {
+    pub(super) fn test_broker(&self, _: Option<Arc<DocumentStore>>) -> TestBroker {
         match self.0 {}
     }
 

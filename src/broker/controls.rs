@@ -59,10 +59,15 @@ impl Controls {
             let reason = partition.refusal()?;
             Some(format!("partition {} refuses commands, because {reason}", partition.id()))
         });
-        refusal.or_else(|| {
+        let search = || {
             let cause = self.context.search.as_ref()?.failure()?;
             Some(format!("the search database cannot be written: {cause}"))
-        })
+        };
+        let full = |partition: &Partition| {
+            let reason = partition.term().and(partition.stats().engine.full)?;
+            Some(format!("partition {} refuses new work, because {reason}", partition.id()))
+        };
+        refusal.or_else(search).or_else(|| self.context.node.partitions.iter().find_map(full))
     }
 
     /// Whether all partitions that it leads refuse commands.
@@ -104,10 +109,22 @@ impl Controls {
     /// # Errors
     /// The reason why the data directory cannot be written. Nothing was deleted.
     pub async fn purge(&self) -> Result<i64, String> {
+        self.purge_with(async { Ok(()) }).await
+    }
+
+    /// Like [`Self::purge`]. Before its end is announced, `rest` deletes data outside the broker.
+    ///
+    /// # Errors
+    /// Those of [`Self::purge`] and of `rest`.
+    pub async fn purge_with(
+        &self,
+        rest: impl Future<Output = Result<(), String>> + Send + 'static,
+    ) -> Result<i64, String> {
         let controls = self.clone();
         self.run(async move {
             controls.delete_all().await?;
             initialize(&controls.context).await;
+            rest.await.map_err(Unavailable::Storage)?;
             Ok(controls.announce_purge())
         })
         .await

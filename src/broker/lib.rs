@@ -91,8 +91,13 @@ fn engines(config: &config::Broker) -> Engines<Engine> {
     let keep_records = config.records_events();
     let release = version::release(config.camunda_version);
     let max_variable_bytes = config.variables_size / usize::from(partitions.max(1));
+    let max_expression_steps = config.expression_steps;
     Arc::new(move |id| {
-        let config = EngineConfig { max_variable_bytes, ..EngineConfig::new(id, partitions) };
+        let config = EngineConfig {
+            max_variable_bytes,
+            max_expression_steps,
+            ..EngineConfig::new(id, partitions)
+        };
         Engine::new(EngineConfig { keep_history, keep_records, release, ..config })
     })
 }

@@ -47,6 +47,7 @@ use actix_web::dev::AppConfig;
 use actix_web::web::{self, ThinData};
 use futures::stream::{FuturesUnordered, StreamExt as _};
 
+pub use documents::store::Store as DocumentStore;
 pub(crate) use response::fallback::Miss;
 use transport::accept::{Accepting, ConnectionContext};
 use transport::socket::ClientIo;
@@ -110,6 +111,19 @@ pub fn serve_guarded(
     authenticator: Option<Authenticator>,
     lifecycle: Lifecycle,
 ) -> io::Result<Listening> {
+    Ok(serve_with_documents(config, gateway, authenticator, lifecycle)?.0)
+}
+
+/// Like [`serve_guarded`], and also returns the document store.
+///
+/// # Errors
+/// Those of [`serve_guarded`].
+pub fn serve_with_documents(
+    config: &Config,
+    gateway: Gateway,
+    authenticator: Option<Authenticator>,
+    lifecycle: Lifecycle,
+) -> io::Result<(Listening, Arc<DocumentStore>)> {
     let tls = HttpTls::load("rest", "rest.tls", &config.rest.tls, gateway.metrics())?;
     let context = ConnectionContext::new(config, gateway.clone(), lifecycle.clone(), tls);
     let frontend = Arc::new(frontend::Frontend::new(
@@ -118,7 +132,8 @@ pub fn serve_guarded(
         authenticator,
         lifecycle.clone(),
     )?);
-    sweep(&frontend.documents, &gateway);
+    let documents = Arc::clone(&frontend.documents);
+    sweep(&documents, &gateway);
     let idle = config.rest.max_connection_idle;
     let header_timeout = match config.abuse.header_timeout {
         Duration::ZERO => Duration::ZERO,
@@ -169,7 +184,7 @@ pub fn serve_guarded(
             async move { http.await.map(|http| Accepting::new(http, context, thread)) }
         })
     });
-    Ok(Listening { addresses, server })
+    Ok((Listening { addresses, server }, documents))
 }
 
 /// Deletes expired documents periodically, as long as the store exists.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::api::supervisor::Supervisor;
 use crate::api::{EngineConfig, EngineStats, IncidentView, Input, Output, UserTaskView};
 use crate::execution::transaction::Transaction;
-use crate::execution::{deadlines, executor};
+use crate::execution::{deadlines, executor, overload};
 use crate::jobs::streams::Streams;
 use crate::partitions::remote;
 use crate::records;
@@ -156,6 +156,8 @@ impl Engine {
                 + state.deletions.len(),
             unacknowledged: state.channels.unacknowledged_count(),
             queued_steps: state.postponed.len(),
+            variable_bytes: state.variable_bytes(),
+            full: overload::full(&self.config, state),
         }
     }
 

@@ -3,16 +3,18 @@
 //! A client's command that crashes the engine is gone afterwards. But timers, postponed steps and
 //! the commands of other partitions are stored, so they would crash every later start too.
 //!
-//! A file therefore has two checksums: of the work that was running at the last crash, and of the
-//! work that is running now. If a start finds the two equal, that work has crashed twice. The file
-//! is never flushed, because the operating system keeps it when only the process dies.
+//! A file therefore lists checksums: first that of the work that is running now, then one for each
+//! earlier crash. Work that a start finds twice is set aside. Work that advances is taken off the
+//! list, because what stopped it was a kill from outside. The file is never flushed, because the
+//! operating system keeps it when only the process dies.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::hash::Hash as _;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use beegate_engine::{Supervisor, Work};
 use beegate_model::PartitionId;
@@ -36,27 +38,55 @@ struct State {
     has_failed: bool,
     /// Whether the current input is stored.
     is_watching: bool,
-    /// The work that was running at the last crash.
-    suspect: u32,
     running: u32,
+    /// The number of crashes of each piece of work since it last advanced.
+    crashes: BTreeMap<u32, usize>,
+    /// The numbers that replace those in `crashes` when the current events are written.
+    survived: BTreeMap<u32, usize>,
     /// The work that has crashed twice.
-    refused: u32,
+    refused: BTreeSet<u32>,
+}
+
+/// Work that has crashed before, and has now advanced or was set aside. Its crashes count until
+/// that is in the log, because another crash may undo it.
+#[derive(Debug)]
+pub struct Survived(Arc<CrashGuard>, BTreeMap<u32, usize>);
+
+impl Survived {
+    /// Reports that its events are in the log.
+    pub fn written(self) {
+        let Self(guard, crashes) = self;
+        let mut state = guard.state();
+        state.crashes.extend(crashes);
+        state.crashes.retain(|_, count| *count > 0);
+        guard.save(&mut state, write_all);
+    }
 }
 
 impl CrashGuard {
     /// Reads what earlier runs left in the file. A missing or damaged one counts as no crash.
     pub fn open(partition: PartitionId, path: PathBuf) -> Self {
         let content = fs::read(&path).unwrap_or_default();
-        let (earlier, last) = match content.as_chunks() {
-            (&[earlier, last], []) => (u32::from_le_bytes(earlier), u32::from_le_bytes(last)),
-            _ => (NONE, NONE),
-        };
-        let suspect = if last == NONE { earlier } else { last };
-        let refused = if last == earlier { last } else { NONE };
-        let state = State { suspect, refused, running: last, ..State::default() };
+        let mut state = State::default();
+        let checksums = content.as_chunks().0.iter().copied().map(u32::from_le_bytes);
+        for checksum in checksums.filter(|checksum| *checksum != NONE) {
+            let count = state.crashes.entry(checksum).or_default();
+            *count += 1;
+            if *count > 1 {
+                state.refused.insert(checksum);
+            }
+        }
         let guard = Self { partition, path, state: Mutex::new(state) };
-        guard.record(&mut guard.state(), NONE);
+        if !guard.state().crashes.is_empty() {
+            guard.save(&mut guard.state(), write_all);
+        }
         guard
+    }
+
+    /// Takes the work since the last call that has crashed before.
+    pub fn take_survived(self: &Arc<Self>) -> Option<Survived> {
+        let survived = std::mem::take(&mut self.state().survived);
+        (!survived.is_empty()).then(|| Survived(Arc::clone(self), survived))
     }
 
     /// Runs an input that is stored. If `handle` does not return, its work stays in the file.
@@ -73,26 +103,34 @@ impl CrashGuard {
     }
 
     fn record(&self, state: &mut State, running: u32) {
-        if std::mem::replace(&mut state.running, running) != running
-            && let Err(error) = self.write(state)
-            && !std::mem::replace(&mut state.has_failed, true)
-        {
-            log::warn!("event=crashes_not_recorded file={} cause=\"{error}\"", self.path.display());
+        if std::mem::replace(&mut state.running, running) != running {
+            self.save(state, |file, state| file.write_all_at(&state.running.to_le_bytes(), 0));
         }
     }
 
-    fn write(&self, state: &mut State) -> io::Result<()> {
-        let file = match &mut state.file {
-            Some(file) => file,
-            absent => {
-                let file =
-                    File::options().write(true).create(true).truncate(false).open(&self.path)?;
-                file.set_len(2 * size_of::<u32>() as u64)?;
-                absent.insert(file)
+    fn save(&self, state: &mut State, write: fn(&File, &State) -> io::Result<()>) {
+        let open = || File::options().write(true).create(true).truncate(false).open(&self.path);
+        let file = state.file.take().map_or_else(open, Ok);
+        match file.and_then(|file| write(&file, state).map(|()| file)) {
+            Ok(file) => state.file = Some(file),
+            Err(_) if state.has_failed => {}
+            Err(error) => {
+                state.has_failed = true;
+                log::warn!(
+                    "event=crashes_not_recorded file={} cause=\"{error}\"",
+                    self.path.display()
+                );
             }
-        };
-        file.write_all_at([state.suspect, state.running].map(u32::to_le_bytes).as_flattened(), 0)
+        }
     }
+}
+
+fn write_all(file: &File, state: &State) -> io::Result<()> {
+    let crashes = state.crashes.iter().flat_map(|(work, count)| std::iter::repeat_n(*work, *count));
+    let content: Vec<u8> =
+        [state.running].into_iter().chain(crashes).flat_map(u32::to_le_bytes).collect();
+    file.write_all_at(&content, 0)?;
+    file.set_len(content.len() as u64)
 }
 
 impl Supervisor for CrashGuard {
@@ -104,7 +142,12 @@ impl Supervisor for CrashGuard {
         let mut hasher = crc32fast::Hasher::new();
         work.hash(&mut hasher);
         let checksum = hasher.finalize().max(NONE + 1);
-        if checksum != state.refused {
+        let is_refused = state.refused.contains(&checksum);
+        if state.crashes.contains_key(&checksum) {
+            // After it was set aside, one more crash is enough.
+            state.survived.insert(checksum, usize::from(is_refused));
+        }
+        if !is_refused {
             self.record(&mut state, checksum);
             return true;
         }
@@ -120,7 +163,7 @@ impl Supervisor for CrashGuard {
         );
         // A timer may start further such instances. An instance that is resumed gets another try.
         if !matches!(work, Work::NewInstance { .. }) {
-            state.refused = NONE;
+            state.refused.remove(&checksum);
         }
         false
     }
@@ -130,7 +173,6 @@ impl Supervisor for CrashGuard {
 mod tests {
     use std::panic::{AssertUnwindSafe, catch_unwind};
     use std::path::Path;
-    use std::sync::Arc;
 
     use super::*;
     use crate::partition::store::Store;
@@ -232,6 +274,34 @@ mod tests {
             assert_eq!((run, stats.process_instances, stats.incidents), (3, 1, 1));
             assert!(stats.open_incidents[0].error_message.contains("crashed twice"));
             assert!(engine.next_due().is_none_or(|due| due > Millis(1_500)));
+        }
+    }
+
+    /// Runs the guard of a new process over the instances. It dies in the first admitted one that
+    /// is `fatal`. Returns whether it survived.
+    fn run(guard: &CrashGuard, instances: &[i64], fatal: fn(i64) -> bool) -> bool {
+        let work = |key: &i64| assert!(!(guard.admits(&Work::Instance(Key(*key))) && fatal(*key)));
+        catch_unwind(AssertUnwindSafe(|| guard.watch(|| instances.iter().for_each(work)))).is_ok()
+    }
+
+    #[test]
+    fn several_crashing_instances_are_all_set_aside() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let open = || CrashGuard::open(ONE, file.path().to_owned());
+        let crashes = (0..20).position(|_| run(&open(), &[1, 2, 3, 4], |key| key != 2));
+        assert_eq!(crashes, Some(6));
+        assert!(!run(&open(), &[2], |_| true), "the healthy instance still runs");
+    }
+
+    #[test]
+    fn an_instance_that_advances_between_kills_keeps_running() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for _ in 0..5 {
+            let guard = Arc::new(CrashGuard::open(ONE, file.path().to_owned()));
+            assert!(run(&guard, &[1], |_| false));
+            guard.take_survived().into_iter().for_each(Survived::written);
+            assert!(guard.state().crashes.is_empty());
+            assert!(!run(&guard, &[1], |_| true));
         }
     }
 

@@ -83,6 +83,20 @@ pub struct PartitionStats {
     pub engine: EngineStats,
 }
 
+impl PartitionStats {
+    /// Replaces the engine's statistics, and logs when the partition becomes full or has room again.
+    pub(super) fn update(&mut self, partition: PartitionId, engine: EngineStats) {
+        match (&self.engine.full, &engine.full) {
+            (None, Some(cause)) => {
+                log::warn!("event=partition_full partition={partition} cause=\"{cause}\"");
+            }
+            (Some(_), None) => log::info!("event=partition_has_room partition={partition}"),
+            _ => {}
+        }
+        self.engine = engine;
+    }
+}
+
 /// The receiving end of a partition's queue, from which its task is created.
 pub struct Inbox {
     pub(super) id: PartitionId,

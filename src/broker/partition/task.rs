@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
+use super::crashes::Survived;
 use super::entry::Entry;
 use super::handle::{Inbox, Request, Shared, Submission, exhausted, finishes_work};
 use super::leader::{LeaderState, Recovered};
@@ -85,6 +86,8 @@ struct PendingOutput {
     stored: Option<oneshot::Sender<Result<(), String>>>,
     /// The position of the snapshot that was taken after these events.
     checkpoint: Option<u64>,
+    /// The work in the batch that was running at earlier crashes.
+    survived: Option<Survived>,
     /// Whether the batch is a snapshot.
     is_snapshot: bool,
 }
@@ -393,12 +396,15 @@ impl<P: Processor> PartitionTask<P> {
 
     /// Logs the events since the last call. Their outputs are held until the write completes.
     fn write(&mut self) {
-        let Some(LeaderState { processor, log: Some(log), .. }) = &mut self.leader else { return };
+        let Some(LeaderState { processor, log: Some(log), crashes, .. }) = &mut self.leader else {
+            return;
+        };
         let outputs = std::mem::take(&mut self.outputs);
         match processor.history() {
             Ok(history) if !history.is_empty() => {
                 let records = processor.records();
                 let mut pending = PendingOutput { records, outputs, ..PendingOutput::default() };
+                pending.survived = crashes.as_ref().and_then(|guard| guard.take_survived());
                 if let Some(snapshot) = &mut self.compaction.snapshot {
                     snapshot.later += 1;
                 } else if !self.compaction.is_running && log.wants_snapshot() {
@@ -461,6 +467,7 @@ impl<P: Processor> PartitionTask<P> {
 
     fn batch_written(&mut self) {
         let pending = self.unwritten.pop_front().unwrap_or_default();
+        pending.survived.into_iter().for_each(Survived::written);
         self.publish(pending.records);
         pending.outputs.into_iter().for_each(|output| self.emit(output));
         if let Some(stored) = pending.stored {
@@ -537,7 +544,7 @@ impl<P: Processor> PartitionTask<P> {
         let mut stats = self.shared.stats();
         stats.held_requests = self.requests.len();
         if let Some(engine) = engine {
-            stats.engine = engine;
+            stats.update(self.id, engine);
         }
     }
 }

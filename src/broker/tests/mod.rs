@@ -8,6 +8,7 @@ mod damage;
 mod deletions;
 mod directory;
 mod exports;
+mod limits;
 mod members;
 mod migration;
 mod persistence;

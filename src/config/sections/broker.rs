@@ -23,6 +23,7 @@ pub struct Broker {
     pub finished_size: usize,
     #[serde(with = "value::size")]
     pub variables_size: usize,
+    pub expression_steps: usize,
     pub export_to: Vec<SecretUrl>,
     pub seed: String,
     pub authorizations: bool,

@@ -54,6 +54,9 @@ impl Config {
         if !(1..=254).contains(&self.broker.partitions) {
             errors.push("`broker.partitions` must be between 1 and 254".to_owned());
         }
+        if self.broker.expression_steps == 0 {
+            errors.push("`broker.expression_steps` must be at least 1".to_owned());
+        }
         self.validate_siblings(errors);
         if self.broker.command_port != 0 && self.broker.command_port == self.broker.internal_port {
             errors.push("`broker.command_port` and `broker.internal_port` must differ".to_owned());

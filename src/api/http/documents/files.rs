@@ -280,6 +280,23 @@ impl Files {
         Ok(Temporary(gone))
     }
 
+    /// Deletes all documents. Uploads in progress and foreign files stay.
+    pub(super) fn clear(&self) -> io::Result<()> {
+        if !self.directory.try_exists()? {
+            return Ok(());
+        }
+        for entry in std::fs::read_dir(&self.directory)? {
+            let folder = entry?.path();
+            let Ok(Descriptor { tenant, id, .. }) = descriptor(&folder) else { continue };
+            match self.unlink(&self.folder(&DocumentKey { tenant, id })) {
+                Ok(gone) => gone.remove(),
+                Err(error) if error.kind() == ErrorKind::NotFound => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
     /// Deletes expired documents and abandoned directories, and sums up the rest.
     pub(super) fn sweep(&self, now: Millis) -> io::Result<Swept> {
         let mut rest = Swept::default();

@@ -60,6 +60,10 @@ impl Memory {
         removed.map(drop).ok_or(StoreError::NotFound)
     }
 
+    pub(super) fn clear(&self) {
+        self.documents().clear();
+    }
+
     /// Drops expired documents and returns the next expiry.
     pub(super) fn sweep(&self, now: Millis) -> Option<Millis> {
         let mut documents = self.documents();

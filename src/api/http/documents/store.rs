@@ -24,7 +24,7 @@ const OVERHEAD: u64 = 512;
 
 /// The store of this gateway.
 #[derive(Debug)]
-pub(in crate::http) struct Store {
+pub struct Store {
     kind: Kind,
     name: Option<&'static str>,
     space: Arc<Space>,
@@ -174,6 +174,23 @@ impl Store {
             }
             Kind::None => Err(StoreError::None),
         }
+    }
+
+    /// Deletes all documents.
+    ///
+    /// # Errors
+    /// The directory cannot be read or changed.
+    pub async fn clear(&self) -> io::Result<()> {
+        match &self.kind {
+            Kind::Memory(memory) => memory.clear(),
+            Kind::Files(files) => {
+                let files = files.clone();
+                tokio::task::spawn_blocking(move || files.clear()).await??;
+            }
+            Kind::None => {}
+        }
+        // This recounts the space on disk.
+        self.sweep().await
     }
 
     /// Deletes expired documents.

@@ -250,3 +250,17 @@ fn the_default_store_keeps_documents_in_the_data_directory() {
         assert_eq!(next.name(), Some("in-memory"));
     });
 }
+
+#[test]
+fn clearing_deletes_all_documents_and_frees_their_space() {
+    with_stores(async |store| {
+        let text = "x".repeat(9_000);
+        for id in ["a", "b", "c"] {
+            put(&store, id, &text, "{}").await.expect("stored");
+        }
+        assert!(matches!(put(&store, "d", &text, "{}").await, Err(StoreError::Full(_))));
+        store.clear().await.expect("cleared");
+        assert!(matches!(store.read(&at("a")).await, Err(StoreError::NotFound)));
+        put(&store, "d", &text, "{}").await.expect("stored");
+    });
+}

@@ -119,6 +119,16 @@ pub struct Mapping {
 }
 
 impl Element {
+    /// Whether a catch event ends the wait of the element that subscribes to it.
+    #[must_use]
+    pub fn interrupts(&self) -> bool {
+        match &self.kind {
+            ElementKind::BoundaryEvent(boundary) => boundary.interrupting,
+            ElementKind::StartEvent(start) => start.interrupting,
+            _ => true,
+        }
+    }
+
     /// Whether it is an error catch event. An error's variables stay local to such an event.
     #[must_use]
     pub fn catches_errors(&self) -> bool {

@@ -46,7 +46,18 @@ impl DecisionRequirements {
     /// Evaluates a decision of this graph with the variables of `scope`.
     #[must_use]
     pub fn evaluate(&self, decision: &Decision, scope: &dyn Scope, now: Millis) -> Outcome {
-        let mut budget = Budget::default();
+        self.evaluate_within(decision, scope, now, Budget::default())
+    }
+
+    /// Like [`Self::evaluate`], with another budget.
+    #[must_use]
+    pub fn evaluate_within(
+        &self,
+        decision: &Decision,
+        scope: &dyn Scope,
+        now: Millis,
+        mut budget: Budget,
+    ) -> Outcome {
         let mut run = Run::new(now, &mut budget, &[]);
         let result = run.decision(decision, &CachedScope::new(scope));
         let evaluated = run.evaluated;

@@ -46,6 +46,8 @@ pub struct EngineConfig {
     /// Size of the partition's variables at which commands that would start more are refused. At
     /// twice this size, elements that would add variables get an incident.
     pub max_variable_bytes: usize,
+    /// Maximum number of steps in the evaluation of an expression or a decision.
+    pub max_expression_steps: usize,
     /// Maximum number of timers, deadlines and back-offs that one tick fires.
     pub max_due: usize,
     /// Milliseconds after which an unacknowledged message to another partition is resent.
@@ -78,6 +80,7 @@ impl EngineConfig {
             max_call_depth: 1000,
             max_elements: 2_000_000,
             max_variable_bytes: usize::MAX,
+            max_expression_steps: beegate_feel::Budget::DEFAULT_STEPS,
             max_due: 1024,
             resend_after_ms: 5_000,
             keep_history: false,
@@ -270,6 +273,10 @@ pub struct EngineStats {
     pub unacknowledged: usize,
     /// Postponed steps.
     pub queued_steps: usize,
+    /// The memory that counts against `broker.variables_size`.
+    pub variable_bytes: usize,
+    /// Why new work is refused, if it is.
+    pub full: Option<String>,
 }
 
 /// An open incident as listed on the admin endpoint, with the keys needed to resolve it.

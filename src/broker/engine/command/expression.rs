@@ -39,7 +39,7 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         }
     };
     let command_scope = CommandScope { tx, variables: &variables, scope };
-    let found = match expression.evaluate_explained(&command_scope, tx.now) {
+    let found = match expression.evaluate_within(&command_scope, tx.now, &mut tx.budget()) {
         Ok(found) => found,
         Err(error) => return refused(expression.failure(&error)),
     };

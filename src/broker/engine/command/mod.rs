@@ -138,7 +138,7 @@ fn dispatch(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let Some(kind) = CommandKind::ALL.iter().find(of_kind) else {
         return unknown(command);
     };
-    if let Some(refusal) = overload::refuses(tx, *kind) {
+    if let Some(refusal) = overload::refuses(tx, *kind, command) {
         return Ok(Outcome::Done(refusal));
     }
     tx.cause = Some(Cause { command: *kind, caller: command.access.name.clone() });

@@ -5,6 +5,7 @@
 use super::context::{Context, Failure};
 use super::lifecycle::{self, activated};
 use super::{compensation, expression, job_task, subscriptions};
+use crate::execution::overload;
 use crate::execution::transaction::Transaction;
 use crate::state::{
     ElementInstance, Entries, Entry, Event, IncidentKind, Job, Name, Part, Phase, State, Step,
@@ -165,7 +166,12 @@ pub fn child_completed(tx: &mut Transaction<'_>, child: &Context) -> Result<(), 
         Some(_) => false,
     };
     if let Some(value) = output {
-        scope::collect_output(tx, key, usize::MAX, expression::bytes(&value));
+        let value = expression::bytes(&value);
+        if let Some(reason) = overload::refuses_output(tx, value.len()) {
+            overload::hold(tx, child.key, child.process_instance, reason);
+            return Ok(());
+        }
+        scope::collect_output(tx, key, usize::MAX, value);
     }
     match child.part {
         Part::Flow(_) => compensation::register_inner(tx, child),

@@ -4,7 +4,7 @@ use super::context::{Context, Failure};
 use super::{catch_event, expression};
 use crate::execution::transaction::Transaction;
 use crate::state::{Entries, IncidentKind, Phase};
-use beegate_bpmn::{ElementIndex, ElementKind, Trigger};
+use beegate_bpmn::{ElementIndex, Trigger};
 use beegate_feel::Expression;
 use beegate_model::Key;
 
@@ -63,11 +63,7 @@ pub fn find_catcher(tx: &Transaction<'_>, thrower: Key, thrown: Thrown<'_>) -> O
         };
         let found = nearest(inside).or_else(|| nearest(instance.part.boundary_events(element)));
         if let Some(event) = found.filter(|_| instance.phase == Phase::Active) {
-            let interrupts = match &process.element(event).kind {
-                ElementKind::BoundaryEvent(boundary) => boundary.interrupting,
-                ElementKind::StartEvent(start) => start.interrupting,
-                _ => true,
-            };
+            let interrupts = process.element(event).interrupts();
             return Some(Catcher { watched: instance.key, event, interrupts });
         }
         current = elements.get(instance.container()?);

@@ -8,7 +8,7 @@ use crate::api::cluster_variables::ClusterVariables;
 use crate::execution::transaction::Transaction;
 use crate::state::{IncidentKind, Name};
 use crate::variables::scope;
-use beegate_feel::{Budget, Evaluation, Expression, FeelError, Number, Scope, Value};
+use beegate_feel::{Evaluation, Expression, FeelError, Number, Scope, Value};
 use beegate_model::{DEFAULT_TENANT, Key};
 use beegate_wire::msgpack::{Reader, Writer};
 
@@ -102,7 +102,7 @@ pub fn evaluate_in<'e>(
     variables: &dyn Scope,
     expression: &'e Expression,
 ) -> Result<Evaluated<'e>, Failure> {
-    let mut budget = Budget::default();
+    let mut budget = tx.budget();
     let result = expression.evaluate_within(variables, tx.now, &mut budget);
     tx.spend(budget.used());
     let Evaluation { value, warnings } = result

@@ -3,6 +3,7 @@
 use super::context::{Context, Failure};
 use super::expression;
 use crate::api::cluster_variables::ClusterVariables;
+use crate::execution::overload;
 use crate::execution::transaction::Transaction;
 use crate::state::{Entries, IncidentKind, Name, Part};
 use crate::variables::{references, scope};
@@ -35,6 +36,10 @@ pub fn apply_outputs(tx: &mut Transaction<'_>, context: &Context) -> Result<(), 
     };
     let Some(target) = target.filter(|_| !outputs.is_empty()) else { return Ok(()) };
     let entries = evaluate(tx, context.key, outputs, Direction::Output)?;
+    if let Some(reason) = overload::refuses_output(tx, tx.state.variables.unshared_bytes(&entries))
+    {
+        return Err(Failure::new(IncidentKind::Unknown, reason));
+    }
     scope::propagate_from(tx, context.key, target, entries);
     Ok(())
 }

@@ -104,11 +104,7 @@ fn new_waits(
 /// Gives the migrated message subscriptions the process and the interrupting flag of the target.
 fn update_message_waits(tx: &mut Transaction<'_>, context: &Context) {
     for wait in tx.state.waits.of_element_instance(context.key) {
-        let interrupting = match &context.definition.process.element(wait.event).kind {
-            ElementKind::BoundaryEvent(boundary) => boundary.interrupting,
-            ElementKind::StartEvent(start) => start.interrupting,
-            _ => true,
-        };
+        let interrupting = context.definition.process.element(wait.event).interrupts();
         let (id, process_id) = (wait.id.clone(), context.definition.process_id().into());
         tx.send(
             wait.partition,

@@ -114,6 +114,10 @@ pub fn completed(
         let value = expression::evaluate(tx, context.key, &output.element)?.value;
         check_collection(tx, body, &output.collection, index)?;
         let value = expression::bytes(&value);
+        if let Some(reason) = overload::refuses_output(tx, value.len()) {
+            overload::hold(tx, context.key, context.process_instance, reason);
+            return Ok(());
+        }
         scope::collect_output(tx, body, index, value);
     }
     let enough = is_completion_condition_met(tx, context, body, model)?;

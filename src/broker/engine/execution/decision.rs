@@ -30,7 +30,8 @@ pub fn evaluate(
     scope: &dyn Scope,
 ) -> (DecisionEvaluationRecord, Vec<Trace>) {
     let decision = deployed.decision();
-    let Outcome { result, mut evaluated, steps } = deployed.graph.evaluate(decision, scope, tx.now);
+    let Outcome { result, mut evaluated, steps } =
+        deployed.graph.evaluate_within(decision, scope, tx.now, tx.budget());
     tx.spend(steps);
     let traces = evaluated.iter_mut().map(|it| std::mem::take(&mut it.trace)).collect();
     let (key, version) = deployed.key_and_version();

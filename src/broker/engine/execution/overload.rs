@@ -1,11 +1,12 @@
 //! Limits on the size of processes. A fork in an endless loop or a fast repeating timer must not
 //! exhaust memory: it pauses with one incident, and everything else keeps running.
 
-use crate::api::Response;
+use crate::api::{CommandInput, EngineConfig, Response};
 use crate::execution::incident;
 use crate::execution::transaction::Transaction;
-use crate::state::{Event, Phase, Step, Timer};
+use crate::state::{Address, Event, Phase, State, Step, Timer};
 use beegate_model::{CommandKind, ErrorCode, Key, Millis};
+use beegate_wire::record::{MessageCorrelationRecord, Record as _, SignalRecord};
 
 /// How long a repeating timer pauses at the limit.
 const PAUSE: Millis = Millis(60_000);
@@ -14,8 +15,15 @@ const PAUSE: Millis = Millis(60_000);
 /// is far above that at which processes wait, so that a busy process does not lock clients out.
 const MAX_UNACKNOWLEDGED: usize = 100_000;
 
+/// Smaller outputs always pass, so that elements can complete. Their number is limited.
+const LARGE_OUTPUT_BYTES: usize = 1024;
+
 /// The error response for a command that would start elements in a full partition.
-pub fn refuses(tx: &Transaction<'_>, kind: CommandKind) -> Option<Response> {
+pub fn refuses(
+    tx: &Transaction<'_>,
+    kind: CommandKind,
+    command: &CommandInput,
+) -> Option<Response> {
     if kind == CommandKind::BroadcastSignal && tx.state.channels.longest() >= MAX_UNACKNOWLEDGED {
         return Some(Response::Error {
             code: ErrorCode::ResourceExhausted,
@@ -33,31 +41,69 @@ pub fn refuses(tx: &Transaction<'_>, kind: CommandKind) -> Option<Response> {
             | CommandKind::BroadcastSignal
             | CommandKind::EvaluateConditional
     );
-    let message = starts.then(|| full(tx))??;
-    Some(Response::Error { code: ErrorCode::ResourceExhausted, message })
+    let message = starts.then(|| full(tx.config, tx.state))??;
+    let refusal = Response::Error { code: ErrorCode::ResourceExhausted, message };
+    (!is_awaited(tx, kind, command)).then_some(refusal)
+}
+
+/// Whether a running instance waits for a message or a signal, and may need it to finish. An event
+/// that does not interrupt can occur without end, so it counts only while instances may grow.
+fn is_awaited(tx: &Transaction<'_>, kind: CommandKind, command: &CommandInput) -> bool {
+    let may_grow =
+        too_many_variables(tx).is_none() && tx.state.elements.len() < tx.config.max_elements;
+    match kind {
+        // The records of both commands have the address in the same properties.
+        CommandKind::PublishMessage | CommandKind::CorrelateMessage => {
+            MessageCorrelationRecord::from_bytes(&command.value).is_ok_and(|message| {
+                let address = Address {
+                    tenant: message.tenant_id.into(),
+                    name: message.name.into(),
+                    correlation_key: message.correlation_key.into(),
+                };
+                tx.state.messages.free(&address).any(|receiver| may_grow || receiver.interrupting)
+            })
+        }
+        CommandKind::BroadcastSignal => {
+            SignalRecord::from_bytes(&command.value).is_ok_and(|signal| {
+                tx.state.signals.waiting(&signal.tenant_id, &signal.signal_name).iter().any(
+                    |wait| {
+                        let Some(owner) = tx.state.elements.get(wait.owner) else { return false };
+                        may_grow || owner.definition.process.element(wait.event).interrupts()
+                    },
+                )
+            })
+        }
+        _ => false,
+    }
 }
 
 /// The reason why the partition has no room for new work, if any.
-fn full(tx: &Transaction<'_>) -> Option<String> {
-    let count = tx.state.elements.len();
-    if count >= tx.config.max_elements {
+pub fn full(config: &EngineConfig, state: &State) -> Option<String> {
+    let count = state.elements.len();
+    if count >= config.max_elements {
         return Some(format!("{count} elements are active in this partition, which is the limit"));
     }
-    (tx.state.variable_bytes() >= tx.config.max_variable_bytes).then(|| over_budget(tx))
+    (state.variable_bytes() >= config.max_variable_bytes).then(|| over_budget(config, state))
 }
 
 /// The reason why running process instances must not add variables, if any. They have more room than
 /// new work, so that they can finish and free memory.
 pub fn too_many_variables(tx: &Transaction<'_>) -> Option<String> {
-    (tx.state.variable_bytes() / 2 >= tx.config.max_variable_bytes).then(|| over_budget(tx))
+    let is_over = tx.state.variable_bytes() / 2 >= tx.config.max_variable_bytes;
+    is_over.then(|| over_budget(tx.config, tx.state))
 }
 
-fn over_budget(tx: &Transaction<'_>) -> String {
+/// The reason why a completing element must not store an output of this size, if any.
+pub fn refuses_output(tx: &Transaction<'_>, bytes: usize) -> Option<String> {
+    (bytes >= LARGE_OUTPUT_BYTES).then(|| too_many_variables(tx))?
+}
+
+fn over_budget(config: &EngineConfig, state: &State) -> String {
     format!(
         "variables take {} bytes in this partition, whose share of `broker.variables_size` is {}; \
          finish or cancel process instances, or raise the limit",
-        tx.state.variable_bytes(),
-        tx.config.max_variable_bytes
+        state.variable_bytes(),
+        config.max_variable_bytes
     )
 }
 

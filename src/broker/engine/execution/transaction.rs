@@ -10,6 +10,7 @@ use crate::records;
 use crate::records::change::{Change, Record};
 use crate::records::explanation::Cause;
 use crate::state::{Event, EventBatch, PartitionMessage, RemoteCommand, State, Step};
+use beegate_feel::Budget;
 use beegate_model::{CommandKind, Key, Millis, PartitionId};
 use beegate_wire::record::{DecisionEvaluationRecord, JobRecord, Record as _};
 
@@ -168,6 +169,11 @@ impl<'a> Transaction<'a> {
     /// Charges one step to the budget. Returns false if it is used up.
     pub fn take_step(&self) -> bool {
         self.left.replace(self.left.get().saturating_sub(1)) > 0
+    }
+
+    /// The budget for the evaluation of one expression or decision.
+    pub fn budget(&self) -> Budget {
+        Budget::new(self.config.max_expression_steps)
     }
 
     /// Charges an expression evaluation to the step budget.

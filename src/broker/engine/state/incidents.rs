@@ -90,6 +90,7 @@ pub struct Incident {
 pub struct Incidents {
     by_key: BTreeMap<Key, Incident>,
     by_element_instance: BTreeSet<(Key, Key)>,
+    bytes: usize,
 }
 
 impl Incidents {
@@ -117,15 +118,23 @@ impl Incidents {
         self.by_key.len()
     }
 
+    /// The size of their messages.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Adds an incident.
     pub fn insert(&mut self, incident: Incident) {
         self.by_element_instance.insert((incident.element_instance, incident.key));
+        self.bytes += incident.message.len();
         self.by_key.insert(incident.key, incident);
     }
 
     /// Removes an incident.
     pub fn remove(&mut self, key: Key) {
         if let Some(incident) = self.by_key.remove(&key) {
+            self.bytes -= incident.message.len();
             self.by_element_instance.remove(&(incident.element_instance, key));
         }
     }

@@ -162,6 +162,7 @@ pub struct Jobs {
     by_key: BTreeMap<Key, Box<Job>>,
     activatable: Activatable,
     activated: usize,
+    bytes: usize,
     /// The activatable jobs of suspended process instances, which workers do not get.
     withheld: BTreeMap<Key, BTreeSet<Key>>,
 }
@@ -210,9 +211,16 @@ impl Jobs {
         (activatable, self.activated, self.by_key.len() - activatable - self.activated)
     }
 
+    /// The size of their error messages.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Adds a job.
     pub fn insert(&mut self, job: Box<Job>, schedule: &mut Schedule) {
         self.enter(&job, schedule);
+        self.bytes += job.error_message.len();
         self.by_key.insert(job.key, job);
     }
 
@@ -229,6 +237,7 @@ impl Jobs {
     pub fn remove(&mut self, key: Key, schedule: &mut Schedule) -> Option<Box<Job>> {
         let job = self.by_key.remove(&key)?;
         self.leave(&job, schedule);
+        self.bytes -= job.error_message.len();
         Some(job)
     }
 

@@ -103,6 +103,8 @@ pub struct Messages {
     ids: BTreeSet<(Address, String)>,
     held_requests: usize,
     documents: SharedValues,
+    /// The memory of the messages without their variables.
+    envelopes: usize,
     subscriptions: BTreeMap<Key, Subscription>,
     subscriptions_by_id: BTreeMap<SubscriptionId, Key>,
     free: BTreeMap<Address, Free>,
@@ -155,7 +157,7 @@ impl Messages {
     /// The size of the messages' variables.
     #[must_use]
     pub fn variable_bytes(&self) -> usize {
-        self.documents.bytes()
+        self.documents.bytes() + self.envelopes
     }
 
     /// Adds a message.
@@ -168,6 +170,7 @@ impl Messages {
         }
         let shared = self.documents.acquire(message.variables.as_msgpack());
         message.variables = Document::from_msgpack(shared).expect("equal to a document");
+        self.envelopes += envelope_bytes(&message);
         self.held_requests += usize::from(message.request.is_some());
         self.by_address.entry(message.address.clone()).or_default().keys.insert(message.key);
         self.by_key.insert(message.key, message);
@@ -219,6 +222,7 @@ impl Messages {
         if let Some(expires) = message.expires {
             schedule.remove(expires, Deadline::MessageExpiry(key));
         }
+        self.envelopes -= envelope_bytes(&message);
         self.documents.release(message.variables.as_msgpack().clone());
         self.held_requests -= usize::from(message.request.is_some());
         if let Some(mailbox) = self.by_address.get_mut(&message.address) {
@@ -298,4 +302,11 @@ impl Messages {
             self.set_free(&subscription, false);
         }
     }
+}
+
+/// The memory of a message without its variables. Its entries in the indices double it.
+fn envelope_bytes(Message { address, message_id, .. }: &Message) -> usize {
+    address.name.len()
+        + address.correlation_key.len()
+        + 2 * (size_of::<Message>() + message_id.len())
 }

@@ -90,11 +90,15 @@ impl State {
             || self.loops.get(scope).and_then(|found| found.output_name()) == Some(name)
     }
 
-    /// The memory that variables take: those of scopes and of buffered messages, and the input and
-    /// output collections.
+    /// The memory of variables, and of everything else whose size clients and models decide.
     #[must_use]
     pub fn variable_bytes(&self) -> usize {
-        self.variables.bytes() + self.messages.variable_bytes() + self.loops.bytes()
+        self.variables.bytes()
+            + self.messages.variable_bytes()
+            + self.loops.bytes()
+            + self.user_tasks.bytes()
+            + self.jobs.bytes()
+            + self.incidents.bytes()
     }
 
     /// The deleted definitions that still have running instances on this partition.

@@ -166,6 +166,7 @@ impl UserTask {
 pub struct UserTasks {
     by_key: BTreeMap<Key, UserTask>,
     by_element_instance: BTreeMap<Key, Key>,
+    bytes: usize,
 }
 
 impl UserTasks {
@@ -198,16 +199,28 @@ impl UserTasks {
         self.by_key.len()
     }
 
+    /// The size of the variables in changes that wait for a listener.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Adds or replaces a task.
     pub fn insert(&mut self, task: UserTask) {
         self.by_element_instance.insert(task.element_instance, task.key);
-        self.by_key.insert(task.key, task);
+        self.bytes += pending_bytes(&task);
+        self.bytes -= self.by_key.insert(task.key, task).as_ref().map_or(0, pending_bytes);
     }
 
     /// Removes a task.
     pub fn remove(&mut self, key: Key) {
         if let Some(task) = self.by_key.remove(&key) {
+            self.bytes -= pending_bytes(&task);
             self.by_element_instance.remove(&task.element_instance);
         }
     }
+}
+
+fn pending_bytes(task: &UserTask) -> usize {
+    task.change.as_ref().map_or(0, |change| change.variables.as_msgpack().len())
 }

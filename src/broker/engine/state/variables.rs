@@ -200,6 +200,13 @@ impl Variables {
         }
     }
 
+    /// The size of those values that would take new memory.
+    #[must_use]
+    pub fn unshared_bytes(&self, entries: &Entries) -> usize {
+        let values = entries.iter().map(|(_, value)| value);
+        values.filter(|value| self.shared.get(value).is_none()).map(Bytes::len).sum()
+    }
+
     /// The scopes that have variables.
     pub fn scopes(&self) -> impl Iterator<Item = Key> {
         self.by_scope.keys().copied()

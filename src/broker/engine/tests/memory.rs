@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use super::harness::{Cluster, creation, document, json as to_json};
 use super::models::{
     catch, element, flows, for_each, io, mapped_task, message, on_message, on_signal, one_task,
-    process, process_with, repeated, signal, start, task,
+    process, process_with, repeated, signal, start, sub_process, task,
 };
 use crate::{Access, CommandInput, Engine, Input, RequestId, Response, Restoration};
 use beegate_model::{CommandKind, ErrorCode, Key};
@@ -251,4 +251,66 @@ fn collections_count_against_the_budget() {
     let (job, _) = cluster.take(1, "work");
     cluster.complete(job, json!({}));
     assert!(refusal(&mut cluster).is_some());
+}
+
+#[test]
+fn a_full_partition_accepts_what_its_instances_wait_for() {
+    let mut cluster = Cluster::configured(1, |config| config.max_variable_bytes = LARGE / 3);
+    let body = [start("s"), catch("m", &on_message("go")), catch("g", &on_signal("end"))];
+    let beside = message("go", "=1") + &signal("end");
+    cluster.deploy(&process_with("p", &(body.concat() + &flows("s>m>g")), &beside));
+    cluster.create(1, "p", large("x"));
+    assert!(cluster.engines[0].observe().full.is_some());
+    let end = SignalRecord { signal_name: "end".to_owned(), ..SignalRecord::default() };
+    let responses = [
+        cluster.publish(1, "go", "2", 0, json!({})),
+        cluster.call(1, CommandKind::BroadcastSignal, Key::NONE, &end),
+        cluster.publish(1, "go", "1", 1_000, json!({"paid": true})),
+        cluster.call(1, CommandKind::BroadcastSignal, Key::NONE, &end),
+    ];
+    let accepted = responses.map(|response| matches!(response, Response::Event { .. }));
+    assert_eq!(accepted, [false, false, true, true]);
+    assert_eq!((cluster.running(), cluster.engines[0].observe().full), (0, None));
+}
+
+#[test]
+fn outputs_stop_at_twice_the_budget_and_continue_with_more_room() {
+    let collecting = for_each("for i in 1..50 return i", false)
+        .replace("inputElement=", r#"outputCollection="out" outputElement="=large" inputElement="#);
+    let collected = [start("s"), repeated(&task("a", "work"), &collecting), flows("s>a")];
+    let mapping = mapped_task("t", "work", &io(&[], &[("=large + string(item)", "item")]));
+    let inside = [start("i"), mapping, task("u", "later"), flows("i>t>u")].concat();
+    for model in [process("p", &collected.concat()), fifty_of(&sub_process("a", &inside))] {
+        let mut cluster = Cluster::configured(1, |config| config.max_variable_bytes = 5 * LARGE);
+        let complete_all = |cluster: &mut Cluster, job_type| {
+            while let Some((job, _)) = cluster.activate(1, job_type, 1).pop() {
+                cluster.complete(job, json!({}));
+            }
+        };
+        cluster.deploy(&model);
+        cluster.create(1, "p", large("x"));
+        complete_all(&mut cluster, "work");
+        assert_eq!(cluster.engines[0].state.variable_bytes() / LARGE, 10);
+        cluster.engines[0].config.max_variable_bytes = usize::MAX;
+        for (incident, ..) in cluster.incidents(1) {
+            cluster.resolve(incident);
+        }
+        complete_all(&mut cluster, "later");
+        cluster.check_empty();
+    }
+}
+
+#[test]
+fn messages_without_variables_and_error_messages_count() {
+    let mut cluster = Cluster::new(1);
+    cluster.deploy(&one_task("p", "work"));
+    let instance = cluster.create(1, "p", json!({}));
+    let (job, _) = cluster.take(1, "work");
+    cluster.fail(job, 0, 0);
+    assert_eq!(cluster.engines[0].state.variable_bytes(), 2 * "boom".len());
+    cluster.publish(1, "m", &"k".repeat(LARGE), 1_000, json!({}));
+    assert!(cluster.engines[0].state.variable_bytes() > LARGE);
+    cluster.cancel(instance);
+    cluster.advance(1_000);
+    assert_eq!(cluster.engines[0].state.variable_bytes(), 0);
 }

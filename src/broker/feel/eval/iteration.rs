@@ -10,6 +10,10 @@ use crate::model::ast::{Binding, Expr, Quantifier};
 use crate::model::environment::Local;
 use crate::model::value::Value;
 
+/// The units that a result of `for` costs besides its parts. Results are usually new values, so
+/// their memory needs a limit even if many steps are allowed.
+const UNITS_PER_RESULT: usize = 8;
+
 /// Whether a filter expression could be an index that does not depend on the item.
 fn may_be_index(filter: &Expr) -> bool {
     match filter {
@@ -62,6 +66,7 @@ impl Evaluator<'_> {
             let so_far = Local::Bound(partial.clone(), Value::List(out.clone()));
             let value = this.with(so_far, |this| this.eval(body))?;
             this.budget.weigh(&value)?;
+            this.spend(UNITS_PER_RESULT)?;
             if Arc::strong_count(&out) > 1 {
                 // A closure captured `partial`, so pushing will copy it.
                 this.budget.weigh(&Value::List(out.clone()))?;

@@ -7,8 +7,6 @@
 use super::value::Value;
 use crate::error::FeelError;
 
-/// Maximum number of steps: tens of milliseconds of work.
-const MAX_STEPS: usize = 1_000_000;
 /// Maximum number of list items and string bytes produced: four times the message limit.
 const MAX_UNITS: usize = 16 * 1024 * 1024;
 const UNITS: &str = "items and bytes";
@@ -32,6 +30,7 @@ const LEVELS_PER_CALL: usize = 5;
 /// The remaining budget of an evaluation.
 #[derive(Clone, Debug)]
 pub struct Budget {
+    max_steps: usize,
     steps: usize,
     units: usize,
     depth: usize,
@@ -41,11 +40,20 @@ pub struct Budget {
 
 impl Default for Budget {
     fn default() -> Budget {
-        Budget { steps: MAX_STEPS, units: MAX_UNITS, depth: 0, exceeded: None }
+        Budget::new(Budget::DEFAULT_STEPS)
     }
 }
 
 impl Budget {
+    /// The steps of [`Budget::default`]: tens of milliseconds of work.
+    pub const DEFAULT_STEPS: usize = 1_000_000;
+
+    /// A budget of this many steps.
+    #[must_use]
+    pub fn new(steps: usize) -> Budget {
+        Budget { max_steps: steps, steps, units: MAX_UNITS, depth: 0, exceeded: None }
+    }
+
     fn exceed<T>(&mut self, limit: usize, unit: &'static str) -> Result<T, FeelError> {
         self.exceeded = Some((limit, unit));
         Err(FeelError::Exhausted { limit, unit })
@@ -68,7 +76,7 @@ impl Budget {
     pub(crate) fn steps(&mut self, count: usize) -> Result<(), FeelError> {
         match self.steps.checked_sub(count) {
             Some(left) => self.steps = left,
-            None => return self.exceed(MAX_STEPS, "steps"),
+            None => return self.exceed(self.max_steps, "steps"),
         }
         Ok(())
     }
@@ -114,7 +122,7 @@ impl Budget {
     /// The budget used so far, in steps.
     #[must_use]
     pub fn used(&self) -> usize {
-        (MAX_STEPS - self.steps) + (MAX_UNITS - self.units) / UNITS_PER_STEP
+        (self.max_steps - self.steps) + (MAX_UNITS - self.units) / UNITS_PER_STEP
     }
 
     /// Charges for `units` list items or string bytes.

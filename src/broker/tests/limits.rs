@@ -1,0 +1,42 @@
+//! The limits that the configuration sets.
+
+use super::process::{deploy, try_at};
+use super::siblings::create;
+use super::*;
+use beegate_model::CommandKind;
+use beegate_wire::record::{ExpressionRecord, Record as _};
+
+#[tokio::test]
+async fn a_full_partition_is_a_problem_but_no_outage() {
+    let (mut config, cluster) = broker_config();
+    config.variables_size = 3_000;
+    let broker = start(&config, &cluster).unwrap();
+    deploy(&broker).await;
+    create(&broker, 2, &"x".repeat(1_000)).await;
+    let controls = broker.controls();
+    eventually("the partition is full", || controls.problem().is_some()).await;
+    let problem = controls.problem().unwrap();
+    assert!(problem.starts_with("partition 2 ") && problem.contains("variables_size"), "{problem}");
+    assert!(!controls.refuses_all());
+    controls.purge().await.unwrap();
+    assert_eq!(controls.problem(), None);
+    broker.stop();
+}
+
+#[tokio::test]
+async fn the_steps_of_an_expression_are_a_setting() {
+    // The pairs of a join of 1,000 items with 1,000 others are 100 times as many.
+    let join = "={ids: for i in 1..100 return i, all: for i in ids return {id: i}, \
+                found: for i in ids return all[id = i and id > 0]}";
+    let record = ExpressionRecord { expression: join.to_owned(), ..ExpressionRecord::default() };
+    let (mut config, cluster) = broker_config();
+    for (steps, is_enough) in [(config.expression_steps / 100, true), (10_000, false)] {
+        config.expression_steps = steps;
+        let broker = start(&config, &cluster).unwrap();
+        let kind = CommandKind::EvaluateExpression;
+        let reason = try_at(&broker, 1, kind, -1, record.to_bytes()).await.rejection_reason;
+        assert_eq!(reason.is_empty(), is_enough, "{reason}");
+        assert!(is_enough || reason.ends_with("after 10000 steps"), "{reason}");
+        broker.stop();
+    }
+}
