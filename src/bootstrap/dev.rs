@@ -86,7 +86,7 @@ impl Dev {
     ) {
         // A test may never read standard error, and a full pipe would block the broker.
         if !self.arguments.ephemeral {
-            actix_rt::spawn(print_incidents(broker.events()()));
+            actix_rt::spawn(print_incidents(broker.incidents()));
         }
         if let Some((watcher, session)) = self.watcher.zip(self.session) {
             actix_rt::spawn(watcher.run(async move |models| deploy(&session, models).await));

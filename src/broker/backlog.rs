@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::limits::Limits;
-use beegate_engine::{Change, Record, TriggerStep};
+use beegate_engine::{Change, Detail, ElementRef, Record, TriggerStep};
 
 /// The records that are queued for one consumer.
 #[derive(Debug, Default)]
@@ -40,6 +40,13 @@ impl Backlog {
     }
 }
 
+/// The size of the items that a record of an output collection shares with the ones before it.
+pub fn shared_size(record: &Record) -> usize {
+    let Change::Detail(detail) = &record.change else { return 0 };
+    let Detail::Collection { items, .. } = &**detail else { return 0 };
+    items.iter().map(|item| item.len()).sum()
+}
+
 /// The size of the parts of a record that clients can make large.
 pub fn size(record: &Record) -> usize {
     match &record.change {
@@ -47,7 +54,20 @@ pub fn size(record: &Record) -> usize {
         Change::ResourceDeployed(resource) => resource.content.len(),
         Change::VariablesSet { entries, .. } => entries.iter().map(|(_, value)| value.len()).sum(),
         Change::ItemCollected { value, .. } => value.len(),
-        Change::Job { job, .. } => job.error_message.len(),
+        Change::Job { job, variables, .. } => {
+            job.error_message.len() + variables.as_ref().map_or(0, |all| all.as_msgpack().len())
+        }
+        Change::ElementBegan(ElementRef { path: Some(path), .. }) => {
+            path.element_instances.iter().map(|keys| size_of_val(keys) + size_of_val(&**keys)).sum()
+        }
+        Change::Detail(detail) => match &**detail {
+            Detail::Signal { variables, .. } => variables.as_msgpack().len(),
+            Detail::MessageWait { delivery: Some(message), .. } => {
+                message.variables.as_msgpack().len()
+            }
+            Detail::Collection { items, .. } => size_of_val(&**items),
+            _ => 0,
+        },
         Change::Incident { incident, .. } => incident.message.len(),
         Change::UserTask(step) => step.record.variables.as_msgpack().len(),
         Change::MessageRejected(message) => message.variables.as_msgpack().len(),

@@ -86,6 +86,11 @@ impl BrokerHandle {
         move || Box::pin(sinks.subscribers.lines())
     }
 
+    /// Subscribes to the new records of incidents, each as a line of JSON.
+    pub fn incidents(&self) -> futures::stream::BoxStream<'static, String> {
+        Box::pin(self.components.sinks.incident_subscribers.lines())
+    }
+
     /// Returns a function that says when the engines next have work without a new input. While
     /// they are at work, that time is not in the future.
     pub fn next_due(&self) -> impl Fn() -> Option<Millis> + Send + Sync + 'static {

@@ -89,6 +89,7 @@ fn engines(config: &config::Broker) -> Engines<Engine> {
     let partitions = config.partitions;
     let keep_history = !config.data.is_empty();
     let keep_records = config.records_events();
+    let keep_details = !config.export_to.is_empty();
     let release = version::release(config.camunda_version);
     let max_variable_bytes = config.variables_size / usize::from(partitions.max(1));
     let max_expression_steps = config.expression_steps;
@@ -96,6 +97,7 @@ fn engines(config: &config::Broker) -> Engines<Engine> {
         let config = EngineConfig {
             max_variable_bytes,
             max_expression_steps,
+            keep_details,
             ..EngineConfig::new(id, partitions)
         };
         Engine::new(EngineConfig { keep_history, keep_records, release, ..config })

@@ -10,7 +10,7 @@ use crate::jobs::Jobs;
 use crate::limits::Limits;
 use crate::partition::{Partition, PartitionOutput, RecordSink};
 use crate::search::Search;
-use beegate_engine::{PartitionMessage, Record, StreamId};
+use beegate_engine::{Change, PartitionMessage, Record, StreamId};
 use beegate_model::{BrokerId, Key, PartitionId};
 use beegate_runtime::task;
 use beegate_wire::record::JobRecord;
@@ -54,6 +54,8 @@ pub struct Sinks {
     pub exporters: Exporters,
     /// Readers of the live event stream.
     pub subscribers: Subscribers,
+    /// Readers of the incidents in that stream.
+    pub incident_subscribers: Subscribers,
     /// The search index, if enabled.
     pub search: Option<Arc<Search>>,
     /// The limits on what waits for one consumer.
@@ -64,9 +66,15 @@ impl RecordSink for Sinks {
     fn publish(&self, partition: PartitionId, records: Vec<Record>) {
         self.exporters.publish(partition, &records);
         self.subscribers.publish(partition, &records);
+        let is_incident = |record: &&Record| matches!(record.change, Change::Incident { .. });
+        self.incident_subscribers.publish(partition, records.iter().filter(is_incident));
         if let Some(search) = &self.search {
             search.publish(partition, records);
         }
+    }
+
+    fn needs_details(&self) -> bool {
+        !self.exporters.is_empty() || !self.subscribers.is_empty()
     }
 
     fn checkpoint(&self, partition: PartitionId, position: u64) -> BoxFuture<'static, bool> {

@@ -137,7 +137,13 @@ impl Components {
             limits,
         );
         let (subscribers, limits) = (Subscribers::default(), *limits);
-        let sinks = Arc::new(Sinks { exporters, subscribers, search: search.clone(), limits });
+        let sinks = Arc::new(Sinks {
+            exporters,
+            subscribers,
+            incident_subscribers: Subscribers::default(),
+            search: search.clone(),
+            limits,
+        });
         let context = Arc::new(Context {
             node: Arc::new(node),
             metadata,

@@ -94,6 +94,11 @@ impl Engine {
         }
     }
 
+    /// Sets [`EngineConfig::keep_details`].
+    pub const fn keep_details(&mut self, keep: bool) {
+        self.config.keep_details = keep;
+    }
+
     /// Sets [`EngineConfig::supervisor`].
     pub fn supervise(&mut self, supervisor: Arc<dyn Supervisor>) {
         self.config.supervisor = Some(supervisor);
@@ -208,7 +213,7 @@ impl Engine {
         let first = self.records.len();
         for event in batch.events {
             if self.config.keep_records {
-                records::apply(&mut self.state, batch.at, event, &mut self.records);
+                records::apply(&self.config, &mut self.state, batch.at, event, &mut self.records);
             } else {
                 self.state.apply(event);
             }

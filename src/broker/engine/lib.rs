@@ -41,7 +41,9 @@ pub use beegate_model::Tenants;
 pub use codec::{CodecError, Restoration, write as write_history};
 pub use command::authorize;
 pub use engine::Engine;
-pub use records::change::{Awaited, Change, Deployment, ElementRef, JobStep, Record, derived_key};
+pub use records::change::{
+    Awaited, CallPath, Change, Deployment, Detail, ElementRef, JobStep, Record, derived_key,
+};
 pub use records::explanation::{Cause, DecisionTrace, FlowChoice, Origin, Read, Trace};
 pub use records::trigger::{StartStep, TriggerStep};
 pub use records::user_task::TaskStep;

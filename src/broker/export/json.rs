@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use super::deployed::{self, Content};
 use crate::version::VERSION;
 use beegate_engine::{
-    Change, ElementRef, Incident, Job, JobStep, Name, Owner, Record, StartStep, Subscription,
-    TaskStep, TriggerStep, derived_key,
+    Change, Detail, ElementRef, Incident, Job, JobStep, Name, Owner, Record, StartStep,
+    Subscription, TaskStep, TriggerStep, derived_key,
 };
 use beegate_model::{Key, Millis, PartitionId};
 use beegate_wire::msgpack::json::msgpack_to_json;
@@ -71,6 +71,7 @@ fn content(at: Millis, change: &Change) -> Vec<Content> {
             value["flowScopeKey"] = scope.key.0.into();
             (value_type, intent, *key, value)
         }
+        Change::VariablesSet { origin, .. } if origin.is_exported => return Vec::new(),
         Change::VariablesSet { scope, entries, are_new, .. } => {
             let set = |((name, value), is_new): (&(Name, bytes::Bytes), &bool)| {
                 let intent = if *is_new { "CREATED" } else { "UPDATED" };
@@ -81,7 +82,10 @@ fn content(at: Millis, change: &Change) -> Vec<Content> {
         Change::VariablesMigrated { scope, names } => {
             return names.iter().map(|name| variable(scope, "MIGRATED", name, "null")).collect();
         }
-        Change::Job { job, step, owner } => return Vec::from_iter(job_record(job, *step, owner)),
+        Change::Job { job, step, owner, variables } => {
+            return Vec::from_iter(job_record(job, *step, owner, variables.as_ref()));
+        }
+        Change::Detail(detail) => return detail_records(detail),
         Change::Trigger(step) => trigger(at, step),
         Change::UserTask(step) => user_task(step),
         Change::Incident { incident, element_ref, resolved } => {
@@ -130,6 +134,76 @@ fn object(bytes: &bytes::Bytes) -> Value {
     serde_json::from_str(&json_string(bytes)).unwrap_or_else(|_| json!({}))
 }
 
+fn optional_object(variables: Option<&Document>) -> Value {
+    variables.map_or_else(|| json!({}), |variables| object(variables.as_msgpack()))
+}
+
+fn with_path(mut value: Value, element_ref: &ElementRef) -> Value {
+    let path = element_ref.path.clone().unwrap_or_default();
+    value["elementInstancePath"] = json!(path.element_instances);
+    value["processDefinitionPath"] = json!(path.definitions);
+    value["callingElementPath"] = json!(path.calling_elements);
+    value
+}
+
+fn detail_records(detail: &Detail) -> Vec<Content> {
+    vec![match detail {
+        Detail::Collection { scope, name, items } => {
+            let items: Vec<_> = items.iter().map(json_string).collect();
+            variable(scope, "UPDATED", name, &format!("[{}]", items.join(",")))
+        }
+        Detail::Signal { key, tenant, name, variables } => {
+            let variables = object(variables.as_msgpack());
+            let value = json!({"signalName": name, "variables": variables, "tenantId": tenant});
+            ("SIGNAL", "BROADCASTED", *key, value)
+        }
+        Detail::SignalWait { intent, wait, definition, owner } => {
+            let value = json!({
+                "signalName": wait.name,
+                "bpmnProcessId": definition.process_id(),
+                "processDefinitionKey": definition.key.0,
+                "catchEventId": definition.process.element(wait.event).id,
+                "catchEventInstanceKey": owner.as_ref().map_or(-1, |owner| owner.key.0),
+                "processInstanceKey": owner.as_ref().map_or(-1, |owner| owner.process_instance.0),
+                "rootProcessInstanceKey": owner.as_ref().map_or(-1, |owner| owner.root.0),
+                "tenantId": wait.tenant,
+            });
+            ("SIGNAL_SUBSCRIPTION", *intent, wait.key, value)
+        }
+        Detail::Escalation { key, thrower, code, catch_event } => {
+            let value = json!({
+                "processInstanceKey": thrower.process_instance.0,
+                "escalationCode": code,
+                "throwElementId": thrower.element_id(),
+                "catchElementId": catch_event.as_deref().unwrap_or_default(),
+                "tenantId": thrower.definition.tenant,
+            });
+            let intent = if catch_event.is_some() { "ESCALATED" } else { "NOT_ESCALATED" };
+            ("ESCALATION", intent, *key, value)
+        }
+        Detail::MessageWait { intents, wait, owner, delivery } => {
+            let value = json!({
+                "bpmnProcessId": owner.definition.process_id(),
+                "processDefinitionKey": owner.definition.key.0,
+                "processInstanceKey": owner.process_instance.0,
+                "rootProcessInstanceKey": owner.root.0,
+                "businessId": owner.names.as_ref().map_or("", |names| &names.business_id),
+                "elementInstanceKey": owner.key.0,
+                "elementId": owner.definition.process.element(wait.event).id,
+                "messageName": wait.id.name,
+                "correlationKey": wait.correlation_key,
+                "interrupting": wait.interrupting,
+                "messageKey": delivery.as_ref().map_or(-1, |delivery| delivery.message.0),
+                "variables": optional_object(delivery.as_ref().map(|delivery| &delivery.variables)),
+                "tenantId": owner.definition.tenant,
+            });
+            let key = derived_key(owner.key, &format!("message {}", wait.id.name));
+            let record = |&intent| ("PROCESS_MESSAGE_SUBSCRIPTION", intent, key, value.clone());
+            return intents.iter().map(record).collect();
+        }
+    }]
+}
+
 fn element(element_ref: &ElementRef, intent: &'static str) -> Content {
     let element = element_ref.definition.process.element(element_ref.element);
     let (parent_element, parent) = element_ref.caller.unwrap_or((Key(-1), Key(-1)));
@@ -145,17 +219,19 @@ fn element(element_ref: &ElementRef, intent: &'static str) -> Content {
         "parentProcessInstanceKey": parent.0,
         "parentElementInstanceKey": parent_element.0,
         "tenantId": &*element_ref.definition.tenant,
-        "elementInstancePath": [],
-        "processDefinitionPath": [],
-        "callingElementPath": [],
         "rootProcessInstanceKey": element_ref.root.0,
         "businessId": element_ref.names.as_ref().map_or("", |names| &names.business_id),
         "tags": element_ref.names.as_ref().map_or(&[][..], |names| &names.tags),
     });
-    ("PROCESS_INSTANCE", intent, element_ref.key, value)
+    ("PROCESS_INSTANCE", intent, element_ref.key, with_path(value, element_ref))
 }
 
-fn job_record(job: &Job, step: JobStep, owner: &Owner) -> Option<Content> {
+fn job_record(
+    job: &Job,
+    step: JobStep,
+    owner: &Owner,
+    variables: Option<&Document>,
+) -> Option<Content> {
     let it = job.to_record(Document::empty());
     let intent = match step {
         JobStep::Created => "CREATED",
@@ -175,7 +251,7 @@ fn job_record(job: &Job, step: JobStep, owner: &Owner) -> Option<Content> {
     let value = json!({
         "type": it.job_type,
         "customHeaders": object(&it.custom_headers.0),
-        "variables": {},
+        "variables": optional_object(variables),
         "worker": it.worker,
         "retries": it.retries,
         "retryBackoff": it.retry_backoff,
@@ -321,12 +397,9 @@ fn incident_record(incident: &Incident, element_ref: &ElementRef, intent: &'stat
         "elementInstanceKey": element_ref.key.0,
         "jobKey": incident.job.map_or(-1, |job| job.0),
         "variableScopeKey": incident.variable_scope.0,
-        "elementInstancePath": [],
-        "processDefinitionPath": [],
-        "callingElementPath": [],
         "tenantId": &*element_ref.definition.tenant,
     });
-    ("INCIDENT", intent, incident.key, value)
+    ("INCIDENT", intent, incident.key, with_path(value, element_ref))
 }
 
 fn subscription_record(it: &Subscription, state: &'static str, message: Option<Key>) -> Content {

@@ -107,6 +107,12 @@ impl Exporters {
         targets.iter().enumerate().map(start).collect::<Result<_, _>>().map(Self)
     }
 
+    /// Whether there is none.
+    #[must_use]
+    pub const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Queues the records of a partition for every exporter.
     pub fn publish(&self, partition: PartitionId, records: &[Record]) {
         for exporter in &self.0 {

@@ -6,11 +6,14 @@ use futures::stream::{self, Stream};
 use tokio::sync::broadcast::{self, error::RecvError};
 
 use super::json::records;
+use crate::backlog;
 use beegate_engine::Record;
 use beegate_model::PartitionId;
 
 /// Records buffered per subscriber. A slower one misses some and receives their count.
 const WAITING_MAX: usize = 10_000;
+/// The largest output collection that is sent after each result. Partitions wait for its conversion.
+const COLLECTION_BYTES: usize = 64 << 10;
 
 /// The subscribers of the event stream. Without any, publishing is free.
 #[derive(Clone, Debug)]
@@ -23,12 +26,23 @@ impl Default for Subscribers {
 }
 
 impl Subscribers {
+    /// Whether there is none.
+    pub fn is_empty(&self) -> bool {
+        self.0.receiver_count() == 0
+    }
+
     /// Sends the records of a partition to all subscribers.
-    pub fn publish(&self, partition: PartitionId, events: &[Record]) {
-        if self.0.receiver_count() == 0 {
+    pub fn publish<'a>(
+        &self,
+        partition: PartitionId,
+        events: impl IntoIterator<Item = &'a Record>,
+    ) {
+        if self.is_empty() {
             return;
         }
-        for record in events.iter().flat_map(|record| records(partition, record)) {
+        let events =
+            events.into_iter().filter(|record| backlog::shared_size(record) <= COLLECTION_BYTES);
+        for record in events.flat_map(|record| records(partition, record)) {
             // An error means that the last subscriber has left.
             self.0.send(format!("{record}\n").into()).ok();
         }

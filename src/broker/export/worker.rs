@@ -139,6 +139,7 @@ impl Worker {
                     for of_event in records.chunk_by(|one, next| one.position == next.position) {
                         exported.extend(progress.number(*partition, of_event));
                         bytes += of_event.iter().map(backlog::size).sum::<usize>();
+                        bytes += of_event.iter().map(backlog::shared_size).sum::<usize>();
                         if bytes > BATCH_BYTES {
                             self.deliver(&std::mem::take(&mut exported)).then_some(())?;
                             bytes = 0;

@@ -29,6 +29,9 @@ pub trait RecordSink: Send + Sync {
     /// Consumes new records.
     fn publish(&self, partition: PartitionId, records: Vec<Record>);
 
+    /// Whether somebody reads the records and fields that searches do not need.
+    fn needs_details(&self) -> bool;
+
     /// Announces that all records up to this position are published. The future yields true once
     /// they are consumed durably, so that the log no longer needs their events.
     fn checkpoint(&self, partition: PartitionId, position: u64) -> BoxFuture<'static, bool>;

@@ -38,6 +38,8 @@ pub trait Processor: Sized + Send + 'static {
     fn history(&mut self) -> Result<Vec<u8>, CodecError>;
     /// Deletes all state except the key counter.
     fn purge(&mut self);
+    /// Sets whether records include what only exporters use.
+    fn keep_details(&mut self, keep: bool);
     /// Takes the records since the last call.
     fn records(&mut self) -> Vec<Record>;
     /// Queues records of the whole state for [`Processor::records`].
@@ -90,6 +92,10 @@ impl Processor for Engine {
 
     fn purge(&mut self) {
         Engine::purge(self);
+    }
+
+    fn keep_details(&mut self, keep: bool) {
+        Engine::keep_details(self, keep);
     }
 
     fn records(&mut self) -> Vec<Record> {

@@ -24,7 +24,8 @@ use beegate_model::PartitionId;
 
 /// The format version. Increase it when older releases cannot read the file, and keep reading the
 /// old format in [`Store::open`]. Format 3 has the tables of 2, but may refer to variables by number.
-const FORMAT: u32 = 3;
+/// Format 4 has further events and fields.
+const FORMAT: u32 = 4;
 /// The SQLite application id of a broker's database (`bgat`).
 const APPLICATION: u32 = 0x6267_6174;
 const TABLES: &str = "

@@ -376,6 +376,7 @@ impl<P: Processor> PartitionTask<P> {
 
     fn handle(&mut self, input: Input) {
         let Some(mut leader) = self.leader.take() else { return };
+        leader.processor.keep_details(self.env.sink.needs_details());
         let (now, outputs) = (self.env.clock.now(), &mut self.outputs);
         let handled = catch_unwind(AssertUnwindSafe(move || {
             leader.handle(now, input, outputs);

@@ -94,6 +94,7 @@ fn write_one(
         Change::ResourceDeleted(key) => deployments::resource_deleted(database, *key),
         Change::Deployed(_)
         | Change::ItemCollected { .. }
+        | Change::Detail(_)
         | Change::VariablesMigrated { .. }
         | Change::IncidentMigrated { .. } => Ok(()),
         Change::ElementStepped { element_ref, intent } => match element_ref.element().kind {

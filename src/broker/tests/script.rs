@@ -132,6 +132,8 @@ impl Processor for Script {
 
     fn begin(&mut self, _: Millis) {}
 
+    fn keep_details(&mut self, _: bool) {}
+
     fn supervise(&mut self, _: Arc<dyn Supervisor>) {}
 
     fn history(&mut self) -> Result<Vec<u8>, CodecError> {

@@ -56,6 +56,8 @@ pub struct EngineConfig {
     pub keep_history: bool,
     /// Whether to collect records for search and exporters; see [`crate::Engine::take_records`].
     pub keep_records: bool,
+    /// Whether the records include what only exporters use.
+    pub keep_details: bool,
     /// The Camunda release whose rules apply to deployments and expressions. `None` means the
     /// newest, with our FEEL and DMN extensions.
     pub release: Option<beegate_model::Release>,
@@ -85,6 +87,7 @@ impl EngineConfig {
             resend_after_ms: 5_000,
             keep_history: false,
             keep_records: false,
+            keep_details: false,
             release: None,
             cluster_wide: Arc::default(),
             supervisor: None,

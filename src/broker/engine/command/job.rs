@@ -102,11 +102,13 @@ pub fn complete(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         let plan = element::plan_ad_hoc(tx, scope, &result.activate_elements, done, cancel_rest)
             .or_else(|(rejection, problem)| result_refused(&job, rejection, &problem))?;
         removed(tx, &job, named);
+        report_variables(tx, &record.variables);
         scope::propagate(tx, scope, variables);
         element::execute_ad_hoc_plan(tx, scope, plan);
         return job_event(&job, record.variables, intents::COMPLETED);
     }
     removed(tx, &job, named);
+    report_variables(tx, &record.variables);
     match job.listener {
         Some(event) => element::listener_completed(tx, job.element_instance, event, variables),
         None => element::complete(tx, job.element_instance, variables),
@@ -120,6 +122,13 @@ fn removed(tx: &mut Transaction<'_>, job: &Job, named: Option<Event>) {
         tx.emit(named);
     }
     tx.emit(Event::JobRemoved { key: job.key, element_instance: job.element_instance });
+}
+
+/// Adds the command's variables to the record of the job's last event.
+fn report_variables(tx: &mut Transaction<'_>, variables: &Document) {
+    if tx.config.keep_details && !variables.is_empty() {
+        tx.emit(Event::JobVariablesReported { variables: variables.clone() });
+    }
 }
 
 fn result_refused<T>(job: &Job, rejection: RejectionType, problem: &str) -> Result<T, Refusal> {
@@ -146,6 +155,7 @@ pub fn fail(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         recurs_at: waits.then(|| tx.now + Millis(record.retry_backoff)),
         message: shortened(record.error_message),
     });
+    report_variables(tx, &record.variables);
     scope::set_local(tx, element_instance, variables);
     if record.retries <= 0 {
         no_retries(tx, key);
@@ -207,11 +217,13 @@ pub fn throw_error(tx: &mut Transaction<'_>, command: &CommandInput) -> Processe
     match element::find_catcher(tx, job.element_instance, Thrown::Error(&job.error_code)) {
         Some(catcher) => {
             error_thrown(tx, &job);
+            report_variables(tx, &record.variables);
             tx.emit(Event::JobRemoved { key: job.key, element_instance: job.element_instance });
             element::catch(tx, &catcher, variables);
         }
         None => {
             uncaught(tx, &job);
+            report_variables(tx, &record.variables);
             // Recorded: grpc/throw-error-unhandled.
             job.element_id = "NO_CATCH_EVENT_FOUND".into();
         }

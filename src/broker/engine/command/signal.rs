@@ -3,7 +3,7 @@
 use super::outcome::{Processed, check_size, event};
 use crate::api::CommandInput;
 use crate::execution::transaction::Transaction;
-use crate::state::{Event, entries};
+use crate::state::entries;
 use crate::trigger::signal;
 use beegate_model::ValueType;
 use beegate_model::intent::signal as intents;
@@ -14,9 +14,7 @@ pub fn broadcast(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed 
     let record = SignalRecord::from_bytes(&command.value)?;
     entries(&record.variables)?;
     check_size(tx, &record.variables)?;
-    let key = tx.new_key();
-    tx.emit(Event::KeyUsed { key });
-    signal::broadcast(
+    let key = signal::broadcast(
         tx,
         &record.tenant_id,
         &record.signal_name,

@@ -2,20 +2,9 @@
 
 use super::{event_sub_process, lifecycle};
 use crate::execution::transaction::Transaction;
-use crate::state::{Entries, Event, MessageWait, Occurrence, Part, Phase};
+use crate::state::{Entries, Occurrence, Part, Phase};
 use beegate_bpmn::{ElementIndex, ElementKind};
 use beegate_model::Key;
-
-/// Triggers the event that a message was correlated to.
-pub fn message_arrived(tx: &mut Transaction<'_>, wait: MessageWait, variables: Entries) {
-    let MessageWait { id, event, interrupting, .. } = wait;
-    let element_instance = id.element_instance;
-    if interrupting {
-        // The subscription is closed when its partition receives the acceptance.
-        tx.emit(Event::MessageWaitEnded { id });
-    }
-    trigger(tx, element_instance, event, variables);
-}
 
 /// Triggers an event of an element instance.
 pub fn trigger(

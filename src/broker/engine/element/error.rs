@@ -43,6 +43,13 @@ pub struct Catcher {
     pub interrupts: bool,
 }
 
+impl Catcher {
+    /// The id of the catch event.
+    pub fn event_id(&self, tx: &Transaction<'_>) -> Option<String> {
+        Some(tx.state.elements.get(self.watched)?.definition.process.element(self.event).id.clone())
+    }
+}
+
 /// The event nearest to `thrower` that catches this.
 pub fn find_catcher(tx: &Transaction<'_>, thrower: Key, thrown: Thrown<'_>) -> Option<Catcher> {
     let elements = &tx.state.elements;

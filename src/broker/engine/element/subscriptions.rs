@@ -202,13 +202,16 @@ fn open(
     let partition = partition_of_correlation_key(&correlation_key, tx.config.partitions);
     let name: Arc<str> = name.into();
     let id = SubscriptionId { element_instance: context.key, name: name.clone() };
-    let wait = MessageWait { id: id.clone(), event, partition, interrupting };
-    tx.emit(Event::MessageAwaited { wait });
-    let address = Address {
-        tenant: context.definition.tenant.clone(),
-        name,
-        correlation_key: correlation_key.into(),
+    let correlation_key: Arc<str> = correlation_key.into();
+    let wait = MessageWait {
+        id: id.clone(),
+        event,
+        partition,
+        interrupting,
+        correlation_key: correlation_key.clone(),
     };
+    tx.emit(Event::MessageAwaited { wait });
+    let address = Address { tenant: context.definition.tenant.clone(), name, correlation_key };
     let command = SubscribeCommand {
         id,
         address,

@@ -6,7 +6,7 @@ use super::lifecycle::activated;
 use super::{compensation, expression, job_task};
 use crate::api::access::Access;
 use crate::execution::transaction::Transaction;
-use crate::state::{Entries, Step, document};
+use crate::state::{Entries, Event, Step, document};
 use crate::trigger::signal;
 use beegate_bpmn::Throw;
 
@@ -28,6 +28,9 @@ pub fn begin(tx: &mut Transaction<'_>, context: &Context, throw: &Throw) -> Resu
             let code = expression::string(tx, context.key, code)?;
             activated(tx, context);
             let catcher = error::find_catcher(tx, context.key, Thrown::Escalation(&code));
+            let catch_event = catcher.as_ref().and_then(|catcher| catcher.event_id(tx));
+            let key = tx.new_key();
+            tx.emit(Event::Escalated { key, thrower: context.key, code, catch_event });
             if let Some(catcher) = &catcher {
                 error::catch(tx, catcher, Entries::new());
             }

@@ -1,6 +1,7 @@
 //! Raising and discarding incidents, and their records.
 
-use crate::state::{Definition, ElementInstance, Event, Incident, IncidentKind, State};
+use crate::records::change::CallPath;
+use crate::state::{Definition, Event, Incident, IncidentKind, State};
 
 use crate::execution::transaction::Transaction;
 use beegate_model::Key;
@@ -44,41 +45,17 @@ pub fn record(state: &State, incident: &Incident) -> IncidentRecord {
         variable_scope_key: incident.variable_scope.0,
         ..IncidentRecord::default()
     };
-    if let Some(instance) = state.elements.get(incident.element_instance) {
+    if let Some(instance) = state.element_ref_of(incident.element_instance) {
         let definition: &Definition = &instance.definition;
         record.bpmn_process_id = definition.process_id().to_owned();
         record.process_definition_key = definition.key.0;
         record.process_instance_key = instance.process_instance.0;
         record.element_id = definition.process.element(instance.element).id.to_string();
         record.tenant_id = definition.tenant.to_string();
-        for (process, innermost) in calls(state, incident.element_instance) {
-            record.process_definition_path.push(process.definition.key.0);
-            record.element_instance_path.push(path(state, innermost));
-            if let Some(call) = process.caller.and_then(|caller| state.elements.get(caller)) {
-                record.calling_element_path.push(call.definition.process.call_number(call.element));
-            }
-        }
+        let path = CallPath::of(state, &instance);
+        record.element_instance_path = path.element_instances;
+        record.process_definition_path = path.definitions;
+        record.calling_element_path = path.calling_elements;
     }
     record
-}
-
-/// The call hierarchy of an element instance, outermost first. Each process instance is paired with
-/// its element instance on the path.
-fn calls(state: &State, element_instance: Key) -> Vec<(&ElementInstance, Key)> {
-    let process_of = |key: Key| {
-        let process = state.elements.get(state.elements.get(key)?.process_instance)?;
-        Some((process, key))
-    };
-    let innermost = process_of(element_instance);
-    let upwards = std::iter::successors(innermost, |(process, _)| process_of(process.caller?));
-    let mut calls: Vec<_> = upwards.collect();
-    calls.reverse();
-    calls
-}
-
-/// Keys from the process instance down to an element instance.
-fn path(state: &State, element_instance: Key) -> Vec<i64> {
-    let mut keys: Vec<i64> = state.elements.enclosing(element_instance).map(|key| key.0).collect();
-    keys.reverse();
-    keys
 }

@@ -12,7 +12,7 @@ use crate::records::explanation::Cause;
 use crate::state::{Event, EventBatch, PartitionMessage, RemoteCommand, State, Step};
 use beegate_feel::Budget;
 use beegate_model::{CommandKind, Key, Millis, PartitionId};
-use beegate_wire::record::{DecisionEvaluationRecord, JobRecord, Record as _};
+use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord, Record as _};
 
 /// Number of expression evaluation steps that cost as much as one engine step.
 const EVALUATION_STEPS_PER_STEP: usize = 256;
@@ -114,7 +114,7 @@ impl<'a> Transaction<'a> {
             self.events.push(event.clone());
         }
         if self.config.keep_records {
-            records::apply(self.state, self.now, event, self.records);
+            records::apply(self.config, self.state, self.now, event, self.records);
         } else {
             self.state.apply(event);
         }
@@ -127,6 +127,11 @@ impl<'a> Transaction<'a> {
                 .borrow_mut()
                 .push(Event::DecisionEvaluated { key, record: record.to_bytes() });
         }
+    }
+
+    /// The variables for an event that has them only for exporters.
+    pub fn exported(&self, variables: &Document) -> Document {
+        if self.config.keep_details { variables.clone() } else { Document::empty() }
     }
 
     /// Adds a record that no event stands for.

@@ -8,12 +8,12 @@ use crate::records::explanation::{DecisionTrace, FlowChoice, Origin};
 use crate::records::trigger::TriggerStep;
 use crate::records::user_task::TaskStep;
 use crate::state::{
-    Definition, Entries, Incident, Job, Labels, Message, MessageWait, Name, Owner, Resource,
-    Subscription,
+    Definition, Delivery, Entries, Incident, Job, Labels, Message, MessageWait, Name, Owner,
+    Resource, SignalWait, Subscription,
 };
 use beegate_bpmn::{Element, ElementIndex, FlowIndex};
 use beegate_model::{Key, Millis};
-use beegate_wire::record::DecisionEvaluationRecord;
+use beegate_wire::record::{DecisionEvaluationRecord, Document};
 
 /// A change with its position and time.
 #[derive(Clone, Debug)]
@@ -42,6 +42,8 @@ pub struct ElementRef {
     pub process_instance: Key,
     /// The root of the process instance's call hierarchy.
     pub root: Key,
+    /// Its place in the call hierarchy, in the records that export it.
+    pub path: Option<Arc<CallPath>>,
     /// The containing sub-process or process.
     pub scope: Option<Key>,
     /// For a called process: the call activity and its process instance.
@@ -77,6 +79,43 @@ impl ElementRef {
             _ => self.element().bpmn_element_type(),
         }
     }
+}
+
+/// The way from the outermost calling process instance to an element instance.
+#[derive(Debug, Default)]
+pub struct CallPath {
+    /// For each process instance, the keys from it down to the call activity or the element.
+    pub element_instances: Vec<Vec<i64>>,
+    /// The definition of each process instance.
+    pub definitions: Vec<i64>,
+    /// The number of each call activity in its process.
+    pub calling_elements: Vec<i32>,
+}
+
+/// The content of a record that only exporters use.
+#[derive(Debug)]
+#[allow(missing_docs, reason = "the fields are explained by their names and types")]
+pub enum Detail {
+    /// A signal was broadcast.
+    Signal { key: Key, tenant: Arc<str>, name: Arc<str>, variables: Document },
+    /// A signal subscription changed. That of a process's start event has no owner.
+    SignalWait {
+        intent: &'static str,
+        wait: SignalWait,
+        definition: Arc<Definition>,
+        owner: Option<ElementRef>,
+    },
+    /// An escalation was thrown.
+    Escalation { key: Key, thrower: ElementRef, code: String, catch_event: Option<String> },
+    /// The instance's side of a message subscription changed.
+    MessageWait {
+        intents: &'static [&'static str],
+        wait: MessageWait,
+        owner: ElementRef,
+        delivery: Option<Delivery>,
+    },
+    /// An output collection after a result.
+    Collection { scope: ElementRef, name: Name, items: Vec<Bytes> },
 }
 
 /// What an intermediate catch event waits for, other than a message.
@@ -197,7 +236,11 @@ pub enum Change {
         step: JobStep,
         /// Its process instance.
         owner: Owner,
+        /// The variables of the worker's command, for exporters.
+        variables: Option<Document>,
     },
+    /// A change that only exporters use.
+    Detail(Arc<Detail>),
     /// A user task changed.
     UserTask(Box<TaskStep>),
     /// A timer or a message changed.

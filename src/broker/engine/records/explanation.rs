@@ -29,6 +29,8 @@ pub struct Origin {
     pub cause: Option<Cause>,
     /// The partition's next key at that moment. Element instances from this key on started later.
     pub next_key: Option<Key>,
+    /// Whether exporters already have the value: an output collection at the end of its activity.
+    pub is_exported: bool,
 }
 
 /// An outgoing flow of an exclusive or inclusive gateway.

@@ -6,7 +6,12 @@ use beegate_model::Key;
 
 /// A step after which the job is as given.
 pub fn step(state: &State, job: Job, step: JobStep) -> Change {
-    Change::Job { owner: state.owner(job.process_instance), job: Box::new(job), step }
+    Change::Job {
+        owner: state.owner(job.process_instance),
+        job: Box::new(job),
+        step,
+        variables: None,
+    }
 }
 
 /// Passes the steps that an event stands for to `push`. `state` is the state before the event.

@@ -4,6 +4,7 @@
 //! built before the event is applied, which may remove them.
 
 pub mod change;
+mod details;
 pub mod explanation;
 pub mod job;
 pub mod trigger;
@@ -13,6 +14,7 @@ use self::change::{Awaited, Change, Deployment, ElementRef, JobStep, Record};
 use self::explanation::Origin;
 use self::trigger::TriggerStep;
 use self::user_task::TaskStep;
+use crate::api::EngineConfig;
 use crate::state::{
     ConditionWait, ElementInstance, Entity, Event, JobState, Name, Part, Repetition, SignalWait,
     State, Timer,
@@ -33,6 +35,7 @@ impl State {
             definition: instance.definition.clone(),
             process_instance: instance.process_instance,
             root: self.root_of(caller.map_or(instance.process_instance, |(_, parent)| parent)),
+            path: None,
             scope: instance.scope.map(|scope| self.flow_scope(scope)),
             caller,
             is_body: instance.part == Part::Body,
@@ -62,7 +65,33 @@ impl State {
 }
 
 /// Applies an event and appends its records.
-pub fn apply(state: &mut State, at: Millis, event: Event, records: &mut Vec<Record>) {
+pub fn apply(
+    config: &EngineConfig,
+    state: &mut State,
+    at: Millis,
+    event: Event,
+    records: &mut Vec<Record>,
+) {
+    if !config.keep_details {
+        return apply_for_search(state, at, event, records);
+    }
+    details::add_job_variables(&event, records);
+    let (first, mut added) = (records.len(), Vec::from_iter(details::of_event(state, &event)));
+    apply_for_search(state, at, event, records);
+    for record in &mut records[first..] {
+        details::complete(state, &mut record.change, &mut added);
+    }
+    let (position, changes) =
+        (state.position, added.into_iter().map(Into::into).map(Change::Detail));
+    records.extend(changes.map(|change| Record {
+        position,
+        at,
+        operation_reference: None,
+        change,
+    }));
+}
+
+fn apply_for_search(state: &mut State, at: Millis, event: Event, records: &mut Vec<Record>) {
     let position = state.position + 1;
     let mut push =
         |change| records.push(Record { position, at, operation_reference: None, change });
@@ -154,7 +183,9 @@ fn collection_set(state: &State, key: Key, is_new: bool) -> Option<Change> {
     let (name, value) = state.loops.get(key)?.output()?;
     let entries = vec![(name.clone(), value)];
     let scope = state.element_ref_of(key)?;
-    Some(Change::VariablesSet { scope, entries, are_new: vec![is_new], origin: state.origin() })
+    let mut origin = state.origin();
+    origin.is_exported = !is_new && details::short_collection(state, key).is_some();
+    Some(Change::VariablesSet { scope, entries, are_new: vec![is_new], origin })
 }
 
 fn change(state: &State, event: &Event) -> Option<Change> {

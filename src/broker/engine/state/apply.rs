@@ -17,6 +17,8 @@ impl State {
         match event {
             Event::KeyUsed { key }
             | Event::Deployed { key, .. }
+            | Event::Escalated { key, .. }
+            | Event::SignalBroadcast { key, .. }
             | Event::DecisionEvaluated { key, .. } => self.keys.used(key),
             Event::ClockSet { key, pinned } => {
                 self.keys.used(key);
@@ -307,6 +309,11 @@ impl State {
             }
             Event::MessageAwaited { wait } => self.waits.insert(wait),
             Event::MessageWaitEnded { id } => self.waits.remove(&id),
+            Event::MessageDelivered { id, .. } => {
+                if self.waits.get(&id).is_some_and(|wait| wait.interrupting) {
+                    self.waits.remove(&id);
+                }
+            }
             Event::MessagePublished { message } => {
                 self.keys.used(message.key);
                 self.messages.insert(*message, &mut self.schedule);
@@ -314,7 +321,7 @@ impl State {
             Event::MessageTaken { message, process_id } => {
                 self.messages.correlated(message, process_id);
             }
-            Event::MessageStartedInstance { .. } => {}
+            Event::MessageStartedInstance { .. } | Event::JobVariablesReported { .. } => {}
             Event::StartSubscriptionOpened { subscription } => self.starts.open(subscription),
             Event::StartSubscriptionsClosed { definition } => self.starts.close(definition),
             Event::StartLocked { process_instance, lock } => {

@@ -22,10 +22,11 @@ use super::step::Step;
 use super::timers::Timer;
 use super::user_tasks::UserTask;
 use super::variables::{Entries, Name};
-use super::waits::MessageWait;
+use super::waits::{Delivery, MessageWait};
 use crate::api::request::RequestId;
 use beegate_bpmn::{ElementIndex, FlowIndex};
 use beegate_model::{Key, Millis, PartitionId};
+use beegate_wire::record::Document;
 
 /// The events that one input produced.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -229,6 +230,8 @@ pub enum Event {
         #[serde(default)]
         priority: Option<i32>,
     },
+    /// The command behind the last event of a job had variables. The event exists for that record.
+    JobVariablesReported { variables: Document },
     /// A job was canceled although its element stays active.
     JobCanceled { key: Key, element_instance: Key },
     /// A job was removed: completed, ended by an error, or canceled with its element.
@@ -257,6 +260,10 @@ pub enum Event {
     /// A timer was canceled. Earlier releases also logged this when it fired.
     TimerRemoved { key: Key },
 
+    /// An escalation was thrown. The event exists for its record.
+    Escalated { key: Key, thrower: Key, code: String, catch_event: Option<String> },
+    /// A signal was broadcast. The event exists for its record.
+    SignalBroadcast { key: Key, tenant: Arc<str>, name: Arc<str>, variables: Document },
     /// An element instance or a start event waits for a signal.
     SignalAwaited { wait: SignalWait },
     /// A signal subscription was closed.
@@ -288,6 +295,8 @@ pub enum Event {
     MessageAwaited { wait: MessageWait },
     /// An element instance stopped waiting for a message.
     MessageWaitEnded { id: SubscriptionId },
+    /// A message reached an element instance, which ends an interrupting wait.
+    MessageDelivered { id: SubscriptionId, delivery: Box<Delivery> },
     /// A message was published.
     MessagePublished { message: Box<Message> },
     /// A message was removed.

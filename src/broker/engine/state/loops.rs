@@ -76,10 +76,16 @@ impl Loop {
         Some((name, list(values)))
     }
 
+    /// The items of the output collection.
+    #[must_use]
+    pub fn output_items(&self) -> &[Bytes] {
+        self.collected.as_ref().map_or(&[], |(_, values)| values)
+    }
+
     /// The number of items in the output collection.
     #[must_use]
     pub fn output_len(&self) -> usize {
-        self.collected.as_ref().map_or(0, |(_, values)| values.len())
+        self.output_items().len()
     }
 
     /// Its memory without the input collection.

@@ -63,4 +63,4 @@ pub use stored_values::{ReadValues, WrittenValues};
 pub use timers::{Every, Repetition, Timer};
 pub use user_tasks::{TASK_ATTRIBUTES, UserTask, UserTaskChange, VariableUpdate};
 pub use variables::{Entries, Name, document, entries};
-pub use waits::MessageWait;
+pub use waits::{Delivery, MessageWait};

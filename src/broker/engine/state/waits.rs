@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::messages::SubscriptionId;
 use beegate_bpmn::ElementIndex;
 use beegate_model::{Key, PartitionId};
+use beegate_wire::record::Document;
 
 /// An element instance waits for a message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -21,6 +22,18 @@ pub struct MessageWait {
     pub partition: PartitionId,
     /// Whether the first message ends the wait.
     pub interrupting: bool,
+    /// The correlation key, for records. Data of earlier releases has none.
+    #[serde(default)]
+    pub correlation_key: Arc<str>,
+}
+
+/// A message that reached an element instance.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Delivery {
+    /// The message's key.
+    pub message: Key,
+    /// Its variables; empty unless records have details.
+    pub variables: Document,
 }
 
 /// All waits of a partition.

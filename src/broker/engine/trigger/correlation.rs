@@ -12,8 +12,8 @@ use crate::element;
 use crate::execution::suspension;
 use crate::execution::transaction::Transaction;
 use crate::state::{
-    Address, CorrelateCommand, Event, Message, Phase, RemoteCommand, Step, SubscribeCommand,
-    Subscription, SubscriptionId, entries,
+    Address, CorrelateCommand, Delivery, Event, Message, Phase, RemoteCommand, Step,
+    SubscribeCommand, Subscription, SubscriptionId, entries,
 };
 use crate::trigger::message::settle;
 use beegate_model::intent::message_correlation;
@@ -106,7 +106,7 @@ pub fn publish(tx: &mut Transaction<'_>, message: Message) {
 
 /// Delivers a message to an element instance of this partition.
 pub fn deliver(tx: &mut Transaction<'_>, from: PartitionId, command: CorrelateCommand) {
-    let CorrelateCommand { id, message, process_id, variables } = command;
+    let CorrelateCommand { id, message, process_id, variables: document } = command;
     if let Some(process_instance) = suspension::of(tx.state, id.element_instance) {
         let step = Box::new(Step::ResumeSubscription { to: from, id: id.clone() });
         tx.emit(Event::StepHeld { process_instance, step });
@@ -116,11 +116,14 @@ pub fn deliver(tx: &mut Transaction<'_>, from: PartitionId, command: CorrelateCo
     let instance = tx.state.elements.get(id.element_instance);
     let waits = instance.is_some_and(|instance| instance.phase == Phase::Active);
     // Publishing rejects unreadable documents.
-    let variables = entries(&variables).ok();
+    let variables = entries(&document).ok();
     match (wait, variables) {
         (Some(wait), Some(variables)) if waits => {
-            tx.send(from, RemoteCommand::Correlated { id, message });
-            element::message_arrived(tx, wait, variables);
+            // The subscription is closed when its partition receives the acceptance.
+            tx.send(from, RemoteCommand::Correlated { id: id.clone(), message });
+            let delivery = Box::new(Delivery { message, variables: tx.exported(&document) });
+            tx.emit(Event::MessageDelivered { id, delivery });
+            element::trigger(tx, wait.id.element_instance, wait.event, variables);
         }
         _ => tx.send(from, RemoteCommand::NotCorrelated { id, message, process_id }),
     }

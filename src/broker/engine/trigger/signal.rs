@@ -22,14 +22,21 @@ pub fn wait(
     tx.emit(Event::SignalAwaited { wait });
 }
 
-/// Sends a signal to all partitions, including this one.
+/// Sends a signal to all partitions, including this one, and returns its key.
 pub fn broadcast(
     tx: &mut Transaction<'_>,
     tenant: &str,
     name: &str,
     variables: &Document,
     sender: &Access,
-) {
+) -> Key {
+    let key = tx.new_key();
+    tx.emit(Event::SignalBroadcast {
+        key,
+        tenant: tenant.into(),
+        name: name.into(),
+        variables: tx.exported(variables),
+    });
     for partition in (1..=tx.config.partitions).map(PartitionId) {
         let command = BroadcastCommand {
             tenant: tenant.into(),
@@ -40,6 +47,7 @@ pub fn broadcast(
         };
         tx.send(partition, RemoteCommand::Broadcast(Box::new(command)));
     }
+    key
 }
 
 /// The permission that a sender needs to trigger a subscription, and the id of its process.

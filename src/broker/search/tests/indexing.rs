@@ -199,6 +199,7 @@ async fn partitions_pause_long_before_the_backlog_is_full() {
     let sinks = Sinks {
         exporters: Default::default(),
         subscribers: Default::default(),
+        incident_subscribers: Default::default(),
         search: Some(Arc::new(search)),
         limits: Limits { search_lag: 20, ..Limits::default() },
     };

@@ -1,0 +1,128 @@
+//! The records and fields that only exporters use. They are built only while somebody reads them.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::change::{CallPath, Change, Detail, ElementRef, Record};
+use crate::state::{Delivery, Event, MessageWait, SignalWait, State};
+use beegate_model::Key;
+
+/// The longest output collection that is recorded after each result, which takes quadratic space.
+const COLLECTION_ITEMS: usize = 1000;
+
+impl CallPath {
+    /// The path of an element instance, which may have just been removed.
+    pub(crate) fn of(state: &State, element_ref: &ElementRef) -> Self {
+        let caller = |callee: &ElementRef| {
+            let process = state.element_ref_of(callee.process_instance);
+            state.element_ref_of(process.as_ref().unwrap_or(callee).caller?.0)
+        };
+        let calls: Vec<_> = std::iter::successors(Some(element_ref.clone()), caller).collect();
+        let mut path = Self::default();
+        for call in calls.iter().rev() {
+            let scopes = call.scope.iter().flat_map(|scope| state.elements.enclosing(*scope));
+            let mut keys: Vec<_> = [call.key].into_iter().chain(scopes).map(|key| key.0).collect();
+            keys.reverse();
+            path.element_instances.push(keys);
+            path.definitions.push(call.definition.key.0);
+            if call.key != element_ref.key {
+                path.calling_elements.push(call.definition.process.call_number(call.element));
+            }
+        }
+        path
+    }
+}
+
+/// The additional records of an event. `state` is the state before it.
+pub fn of_event(state: &State, event: &Event) -> Option<Detail> {
+    match event {
+        Event::SignalBroadcast { key, tenant, name, variables } => Some(Detail::Signal {
+            key: *key,
+            tenant: Arc::clone(tenant),
+            name: Arc::clone(name),
+            variables: variables.clone(),
+        }),
+        Event::Escalated { key, thrower, code, catch_event } => Some(Detail::Escalation {
+            key: *key,
+            thrower: state.element_ref_of(*thrower)?,
+            code: code.clone(),
+            catch_event: catch_event.clone(),
+        }),
+        Event::SignalAwaited { wait } => signal_wait(state, wait.clone(), "CREATED"),
+        Event::SignalWaitEnded { owner, key } => {
+            let wait = state.signals.of_owner(*owner).into_iter().find(|wait| wait.key == *key)?;
+            signal_wait(state, wait, "DELETED")
+        }
+        Event::MessageAwaited { wait } if state.waits.get(&wait.id).is_some() => {
+            message_wait(state, wait, &["MIGRATED"], None)
+        }
+        Event::MessageAwaited { wait } => message_wait(state, wait, &["CREATING", "CREATED"], None),
+        Event::MessageWaitEnded { id } => {
+            message_wait(state, state.waits.get(id)?, &["DELETING", "DELETED"], None)
+        }
+        Event::MessageDelivered { id, delivery } => {
+            message_wait(state, state.waits.get(id)?, &["CORRELATED"], Some(*delivery.clone()))
+        }
+        _ => None,
+    }
+}
+
+fn signal_wait(state: &State, wait: SignalWait, intent: &'static str) -> Option<Detail> {
+    let owner = state.element_ref_of(wait.owner);
+    let definition = owner.as_ref().map(|owner| &owner.definition);
+    let definition = Arc::clone(definition.or(state.definitions.of_any_tenant(wait.owner))?);
+    Some(Detail::SignalWait { intent, wait, definition, owner })
+}
+
+fn message_wait(
+    state: &State,
+    wait: &MessageWait,
+    intents: &'static [&'static str],
+    delivery: Option<Delivery>,
+) -> Option<Detail> {
+    let mut owner = state.element_ref_of(wait.id.element_instance)?;
+    owner.names = state.labels(owner.process_instance).cloned().map(Box::new);
+    Some(Detail::MessageWait { intents, wait: wait.clone(), owner, delivery })
+}
+
+/// Adds fields to a record of an applied event, and appends the records that follow from it.
+pub fn complete(state: &State, change: &mut Change, following: &mut Vec<Detail>) {
+    if let Change::ElementMigrated(migrated) = change {
+        let waits = state.signals.of_owner(migrated.key).into_iter();
+        following.extend(waits.filter_map(|wait| signal_wait(state, wait, "MIGRATED")));
+    }
+    match change {
+        Change::ElementBegan(element_ref)
+        | Change::ElementMigrated(element_ref)
+        | Change::Incident { element_ref, .. }
+        | Change::IncidentMigrated { element_ref, .. } => {
+            element_ref.path = Some(Arc::new(CallPath::of(state, element_ref)));
+        }
+        Change::ItemCollected { scope, name, .. } => {
+            let collection = short_collection(state, *scope).zip(state.element_ref_of(*scope));
+            following.extend(collection.map(|(items, scope)| Detail::Collection {
+                scope,
+                name: name.clone(),
+                items: items.to_vec(),
+            }));
+        }
+        _ => {}
+    }
+}
+
+/// The items of an activity's output collection, if it is recorded after each result.
+pub fn short_collection(state: &State, activity: Key) -> Option<&[Bytes]> {
+    Some(state.loops.get(activity)?.output_items()).filter(|items| items.len() <= COLLECTION_ITEMS)
+}
+
+/// Adds the variables of a worker's command to the record of its job.
+pub fn add_job_variables(event: &Event, records: &mut [Record]) {
+    let Event::JobVariablesReported { variables: reported } = event else { return };
+    for record in records.iter_mut().rev() {
+        if let Change::Job { variables, .. } = &mut record.change {
+            *variables = Some(reported.clone());
+            return;
+        }
+    }
+}
