@@ -59,7 +59,7 @@ use beegate_config as config;
 use beegate_runtime::task;
 
 use data::DataDirectory;
-use engine::{Engine, EngineConfig};
+use engine::{Engine, EngineConfig, Secrets};
 use error::PARTITIONS_MAX;
 
 use partition::{Engines, LeadError, Processor};
@@ -93,11 +93,13 @@ fn engines(config: &config::Broker) -> Engines<Engine> {
     let release = version::release(config.camunda_version);
     let max_variable_bytes = config.variables_size / usize::from(partitions.max(1));
     let max_expression_steps = config.expression_steps;
+    let secrets: Secrets = config.secrets.iter().filter_map(config::NamedSecret::expose).collect();
     Arc::new(move |id| {
         let config = EngineConfig {
             max_variable_bytes,
             max_expression_steps,
             keep_details,
+            secrets: secrets.clone(),
             ..EngineConfig::new(id, partitions)
         };
         Engine::new(EngineConfig { keep_history, keep_records, release, ..config })
@@ -156,13 +158,9 @@ fn start_with<P: Processor>(
     }
 }
 
-async fn serve_searches(context: &commands::Context) -> io::Result<Option<String>> {
+async fn serve_searches(context: &Arc<commands::Context>) -> io::Result<Option<String>> {
     match &context.search {
-        Some(search) => {
-            rest::serve(Arc::clone(search), Arc::clone(&context.authority), context.time.clone())
-                .await
-                .map(Some)
-        }
+        Some(search) => rest::serve(Arc::clone(search), Arc::clone(context)).await.map(Some),
         None => Ok(None),
     }
 }

@@ -146,6 +146,7 @@ impl Components {
         });
         let context = Arc::new(Context {
             node: Arc::new(node),
+            secrets: config.secrets.iter().filter_map(config::NamedSecret::expose).collect(),
             metadata,
             authority,
             search,

@@ -31,7 +31,7 @@ pub use id_pattern::IdPattern;
 pub use jvm::yaml::YamlError;
 pub use live::{LiveConfig, ReloadStats, Reloaded};
 pub use reload::Adopted;
-pub use secret::SecretUrl;
+pub use secret::{NamedSecret, SecretUrl};
 pub use sections::abuse::Abuse;
 pub use sections::admin::Admin;
 pub use sections::authentication::{

@@ -53,6 +53,30 @@ impl fmt::Debug for SecretUrl {
     }
 }
 
+/// A secret for models: `NAME=value`, or the name of an environment variable. `Debug` masks it.
+#[derive(Clone, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(transparent)]
+pub struct NamedSecret(String);
+
+impl NamedSecret {
+    /// Its name and its value; `None` if the name is invalid or its variable is not set.
+    #[must_use]
+    pub fn expose(&self) -> Option<(String, String)> {
+        let (name, value) = match self.0.split_once('=') {
+            Some((name, value)) => (name, value.to_owned()),
+            None => (&*self.0, std::env::var(&self.0).ok()?),
+        };
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-".contains(&byte);
+        (!name.is_empty() && name.bytes().all(is_allowed)).then(|| (name.to_owned(), value))
+    }
+}
+
+impl fmt::Debug for NamedSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(MASK)
+    }
+}
+
 /// Whether a key's value must be masked (monitoring §5.8).
 pub(super) fn is_secret(key: &str) -> bool {
     let name = key.rsplit_once('.').map_or(key, |(_, name)| name).to_ascii_lowercase();

@@ -37,7 +37,7 @@ pub async fn change(
     value: Bytes,
     responder: Responder,
 ) {
-    let (variable, has_secrets) = match read(&value) {
+    let variable = match read(&value, intent) {
         Ok(read) => read,
         Err(error) => {
             let message =
@@ -56,11 +56,6 @@ pub async fn change(
         value_type,
         intent,
     };
-    if has_secrets {
-        let why = "the embedded broker has no secret store for the kind SECRET_REFERENCE";
-        let rejection = rejected(RejectionType::InvalidArgument, why);
-        return responder.reply(reply::response(partition, rejection));
-    }
     let response = match context.metadata.change(operation(Item::Variable(variable))).await {
         Ok(_) => {
             // The stored value, so that concurrent changes cannot overtake each other.
@@ -79,14 +74,14 @@ pub async fn change(
     responder.reply(reply::response(partition, response));
 }
 
-/// The variable in a record, and whether it refers to secrets.
-fn read(record: &Bytes) -> Result<(ClusterVariable, bool), DecodeError> {
+/// The variable in a record.
+fn read(record: &Bytes, intent: u8) -> Result<ClusterVariable, DecodeError> {
     let record = ClusterVariableRecord::from_bytes(record)?;
-    let variable = ClusterVariable {
+    Ok(ClusterVariable {
         name: record.name,
         tenant: (record.scope == "TENANT").then_some(record.tenant_id),
         value: msgpack_to_json(&record.value.0)?,
         metadata: msgpack_to_json(record.metadata.as_msgpack())?,
-    };
-    Ok((variable, record.kind != "JSON"))
+        has_secrets: intent == intents::CREATE && record.kind != "JSON",
+    })
 }

@@ -11,7 +11,7 @@ use crate::metadata::Metadata;
 use crate::reply;
 use crate::search::Search;
 use crate::time::Time;
-use beegate_engine::ClusterWide;
+use beegate_engine::{ClusterWide, Secrets};
 use beegate_net::RequestError;
 use beegate_wire::sbe::ExecuteCommandRequest;
 
@@ -31,6 +31,8 @@ pub struct Context {
     pub search: Option<Arc<Search>>,
     /// The broker's clock.
     pub time: Time,
+    /// The secrets of `broker.secrets`.
+    pub secrets: Secrets,
 }
 
 impl Context {

@@ -32,6 +32,7 @@ pub use api::access::{Access, Grant, GrantScope, Grants, Permission};
 pub use api::cluster_variables::{ClusterVariables, VariableChange};
 pub use api::cluster_wide::{ClusterSettings, ClusterWide, TaskListener};
 pub use api::request::RequestId;
+pub use api::secrets::Secrets;
 pub use api::supervisor::{Supervisor, Work};
 pub use api::{
     CommandInput, EngineConfig, EngineStats, IncidentView, Input, JobStream, Output, Response,

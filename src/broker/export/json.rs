@@ -248,7 +248,7 @@ fn job_record(
         JobStep::Completed => "COMPLETED",
         JobStep::Canceled => "CANCELED",
     };
-    let value = json!({
+    let mut value = json!({
         "type": it.job_type,
         "customHeaders": object(&it.custom_headers.0),
         "variables": optional_object(variables),
@@ -275,6 +275,11 @@ fn job_record(
         "rootProcessInstanceKey": owner.root.0,
         "tenantId": it.tenant_id,
     });
+    if !job.secrets.is_empty() {
+        value["secretReferences"] = Value::from_iter(job.secrets.iter().map(|used| {
+            json!({"storeId": "default", "secretReference": used.name, "path": used.pointer()})
+        }));
+    }
     if step != JobStep::Activated {
         return Some(("JOB", intent, job.key, value));
     }

@@ -5,7 +5,7 @@ use beegate_model::Millis;
 
 use crate::eval::evaluator::Evaluator;
 use crate::expression::Expression;
-use crate::model::ast::{Access, Call, Expr, Test};
+use crate::model::ast::{Access, Call, Expr};
 use crate::model::budget::Budget;
 use crate::model::value::{Context, Value};
 
@@ -57,49 +57,10 @@ fn path(value: &Expr) -> Option<String> {
 
 /// Collects the `fromAi` calls in an expression. The parser limits the recursion depth.
 fn find<'a>(expr: &'a Expr, calls: &mut Vec<&'a Call>) {
-    let mut all = |exprs: &mut dyn Iterator<Item = &'a Expr>| {
-        exprs.for_each(|expr| find(expr, calls));
-    };
-    match expr {
-        Expr::Literal(_) | Expr::Name(_) => {}
-        Expr::Postfix(base, steps) => {
-            find(base, calls);
-            for step in steps {
-                match step {
-                    Access::Property(_) => {}
-                    Access::Filter(filter) => find(filter, calls),
-                    Access::Call(call) => called(call, calls),
-                }
-            }
-        }
-        Expr::List(items) | Expr::And(items) | Expr::Or(items) => all(&mut items.iter()),
-        Expr::Context(entries) => all(&mut entries.iter().map(|(_, value)| value)),
-        Expr::Range(range) => all(&mut [&range.low, &range.high].into_iter()),
-        Expr::Negate(inner) | Expr::Compare(_, inner) | Expr::InstanceOf(inner, _) => {
-            find(inner, calls)
-        }
-        Expr::Chain(first, rest) => {
-            all(&mut std::iter::once(&**first).chain(rest.iter().map(|(_, right)| right)));
-        }
-        Expr::Between(a, b, c) | Expr::If(a, b, c) => all(&mut [&**a, &**b, &**c].into_iter()),
-        Expr::In(value, tests) => {
-            let tests = tests.iter().map(|test| match test {
-                Test::Compare(_, expr) | Test::Equal(expr) | Test::Value(expr) => expr,
-            });
-            all(&mut std::iter::once(&**value).chain(tests));
-        }
-        Expr::For(bindings, body) | Expr::Quantified(_, bindings, body) => {
-            let over = bindings.iter().map(|binding| &binding.over);
-            all(&mut over.chain(std::iter::once(&**body)));
-        }
-        Expr::Call(call) => called(call, calls),
-        Expr::Function(lambda) => find(&lambda.body, calls),
-    }
-}
-
-fn called<'a>(call: &'a Call, calls: &mut Vec<&'a Call>) {
-    if call.name == "fromAi" {
+    if let Expr::Call(call) = expr
+        && call.name == "fromAi"
+    {
         calls.push(call);
     }
-    call.arguments.iter().for_each(|argument| find(argument, calls));
+    expr.children().into_iter().for_each(|child| find(child, calls));
 }

@@ -15,6 +15,7 @@ mod expression;
 mod model;
 mod parse;
 mod regex;
+mod secrets;
 mod timer;
 mod watched;
 
@@ -28,6 +29,7 @@ pub use model::outcome::{Evaluation, Warning, WarningKind};
 pub use model::scope::Scope;
 pub use model::value::{Context, RangeValue, Value};
 pub use model::zone::Zone;
+pub use secrets::{CamundaPath, SECRET_PREFIX, secret_placeholders};
 pub use timer::cron::Cron;
 pub use timer::interval::{
     Cycle, Interval, IntervalError, iso_date_time, lacks_offset, parse_due_date,

@@ -17,6 +17,8 @@ pub struct ClusterVariable {
     pub value: String,
     /// Its metadata as a JSON object.
     pub metadata: String,
+    /// Whether its kind is `SECRET_REFERENCE`.
+    pub has_secrets: bool,
 }
 
 impl ClusterVariable {
@@ -38,17 +40,21 @@ impl ClusterVariable {
             tenant: optional_text(fields, "tenantId"),
             value: text(fields, "value").to_owned(),
             metadata: optional_text(fields, "metadataJson").unwrap_or_else(|| "{}".to_owned()),
+            has_secrets: fields.contains_key("kind"),
         }
     }
 
     pub(super) fn to_fields(&self) -> Fields {
-        fields([
+        let mut all = fields([
             ("place", Self::id(self.tenant.as_deref(), &self.name).into()),
             ("name", self.name.as_str().into()),
             ("scope", if self.tenant.is_some() { "TENANT" } else { "GLOBAL" }.into()),
             ("tenantId", self.tenant.as_deref().into()),
             ("value", self.value.as_str().into()),
             ("metadataJson", self.metadata.as_str().into()),
-        ])
+        ]);
+        // An update has no kind, and so keeps the stored one.
+        all.extend(self.has_secrets.then(|| ("kind".to_owned(), "SECRET_REFERENCE".into())));
+        all
     }
 }

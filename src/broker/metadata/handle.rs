@@ -100,11 +100,11 @@ impl Metadata {
     #[must_use]
     pub fn cluster_variable(&self, tenant: Option<String>, name: String) -> VariableChange {
         let id = ClusterVariable::id(tenant.as_deref(), &name);
-        let value = match self.current().get(Collection::Variables, &id) {
-            Some(Item::Variable(variable)) => variable.to_msgpack(),
-            _ => None,
+        let (value, has_secrets) = match self.current().get(Collection::Variables, &id) {
+            Some(Item::Variable(variable)) => (variable.to_msgpack(), variable.has_secrets),
+            _ => (None, false),
         };
-        VariableChange { tenant, name, value }
+        VariableChange { tenant, name, value, has_secrets }
     }
 
     /// Waits until earlier changes are complete.

@@ -2,6 +2,7 @@
 
 use super::request::{ApiRequest, ApiResult};
 use crate::access::Authority;
+use crate::commands::Context;
 use crate::search::Search;
 
 /// The parts of the broker that the API uses.
@@ -11,6 +12,8 @@ pub struct Backend<'a> {
     pub search: &'a Search,
     /// The rights of callers.
     pub authority: &'a Authority,
+    /// The partitions and the secrets. A search database can be queried without them.
+    pub context: Option<&'a Context>,
 }
 
 /// A request that matched a route.

@@ -21,9 +21,8 @@ use super::call::Backend;
 use super::openapi::document::describe;
 use super::request::{ApiError, ApiRequest, ApiResponse, ApiResult, BODY_BYTES};
 use super::table::ROUTES;
-use crate::access::Authority;
+use crate::commands::Context;
 use crate::search::Search;
-use crate::time::Time;
 use beegate_auth::caller_header;
 use beegate_model::{BrokerCaller, Tenants};
 use beegate_runtime::{random, task};
@@ -31,25 +30,20 @@ use beegate_runtime::{random, task};
 /// What all connections share.
 struct Server {
     search: Arc<Search>,
-    authority: Arc<Authority>,
-    time: Time,
+    context: Arc<Context>,
     /// The start of all paths, up to and including `/v2/`.
     prefix: String,
 }
 
-/// Serves until the runtime ends, and returns the base URL. `time` dates the changes.
+/// Serves until the runtime ends, and returns the base URL.
 ///
 /// # Errors
 /// No port can be bound.
-pub async fn serve(
-    search: Arc<Search>,
-    authority: Arc<Authority>,
-    time: Time,
-) -> io::Result<String> {
+pub async fn serve(search: Arc<Search>, context: Arc<Context>) -> io::Result<String> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
     let secret = random_secret();
     let base = format!("http://{}/{secret}", listener.local_addr()?);
-    let server = Arc::new(Server { search, authority, time, prefix: format!("/{secret}/v2/") });
+    let server = Arc::new(Server { search, context, prefix: format!("/{secret}/v2/") });
     task::spawn(async move {
         loop {
             let stream = match listener.accept().await {
@@ -80,7 +74,11 @@ impl Server {
         if path == "openapi.json" {
             return response(200, "application/json", describe(ROUTES).to_string());
         }
-        let backend = Backend { search: &self.search, authority: &self.authority };
+        let backend = Backend {
+            search: &self.search,
+            authority: &self.context.authority,
+            context: Some(&self.context),
+        };
         let outcome = match self.read(path.clone(), request).await {
             Ok(request) => api::respond(backend, request).await,
             Err(error) => error.into_response(&path),
@@ -108,8 +106,8 @@ impl Server {
             path,
             query: query.map(|(name, value)| (name.to_owned(), decode_parameter(value))).collect(),
             body: body.to_bytes().to_vec(),
-            now: self.time.now(),
-            access: self.authority.access(&caller),
+            now: self.context.time.now(),
+            access: self.context.authority.access(&caller),
             subject: caller.subject,
         })
     }
@@ -119,7 +117,12 @@ impl Server {
         if let Some(header) = headers.get(caller_header::NAME) {
             return caller_header::decode(header.as_bytes()).ok_or(ApiError::Unauthorized);
         }
-        match self.authority.log_in(headers.get(AUTHORIZATION).map(HeaderValue::as_bytes)).await {
+        match self
+            .context
+            .authority
+            .log_in(headers.get(AUTHORIZATION).map(HeaderValue::as_bytes))
+            .await
+        {
             Ok(subject) => Ok(BrokerCaller { subject, tenants: Tenants::Listed(Vec::new()) }),
             Err(busy) if busy.is_unavailable() => Err(ApiError::Unavailable(busy.to_string())),
             Err(_) => Err(ApiError::Unauthorized),

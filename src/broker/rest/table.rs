@@ -3,7 +3,9 @@
 //! `Route::search` and `Route::lookup` take the handler and the schema from a table of the search
 //! database. The gateway forwards a route if `api/http/forward/table.rs` lists it too.
 
-use super::handlers::{batches, explanations, members, parts, searches, statistics, system, users};
+use super::handlers::{
+    batches, explanations, members, parts, searches, secrets, statistics, system, users,
+};
 use super::openapi::operations as describe;
 use super::permissions::*;
 use super::route::Handler::{Change, Direct, Query};
@@ -193,6 +195,10 @@ pub static ROUTES: &[Route] = &[
     Route::search("global-task-listeners/search", READ_LISTENER, &TASK_LISTENERS),
     Route::lookup("global-task-listeners/{id}", READ_LISTENER, &TASK_LISTENERS),
     Route::get("system/configuration", OPEN, Direct(system::configuration), Custom(describe::configuration)),
+
+    // The handlers check the permission for each secret.
+    Route::post("secrets/list", OPEN, Direct(secrets::list), Custom(describe::secret_list)),
+    Route::post("secrets/resolve", OPEN, Direct(secrets::resolve), Custom(describe::secret_resolution)),
 
     // The gateway stores documents. It tests for a permission by requesting one that does not exist.
     Route::get("documents/{documentId}", READ_DOCUMENT, Direct(system::no_document), Internal),

@@ -38,7 +38,7 @@ pub fn request(path: &str, body: &Json) -> ApiRequest {
 pub async fn send(search: &Search, request: ApiRequest) -> ApiResponse {
     static CONFIG: LazyLock<Broker> = LazyLock::new(|| Config::defaults().broker);
     let authority = Authority::new(&CONFIG, Arc::clone(search.metadata())).unwrap();
-    api::respond(Backend { search, authority: &authority }, request).await
+    api::respond(Backend { search, authority: &authority, context: None }, request).await
 }
 
 /// Executes the queries of a request on this connection, and makes no change.

@@ -87,7 +87,7 @@ pub static CLUSTER_VARIABLES: Table = Table {
         flag("isTruncated").computed("length(t.value) > 8191"),
         constant("scope", constants::VARIABLE_SCOPE),
         text("tenantId"),
-        constant("kind", constants::VARIABLE_KIND).computed("'JSON'"),
+        constant("kind", constants::VARIABLE_KIND).completed("coalesce(t.kind, 'JSON')"),
         text("metadataJson").visibility(Visibility::Never),
         json("metadata").computed("coalesce(t.metadataJson, '{}')"),
     ],

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::authentication::User;
 use crate::id_pattern::IdPattern;
-use crate::secret::SecretUrl;
+use crate::secret::{NamedSecret, SecretUrl};
 use crate::value;
 
 /// `[broker]`: the embedded broker.
@@ -24,6 +24,7 @@ pub struct Broker {
     #[serde(with = "value::size")]
     pub variables_size: usize,
     pub expression_steps: usize,
+    pub secrets: Vec<NamedSecret>,
     pub export_to: Vec<SecretUrl>,
     pub seed: String,
     pub authorizations: bool,

@@ -62,6 +62,7 @@ mod tests {
         "broker.data",
         "broker.export_to",
         "broker.host",
+        "broker.secrets",
         "broker.seed",
         "cluster.advertised_host",
         "cluster.host",

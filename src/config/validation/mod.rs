@@ -54,6 +54,14 @@ impl Config {
         if !(1..=254).contains(&self.broker.partitions) {
             errors.push("`broker.partitions` must be between 1 and 254".to_owned());
         }
+        if let Some(index) = self.broker.secrets.iter().position(|secret| secret.expose().is_none())
+        {
+            errors.push(format!(
+                "entry {} of `broker.secrets` must be `NAME=value` or the name of an environment \
+                 variable that is set; a name consists of letters, digits, `_` and `-`",
+                index + 1
+            ));
+        }
         if self.broker.expression_steps == 0 {
             errors.push("`broker.expression_steps` must be at least 1".to_owned());
         }

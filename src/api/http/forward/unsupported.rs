@@ -6,12 +6,11 @@ use super::super::problem::Problem;
 use super::path::is_under;
 
 /// Path prefixes, each with the feature and what to use instead.
-const PREFIXES: [(&str, &str); 6] = [
+const PREFIXES: [(&str, &str); 5] = [
     ("/v2/backups", "backups; stop beegate and copy its data directory"),
     ("/v2/restore", "restoring backups; start beegate with a copy of its data directory"),
     ("/v2/mode", "the recovery mode"),
     ("/v2/exporting", "controlling exporters through this API"),
-    ("/v2/secrets", "secret stores"),
     ("/cluster/v2", "the API for cluster administrators; see /v2/status and /v2/topology"),
 ];
 

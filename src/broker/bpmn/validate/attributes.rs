@@ -8,6 +8,7 @@ use roxmltree::Node;
 
 use super::extensions::known_since;
 use super::process::duplicates;
+use super::secrets;
 use crate::error::{not_an_expression, unparsable};
 use crate::model::{BUSINESS_ID_CHARS_MAX, TaskEvent};
 use crate::xml::NodeExt;
@@ -37,6 +38,9 @@ pub(super) fn check(node: Node<'_, '_>, chosen: Option<Release>, report: Report<
         } else if only_expressions.contains(attribute) && !text.starts_with('=') {
             report(not_an_expression(text));
         }
+    }
+    if release >= Release::V8_10 {
+        secrets::problem(node).into_iter().for_each(&mut *report);
     }
     if matches!(name, "calledElement" | "calledDecision" | "formDefinition" | "linkedResource") {
         binding(node, report);

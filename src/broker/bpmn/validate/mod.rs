@@ -10,6 +10,7 @@ mod extensions;
 mod loops;
 mod process;
 mod schema;
+mod secrets;
 
 pub(crate) use deployment::new_file;
 pub(crate) use process::process;

@@ -1,6 +1,6 @@
 //! Cluster variables, which expressions read from the `camunda` context.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use bytes::Bytes;
@@ -16,6 +16,8 @@ pub struct VariableChange {
     pub name: String,
     /// Its value as MsgPack; `None` deletes it.
     pub value: Option<Bytes>,
+    /// Whether its strings refer to secrets.
+    pub has_secrets: bool,
 }
 
 /// All cluster variables. They are not logged, because events already hold the results of
@@ -31,13 +33,17 @@ pub struct ClusterVariables {
 #[derive(Clone, Debug, Default)]
 struct Variables {
     values: BTreeMap<String, Bytes>,
+    /// The names of those that refer to secrets.
+    with_secrets: BTreeSet<String>,
     /// The `camunda` context. The first read after a change builds it, so that a change costs
     /// nothing for the other variables.
     context: OnceLock<Bytes>,
 }
 
 impl Variables {
-    fn set(&mut self, name: &str, value: Option<&Bytes>) {
+    fn set(&mut self, VariableChange { name, value, has_secrets, .. }: &VariableChange) {
+        self.with_secrets.remove(name);
+        self.with_secrets.extend(has_secrets.then(|| name.clone()));
         self.context.take();
         match value {
             Some(value) => self.values.insert(name.to_owned(), value.clone()),
@@ -51,19 +57,32 @@ impl ClusterVariables {
     pub const NAME: &str = "camunda";
 
     /// Sets or deletes a variable.
-    pub fn apply(&mut self, VariableChange { tenant, name, value }: &VariableChange) {
-        let Some(tenant) = tenant else {
-            self.global.set(name, value.as_ref());
+    pub fn apply(&mut self, change: &VariableChange) {
+        let Some(tenant) = &change.tenant else {
+            self.global.set(change);
             for own in self.tenants.values_mut() {
                 own.context.take();
             }
             return;
         };
         let own = self.tenants.entry(tenant.clone()).or_default();
-        own.set(name, value.as_ref());
+        own.set(change);
         if own.values.is_empty() {
             self.tenants.remove(tenant);
         }
+    }
+
+    /// The value of `camunda.vars.<scope>.<name>` for a tenant, if it refers to secrets.
+    #[must_use]
+    pub fn with_secrets(&self, tenant: &str, scope: &str, name: &str) -> Option<&Bytes> {
+        let own = self.tenants.get(tenant).filter(|own| own.values.contains_key(name));
+        let variables = match scope {
+            "cluster" => &self.global,
+            "tenant" => own?,
+            "env" => own.unwrap_or(&self.global),
+            _ => return None,
+        };
+        variables.values.get(variables.with_secrets.get(name)?)
     }
 
     /// The context for a tenant's processes, as a MsgPack map; `None` if they see no variable.

@@ -4,6 +4,7 @@ pub mod access;
 pub mod cluster_variables;
 pub mod cluster_wide;
 pub mod request;
+pub mod secrets;
 pub mod supervisor;
 
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use bytes::Bytes;
 use self::access::Access;
 use self::cluster_wide::{ClusterSettings, ClusterWide};
 use self::request::RequestId;
+use self::secrets::Secrets;
 use self::supervisor::Supervisor;
 use crate::state::PartitionMessage;
 use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
@@ -63,11 +65,19 @@ pub struct EngineConfig {
     pub release: Option<beegate_model::Release>,
     /// Cluster variables and global task listeners.
     pub cluster_wide: Arc<ClusterSettings>,
+    /// The secrets that jobs can refer to.
+    pub secrets: Secrets,
     /// Is asked before each piece of work.
     pub supervisor: Option<Arc<dyn Supervisor>>,
 }
 
 impl EngineConfig {
+    /// Whether the rules are those of Camunda 8.10, which introduced secrets and agents.
+    #[must_use]
+    pub fn follows_8_10(&self) -> bool {
+        self.release.is_none_or(|release| release >= beegate_model::Release::V8_10)
+    }
+
     /// The defaults for partition `partition` of `partitions`.
     #[must_use]
     pub fn new(partition: PartitionId, partitions: u16) -> Self {
@@ -90,6 +100,7 @@ impl EngineConfig {
             keep_details: false,
             release: None,
             cluster_wide: Arc::default(),
+            secrets: Secrets::default(),
             supervisor: None,
         }
     }

@@ -1,16 +1,19 @@
 //! Evaluating expressions for clients.
 
+use std::collections::BTreeSet;
+
 use super::outcome::{Processed, check_size, event, reject};
 use super::variables_scope::CommandScope;
 use crate::api::CommandInput;
 use crate::api::cluster_variables::ClusterVariables;
+use crate::element::{self, encode};
 use crate::execution::transaction::Transaction;
+use crate::jobs::secrets;
 use crate::state::{Event, Name, entries};
-use beegate_feel::{Expression, Warning};
+use beegate_feel::{Context, Expression, SECRET_PREFIX, Scope as _, Value, Warning};
 use beegate_model::intent::expression as intents;
 use beegate_model::{Key, RejectionType, ValueType};
-use beegate_wire::msgpack::Writer;
-use beegate_wire::record::{Binary, ExpressionRecord, Record};
+use beegate_wire::record::{Binary, ExpressionRecord, Record, SecretReference};
 
 /// EXPRESSION EVALUATE: with the variables of the command and, optionally, of an element instance.
 pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
@@ -25,6 +28,8 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         );
         return reject(RejectionType::NotFound, reason);
     }
+    let hides_secrets = element::hides_camunda(tx, scope)
+        || variables.iter().any(|(name, _)| &*name.0 == ClusterVariables::NAME);
     // Without a scope, the command's tenant selects the cluster variables. Its own variables win.
     if scope.0 < 0 && !record.tenant_id.is_empty() {
         let of_tenant = tx.config.cluster_wide.variables.of(&record.tenant_id).cloned();
@@ -39,13 +44,33 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         }
     };
     let command_scope = CommandScope { tx, variables: &variables, scope };
+    let tenant = tx
+        .state
+        .elements
+        .get(scope)
+        .map_or(&*record.tenant_id, |instance| &instance.definition.tenant);
+    let mut secrets = secrets::of_expression(tx.config, tenant, &expression, &[]);
+    secrets.retain(|_| !hides_secrets);
+    if !secrets.is_empty() {
+        let mut camunda = match command_scope.variable(ClusterVariables::NAME) {
+            Ok(Some(Value::Context(entries))) => (*entries).clone(),
+            _ => Context::new(),
+        };
+        secrets::add_placeholders(tx.config, &mut camunda, [&expression]);
+        variables.push((Name(ClusterVariables::NAME.into()), encode(&Value::context(camunda))));
+    }
+    let command_scope = CommandScope { tx, variables: &variables, scope };
     let found = match expression.evaluate_within(&command_scope, tx.now, &mut tx.budget()) {
         Ok(found) => found,
         Err(error) => return refused(expression.failure(&error)),
     };
-    let mut result = Writer::default();
-    found.value.to_msgpack(&mut result);
-    record.result = Binary(result.finish());
+    record.result = Binary(encode(&found.value));
+    // A branch that was not taken leaves no placeholder.
+    let text = String::from_utf8_lossy(&record.result.0);
+    let mut names: BTreeSet<_> = secrets.into_iter().map(|used| used.name).collect();
+    names.retain(|name| text.contains(&format!("{SECRET_PREFIX}{name}")));
+    let reference = |name| SecretReference { name, ..SecretReference::default() };
+    record.referenced_secrets = names.into_iter().map(reference).collect();
     record.warnings = found.warnings.iter().map(Warning::to_string).collect();
     let key = tx.new_key();
     tx.emit(Event::KeyUsed { key });

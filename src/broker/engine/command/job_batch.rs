@@ -7,7 +7,7 @@ use crate::api::CommandInput;
 use crate::api::access::{Access, UPDATE_INSTANCE};
 use crate::execution::transaction::Transaction;
 use crate::jobs;
-use crate::state::{Event, Job};
+use crate::state::{Event, IncidentKind, Job};
 use beegate_model::intent::job_batch;
 use beegate_model::{DEFAULT_TENANT, Key, Millis, RejectionType, Tenants, ValueType};
 use beegate_wire::record::{JobBatchRecord, JobRecord, JobTenants, Leasing, Property, Record};
@@ -27,8 +27,17 @@ pub fn activate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         record.tenant_ids = command.access.tenants.assigned();
     }
     let Leasing { with_lease } = Leasing::from_bytes(&command.value)?;
-    let batch = take(tx, &record, &command.access, (deadline, with_lease), command.value.len());
-    let Batch { keys, jobs, oversized, truncated } = batch;
+    let Batch { keys, jobs, oversized, truncated, .. } = loop {
+        let mut batch =
+            take(tx, &record, &command.access, (deadline, with_lease), command.value.len());
+        let may_have_more = !batch.unresolved.is_empty();
+        for (job, message) in batch.unresolved.drain(..) {
+            jobs::block(tx, job, IncidentKind::SecretResolution, message);
+        }
+        if !may_have_more || !batch.keys.is_empty() || !tx.take_step() {
+            break batch;
+        }
+    };
     // An empty batch emits no event, so that idle workers do not fill the log. Nothing refers to
     // its key.
     let key = tx.new_key();
@@ -63,11 +72,14 @@ fn validate(record: &JobBatchRecord) -> Result<(), Refusal> {
     reject(RejectionType::InvalidArgument, format!("Expected to activate job batch with {problem}"))
 }
 
+#[derive(Default)]
 struct Batch {
     keys: Vec<Key>,
     jobs: Vec<JobRecord>,
     /// A job that is too large for any batch, and its size.
     oversized: Option<(Key, usize)>,
+    /// The jobs that cannot have their secrets, each with the reason.
+    unresolved: Vec<(Key, String)>,
     /// Whether jobs were left out because the batch is full.
     truncated: bool,
 }
@@ -82,7 +94,7 @@ fn take(
 ) -> Batch {
     let max = usize::try_from(requested.max_jobs_to_activate).unwrap_or(0);
     let overhead = BATCH_OVERHEAD_BYTES + command_bytes;
-    let mut batch = Batch { keys: Vec::new(), jobs: Vec::new(), oversized: None, truncated: false };
+    let mut batch = Batch::default();
     let tenants = tenants(requested, &access.tenants);
     let permitted = |job: &Job| {
         access.allows(UPDATE_INSTANCE, job.definition.process_id())
@@ -92,7 +104,13 @@ fn take(
     for key in tx.state.jobs.activatable(&requested.job_type, &tenants, max, permitted) {
         let Some(job) = tx.state.jobs.get(key) else { continue };
         let (worker, fetch) = (&requested.worker, &requested.variables);
-        let record = jobs::activated_record(tx, job, worker, deadline, fetch, with_lease);
+        let record = match jobs::activated_record(tx, job, worker, deadline, fetch, with_lease) {
+            Ok(record) => record,
+            Err(message) => {
+                batch.unresolved.push((key, message));
+                continue;
+            }
+        };
         let size = record.encoded_len() + KEY_BYTES;
         if bytes + size > tx.config.max_record_bytes {
             batch.truncated = true;

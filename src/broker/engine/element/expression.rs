@@ -6,7 +6,8 @@ use super::context::Failure;
 use super::evaluated::Evaluated;
 use crate::api::cluster_variables::ClusterVariables;
 use crate::execution::transaction::Transaction;
-use crate::state::{IncidentKind, Name};
+use crate::jobs::secrets;
+use crate::state::{IncidentKind, Name, Phase};
 use crate::variables::scope;
 use beegate_feel::{Evaluation, Expression, FeelError, Number, Scope, Value};
 use beegate_model::{DEFAULT_TENANT, Key};
@@ -49,7 +50,8 @@ impl Visible<'_> {
         Value::from_msgpack(&mut Reader::new(bytes))
     }
 
-    /// The `camunda` context: the cluster variables and, inside an instance, `processInstance`.
+    /// The `camunda` context: the cluster variables and, inside an instance, `processInstance` and
+    /// the secrets of input mappings.
     fn camunda(&self) -> Result<Option<Value>, FeelError> {
         let instance = self.tx.state.elements.get(self.scope);
         let tenant = instance.map_or(DEFAULT_TENANT, |instance| &instance.definition.tenant);
@@ -68,8 +70,18 @@ impl Visible<'_> {
             _ => beegate_feel::Context::default(),
         };
         context.insert("processInstance".to_owned(), Value::context(fields));
+        if let Some(instance) = instance.filter(|instance| instance.phase == Phase::Activating) {
+            let inputs = &instance.definition.process.element(instance.element).io_mapping.inputs;
+            let sources = inputs.iter().map(|input| &input.source);
+            secrets::add_placeholders(self.tx.config, &mut context, sources);
+        }
         Ok(Some(Value::context(context)))
     }
+}
+
+/// Whether a process variable hides the `camunda` context in a scope.
+pub fn hides_camunda(tx: &Transaction<'_>, scope: Key) -> bool {
+    scope::lookup(tx.state, scope, &Name(ClusterVariables::NAME.into())).is_some()
 }
 
 /// The variables that are visible in a scope.

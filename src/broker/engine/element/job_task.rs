@@ -30,7 +30,12 @@ pub fn new_job(tx: &Transaction<'_>, context: &Context, task: &JobTask) -> Resul
         headers.to_mut().retain(|(name, _)| name != LINKED_RESOURCES);
         headers.to_mut().push((LINKED_RESOURCES.to_owned(), links));
     }
-    Ok(Job { priority, ..job(context, &job_type, retries, &headers) })
+    let inputs = &context.element().io_mapping.inputs;
+    let mut secrets = jobs::secrets::of_inputs(tx.config, &context.definition.tenant, inputs);
+    if !secrets.is_empty() && expression::hides_camunda(tx, context.key) {
+        secrets = Box::default();
+    }
+    Ok(Job { priority, secrets, ..job(context, &job_type, retries, &headers) })
 }
 
 /// Evaluates the type and the retries of a task's or a listener's job.
@@ -81,6 +86,7 @@ pub fn job(context: &Context, job_type: &str, retries: i32, headers: &[(String, 
         for_ad_hoc: false,
         priority: 0,
         lease: String::new(),
+        secrets: Box::default(),
     }
 }
 

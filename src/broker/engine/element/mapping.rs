@@ -2,11 +2,10 @@
 
 use super::context::{Context, Failure};
 use super::expression;
-use crate::api::cluster_variables::ClusterVariables;
 use crate::execution::overload;
 use crate::execution::transaction::Transaction;
 use crate::state::{Entries, IncidentKind, Name, Part};
-use crate::variables::{references, scope};
+use crate::variables::scope;
 use beegate_bpmn::Mapping;
 use beegate_feel::{Context as FeelContext, Value};
 use beegate_model::Key;
@@ -19,7 +18,6 @@ pub fn apply_inputs(tx: &mut Transaction<'_>, context: &Context) -> Result<(), F
     if inputs.is_empty() {
         return Ok(());
     }
-    check_secrets(tx, context.key, inputs)?;
     let entries = evaluate(tx, context.key, inputs, Direction::Input)?;
     scope::set_local(tx, context.key, entries);
     Ok(())
@@ -59,26 +57,6 @@ pub fn store_results(tx: &mut Transaction<'_>, context: &Context, variables: Ent
         }
     }
     scope::propagate(tx, context.key, variables);
-}
-
-/// Fails if an input mapping refers to a secret, because there is no secret store. A variable named
-/// `camunda` can stand in for one.
-fn check_secrets(tx: &Transaction<'_>, scope: Key, inputs: &[Mapping]) -> Result<(), Failure> {
-    const PREFIX: &str = "camunda.secrets.";
-    let sources = inputs.iter().map(|input| &input.source).filter(|source| !source.is_static());
-    let candidates = sources.map(|source| source.text()).filter(|text| text.contains(PREFIX));
-    let mut paths = candidates.flat_map(references::paths);
-    let Some(secret) = paths.find_map(|path| path.strip_prefix(PREFIX).map(str::to_owned)) else {
-        return Ok(());
-    };
-    if scope::lookup(tx.state, scope, &Name(ClusterVariables::NAME.into())).is_some() {
-        return Ok(());
-    }
-    let message = format!(
-        "Failed to resolve secret '{secret}': the embedded broker has no secret store. Set the \
-         variable 'camunda' to {{\"secrets\": {{\"{secret}\": ...}}}}, then resolve the incident."
-    );
-    Err(Failure::new(IncidentKind::SecretResolution, message))
 }
 
 /// What a mapping to a nested target does with the other fields of an existing variable.

@@ -37,7 +37,7 @@ pub use call_activity::returned as called_process_completed;
 pub use catch_event::trigger;
 pub use context::Failure;
 pub use error::{Thrown, catch, find_catcher, uncaught};
-pub use expression::{holds, visible};
+pub use expression::{bytes as encode, hides_camunda, holds, visible};
 pub use inclusive_join::join;
 pub use jump::{
     NotActivatable, Unreachable, activatable, begin as activate_at, scopes, subscribe_entered,

@@ -1,5 +1,6 @@
 //! Job activation: pushes to streams and notifications for polling workers.
 
+pub mod secrets;
 pub mod streams;
 
 use std::collections::BTreeSet;
@@ -38,7 +39,10 @@ fn push(tx: &mut Transaction<'_>, key: Key, stream: &JobStream) {
     let worker: Arc<str> = Arc::from(stream.worker.as_str());
     let Some(job) = tx.state.jobs.get(key) else { return };
     let fetch = &stream.fetch_variables;
-    let record = activated_record(tx, job, &worker, deadline, fetch, stream.with_lease);
+    let record = match activated_record(tx, job, &worker, deadline, fetch, stream.with_lease) {
+        Ok(record) => record,
+        Err(message) => return block(tx, key, IncidentKind::SecretResolution, message),
+    };
     let size = record.encoded_len();
     if size > tx.config.max_record_bytes {
         return block_oversized(tx, key, size);
@@ -50,7 +54,7 @@ fn push(tx: &mut Transaction<'_>, key: Key, stream: &JobStream) {
     tx.push_job(stream.id, key, record);
 }
 
-/// The record of a job as the activating worker receives it.
+/// The record of a job as the activating worker receives it, or why it cannot have its secrets.
 pub fn activated_record(
     tx: &Transaction<'_>,
     job: &Job,
@@ -58,8 +62,8 @@ pub fn activated_record(
     deadline: Millis,
     fetch: &[String],
     with_lease: bool,
-) -> JobRecord {
-    let variables = variables(tx.state, job, fetch);
+) -> Result<JobRecord, String> {
+    let variables = secrets::inject(tx.config, job, variables(tx.state, job, fetch))?;
     let mut record = job.to_record(variables);
     worker.clone_into(&mut record.worker);
     record.deadline = deadline.0;
@@ -71,7 +75,7 @@ pub fn activated_record(
     if with_lease {
         record.job_lease_token = format!("{:016x}", tx.random());
     }
-    record
+    Ok(record)
 }
 
 /// The variables of a job. For a task listener, those submitted with the pending change shadow the
@@ -93,21 +97,28 @@ fn variables(state: &State, job: &Job, fetch: &[String]) -> Document {
 /// repeatedly.
 pub fn block_oversized(tx: &mut Transaction<'_>, key: Key, size: usize) {
     let limit = tx.config.max_record_bytes;
-    let Some(job) = tx.state.jobs.get(key) else { return };
-    let element_instance = job.element_instance;
-    tx.emit(Event::JobBlocked { key });
     let message = format!(
         "job {key} takes {size} bytes with its variables, more than the {limit} of a message; \
          fetch fewer variables or make them smaller"
     );
-    let kind = IncidentKind::MessageSizeExceeded;
+    block(tx, key, IncidentKind::MessageSizeExceeded, message);
+}
+
+/// Withholds a job from workers until a new incident is resolved.
+pub fn block(tx: &mut Transaction<'_>, key: Key, kind: IncidentKind, message: String) {
+    let Some(job) = tx.state.jobs.get(key) else { return };
+    let element_instance = job.element_instance;
+    tx.emit(Event::JobBlocked { key });
     incident::raise(tx, element_instance, kind, message, Some(key));
 }
 
 /// Makes a job activatable again and offers it to workers.
 pub fn reactivate(tx: &mut Transaction<'_>, key: Key) {
     tx.emit(Event::JobActivatable { key });
-    offer(tx, key);
+    match tx.state.jobs.get(key).and_then(|job| secrets::missing(&tx.config.secrets, job)) {
+        Some(message) => block(tx, key, IncidentKind::SecretResolution, message),
+        None => offer(tx, key),
+    }
 }
 
 /// Makes a job activatable again after its push failed.

@@ -39,7 +39,7 @@ pub enum IncidentKind {
     AdHocSubProcessNoRetries,
     /// A task links to a resource that does not exist.
     ResourceNotFound,
-    /// An input mapping refers to a secret.
+    /// A job cannot be given a secret that it refers to.
     SecretResolution,
 }
 

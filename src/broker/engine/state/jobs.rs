@@ -98,6 +98,29 @@ pub struct Job {
     /// The lease token of the last activation; empty if the worker requested none.
     #[serde(default)]
     pub lease: String,
+    /// The secrets that its worker receives.
+    #[serde(default)]
+    pub secrets: Box<[SecretUse]>,
+}
+
+/// A place in a job's variables that refers to a secret.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct SecretUse {
+    /// The variable and the fields that lead to the place.
+    pub path: Vec<String>,
+    /// The secret.
+    pub name: String,
+}
+
+impl SecretUse {
+    /// The path as a JSON pointer.
+    #[must_use]
+    pub fn pointer(&self) -> String {
+        self.path
+            .iter()
+            .map(|name| format!("/{}", name.replace('~', "~0").replace('/', "~1")))
+            .collect()
+    }
 }
 
 impl Job {

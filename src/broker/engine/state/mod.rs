@@ -44,7 +44,7 @@ pub use elements::{ElementInstance, Entry, Labels, Occurrence, Part, Phase};
 pub use entity::Entity;
 pub use event::{Event, EventBatch};
 pub use incidents::{Incident, IncidentKind};
-pub use jobs::{Job, JobState, ListenerEvent};
+pub use jobs::{Job, JobState, ListenerEvent, SecretUse};
 pub use loops::Loop;
 pub use messages::{Address, Message, Subscription, SubscriptionId};
 pub use migration::MigrationPlan;

@@ -148,3 +148,44 @@ pub(crate) enum Access {
     /// `.f(a)`: calls a function in a context. If the name is empty, the value itself is called.
     Call(Box<Call>),
 }
+
+impl Expr {
+    /// The expressions directly inside this one, in the order of the text.
+    pub fn children(&self) -> Vec<&Expr> {
+        match self {
+            Expr::Literal(_) | Expr::Name(_) => Vec::new(),
+            Expr::Postfix(base, steps) => {
+                let mut children = vec![&**base];
+                for step in steps {
+                    match step {
+                        Access::Property(_) => {}
+                        Access::Filter(filter) => children.push(filter),
+                        Access::Call(call) => children.extend(&call.arguments),
+                    }
+                }
+                children
+            }
+            Expr::List(items) | Expr::And(items) | Expr::Or(items) => items.iter().collect(),
+            Expr::Context(entries) => entries.iter().map(|(_, value)| value).collect(),
+            Expr::Range(range) => vec![&range.low, &range.high],
+            Expr::Negate(inner) | Expr::Compare(_, inner) | Expr::InstanceOf(inner, _) => {
+                vec![inner]
+            }
+            Expr::Chain(first, rest) => {
+                std::iter::once(&**first).chain(rest.iter().map(|(_, right)| right)).collect()
+            }
+            Expr::Between(a, b, c) | Expr::If(a, b, c) => vec![a, b, c],
+            Expr::In(value, tests) => {
+                let tests = tests.iter().map(|test| match test {
+                    Test::Compare(_, expr) | Test::Equal(expr) | Test::Value(expr) => expr,
+                });
+                std::iter::once(&**value).chain(tests).collect()
+            }
+            Expr::For(bindings, body) | Expr::Quantified(_, bindings, body) => {
+                bindings.iter().map(|binding| &binding.over).chain([&**body]).collect()
+            }
+            Expr::Call(call) => call.arguments.iter().collect(),
+            Expr::Function(lambda) => vec![&lambda.body],
+        }
+    }
+}

@@ -5,6 +5,7 @@ pub mod explanations;
 pub mod members;
 pub mod parts;
 pub mod searches;
+pub mod secrets;
 pub mod statistics;
 pub mod system;
 pub mod users;

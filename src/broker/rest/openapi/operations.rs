@@ -32,6 +32,22 @@ pub fn empty(operation: &mut Operation<'_>) {
     operation.responds("Always empty on the embedded broker.", page);
 }
 
+/// The references to secrets.
+pub fn secret_list(operation: &mut Operation<'_>) {
+    operation.accepts(any_object());
+    operation.responds("List the secrets.", object(json!({"references": list(text())})));
+}
+
+/// The values of secrets.
+pub fn secret_resolution(operation: &mut Operation<'_>) {
+    operation.accepts(object(json!({"references": list(text())})));
+    let results = object(json!({
+        "resolved": list(object(json!({"reference": text(), "value": text()}))),
+        "errors": list(object(json!({"reference": text(), "code": text(), "message": text()}))),
+    }));
+    operation.responds("Get the values of secrets.", results);
+}
+
 /// The incidents within an instance.
 pub fn incidents(operation: &mut Operation<'_>) {
     operation.search("Search the incidents of an instance and of those inside it.", &INCIDENTS);
