@@ -43,8 +43,8 @@ impl Backlog {
 /// The size of the items that a record of an output collection shares with the ones before it.
 pub fn shared_size(record: &Record) -> usize {
     let Change::Detail(detail) = &record.change else { return 0 };
-    let Detail::Collection { items, .. } = &**detail else { return 0 };
-    items.iter().map(|item| item.len()).sum()
+    let Detail::Collection { parts, .. } = &**detail else { return 0 };
+    parts[1..].iter().map(|item| item.len()).sum()
 }
 
 /// The size of the parts of a record that clients can make large.
@@ -65,10 +65,11 @@ pub fn size(record: &Record) -> usize {
             Detail::MessageWait { delivery: Some(message), .. } => {
                 message.variables.as_msgpack().len()
             }
-            Detail::Collection { items, .. } => size_of_val(&**items),
+            Detail::Collection { parts, .. } => parts[0].len() + size_of_val(&**parts),
             _ => 0,
         },
         Change::Incident { incident, .. } => incident.message.len(),
+        Change::Agent(change) => change.bytes(),
         Change::UserTask(step) => step.record.variables.as_msgpack().len(),
         Change::MessageRejected(message) => message.variables.as_msgpack().len(),
         Change::Trigger(step) => match &**step {

@@ -82,6 +82,8 @@ intents! {
     expression { EVALUATE = 0, EVALUATED = 1, }
     /// GLOBAL_LISTENER.
     global_listener { CREATE = 0, UPDATE = 2, DELETE = 4, }
+    /// AGENT_INSTANCE.
+    agent_instance { CREATE = 0, UPDATE = 2, }
     /// PROCESS_INSTANCE_BUSINESS_ID.
     process_instance_business_id { ASSIGN = 0, ASSIGNED = 1, }
     /// CHECKPOINT.

@@ -91,6 +91,7 @@ wire_enum! {
         ConditionalEvaluation = 64 => "CONDITIONAL_EVALUATION",
         Expression = 66 => "EXPRESSION",
         GlobalListener = 68 => "GLOBAL_LISTENER",
+        AgentInstance = 70 => "AGENT_INSTANCE",
         ProcessInstanceBusinessId = 74 => "PROCESS_INSTANCE_BUSINESS_ID",
         Checkpoint = 254 => "CHECKPOINT",
     }

@@ -277,8 +277,8 @@ async fn errors_are_complete_problem_documents() {
                 ("GET", "/v2/user-tasks/1", 404),
                 ("GET", "/v2/user-tasks/x", 400),
                 ("GET", "/v2/backups/runtime", 501),
-                ("POST", "/v2/agent-instances", 501),
-                ("POST", "/v2/secrets/list", 501),
+                ("POST", "/v2/agent-instances", 400),
+                ("POST", "/v2/secrets/resolve", 400),
                 ("GET", "/cluster/v2/topology", 501),
             ] {
                 let problem = Request::new(method, path).send(to).await.json();

@@ -268,7 +268,9 @@ fn cluster_variables_keep_their_metadata_and_expressions_see_those_of_their_tena
         let found = Request::new("GET", &format!("{path}/n")).send(to).await.json();
         assert_eq!((&found["kind"], &found["metadata"]["by"]), (&"JSON".into(), &"me".into()));
         let secret = post(to, path, r#"{"name":"s","value":"x","kind":"SECRET_REFERENCE"}"#).await;
-        assert!(secret.status == 400 && secret.body.contains("no secret store"), "{secret:?}");
+        assert_eq!(secret.status, 200, "{secret:?}");
+        let found = Request::new("GET", &format!("{path}/s")).send(to).await.json();
+        assert_eq!(found["kind"], "SECRET_REFERENCE");
         for (tenant, expected) in [("a", "[1]"), ("b", "null")] {
             let body = format!(r#"{{"expression":"=camunda.vars.env.n","tenantId":"{tenant}"}}"#);
             let evaluated = post(to, "/v2/expression/evaluation", &body).await;

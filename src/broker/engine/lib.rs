@@ -49,8 +49,8 @@ pub use records::explanation::{Cause, DecisionTrace, FlowChoice, Origin, Read, T
 pub use records::trigger::{StartStep, TriggerStep};
 pub use records::user_task::TaskStep;
 pub use state::{
-    ByContent, Definition, Entries, Event, EventBatch, Incident, Job, JobState, ListenerEvent,
-    Message, MessageWait, Name, Owner, PartitionMessage, RemoteCommand, Resource, ResourceKind,
-    Subscription, UserTask,
+    Agent, AgentChange, ByContent, CommitStatus, Definition, Entries, Event, EventBatch,
+    HistoryItem, Incident, Job, JobState, ListenerEvent, Message, MessageWait, Name, Owner,
+    PartitionMessage, RemoteCommand, Resource, ResourceKind, Subscription, UserTask,
 };
 pub use trigger::message::partition_of_correlation_key;

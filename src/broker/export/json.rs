@@ -100,6 +100,7 @@ fn content(at: Millis, change: &Change) -> Vec<Content> {
         Change::DecisionEvaluated { key, record } => decision(*key, record),
         Change::ProcessDeleted(_)
         | Change::ResourceDeleted(_)
+        | Change::Agent(_)
         | Change::GatewayEvaluated { .. }
         | Change::DecisionTraced { .. }
         | Change::MessageRejected(_)
@@ -148,9 +149,8 @@ fn with_path(mut value: Value, element_ref: &ElementRef) -> Value {
 
 fn detail_records(detail: &Detail) -> Vec<Content> {
     vec![match detail {
-        Detail::Collection { scope, name, items } => {
-            let items: Vec<_> = items.iter().map(json_string).collect();
-            variable(scope, "UPDATED", name, &format!("[{}]", items.join(",")))
+        Detail::Collection { scope, name, parts } => {
+            variable(scope, "UPDATED", name, &json_string(&parts.concat().into()))
         }
         Detail::Signal { key, tenant, name, variables } => {
             let variables = object(variables.as_msgpack());

@@ -4,7 +4,7 @@
 //! database. The gateway forwards a route if `api/http/forward/table.rs` lists it too.
 
 use super::handlers::{
-    batches, explanations, members, parts, searches, secrets, statistics, system, users,
+    agents, batches, explanations, members, parts, searches, secrets, statistics, system, users,
 };
 use super::openapi::operations as describe;
 use super::permissions::*;
@@ -53,6 +53,15 @@ pub static ROUTES: &[Route] = &[
     Route::search("jobs/search", READ_INSTANCE, &JOBS),
     Route::search("message-subscriptions/search", READ_INSTANCE, &MESSAGE_SUBSCRIPTIONS),
     Route::search("correlated-message-subscriptions/search", READ_INSTANCE, &CORRELATED_MESSAGES),
+
+    // Agents. The engine checks the permission for a report.
+    Route::search("agent-instances/search", READ_INSTANCE, &AGENT_INSTANCES),
+    Route::lookup("agent-instances/{agentInstanceKey}", READ_INSTANCE, &AGENT_INSTANCES),
+    Route::post("agent-instances/{agentInstanceKey}/history/search",
+        READ_INSTANCE.on(&AGENT_INSTANCES), Query(agents::history), Schema::Search(&AGENT_HISTORY)),
+    Route::post("agent-instances", OPEN, Direct(agents::create), Custom(describe::agent_report)),
+    Route { method: http::Method::PATCH, path: "agent-instances/{agentInstanceKey}", permission: OPEN,
+        handler: Direct(agents::update), schema: Custom(describe::agent_report) },
 
     // User tasks.
     Route::search("user-tasks/search", READ_TASK, &USER_TASKS),
@@ -209,7 +218,6 @@ pub static ROUTES: &[Route] = &[
     Route::get("permissions/creation/{processDefinitionId}", CREATE_INSTANCE, Direct(system::permitted), Internal),
 
     // Collections that the embedded broker does not have.
-    Route::post("agent-instances/search", OPEN, Query(searches::empty), Custom(describe::empty)),
     Route::post("audit-logs/search", OPEN, Query(searches::empty), Custom(describe::empty)),
     Route::post("user-tasks/{userTaskKey}/audit-logs/search",
         READ_TASK.on(&USER_TASKS), Query(searches::empty), Custom(describe::empty)),

@@ -116,7 +116,12 @@ fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid
         return Ok(Condition::and(all.collect::<Result<Vec<_>, _>>()?));
     }
     match (table.name, name) {
-        ("global-task-listeners", "eventTypes") => return event_types(requested),
+        ("global-task-listeners", "eventTypes") => {
+            return all_listed("t.eventTypes", Kind::Constant(TASK_EVENT), requested);
+        }
+        ("agent-instances", "elementInstanceKeys") => {
+            return all_listed("replace(t.elementInstanceKeys, '\"', '')", Kind::Key, requested);
+        }
         ("cluster-variables", "metadata") => return metadata(requested),
         ("variables", "value") => return variable_value(values::WHOLE, requested),
         ("cluster-variables", "value") => return variable_value("t.value", requested),
@@ -231,10 +236,10 @@ fn variable_value(sql: &str, requested: &Json) -> Result<Condition, Invalid> {
     Ok(Condition::and(all.collect::<Result<Vec<_>, _>>()?))
 }
 
-/// The condition that a listener has an event type for each of these filters.
-fn event_types(requested: &Json) -> Result<Condition, Invalid> {
-    let all = requested.as_array().ok_or("event types must be a list")?;
-    let all = all.iter().map(|one| listed("t.eventTypes", Kind::Constant(TASK_EVENT), one));
+/// The condition that a list has an item for each of these filters.
+fn all_listed(list: &str, kind: Kind, requested: &Json) -> Result<Condition, Invalid> {
+    let all = requested.as_array().ok_or("it must be a list")?;
+    let all = all.iter().map(|filter| listed(list, kind, filter));
     Ok(Condition::and(all.collect::<Result<Vec<_>, _>>()?))
 }
 

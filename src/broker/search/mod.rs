@@ -9,6 +9,7 @@
 //! catches up at startup, and is rebuilt if that is impossible. A query first waits for the writer
 //! to commit, so it reflects every command that was acknowledged before it began.
 
+mod agents;
 pub mod batches;
 pub mod change;
 mod collections;

@@ -14,7 +14,7 @@ use super::tables::{
     MESSAGE_SUBSCRIPTIONS, PROCESS_INSTANCES, SEQUENCE_FLOWS, USER_TASKS,
 };
 use super::values::KnownValues;
-use super::{deployments, waits};
+use super::{agents, deployments, waits};
 use beegate_engine::{
     Change, ElementRef, Incident, Job, JobStep, MessageWait, Record, Subscription, TaskStep,
     TriggerStep, derived_key,
@@ -139,6 +139,7 @@ fn write_one(
             messages::write(database, at, step)?;
             start_event(database, partition, at, step)
         }
+        Change::Agent(change) => agents::write(database, at, change),
         Change::UserTask(step) => user_task(database, rows, at, step),
         Change::Incident { incident, element_ref, resolved } => {
             incident_changed(database, at, incident, element_ref, *resolved)

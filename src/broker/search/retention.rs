@@ -8,7 +8,8 @@ use beegate_model::Key;
 type Written = rusqlite::Result<()>;
 
 /// The tables with rows of an element instance, each with its key column. The elements come last.
-const OF_ELEMENTS: [(&str, &str); 11] = [
+const OF_ELEMENTS: [(&str, &str); 12] = [
+    ("agent-history", "elementInstanceKey"),
     ("gateway-evaluations", "elementInstanceKey"),
     ("earlier-values", "scopeKey"),
     ("jobs", "elementInstanceKey"),

@@ -7,6 +7,7 @@ use super::explain::tables::{EARLIER_VALUES, GATEWAY_EVALUATIONS, MESSAGES, TIME
 use super::values;
 use super::{constants, incidents};
 
+pub use super::agents::{AGENT_HISTORY, AGENT_INSTANCES};
 pub use super::directory_tables::{
     AUTHORIZATIONS, CLUSTER_VARIABLES, GROUPS, MAPPING_RULES, MEMBERS, ROLES, TASK_LISTENERS,
     TENANTS, USERS,
@@ -502,7 +503,7 @@ pub static BATCH_OPERATION_ITEMS: Table = Table {
 };
 
 /// All collections.
-pub static ALL: [&Table; 30] = [
+pub static ALL: [&Table; 32] = [
     &PROCESS_DEFINITIONS,
     &PROCESS_INSTANCES,
     &ELEMENT_INSTANCES,
@@ -518,6 +519,8 @@ pub static ALL: [&Table; 30] = [
     &FORMS,
     &RESOURCES,
     &AGENT_DEFINITIONS,
+    &AGENT_INSTANCES,
+    &AGENT_HISTORY,
     &SEQUENCE_FLOWS,
     &BATCH_OPERATIONS,
     &BATCH_OPERATION_ITEMS,

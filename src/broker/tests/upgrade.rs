@@ -7,6 +7,9 @@
 //! `released/f5766e5/` was written by that release, which subscribed scopes before their start
 //! events, and accepted dates without an offset, empty job types and overwritten output collections.
 //! It has one instance for each of these, and its clock is pinned to 2031-01-01.
+//!
+//! `released/4c4dacc/` has the same clock, and an instance of each process in the snapshot and in the
+//! log. That release raised an incident for a secret, and accepted one in quotes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -165,17 +168,47 @@ async fn pin(broker: &BrokerHandle, day: u8) {
     tokio::time::timeout(TIMEOUT, fired).await.expect("the timers fire");
 }
 
-#[tokio::test]
-async fn what_a_more_lenient_release_stored_can_be_finished() {
+/// Starts a broker on compressed files.
+fn start_on(files: [(&str, &[u8]); 2]) -> (tempfile::TempDir, BrokerHandle) {
     let dir = tempfile::tempdir().unwrap();
-    for (name, packed) in LENIENT_FILES {
+    for (name, packed) in files {
         let mut content = Vec::new();
         flate2::read::GzDecoder::new(packed).read_to_end(&mut content).unwrap();
         fs::write(dir.path().join(name), content).unwrap();
     }
     let (mut config, cluster) = broker_config();
     (config.data, config.partitions) = (dir.path().display().to_string(), 1);
-    let broker = start(&config, &cluster).unwrap();
+    (dir, start(&config, &cluster).unwrap())
+}
+
+#[tokio::test]
+async fn what_a_release_without_secrets_and_agents_stored_can_be_finished() {
+    let (_dir, broker) = start_on([
+        ("partition-1.db", include_bytes!("released/4c4dacc/partition-1.db.gz")),
+        ("search.db", include_bytes!("released/4c4dacc/search.db.gz")),
+    ]);
+    assert_eq!(found(&broker, "process-instances", json!({"state": "ACTIVE"})).await.len(), 20);
+    assert_eq!(found(&broker, "cluster-variables", json!({"kind": "JSON"})).await.len(), 1);
+    assert_eq!(found(&broker, "agent-instances", json!({})).await.len(), 0);
+    assert_eq!(repair(&broker).await, ["secret", "secret"]);
+    send(&broker, CommandKind::BroadcastSignal, (&Json::Null, ""), json!({"signalName": "go"}))
+        .await;
+    pin(&broker, 2).await;
+    work(&broker).await;
+    work(&broker).await;
+    assert_eq!(found(&broker, "process-instances", json!({"state": "COMPLETED"})).await.len(), 20);
+    for (value, count) in
+        [(json!("camunda.secrets.KEY"), 4), (json!([1, 2]), 4), (json!("x".repeat(10_000)), 20)]
+    {
+        let filter = json!({"value": value.to_string()});
+        assert_eq!(found(&broker, "variables", filter).await.len(), count);
+    }
+    broker.stop();
+}
+
+#[tokio::test]
+async fn what_a_more_lenient_release_stored_can_be_finished() {
+    let (dir, broker) = start_on(LENIENT_FILES);
     assert_eq!(found(&broker, "process-instances", json!({"state": "ACTIVE"})).await.len(), 7);
     let creation = json!({"bpmnProcessId": "local-dates"});
     send(&broker, CommandKind::CreateProcessInstance, (&Json::Null, ""), creation).await;
@@ -199,5 +232,5 @@ async fn what_a_more_lenient_release_stored_can_be_finished() {
     broker.stop();
     // That release must refuse the log now, because it cannot read shared values.
     let log = rusqlite::Connection::open(dir.path().join("partition-1.db")).unwrap();
-    assert_eq!(log.pragma_query_value(None, "user_version", |row| row.get(0)), Ok(3));
+    assert_eq!(log.pragma_query_value(None, "user_version", |row| row.get(0)), Ok(4));
 }

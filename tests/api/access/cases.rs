@@ -251,9 +251,11 @@ static EXEMPT: &[(&str, &[&str])] = &[
     ("`tenants` and `permissions` have tests for streams", &["rpc StreamActivatedJobs"]),
     ("It always deploys to the default tenant, with the command of DeployResource", &["rpc DeployProcess"]),
     ("The embedded broker has no such data", &[
-        "read /v2/audit-logs/*", "read /v2/user-tasks/{userTaskKey}/audit-logs/*", "read /v2/agent-instances/*",
-        "POST /v2/agent-instances", "PATCH /v2/agent-instances/*", "POST /v2/secrets/*",
+        "read /v2/audit-logs/*", "read /v2/user-tasks/{userTaskKey}/audit-logs/*",
         "POST /v2/flownode-instances/search",
+    ]),
+    ("`permissions` has tests for agents and secrets", &[
+        "read /v2/agent-instances/*", "POST /v2/agent-instances", "PATCH /v2/agent-instances/*", "POST /v2/secrets/*",
     ]),
     ("It is always refused", &["POST /v2/authorizations/{ownerKey}"]),
 ];

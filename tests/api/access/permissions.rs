@@ -219,6 +219,71 @@ async fn a_signal_reaches_no_forbidden_process_on_any_partition() {
 }
 
 #[tokio::test]
+async fn each_secret_is_listed_and_revealed_by_its_own_permissions() {
+    let system = system(r#"secrets = ["A=x=1", "B=2", "PATH"]"#).await;
+    let (ann, pat) = (system.user("ann"), system.user("pat"));
+    ann.grant("USER", "pat", "SECRET REVEAL camunda.secrets.A").await;
+    ann.grant("USER", "pat", "SECRET READ camunda.secrets.B").await;
+    assert_eq!(
+        pat.must("POST /v2/secrets/list", "{}").await["references"],
+        json!(["camunda.secrets.B"])
+    );
+    let references =
+        ["A", "A", "B", "C", "C.D", "PATH"].map(|name| format!("camunda.secrets.{name}"));
+    let (denied, invalid) = ("ACCESS_DENIED", "INVALID_REFERENCE");
+    for (caller, values, codes) in [
+        (&pat, json!(["x=1"]), json!([denied, denied, invalid, denied])),
+        (&ann, json!(["x=1", "2", std::env::var("PATH").ok()]), json!(["NOT_FOUND", invalid])),
+    ] {
+        let result =
+            caller.must("POST /v2/secrets/resolve", json!({"references": references})).await;
+        let column = |list: &str, field: &str| -> Value {
+            result[list]
+                .as_array()
+                .expect("a list")
+                .iter()
+                .map(|item| item[field].clone())
+                .collect()
+        };
+        assert_eq!((column("resolved", "value"), column("errors", "code")), (values, codes));
+    }
+}
+
+#[tokio::test]
+async fn an_agent_instance_needs_the_tenant_and_the_permissions_of_its_process() {
+    let (system, _) = with_data().await;
+    let (ann, pat) = (system.user("ann"), system.user("pat"));
+    let poll = json!({"type": "work", "timeout": 9_000_000, "maxJobsToActivate": 1, "tenantIds": ["a"], "withLease": true});
+    let job = &ann.must("POST /v2/jobs/activation", poll).await["jobs"][0];
+    let report = json!({
+        "elementInstanceKey": job["elementInstanceKey"], "jobKey": job["jobKey"], "jobLeaseToken": job["jobLeaseToken"],
+        "history": [{
+            "historyItemId": "1", "role": "CONFIGURATION", "loopIteration": 1, "content": [],
+            "producedAt": "2030-01-01T00:00:00Z", "model": "m", "provider": "p",
+            "systemPrompt": [{"contentType": "TEXT", "text": "Help."}],
+        }],
+    });
+    let key = text(&ann.must("POST /v2/agent-instances", &report).await["agentInstanceKey"]);
+    let outcomes = async || {
+        let path = format!("/v2/agent-instances/{key}");
+        let statuses = [
+            pat.call("POST /v2/agent-instances", &report).await.status,
+            pat.call(&format!("PATCH {path}"), &report).await.status,
+            pat.call(&format!("GET {path}"), "").await.status,
+            pat.call(&format!("POST {path}/history/search"), "{}").await.status,
+        ];
+        (statuses, pat.search("agent-instances", json!({})).await.len())
+    };
+    assert_eq!(outcomes().await, ([403; 4], 0));
+    ann.grant("USER", "pat", "PROCESS_DEFINITION READ_PROCESS_INSTANCE order").await;
+    assert_eq!(outcomes().await, ([403, 403, 200, 200], 1));
+    ann.grant("USER", "pat", "PROCESS_DEFINITION UPDATE_PROCESS_INSTANCE order").await;
+    assert_eq!(outcomes().await, ([409, 200, 200, 200], 1));
+    ann.must("DELETE /v2/groups/staff/users/pat", "").await;
+    assert_eq!(outcomes().await, ([404, 404, 403, 403], 0));
+}
+
+#[tokio::test]
 async fn the_items_of_a_batch_operation_need_the_permissions_of_its_creator() {
     let system = system("partitions = 1").await;
     let (ann, pat) = (system.user("ann"), system.user("pat"));

@@ -21,7 +21,7 @@ const GUARDED: [&str; 2] = [
 pub fn check(binary: &Path, python: &Path, node: Option<&Path>) -> Result<()> {
     let guarded = Dev::start(binary, &GUARDED)?;
     let scenario = |other_sdk: Option<(&str, &Path)>| {
-        let fresh = Dev::start(binary, &[])?;
+        let fresh = Dev::start(binary, &[r#"broker.secrets=["MAIL=stamp"]"#])?;
         let mut command = script(python, "contract");
         command.env("PYTHONDONTWRITEBYTECODE", "1").args([&fresh.rest, &guarded.rest]);
         if let Some((name, program)) = other_sdk {

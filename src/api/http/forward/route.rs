@@ -187,7 +187,7 @@ impl Routes {
         let served = !session && found.is_some_and(|found| self.is_served(found));
         let path = self.base.within(request.path());
         if let Some(path) = path.filter(|_| self.table_only && !served) {
-            unsupported::check(request.method(), physical_tenant::strip_prefix(path))?;
+            unsupported::check(physical_tenant::strip_prefix(path))?;
         }
         let is_known = in_table || path == Some(MCP);
         let Some(path) = path.filter(|_| !served && (is_known || !self.table_only)) else {

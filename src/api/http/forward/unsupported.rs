@@ -1,6 +1,6 @@
 //! The operations of Camunda's REST API that the embedded broker deliberately does not have.
 
-use actix_web::http::{Method, StatusCode};
+use actix_web::http::StatusCode;
 
 use super::super::problem::Problem;
 use super::path::is_under;
@@ -18,14 +18,9 @@ const PREFIXES: [(&str, &str); 5] = [
 ///
 /// # Errors
 /// A 501 that names the unsupported feature.
-pub(super) fn check(method: &Method, path: &str) -> Result<(), Problem> {
-    // Searches for agents are valid, and empty.
-    let records_agent = is_under(path, "/v2/agent-instances")
-        && matches!(*method, Method::POST | Method::PATCH)
-        && !path.ends_with("/search");
-    let feature = PREFIXES.iter().find(|(prefix, _)| is_under(path, prefix)).map(|(_, it)| *it);
-    match feature.or(records_agent.then_some("recording agent instances")) {
-        Some(feature) => {
+pub(super) fn check(path: &str) -> Result<(), Problem> {
+    match PREFIXES.iter().find(|(prefix, _)| is_under(path, prefix)) {
+        Some((_, feature)) => {
             let detail = format!("The embedded broker does not support {feature}");
             Err(Problem::new(StatusCode::NOT_IMPLEMENTED, "UNIMPLEMENTED", detail))
         }

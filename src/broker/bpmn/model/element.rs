@@ -129,6 +129,16 @@ impl Element {
         }
     }
 
+    /// The type of its agent, if it has a `zeebe:agentDefinition`.
+    #[must_use]
+    pub fn agent_type(&self) -> Option<&str> {
+        match &self.kind {
+            ElementKind::JobTask(task) => task.agent_type.as_deref(),
+            ElementKind::AdHocSubProcess(model) => model.worker.as_ref()?.agent_type.as_deref(),
+            _ => None,
+        }
+    }
+
     /// Whether it is an error catch event. An error's variables stay local to such an event.
     #[must_use]
     pub fn catches_errors(&self) -> bool {

@@ -18,6 +18,8 @@ pub struct JobTask {
     pub headers: Vec<(String, String)>,
     /// `zeebe:linkedResources`, in document order.
     pub linked_resources: Vec<LinkedResource>,
+    /// The `agentType` of its `zeebe:agentDefinition`.
+    pub agent_type: Option<String>,
 }
 
 /// A deployed resource, such as an RPA script, whose key the job's worker receives.

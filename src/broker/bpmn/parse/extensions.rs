@@ -56,7 +56,17 @@ pub(super) fn job_task(
     let retries = reader.expression(&path, retries)?;
     let priority = priority(node);
     let (headers, linked_resources) = (headers(node), linked_resources(node));
-    Some(JobTask { task, job_type: job_type?, retries, priority, headers, linked_resources })
+    let agent = extension(node, "agentDefinition");
+    let agent_type = agent.and_then(|agent| agent.filled("agentType")).map(str::to_owned);
+    Some(JobTask {
+        task,
+        job_type: job_type?,
+        retries,
+        priority,
+        headers,
+        linked_resources,
+        agent_type,
+    })
 }
 
 /// `zeebe:linkedResources`. Incomplete links are rejected at deployment.

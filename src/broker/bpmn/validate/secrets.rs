@@ -25,3 +25,31 @@ pub(super) fn problem(node: Node<'_, '_>) -> Option<String> {
     let names = Some(names.join(", ")).filter(|names| !names.is_empty())?;
     Some(format!("Secret reference(s) {names} {rule}, in {place} '{text}'."))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reference_must_be_a_path_that_ends_up_in_a_string() {
+        for (element, rule) in [
+            ("input source='=$A'", ""),
+            ("input source='={a: if b then $A else $B}'", ""),
+            ("output source='=\"$A\"'", ""),
+            ("property value='=[$A]'", ""),
+            ("input source='$A'", "string literal"),
+            ("input source='={a: \"Key $A\"}'", "string literal"),
+            ("property value='$A'", "string literal"),
+            ("input source='={a: [$A]}'", "part of a list"),
+            ("input source='=if b then {a: $A} else null'", "a condition selects"),
+        ] {
+            let xml = format!("<{}/>", element.replace('$', SECRET_PREFIX));
+            let found = problem(beegate_xml::parse(&xml).unwrap().root_element());
+            assert_eq!(
+                found.map(|text| text.contains(rule)),
+                (!rule.is_empty()).then_some(true),
+                "{element}"
+            );
+        }
+    }
+}

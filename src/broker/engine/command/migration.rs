@@ -8,6 +8,7 @@ use super::outcome::{Processed, Refusal, event, reject};
 use super::suspension;
 use crate::api::CommandInput;
 use crate::element;
+use crate::execution::agents;
 use crate::execution::transaction::Transaction;
 use crate::state::{Definition, ElementInstance, MigrationPlan, Phase};
 use beegate_bpmn::{ElementIndex, FlowIndex, Process};
@@ -52,6 +53,9 @@ pub fn migrate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         if let Err((rejection, problem)) = rules.check(instance) {
             return refuse(key, rejection, &problem);
         }
+    }
+    if let Some(problem) = agents::migration_problem(tx.state, key, &target, &plan) {
+        return refuse(key, RejectionType::InvalidState, &problem);
     }
     if let Err(problem) = element::migrate(tx, key, &instances, &target, plan) {
         return refuse(key, RejectionType::InvalidState, &problem);

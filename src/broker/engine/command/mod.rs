@@ -4,6 +4,8 @@
 //! against the state. It either emits all its events or returns a [`Refusal`], never part of both.
 
 mod ad_hoc;
+mod agent;
+mod agent_report;
 mod authorization;
 mod business_id;
 mod by_element;
@@ -136,7 +138,8 @@ fn dispatch(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         kind.value_type() == command.value_type && kind.intent() == command.intent
     };
     let Some(kind) = CommandKind::ALL.iter().find(of_kind) else {
-        return unknown(command);
+        let is_report = command.value_type == ValueType::AgentInstance && tx.config.follows_8_10();
+        return if is_report { agent::report(tx, command) } else { unknown(command) };
     };
     if let Some(refusal) = overload::refuses(tx, *kind, command) {
         return Ok(Outcome::Done(refusal));

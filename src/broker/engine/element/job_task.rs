@@ -8,6 +8,7 @@ use super::{expression, linked, user_task};
 use crate::execution::incident;
 use crate::execution::transaction::Transaction;
 use crate::jobs;
+use crate::records::change::derived_key;
 use crate::state::{Event, Job, JobState};
 use beegate_bpmn::{Element, ElementKind, JobTask, UserTask};
 use beegate_feel::Expression;
@@ -16,6 +17,8 @@ use beegate_wire::msgpack::Writer;
 
 /// The header that lists the resources of a job.
 const LINKED_RESOURCES: &str = "linkedResources";
+/// The header that tells a worker to report to an agent instance.
+const AGENT_DEFINITION: &str = "io.camunda.zeebe:agentDefinitionKey";
 
 /// Builds the job of a task, without a key.
 pub fn new_job(tx: &Transaction<'_>, context: &Context, task: &JobTask) -> Result<Job, Failure> {
@@ -29,6 +32,10 @@ pub fn new_job(tx: &Transaction<'_>, context: &Context, task: &JobTask) -> Resul
         let links = linked::resources(tx, context, &task.linked_resources)?;
         headers.to_mut().retain(|(name, _)| name != LINKED_RESOURCES);
         headers.to_mut().push((LINKED_RESOURCES.to_owned(), links));
+    }
+    if task.agent_type.is_some() && tx.config.follows_8_10() {
+        let key = derived_key(context.definition.key, &context.element().id);
+        headers.to_mut().push((AGENT_DEFINITION.to_owned(), key.to_string()));
     }
     let inputs = &context.element().io_mapping.inputs;
     let mut secrets = jobs::secrets::of_inputs(tx.config, &context.definition.tenant, inputs);

@@ -45,14 +45,14 @@ pub fn record(state: &State, incident: &Incident) -> IncidentRecord {
         variable_scope_key: incident.variable_scope.0,
         ..IncidentRecord::default()
     };
-    if let Some(instance) = state.element_ref_of(incident.element_instance) {
+    if let Some(instance) = state.elements.get(incident.element_instance) {
         let definition: &Definition = &instance.definition;
         record.bpmn_process_id = definition.process_id().to_owned();
         record.process_definition_key = definition.key.0;
         record.process_instance_key = instance.process_instance.0;
         record.element_id = definition.process.element(instance.element).id.to_string();
         record.tenant_id = definition.tenant.to_string();
-        let path = CallPath::of(state, &instance);
+        let path = CallPath::of(state, instance.key);
         record.element_instance_path = path.element_instances;
         record.process_definition_path = path.definitions;
         record.calling_element_path = path.calling_elements;

@@ -1,5 +1,6 @@
 //! How an input is executed: its transaction, its steps and deadlines, and what halts them.
 
+pub mod agents;
 pub mod deadlines;
 pub mod decision;
 pub mod executor;

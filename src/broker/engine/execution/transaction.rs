@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use crate::api::request::RequestId;
 use crate::api::{EngineConfig, Output, Response, StreamId};
+use crate::execution::agents;
 use crate::jobs::streams::Streams;
 use crate::records;
 use crate::records::change::{Change, Record};
@@ -110,6 +111,11 @@ impl<'a> Transaction<'a> {
 
     /// Applies an event immediately, and collects it for the log and the records.
     pub fn emit(&mut self, event: Event) {
+        if !self.state.agents.is_empty() {
+            for change in agents::implied(self.state, &event) {
+                self.emit(Event::AgentChanged { change: Box::new(change) });
+            }
+        }
         if self.config.keep_history {
             self.events.push(event.clone());
         }

@@ -68,7 +68,7 @@ fn cluster_value(config: &EngineConfig, tenant: &str, path: &CamundaPath<'_>) ->
     let bytes = config.cluster_wide.variables.with_secrets(tenant, scope, name)?;
     let whole = Value::from_msgpack(&mut Reader::new(bytes)).ok()?;
     fields.iter().try_fold(whole, |value, field| match value {
-        Value::Context(entries) => entries.get(field).cloned(),
+        Value::Context(entries) => entries.get(*field).cloned(),
         _ => None,
     })
 }
@@ -107,16 +107,17 @@ pub fn inject(
     missing(&config.secrets, job).map_or(Ok(()), Err)?;
     for uses in job.secrets.chunk_by(|used, next| used.path == next.path) {
         let replaced = replace(config, variables.as_msgpack(), uses);
-        variables = replaced.map(Document::from_msgpack).ok_or_else(|| {
-            format!(
-                "The job with key '{}' can not be activated, because the secret reference \
+        variables =
+            replaced.and_then(|bytes| Document::from_msgpack(bytes).ok()).ok_or_else(|| {
+                format!(
+                    "The job with key '{}' can not be activated, because the secret reference \
                  '{SECRET_PREFIX}{}' could not be resolved at '{}'. The value there must be a \
                  string that names only the secrets of its input mapping.",
-                job.key,
-                uses[0].name,
-                uses[0].pointer()
-            )
-        })?;
+                    job.key,
+                    uses[0].name,
+                    uses[0].pointer()
+                )
+            })?;
     }
     Ok(variables)
 }

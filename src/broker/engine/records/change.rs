@@ -8,8 +8,8 @@ use crate::records::explanation::{DecisionTrace, FlowChoice, Origin};
 use crate::records::trigger::TriggerStep;
 use crate::records::user_task::TaskStep;
 use crate::state::{
-    Definition, Delivery, Entries, Incident, Job, Labels, Message, MessageWait, Name, Owner,
-    Resource, SignalWait, Subscription,
+    AgentChange, Definition, Delivery, Entries, Incident, Job, Labels, Message, MessageWait, Name,
+    Owner, Resource, SignalWait, Subscription,
 };
 use beegate_bpmn::{Element, ElementIndex, FlowIndex};
 use beegate_model::{Key, Millis};
@@ -114,8 +114,8 @@ pub enum Detail {
         owner: ElementRef,
         delivery: Option<Delivery>,
     },
-    /// An output collection after a result.
-    Collection { scope: ElementRef, name: Name, items: Vec<Bytes> },
+    /// An output collection after a result, as the parts of a MsgPack list. Only the first is its own.
+    Collection { scope: ElementRef, name: Name, parts: Vec<Bytes> },
 }
 
 /// What an intermediate catch event waits for, other than a message.
@@ -241,6 +241,8 @@ pub enum Change {
     },
     /// A change that only exporters use.
     Detail(Arc<Detail>),
+    /// An agent instance changed.
+    Agent(Box<AgentChange>),
     /// A user task changed.
     UserTask(Box<TaskStep>),
     /// A timer or a message changed.

@@ -4,29 +4,28 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::change::{CallPath, Change, Detail, ElementRef, Record};
+use super::change::{CallPath, Change, Detail, Record};
 use crate::state::{Delivery, Event, MessageWait, SignalWait, State};
 use beegate_model::Key;
+use beegate_wire::msgpack::Writer;
 
 /// The longest output collection that is recorded after each result, which takes quadratic space.
 const COLLECTION_ITEMS: usize = 1000;
 
 impl CallPath {
-    /// The path of an element instance, which may have just been removed.
-    pub(crate) fn of(state: &State, element_ref: &ElementRef) -> Self {
-        let caller = |callee: &ElementRef| {
-            let process = state.element_ref_of(callee.process_instance);
-            state.element_ref_of(process.as_ref().unwrap_or(callee).caller?.0)
-        };
-        let calls: Vec<_> = std::iter::successors(Some(element_ref.clone()), caller).collect();
+    /// The path of an element instance.
+    pub(crate) fn of(state: &State, key: Key) -> Self {
+        let elements = &state.elements;
+        let calls = std::iter::successors(elements.get(key), |callee| {
+            elements.get(elements.get(callee.process_instance)?.caller?)
+        });
         let mut path = Self::default();
-        for call in calls.iter().rev() {
-            let scopes = call.scope.iter().flat_map(|scope| state.elements.enclosing(*scope));
-            let mut keys: Vec<_> = [call.key].into_iter().chain(scopes).map(|key| key.0).collect();
+        for call in Vec::from_iter(calls).into_iter().rev() {
+            let mut keys: Vec<_> = elements.enclosing(call.key).map(|key| key.0).collect();
             keys.reverse();
             path.element_instances.push(keys);
             path.definitions.push(call.definition.key.0);
-            if call.key != element_ref.key {
+            if call.key != key {
                 path.calling_elements.push(call.definition.process.call_number(call.element));
             }
         }
@@ -97,18 +96,28 @@ pub fn complete(state: &State, change: &mut Change, following: &mut Vec<Detail>)
         | Change::ElementMigrated(element_ref)
         | Change::Incident { element_ref, .. }
         | Change::IncidentMigrated { element_ref, .. } => {
-            element_ref.path = Some(Arc::new(CallPath::of(state, element_ref)));
+            element_ref.path = Some(Arc::new(CallPath::of(state, element_ref.key)));
         }
         Change::ItemCollected { scope, name, .. } => {
             let collection = short_collection(state, *scope).zip(state.element_ref_of(*scope));
             following.extend(collection.map(|(items, scope)| Detail::Collection {
                 scope,
                 name: name.clone(),
-                items: items.to_vec(),
+                parts: parts(items),
             }));
         }
         _ => {}
     }
+}
+
+/// A MsgPack list in parts. Large items are shared with the state, and small ones are copied.
+fn parts(items: &[Bytes]) -> Vec<Bytes> {
+    let are_small = items.iter().map(Bytes::len).sum::<usize>() <= size_of_val(items);
+    let (copied, shared) = items.split_at(if are_small { items.len() } else { 0 });
+    let mut first = Writer::default();
+    first.array(items.len());
+    copied.iter().for_each(|item| first.raw(item));
+    [&[first.finish()], shared].concat()
 }
 
 /// The items of an activity's output collection, if it is recorded after each result.

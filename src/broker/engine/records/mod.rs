@@ -325,6 +325,7 @@ fn deployment_change(state: &State, event: &Event) -> Option<Change> {
             let record = Box::new(DecisionEvaluationRecord::from_bytes(record).ok()?);
             Change::DecisionEvaluated { key: *key, record }
         }
+        Event::AgentChanged { change } => Change::Agent(change.clone()),
         Event::DefinitionDeleted { key } => Change::ProcessDeleted(*key),
         Event::ResourceAdded { resource } => Change::ResourceDeployed(resource.clone()),
         Event::ResourceDeleted { key } => Change::ResourceDeleted(*key),
@@ -356,6 +357,7 @@ pub fn all(state: &State, at: Millis, records: &mut Vec<Record>) {
                 let scope = state.element_ref_of(scope)?;
                 Change::VariablesSet { scope, entries, are_new, origin: Box::default() }
             }
+            Entity::Agent(agent) => Change::Agent(agent),
             Entity::Loop(key, _) => collection_set(state, key, true)?,
             Entity::Job(job) => job::step(state, *job, JobStep::Created),
             Entity::UserTask(task) => {

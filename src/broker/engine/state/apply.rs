@@ -261,6 +261,10 @@ impl State {
                     job.error_message = message;
                 });
             }
+            Event::AgentChanged { change } => {
+                self.keys.used(change.items.last().map_or(change.agent.key, |item| item.key));
+                self.agents.apply(*change);
+            }
             Event::JobBlocked { key } => {
                 self.jobs.update(key, schedule, |job| job.state = JobState::Failed);
             }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::agents::AgentChange;
 use super::channels::Channel;
 use super::compensations::Compensation;
 use super::conditions::ConditionWait;
@@ -93,6 +94,8 @@ pub enum Entity {
     DeletedVersion(VersionedId, i32),
     /// A step that waits for room in the channels.
     ThrottledStep(Step),
+    /// An agent instance with its items.
+    Agent(Box<AgentChange>),
 }
 
 impl State {
@@ -139,6 +142,7 @@ impl State {
             )
             .chain(self.jobs.iter().cloned().map(|it| Entity::Job(Box::new(it))))
             .chain(self.user_tasks.iter().cloned().map(|it| Entity::UserTask(Box::new(it))))
+            .chain(self.agents.iter().cloned().map(Box::new).map(Entity::Agent))
             .chain(self.timers.iter().cloned().map(Entity::Timer))
             .chain(self.incidents.iter().cloned().map(|it| Entity::Incident(Box::new(it))))
             .chain(
@@ -184,6 +188,7 @@ impl State {
             Entity::Variables(scope, entries) => self.variables.set(scope, &entries),
             Entity::Job(job) => self.jobs.insert(job, schedule),
             Entity::UserTask(task) => self.user_tasks.insert(*task),
+            Entity::Agent(agent) => self.agents.apply(*agent),
             Entity::Timer(timer) => self.timers.insert(timer, schedule),
             Entity::MessageWait(wait) => self.waits.insert(wait),
             Entity::Suspension(process_instance, it) => self.suspend(process_instance, it),

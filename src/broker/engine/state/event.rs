@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::agents::AgentChange;
 use super::compensations::Compensation;
 use super::conditions::ConditionWait;
 use super::definitions::Definition;
@@ -236,6 +237,9 @@ pub enum Event {
     JobCanceled { key: Key, element_instance: Key },
     /// A job was removed: completed, ended by an error, or canceled with its element.
     JobRemoved { key: Key, element_instance: Key },
+
+    /// An agent instance was created, changed or completed.
+    AgentChanged { change: Box<AgentChange> },
 
     /// A user task was created.
     UserTaskCreated { task: Box<UserTask> },

@@ -1,6 +1,7 @@
 //! The state of a partition and the events that change it. The stores implement no BPMN rules, and
 //! only [`State::apply`] changes them.
 
+mod agents;
 mod apply;
 mod channels;
 mod compensations;
@@ -36,6 +37,7 @@ mod user_tasks;
 mod variables;
 mod waits;
 
+pub use agents::{Agent, AgentChange, CommitStatus, HistoryItem, JsonFields};
 pub use compensations::Compensation;
 pub use conditions::ConditionWait;
 pub use definitions::Definition;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use super::agents::Agents;
 use super::channels::Channels;
 use super::compensations::Compensations;
 use super::conditions::Conditions;
@@ -52,6 +53,8 @@ pub struct State {
     pub jobs: Jobs,
     /// User tasks.
     pub user_tasks: UserTasks,
+    /// Agent instances.
+    pub agents: Agents,
     /// Timers.
     pub timers: Timers,
     /// The messages that element instances wait for.
@@ -98,6 +101,7 @@ impl State {
             + self.loops.bytes()
             + self.user_tasks.bytes()
             + self.jobs.bytes()
+            + self.agents.bytes()
             + self.incidents.bytes()
     }
 
@@ -122,6 +126,7 @@ impl State {
             variables: Variables::default(),
             jobs: Jobs::default(),
             user_tasks: UserTasks::default(),
+            agents: Agents::default(),
             timers: Timers::default(),
             waits: Waits::default(),
             messages: Messages::default(),

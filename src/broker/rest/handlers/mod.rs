@@ -1,5 +1,6 @@
 //! The handlers of the routes. They read a request and shape its response; the SQL is in `search`.
 
+pub mod agents;
 pub mod batches;
 pub mod explanations;
 pub mod members;

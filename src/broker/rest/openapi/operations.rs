@@ -32,6 +32,25 @@ pub fn empty(operation: &mut Operation<'_>) {
     operation.responds("Always empty on the embedded broker.", page);
 }
 
+/// The creation or an update of an agent instance.
+pub fn agent_report(operation: &mut Operation<'_>) {
+    let (key, flag) = (value(Kind::Key), value(Kind::Flag));
+    let mut request =
+        object(json!({"elementInstanceKey": key, "jobKey": key, "jobLeaseToken": text()}));
+    request["properties"]["history"] = list(any_object());
+    let item = object(json!({"historyItemId": text(), "historyItemKey": key, "isDuplicate": flag}));
+    let mut response = json!({"createdHistory": list(item)});
+    let summary = if operation.path.ends_with('}') {
+        request["properties"]["status"] = text();
+        "Set the status of an agent instance, and add to its history."
+    } else {
+        response["agentInstanceKey"] = key;
+        "Create an agent instance."
+    };
+    operation.accepts(request);
+    operation.responds(summary, object(response));
+}
+
 /// The references to secrets.
 pub fn secret_list(operation: &mut Operation<'_>) {
     operation.accepts(any_object());

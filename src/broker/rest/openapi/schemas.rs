@@ -141,6 +141,7 @@ impl Schemas {
             "process-definitions" | "decision-definitions" => {
                 json!({"isLatestVersion": value(Kind::Flag)})
             }
+            "agent-instances" => json!({"elementInstanceKeys": list(self.property(Kind::Key))}),
             "authorizations" => json!({"resourceIds": strings, "resourcePropertyNames": strings}),
             "global-task-listeners" => {
                 json!({"eventTypes": list(self.property(Kind::Constant(TASK_EVENT)))})

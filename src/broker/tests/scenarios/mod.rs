@@ -1,5 +1,7 @@
 //! Combinations of BPMN features on one engine with its search tables, checked against invariants.
 
+mod agents;
+mod details;
 mod elements;
 mod generator;
 mod history;
@@ -11,5 +13,6 @@ mod models;
 mod random;
 mod records;
 mod rules;
+mod secrets;
 mod view;
 mod world;

@@ -12,7 +12,7 @@ use crate::export::json::records;
 use beegate_model::{CommandKind, Key, PartitionId};
 
 /// The exported records since the last call.
-fn exported(world: &mut World) -> Vec<Json> {
+pub fn exported(world: &mut World) -> Vec<Json> {
     world.check();
     world.take_records().iter().flat_map(|record| records(PartitionId(1), record)).collect()
 }

@@ -13,7 +13,7 @@ use beegate_wire::msgpack::json::msgpack_to_json;
 use beegate_wire::record::{JobBatchRecord, JobRecord, Record as _};
 
 /// Starts an instance of a process in which the start event leads to `a`, and restarts the engine.
-fn started(body: &str, files: &[(&str, &str)]) -> (World, Key) {
+pub fn started(body: &str, files: &[(&str, &str)]) -> (World, Key) {
     let roots = r#"<bpmn:message id="named-id" name="=name"><bpmn:extensionElements>
         <zeebe:subscription correlationKey="=key"/></bpmn:extensionElements></bpmn:message>"#;
     let roots = roots.to_owned() + &message("late", "=missing") + &escalation("help");
@@ -33,7 +33,7 @@ fn variable(world: &mut World, scope: Key, name: &str) -> Json {
         .map_or(Json::Null, |it| serde_json::from_str(it["value"].as_str().unwrap()).unwrap())
 }
 
-fn activate(world: &mut World, job_type: &str, with_lease: bool) -> Vec<(Key, JobRecord)> {
+pub fn activate(world: &mut World, job_type: &str, with_lease: bool) -> Vec<(Key, JobRecord)> {
     let poll = json!({
         "type": job_type, "timeout": 1000, "maxJobsToActivate": 9, "tenantIds": [TENANT], "withLease": with_lease,
     });
@@ -43,12 +43,12 @@ fn activate(world: &mut World, job_type: &str, with_lease: bool) -> Vec<(Key, Jo
 }
 
 /// Completes the oldest job of a type.
-fn complete(world: &mut World, job_type: &str, completion: Json) {
+pub fn complete(world: &mut World, job_type: &str, completion: Json) {
     let job = world.view().jobs.into_iter().find(|job| &*job.job_type == job_type).unwrap();
     world.call(CommandKind::CompleteJob, job.key, completion).unwrap();
 }
 
-fn resolve(world: &mut World) -> Result<(), String> {
+pub fn resolve(world: &mut World) -> Result<(), String> {
     let incident = world.view().incidents[0].key;
     world.call(CommandKind::ResolveIncident, incident, json!({})).map(drop)
 }
@@ -197,18 +197,6 @@ fn a_leased_job_goes_only_to_leasing_workers_and_updates_need_no_stale_token() {
         );
         assert_eq!(updated.is_ok(), is_accepted, "{token}");
     }
-}
-
-#[test]
-fn a_secret_reference_raises_an_incident_that_names_it() {
-    let inputs = [(r#"="camunda.secrets.TEXT""#, "text"), ("=camunda.secrets.`api-key`", "token")];
-    let (mut world, instance) = started(&mapped_task("a", "work", &io(&inputs, &[])), &[]);
-    let incident = world.check().incidents.remove(0);
-    assert_eq!(incident.kind.name(), "SECRET_RESOLUTION_ERROR");
-    assert!(incident.message.starts_with("Failed to resolve secret 'api-key'"));
-    world.set_local(instance, json!({"camunda": {"secrets": {"api-key": "s"}}})).unwrap();
-    resolve(&mut world).unwrap();
-    assert_eq!(variable(&mut world, incident.element_instance, "token"), "s");
 }
 
 #[test]

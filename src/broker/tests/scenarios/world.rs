@@ -12,7 +12,7 @@ use beegate_engine::{
     Access, Awaited, CommandInput, Engine, EngineConfig, EventBatch, Input, JobState, Output,
     Record, RequestId, Response, Restoration, Tenants, write_history,
 };
-use beegate_model::{CommandKind, Key, Millis, PartitionId};
+use beegate_model::{CommandKind, Key, Millis, PartitionId, ValueType};
 use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack};
 use beegate_wire::record::{
     Binary, DeploymentRecord, DeploymentResource, ProcessInstanceCreationRecord, Record as _,
@@ -28,16 +28,24 @@ pub struct World {
     indexed: usize,
     snapshot: Option<Vec<u8>>,
     log: Vec<EventBatch>,
-    now: Millis,
+    pub now: Millis,
     requests: u64,
 }
 
 fn new_engine() -> Engine {
     let config = EngineConfig::new(PartitionId(1), 1);
-    Engine::new(EngineConfig { keep_history: true, keep_records: true, ..config })
+    let secrets = [("A", "first-value"), ("AB", "second-value"), ("api-key", "camunda.secrets.A")];
+    let secrets = secrets.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
+    Engine::new(EngineConfig {
+        keep_history: true,
+        keep_records: true,
+        keep_details: true,
+        secrets,
+        ..config
+    })
 }
 
-fn msgpack(value: &Json) -> Bytes {
+pub fn msgpack(value: &Json) -> Bytes {
     json_to_msgpack(&value.to_string(), JsonDialect::Strict).unwrap()
 }
 
@@ -66,7 +74,7 @@ impl World {
     }
 
     /// Processes an input and all the work that it leaves.
-    fn input(&mut self, input: Input) -> Vec<Output> {
+    pub fn input(&mut self, input: Input) -> Vec<Output> {
         let mut out = Vec::new();
         self.engine.handle(self.now, input, &mut out);
         for tick in 0.. {
@@ -87,12 +95,21 @@ impl World {
     /// Sends a command, with its number as the operation reference. Returns the record of its response, which is empty if that is still to
     /// come, or the reason of its rejection.
     fn send(&mut self, kind: CommandKind, key: Key, value: Bytes) -> Result<Bytes, String> {
+        self.send_as((kind.value_type(), kind.intent()), key, value)
+    }
+
+    pub fn send_as(
+        &mut self,
+        kind: (ValueType, u8),
+        key: Key,
+        value: Bytes,
+    ) -> Result<Bytes, String> {
         self.requests += 1;
         let sent = RequestId(self.requests);
         let command = CommandInput {
             request: sent,
-            value_type: kind.value_type(),
-            intent: kind.intent(),
+            value_type: kind.0,
+            intent: kind.1,
             key,
             operation_reference: Some(sent.0 as i64),
             access: Access::of(Tenants::Listed(vec![TENANT.to_owned()])),
@@ -223,6 +240,13 @@ impl World {
     }
 
     /// Takes a snapshot, so that a restart reads the log only from here.
+    /// The log, a snapshot and the records, as text.
+    pub fn everything_stored(&mut self) -> String {
+        let bytes =
+            [beegate_engine::write_history(&self.log).unwrap(), self.engine.snapshot().unwrap()];
+        format!("{} {:?} {:?}", String::from_utf8_lossy(&bytes.concat()), self.records, self.engine)
+    }
+
     pub fn take_snapshot(&mut self) {
         self.snapshot = Some(self.engine.snapshot().unwrap());
         self.log.clear();

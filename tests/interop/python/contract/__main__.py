@@ -2,9 +2,9 @@
 
 usage: python contract GATEWAY GUARDED [SDK PROGRAM]
 
-GATEWAY is the URL of a fresh `beegate dev`, and GUARDED that of a gateway that requires credentials. SDK is
-`TypeScript` with the path of `node-client/contract.js`, or `Rust` or `Go` with the program of `rust-client/sdk`. The
-default is the SDK for Python.
+GATEWAY is the URL of a fresh `beegate dev` with the secret `MAIL=stamp`, and GUARDED that of a gateway that requires
+credentials. SDK is `TypeScript` with the path of `node-client/contract.js`, or `Rust` or `Go` with the program of
+`rust-client/sdk`. The default is the SDK for Python.
 """
 
 import re
@@ -19,17 +19,13 @@ from sdks import Go, Python, Rust, TypeScript
 from session import Session
 
 # The operations that respond with 501, by their paths. docs/reference/rest.md lists them.
-UNSUPPORTED = re.compile(
-    r"\w+ /(backups|restore|mode|exporting|secrets|cluster/v2)\b|post /agent-instances$|patch /agent-instances/"
-)
+UNSUPPORTED = re.compile(r"\w+ /(backups|restore|mode|exporting|cluster/v2)\b")
 # The operations that cannot succeed, because their entities never exist, no store creates links, and there are no
 # administrators without `broker.authorizations`.
 NEVER_SUCCEED = {
     "create_admin_user",
     "create_document_link",
-    "get_agent_instance",
     "get_audit_log",
-    "search_agent_instance_history",
 }
 OTHER_SDKS = {sdk.name: sdk for sdk in (Go, Rust, TypeScript)}
 SCENARIO = [
@@ -43,6 +39,8 @@ SCENARIO = [
     processes.batch_control,
     administration.identities,
     administration.documents,
+    administration.secrets,
+    processes.agents,
     administration.cluster,
 ]
 

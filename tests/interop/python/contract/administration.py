@@ -113,13 +113,17 @@ def documents(call: Session) -> None:
     call("delete_document", id)
 
 
+def secrets(call: Session) -> None:
+    references = call("list_secrets", body={})["references"]
+    result = call("resolve_secrets", body={"references": [*references, "camunda.secrets.OTHER"]})
+    call.equal(result["resolved"], [{"reference": "camunda.secrets.MAIL", "value": "stamp"}], "the secrets")
+    call.equal([error["code"] for error in result["errors"]], ["NOT_FOUND"], "an unknown secret")
+
+
 def cluster(call: Session) -> None:
     for name in ("get_topology", "get_status", "get_license", "get_authentication", "get_system_configuration"):
         call(name)
-    for name in ("search_audit_logs", "search_agent_instances"):
-        call.equal(call(name, body={})["items"], [], name)
-    call("search_agent_instance_history", "1", body={}, status=404)
-    for name in ("get_audit_log", "get_agent_instance"):
-        call(name, "1", status=404)
+    call.equal(call("search_audit_logs", body={})["items"], [], "the audit log")
+    call("get_audit_log", "1", status=404)
     call("pin_clock", body={"timestamp": 1_900_000_000_000})
     call("reset_clock")

@@ -241,6 +241,29 @@ def batch_control(call: Session) -> None:
     call.check(False, "no batch operation could be suspended, resumed and cancelled")
 
 
+def agents(call: Session) -> None:
+    instance = start(call, "shipping", startInstructions=[{"elementId": "ship"}])
+    # Not every SDK knows leases.
+    request = {"type": "ship", "timeout": 600_000, "maxJobsToActivate": 100, "withLease": True}
+    jobs = call.http.post("/v2/jobs/activation", json=request).json()["jobs"]
+    job = next(job for job in jobs if job["processInstanceKey"] == instance)
+    writer = {name: job[name] for name in ("elementInstanceKey", "jobKey", "jobLeaseToken")}
+    text = [{"contentType": "TEXT", "text": "Ship it."}]
+    item = {"loopIteration": 1, "content": text, "producedAt": NOW.isoformat()}
+    setup = item | {"historyItemId": "1", "role": "CONFIGURATION", "model": "m", "provider": "p", "systemPrompt": text}
+    setup["tools"] = [{"name": "weigh", "description": None, "elementId": None}]
+    key = call("create_agent_instance", body=writer | {"history": [setup]})["agentInstanceKey"]
+    answer = item | {"historyItemId": "2", "role": "ASSISTANT", "metrics": {"inputTokens": 5}}
+    answer["toolCalls"] = [{"toolCallId": "c", "toolName": "weigh", "elementId": None, "arguments": {"parcel": 1}}]
+    call("update_agent_instance", key, body=writer | {"status": "THINKING", "history": [answer]})
+    header = job["customHeaders"]["io.camunda.zeebe:agentDefinitionKey"]
+    call.equal(call("get_agent_instance", key)["agentDefinitionKey"], header, "the definition of an agent")
+    call.equal(len(call.items("search_agent_instance_history", key)), 1, "the committed items")
+    call.http.post(f"/v2/jobs/{job['jobKey']}/completion", json={"jobLeaseToken": job["jobLeaseToken"]})
+    call.equal(len(call.items("search_agent_instance_history", key)), 2, "the items after the completion")
+    call.items("search_agent_instances", status="COMPLETED", elementInstanceKeys=[job["elementInstanceKey"]])
+
+
 def of_8_10(call: Session) -> None:
     """Features whose results have constants that an SDK of 8.9 does not know. They come last."""
     instance = start(call, "shipping")

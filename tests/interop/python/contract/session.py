@@ -97,8 +97,7 @@ class Session:
 # The responses of these do not depend on their bodies, so the embedded broker does not read them.
 IGNORE_THEIR_BODY = {
     "create_admin_user",
-    "search_agent_instance_history",
-    "search_agent_instances",
+    "list_secrets",
     "search_audit_logs",
     "search_own_authorizations",
     "search_user_task_audit_logs",

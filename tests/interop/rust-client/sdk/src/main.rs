@@ -24,6 +24,8 @@ macro_rules! models {
 
 models! {
     AgentDefinitionResult AgentDefinitionSearchQueryResult AgentInstanceSearchQueryResult
+    AgentInstanceCreationResult AgentInstanceHistorySearchQueryResult AgentInstanceResult
+    AgentInstanceUpdateResult
     AuditLogSearchQueryResult AuthorizationCreateResult AuthorizationResult
     AuthorizationSearchResult BatchOperationCreatedResult BatchOperationItemSearchQueryResult
     BatchOperationResponse BatchOperationSearchQueryResult CamundaUserResult ClusterVariableResult
@@ -53,6 +55,7 @@ models! {
     ProcessInstanceWaitStateStatisticsQueryResult ResourceResult ResourceSearchQueryResult
     RoleClientSearchResult RoleCreateResult RoleGroupSearchResult RoleMappingRuleSearchResult
     RoleResult RoleSearchQueryResult RoleUpdateResult RoleUserSearchResult SignalBroadcastResult
+    SecretListResult SecretResolveResult
     SystemConfigurationResponse TenantClientSearchResult TenantCreateResult TenantGroupSearchResult
     TenantMappingRuleSearchResult TenantResult TenantRoleSearchResult TenantSearchQueryResult
     TenantUpdateResult TenantUserSearchResult TopologyResponse UsageMetricsResponse UserCreateResult
