@@ -13,7 +13,7 @@ use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
 use beegate_net::Responder;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::msgpack_to_json;
-use beegate_wire::record::{ClusterVariableRecord, Record as _};
+use beegate_wire::record::{ClusterVariableRecord, Record as _, property_bytes, with_properties};
 
 /// Makes a change of the variable in a command.
 pub type Operation = fn(Item) -> Change;
@@ -59,7 +59,12 @@ pub async fn change(
     let response = match context.metadata.change(operation(Item::Variable(variable))).await {
         Ok(_) => {
             // The stored value, so that concurrent changes cannot overtake each other.
-            context.publish(ClusterWide::Variable(context.metadata.cluster_variable(tenant, name)));
+            let stored = context.metadata.cluster_variable(tenant, name);
+            let kind = stored
+                .has_secrets
+                .then(|| ("kind", property_bytes(&"SECRET_REFERENCE".to_owned())));
+            let value = with_properties(&value, kind.as_slice()).unwrap_or(value);
+            context.publish(ClusterWide::Variable(stored));
             // An event's intent is its command's intent plus one.
             Response::Event { key: Key::NONE, value_type, intent: intent + 1, value }
         }

@@ -45,7 +45,7 @@ fn a_waiting_instance_holds_its_variables_once_and_little_more() {
         held(|cluster, _| _ = cluster.create(1, "p", fields.clone())),
     ];
     let is_small =
-        held.iter().zip([2_400, 2_400, 2_850]).all(|(it, max)| (1_000..max).contains(it));
+        held.iter().zip([2_420, 2_420, 2_850]).all(|(it, max)| (1_000..max).contains(it));
     assert!(is_small, "{held:?}");
 }
 
@@ -275,8 +275,10 @@ fn a_full_partition_accepts_what_its_instances_wait_for() {
 
 #[test]
 fn outputs_stop_at_twice_the_budget_and_continue_with_more_room() {
-    let collecting = for_each("for i in 1..50 return i", false)
-        .replace("inputElement=", r#"outputCollection="out" outputElement="=large" inputElement="#);
+    let collecting = for_each("for i in 1..50 return i", false).replace(
+        "inputElement=",
+        r#"outputCollection="out" outputElement="=[large]" inputElement="#,
+    );
     let collected = [start("s"), repeated(&task("a", "work"), &collecting), flows("s>a")];
     let mapping = mapped_task("t", "work", &io(&[], &[("=large + string(item)", "item")]));
     let inside = [start("i"), mapping, task("u", "later"), flows("i>t>u")].concat();

@@ -274,7 +274,9 @@ impl<'a> Evaluator<'a> {
 
     /// Later entries see the earlier ones.
     fn context(&mut self, entries: &[(String, Expr)]) -> Result<Value> {
-        self.spend(entries.len())?;
+        // Even the smallest context allocates a table.
+        const UNITS_PER_CONTEXT: usize = 24;
+        self.spend(UNITS_PER_CONTEXT + entries.len())?;
         let mut done: Arc<Context> = Arc::default();
         for (key, expr) in entries {
             let value = self.with(Local::Entries(done.clone()), |this| this.eval(expr))?;

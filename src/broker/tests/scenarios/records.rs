@@ -192,6 +192,7 @@ fn a_migration_is_recorded_for_everything_that_it_moves() {
         "TIMER",
         "PROCESS_INSTANCE",
         "USER_TASK",
+        "PROCESS_MESSAGE_SUBSCRIPTION",
         "MESSAGE_SUBSCRIPTION",
     ];
     assert_eq!(all.iter().map(|it| &it["valueType"]).collect::<Vec<_>>(), expected);
