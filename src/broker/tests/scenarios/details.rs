@@ -28,7 +28,9 @@ fn signals_escalations_and_the_instances_side_of_subscriptions() {
         catch("c", &on_signal("go")),
         task("a", "work"),
         boundary("b", "a", false, &on_message("late")),
+        element("endEvent", "e", ""),
         flows("s>up>lost>c>a"),
+        flows("b>e"),
     ];
     let roots =
         escalation("help") + &escalation("other") + &signal("go") + &message("late", "=key");
