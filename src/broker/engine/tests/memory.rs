@@ -281,7 +281,8 @@ fn outputs_stop_at_twice_the_budget_and_continue_with_more_room() {
     );
     let collected = [start("s"), repeated(&task("a", "work"), &collecting), flows("s>a")];
     let mapping = mapped_task("t", "work", &io(&[], &[("=large + string(item)", "item")]));
-    let inside = [start("i"), mapping, task("u", "later"), flows("i>t>u")].concat();
+    let extensions = "<bpmn:extensionElements></bpmn:extensionElements>".to_owned();
+    let inside = [extensions, start("i"), mapping, task("u", "later"), flows("i>t>u")].concat();
     for model in [process("p", &collected.concat()), fifty_of(&sub_process("a", &inside))] {
         let mut cluster = Cluster::configured(1, |config| config.max_variable_bytes = 5 * LARGE);
         let complete_all = |cluster: &mut Cluster, job_type| {
