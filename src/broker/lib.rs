@@ -59,7 +59,7 @@ use beegate_config as config;
 use beegate_runtime::task;
 
 use data::DataDirectory;
-use engine::{Engine, EngineConfig};
+use engine::{Engine, EngineConfig, Secrets};
 use error::PARTITIONS_MAX;
 
 use partition::{Engines, LeadError, Processor};
@@ -89,6 +89,7 @@ fn engines(config: &config::Broker) -> Engines<Engine> {
     let partitions = config.partitions;
     let keep_history = !config.data.is_empty();
     let keep_records = config.records_events();
+    let keep_details = !config.export_to.is_empty();
     let release = version::release(config.camunda_version);
     let options = beegate_engine::ProcessOptions {
         ordered_inputs: config.input_mappings == config::MappingMode::Ordered,
@@ -96,8 +97,16 @@ fn engines(config: &config::Broker) -> Engines<Engine> {
         unique_business_ids: config.unique_business_ids,
     };
     let max_variable_bytes = config.variables_size / usize::from(partitions.max(1));
+    let max_expression_steps = config.expression_steps;
+    let secrets: Secrets = config.secrets.iter().filter_map(config::NamedSecret::expose).collect();
     Arc::new(move |id| {
-        let config = EngineConfig { max_variable_bytes, ..EngineConfig::new(id, partitions) };
+        let config = EngineConfig {
+            max_variable_bytes,
+            max_expression_steps,
+            keep_details,
+            secrets: secrets.clone(),
+            ..EngineConfig::new(id, partitions)
+        };
         Engine::new(EngineConfig { keep_history, keep_records, release, options, ..config })
     })
 }
@@ -154,13 +163,9 @@ fn start_with<P: Processor>(
     }
 }
 
-async fn serve_searches(context: &commands::Context) -> io::Result<Option<String>> {
+async fn serve_searches(context: &Arc<commands::Context>) -> io::Result<Option<String>> {
     match &context.search {
-        Some(search) => {
-            rest::serve(Arc::clone(search), Arc::clone(&context.authority), context.time.clone())
-                .await
-                .map(Some)
-        }
+        Some(search) => rest::serve(Arc::clone(search), Arc::clone(context)).await.map(Some),
         None => Ok(None),
     }
 }

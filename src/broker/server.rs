@@ -137,9 +137,16 @@ impl Components {
             limits,
         );
         let (subscribers, limits) = (Subscribers::default(), *limits);
-        let sinks = Arc::new(Sinks { exporters, subscribers, search: search.clone(), limits });
+        let sinks = Arc::new(Sinks {
+            exporters,
+            subscribers,
+            incident_subscribers: Subscribers::default(),
+            search: search.clone(),
+            limits,
+        });
         let context = Arc::new(Context {
             node: Arc::new(node),
+            secrets: config.secrets.iter().filter_map(config::NamedSecret::expose).collect(),
             metadata,
             authority,
             search,

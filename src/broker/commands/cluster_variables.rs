@@ -13,7 +13,7 @@ use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
 use beegate_net::Responder;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::msgpack_to_json;
-use beegate_wire::record::{ClusterVariableRecord, Record as _};
+use beegate_wire::record::{ClusterVariableRecord, Record as _, property_bytes, with_properties};
 
 /// Makes a change of the variable in a command.
 pub type Operation = fn(Item) -> Change;
@@ -37,7 +37,7 @@ pub async fn change(
     value: Bytes,
     responder: Responder,
 ) {
-    let (variable, has_secrets) = match read(&value) {
+    let variable = match read(&value, intent) {
         Ok(read) => read,
         Err(error) => {
             let message =
@@ -56,16 +56,16 @@ pub async fn change(
         value_type,
         intent,
     };
-    if has_secrets {
-        let why = "the embedded broker has no secret store for the kind SECRET_REFERENCE";
-        let rejection = rejected((RejectionType::InvalidArgument, why.to_owned()));
-        return responder.reply(reply::response(partition, rejection));
-    }
     let change = operation(Item::Variable(variable));
     let response = match context.metadata.change(change.clone()).await {
         Ok(_) => {
             // The stored value, so that concurrent changes cannot overtake each other.
-            context.publish(ClusterWide::Variable(context.metadata.cluster_variable(tenant, name)));
+            let stored = context.metadata.cluster_variable(tenant, name);
+            let kind = stored
+                .has_secrets
+                .then(|| ("kind", property_bytes(&"SECRET_REFERENCE".to_owned())));
+            let value = with_properties(&value, kind.as_slice()).unwrap_or(value);
+            context.publish(ClusterWide::Variable(stored));
             // An event's intent is its command's intent plus one.
             Response::Event { key: Key::NONE, value_type, intent: intent + 1, value }
         }
@@ -77,14 +77,14 @@ pub async fn change(
     responder.reply(reply::response(partition, response));
 }
 
-/// The variable in a record, and whether it refers to secrets.
-fn read(record: &Bytes) -> Result<(ClusterVariable, bool), DecodeError> {
+/// The variable in a record.
+fn read(record: &Bytes, intent: u8) -> Result<ClusterVariable, DecodeError> {
     let record = ClusterVariableRecord::from_bytes(record)?;
-    let variable = ClusterVariable {
+    Ok(ClusterVariable {
         name: record.name,
         tenant: (record.scope == "TENANT").then_some(record.tenant_id),
         value: msgpack_to_json(&record.value.0)?,
         metadata: msgpack_to_json(record.metadata.as_msgpack())?,
-    };
-    Ok((variable, record.kind != "JSON"))
+        has_secrets: intent == intents::CREATE && record.kind != "JSON",
+    })
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::api::supervisor::Supervisor;
 use crate::api::{EngineConfig, EngineStats, IncidentView, Input, Output, UserTaskView};
 use crate::execution::transaction::Transaction;
-use crate::execution::{deadlines, executor};
+use crate::execution::{deadlines, executor, overload};
 use crate::jobs::streams::Streams;
 use crate::partitions::remote;
 use crate::records;
@@ -94,6 +94,11 @@ impl Engine {
         }
     }
 
+    /// Sets [`EngineConfig::keep_details`].
+    pub const fn keep_details(&mut self, keep: bool) {
+        self.config.keep_details = keep;
+    }
+
     /// Sets [`EngineConfig::supervisor`].
     pub fn supervise(&mut self, supervisor: Arc<dyn Supervisor>) {
         self.config.supervisor = Some(supervisor);
@@ -156,6 +161,8 @@ impl Engine {
                 + state.deletions.len(),
             unacknowledged: state.channels.unacknowledged_count(),
             queued_steps: state.postponed.len(),
+            variable_bytes: state.variable_bytes(),
+            full: overload::full(&self.config, state),
         }
     }
 
@@ -206,7 +213,7 @@ impl Engine {
         let first = self.records.len();
         for event in batch.events {
             if self.config.keep_records {
-                records::apply(&mut self.state, batch.at, event, &mut self.records);
+                records::apply(&self.config, &mut self.state, batch.at, event, &mut self.records);
             } else {
                 self.state.apply(event);
             }

@@ -33,6 +33,7 @@ pub use api::cluster_variables::{ClusterVariables, VariableChange};
 pub use api::cluster_wide::{ClusterSettings, ClusterWide, TaskListener};
 pub use api::options::ProcessOptions;
 pub use api::request::RequestId;
+pub use api::secrets::Secrets;
 pub use api::supervisor::{Supervisor, Work};
 pub use api::{
     CommandInput, EngineConfig, EngineStats, IncidentView, Input, JobStream, Output, Response,
@@ -42,13 +43,15 @@ pub use beegate_model::Tenants;
 pub use codec::{CodecError, Restoration, write as write_history};
 pub use command::authorize;
 pub use engine::Engine;
-pub use records::change::{Awaited, Change, Deployment, ElementRef, JobStep, Record, derived_key};
+pub use records::change::{
+    Awaited, CallPath, Change, Deployment, Detail, ElementRef, JobStep, Record, derived_key,
+};
 pub use records::explanation::{Cause, DecisionTrace, FlowChoice, Origin, Read, Trace};
 pub use records::trigger::{StartStep, TriggerStep};
 pub use records::user_task::TaskStep;
 pub use state::{
-    ByContent, Definition, Entries, Event, EventBatch, Incident, Job, JobState, ListenerEvent,
-    Message, MessageWait, Name, Owner, PartitionMessage, RemoteCommand, Resource, ResourceKind,
-    Subscription, UserTask,
+    Agent, AgentChange, ByContent, CommitStatus, Definition, Entries, Event, EventBatch,
+    HistoryItem, Incident, Job, JobState, ListenerEvent, Message, MessageWait, Name, Owner,
+    PartitionMessage, RemoteCommand, Resource, ResourceKind, Subscription, UserTask,
 };
 pub use trigger::message::partition_of_correlation_key;

@@ -58,6 +58,17 @@ impl Config {
         if self.broker.unique_business_ids && self.broker.partitions > 1 {
             errors.push("`broker.unique_business_ids` needs `broker.partitions = 1`".to_owned());
         }
+        if let Some(index) = self.broker.secrets.iter().position(|secret| secret.expose().is_none())
+        {
+            errors.push(format!(
+                "entry {} of `broker.secrets` must be `NAME=value` or the name of an environment \
+                 variable that is set; a name consists of letters, digits, `_` and `-`",
+                index + 1
+            ));
+        }
+        if self.broker.expression_steps == 0 {
+            errors.push("`broker.expression_steps` must be at least 1".to_owned());
+        }
         self.validate_siblings(errors);
         if self.broker.command_port != 0 && self.broker.command_port == self.broker.internal_port {
             errors.push("`broker.command_port` and `broker.internal_port` must differ".to_owned());

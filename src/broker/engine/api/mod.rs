@@ -5,6 +5,7 @@ pub mod cluster_variables;
 pub mod cluster_wide;
 pub mod options;
 pub mod request;
+pub mod secrets;
 pub mod supervisor;
 
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use bytes::Bytes;
 use self::access::Access;
 use self::cluster_wide::{ClusterSettings, ClusterWide};
 use self::request::RequestId;
+use self::secrets::Secrets;
 use self::supervisor::Supervisor;
 use crate::state::PartitionMessage;
 use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
@@ -47,6 +49,8 @@ pub struct EngineConfig {
     /// Size of the partition's variables at which commands that would start more are refused. At
     /// twice this size, elements that would add variables get an incident.
     pub max_variable_bytes: usize,
+    /// Maximum number of steps in the evaluation of an expression or a decision.
+    pub max_expression_steps: usize,
     /// Maximum number of timers, deadlines and back-offs that one tick fires.
     pub max_due: usize,
     /// Milliseconds after which an unacknowledged message to another partition is resent.
@@ -55,6 +59,8 @@ pub struct EngineConfig {
     pub keep_history: bool,
     /// Whether to collect records for search and exporters; see [`crate::Engine::take_records`].
     pub keep_records: bool,
+    /// Whether the records include what only exporters use.
+    pub keep_details: bool,
     /// The Camunda release whose rules apply to deployments and expressions. `None` means the
     /// newest, with our FEEL and DMN extensions.
     pub release: Option<beegate_model::Release>,
@@ -62,11 +68,19 @@ pub struct EngineConfig {
     pub options: options::ProcessOptions,
     /// Cluster variables and global task listeners.
     pub cluster_wide: Arc<ClusterSettings>,
+    /// The secrets that jobs can refer to.
+    pub secrets: Secrets,
     /// Is asked before each piece of work.
     pub supervisor: Option<Arc<dyn Supervisor>>,
 }
 
 impl EngineConfig {
+    /// Whether the rules are those of Camunda 8.10, which introduced secrets and agents.
+    #[must_use]
+    pub fn follows_8_10(&self) -> bool {
+        self.release.is_none_or(|release| release >= beegate_model::Release::V8_10)
+    }
+
     /// The defaults for partition `partition` of `partitions`.
     #[must_use]
     pub fn new(partition: PartitionId, partitions: u16) -> Self {
@@ -81,13 +95,16 @@ impl EngineConfig {
             max_call_depth: 1000,
             max_elements: 2_000_000,
             max_variable_bytes: usize::MAX,
+            max_expression_steps: beegate_feel::Budget::DEFAULT_STEPS,
             max_due: 1024,
             resend_after_ms: 5_000,
             keep_history: false,
             keep_records: false,
+            keep_details: false,
             release: None,
             options: options::ProcessOptions::default(),
             cluster_wide: Arc::default(),
+            secrets: Secrets::default(),
             supervisor: None,
         }
     }
@@ -274,6 +291,10 @@ pub struct EngineStats {
     pub unacknowledged: usize,
     /// Postponed steps.
     pub queued_steps: usize,
+    /// The memory that counts against `broker.variables_size`.
+    pub variable_bytes: usize,
+    /// Why new work is refused, if it is.
+    pub full: Option<String>,
 }
 
 /// An open incident as listed on the admin endpoint, with the keys needed to resolve it.

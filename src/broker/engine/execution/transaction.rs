@@ -5,13 +5,15 @@ use std::collections::{BTreeSet, VecDeque};
 
 use crate::api::request::RequestId;
 use crate::api::{EngineConfig, Output, Response, StreamId};
+use crate::execution::agents;
 use crate::jobs::streams::Streams;
 use crate::records;
 use crate::records::change::{Change, Record};
 use crate::records::explanation::Cause;
 use crate::state::{Event, EventBatch, PartitionMessage, RemoteCommand, State, Step};
+use beegate_feel::Budget;
 use beegate_model::{CommandKind, Key, Millis, PartitionId};
-use beegate_wire::record::{DecisionEvaluationRecord, JobRecord, Record as _};
+use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord, Record as _};
 
 /// Number of expression evaluation steps that cost as much as one engine step.
 const EVALUATION_STEPS_PER_STEP: usize = 256;
@@ -109,11 +111,16 @@ impl<'a> Transaction<'a> {
 
     /// Applies an event immediately, and collects it for the log and the records.
     pub fn emit(&mut self, event: Event) {
+        if !self.state.agents.is_empty() {
+            for change in agents::implied(self.state, &event) {
+                self.emit(Event::AgentChanged { change: Box::new(change) });
+            }
+        }
         if self.config.keep_history {
             self.events.push(event.clone());
         }
         if self.config.keep_records {
-            records::apply(self.state, self.now, event, self.records);
+            records::apply(self.config, self.state, self.now, event, self.records);
         } else {
             self.state.apply(event);
         }
@@ -126,6 +133,11 @@ impl<'a> Transaction<'a> {
                 .borrow_mut()
                 .push(Event::DecisionEvaluated { key, record: record.to_bytes() });
         }
+    }
+
+    /// The variables for an event that has them only for exporters.
+    pub fn exported(&self, variables: &Document) -> Document {
+        if self.config.keep_details { variables.clone() } else { Document::empty() }
     }
 
     /// Adds a record that no event stands for.
@@ -168,6 +180,11 @@ impl<'a> Transaction<'a> {
     /// Charges one step to the budget. Returns false if it is used up.
     pub fn take_step(&self) -> bool {
         self.left.replace(self.left.get().saturating_sub(1)) > 0
+    }
+
+    /// The budget for the evaluation of one expression or decision.
+    pub fn budget(&self) -> Budget {
+        Budget::new(self.config.max_expression_steps)
     }
 
     /// Charges an expression evaluation to the step budget.

@@ -4,6 +4,7 @@
 //! built before the event is applied, which may remove them.
 
 pub mod change;
+mod details;
 pub mod explanation;
 pub mod job;
 pub mod trigger;
@@ -13,6 +14,7 @@ use self::change::{Awaited, Change, Deployment, ElementRef, JobStep, Record};
 use self::explanation::Origin;
 use self::trigger::TriggerStep;
 use self::user_task::TaskStep;
+use crate::api::EngineConfig;
 use crate::state::{
     ConditionWait, ElementInstance, Entity, Event, JobState, Name, Part, Repetition, SignalWait,
     State, Timer,
@@ -33,6 +35,7 @@ impl State {
             definition: instance.definition.clone(),
             process_instance: instance.process_instance,
             root: self.root_of(caller.map_or(instance.process_instance, |(_, parent)| parent)),
+            path: None,
             scope: instance.scope.map(|scope| self.flow_scope(scope)),
             caller,
             is_body: instance.part == Part::Body,
@@ -63,7 +66,33 @@ impl State {
 }
 
 /// Applies an event and appends its records.
-pub fn apply(state: &mut State, at: Millis, event: Event, records: &mut Vec<Record>) {
+pub fn apply(
+    config: &EngineConfig,
+    state: &mut State,
+    at: Millis,
+    event: Event,
+    records: &mut Vec<Record>,
+) {
+    if !config.keep_details {
+        return apply_for_search(state, at, event, records);
+    }
+    details::add_job_variables(&event, records);
+    let (first, mut added) = (records.len(), Vec::from_iter(details::of_event(state, &event)));
+    apply_for_search(state, at, event, records);
+    for record in &mut records[first..] {
+        details::complete(state, &mut record.change, &mut added);
+    }
+    let (position, changes) =
+        (state.position, added.into_iter().map(Into::into).map(Change::Detail));
+    records.extend(changes.map(|change| Record {
+        position,
+        at,
+        operation_reference: None,
+        change,
+    }));
+}
+
+fn apply_for_search(state: &mut State, at: Millis, event: Event, records: &mut Vec<Record>) {
     let position = state.position + 1;
     let mut push =
         |change| records.push(Record { position, at, operation_reference: None, change });
@@ -155,7 +184,9 @@ fn collection_set(state: &State, key: Key, is_new: bool) -> Option<Change> {
     let (name, value) = state.loops.get(key)?.output()?;
     let entries = vec![(name.clone(), value)];
     let scope = state.element_ref_of(key)?;
-    Some(Change::VariablesSet { scope, entries, are_new: vec![is_new], origin: state.origin() })
+    let mut origin = state.origin();
+    origin.is_exported = !is_new && details::short_collection(state, key).is_some();
+    Some(Change::VariablesSet { scope, entries, are_new: vec![is_new], origin })
 }
 
 fn change(state: &State, event: &Event) -> Option<Change> {
@@ -297,6 +328,7 @@ fn deployment_change(state: &State, event: &Event) -> Option<Change> {
             let record = Box::new(DecisionEvaluationRecord::from_bytes(record).ok()?);
             Change::DecisionEvaluated { key: *key, record }
         }
+        Event::AgentChanged { change } => Change::Agent(change.clone()),
         Event::DefinitionDeleted { key } => Change::ProcessDeleted(*key),
         Event::ResourceAdded { resource } => Change::ResourceDeployed(resource.clone()),
         Event::ResourceDeleted { key } => Change::ResourceDeleted(*key),
@@ -328,6 +360,7 @@ pub fn all(state: &State, at: Millis, records: &mut Vec<Record>) {
                 let scope = state.element_ref_of(scope)?;
                 Change::VariablesSet { scope, entries, are_new, origin: Box::default() }
             }
+            Entity::Agent(agent) => Change::Agent(agent),
             Entity::Loop(key, _) => collection_set(state, key, true)?,
             Entity::Job(job) => job::step(state, *job, JobStep::Created),
             Entity::UserTask(task) => {

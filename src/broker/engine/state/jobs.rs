@@ -98,6 +98,29 @@ pub struct Job {
     /// The lease token of the last activation; empty if the worker requested none.
     #[serde(default)]
     pub lease: String,
+    /// The secrets that its worker receives.
+    #[serde(default)]
+    pub secrets: Box<[SecretUse]>,
+}
+
+/// A place in a job's variables that refers to a secret.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct SecretUse {
+    /// The variable and the fields that lead to the place.
+    pub path: Vec<String>,
+    /// The secret.
+    pub name: String,
+}
+
+impl SecretUse {
+    /// The path as a JSON pointer.
+    #[must_use]
+    pub fn pointer(&self) -> String {
+        self.path
+            .iter()
+            .map(|name| format!("/{}", name.replace('~', "~0").replace('/', "~1")))
+            .collect()
+    }
 }
 
 impl Job {
@@ -162,6 +185,7 @@ pub struct Jobs {
     by_key: BTreeMap<Key, Box<Job>>,
     activatable: Activatable,
     activated: usize,
+    bytes: usize,
     /// The activatable jobs of suspended process instances, which workers do not get.
     withheld: BTreeMap<Key, BTreeSet<Key>>,
 }
@@ -210,9 +234,16 @@ impl Jobs {
         (activatable, self.activated, self.by_key.len() - activatable - self.activated)
     }
 
+    /// The size of their error messages.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Adds a job.
     pub fn insert(&mut self, job: Box<Job>, schedule: &mut Schedule) {
         self.enter(&job, schedule);
+        self.bytes += job.error_message.len();
         self.by_key.insert(job.key, job);
     }
 
@@ -229,6 +260,7 @@ impl Jobs {
     pub fn remove(&mut self, key: Key, schedule: &mut Schedule) -> Option<Box<Job>> {
         let job = self.by_key.remove(&key)?;
         self.leave(&job, schedule);
+        self.bytes -= job.error_message.len();
         Some(job)
     }
 

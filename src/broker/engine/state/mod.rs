@@ -1,6 +1,7 @@
 //! The state of a partition and the events that change it. The stores implement no BPMN rules, and
 //! only [`State::apply`] changes them.
 
+mod agents;
 mod apply;
 mod channels;
 mod compensations;
@@ -36,6 +37,7 @@ mod user_tasks;
 mod variables;
 mod waits;
 
+pub use agents::{Agent, AgentChange, CommitStatus, HistoryItem, JsonFields};
 pub use compensations::Compensation;
 pub use conditions::ConditionWait;
 pub use definitions::Definition;
@@ -44,7 +46,7 @@ pub use elements::{ElementInstance, Entry, Labels, Occurrence, Part, Phase};
 pub use entity::Entity;
 pub use event::{Event, EventBatch};
 pub use incidents::{Incident, IncidentKind};
-pub use jobs::{Job, JobState, ListenerEvent};
+pub use jobs::{Job, JobState, ListenerEvent, SecretUse};
 pub use loops::Loop;
 pub use messages::{Address, Message, Subscription, SubscriptionId};
 pub use migration::MigrationPlan;
@@ -63,4 +65,4 @@ pub use stored_values::{ReadValues, WrittenValues};
 pub use timers::{Every, Repetition, Timer};
 pub use user_tasks::{TASK_ATTRIBUTES, UserTask, UserTaskChange, VariableUpdate};
 pub use variables::{Entries, Name, document, entries};
-pub use waits::MessageWait;
+pub use waits::{Delivery, MessageWait};

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use super::agents::Agents;
 use super::channels::Channels;
 use super::compensations::Compensations;
 use super::conditions::Conditions;
@@ -52,6 +53,8 @@ pub struct State {
     pub jobs: Jobs,
     /// User tasks.
     pub user_tasks: UserTasks,
+    /// Agent instances.
+    pub agents: Agents,
     /// Timers.
     pub timers: Timers,
     /// The messages that element instances wait for.
@@ -90,11 +93,16 @@ impl State {
             || self.loops.get(scope).and_then(|found| found.output_name()) == Some(name)
     }
 
-    /// The memory that variables take: those of scopes and of buffered messages, and the input and
-    /// output collections.
+    /// The memory of variables, and of everything else whose size clients and models decide.
     #[must_use]
     pub fn variable_bytes(&self) -> usize {
-        self.variables.bytes() + self.messages.variable_bytes() + self.loops.bytes()
+        self.variables.bytes()
+            + self.messages.variable_bytes()
+            + self.loops.bytes()
+            + self.user_tasks.bytes()
+            + self.jobs.bytes()
+            + self.agents.bytes()
+            + self.incidents.bytes()
     }
 
     /// The deleted definitions that still have running instances on this partition.
@@ -118,6 +126,7 @@ impl State {
             variables: Variables::default(),
             jobs: Jobs::default(),
             user_tasks: UserTasks::default(),
+            agents: Agents::default(),
             timers: Timers::default(),
             waits: Waits::default(),
             messages: Messages::default(),

@@ -12,7 +12,7 @@ use crate::export::json::records;
 use beegate_model::{CommandKind, Key, PartitionId};
 
 /// The exported records since the last call.
-fn exported(world: &mut World) -> Vec<Json> {
+pub fn exported(world: &mut World) -> Vec<Json> {
     world.check();
     world.take_records().iter().flat_map(|record| records(PartitionId(1), record)).collect()
 }
@@ -192,6 +192,7 @@ fn a_migration_is_recorded_for_everything_that_it_moves() {
         "TIMER",
         "PROCESS_INSTANCE",
         "USER_TASK",
+        "PROCESS_MESSAGE_SUBSCRIPTION",
         "MESSAGE_SUBSCRIPTION",
     ];
     assert_eq!(all.iter().map(|it| &it["valueType"]).collect::<Vec<_>>(), expected);
