@@ -207,6 +207,7 @@ impl<P: Processor> Server<P> {
             leadership: Leadership::new(config),
             partitions: Partitions::new(partitions),
             command_address: sockets.command_address.clone(),
+            cluster_id: configuration::cluster_id(&cluster.name, config),
             version: crate::version::announced(config.camunda_version),
             membership: candidate.membership(),
             messenger,

@@ -11,9 +11,6 @@ use super::broker_directory::{BrokerDirectory, Change, Configuration};
 use super::io::Event;
 use beegate_model::Millis;
 use beegate_wire::broker_info::{self, PropertyError};
-use beegate_wire::configuration::{
-    ConfigurationError, GroupRouting, RoutingState, decode_group_routing,
-};
 
 /// How long a group without replicas is retained. A starting broker announces its groups one at a
 /// time.
@@ -31,15 +28,6 @@ struct Group {
     missing_since: Option<Millis>,
 }
 
-impl Group {
-    fn route(&mut self, routing: Option<&RoutingState>) {
-        // A malformed routing state is treated as absent.
-        if let Some(Ok(configuration)) = routing.map(Configuration::for_group) {
-            self.directory.configure(Arc::new(configuration));
-        }
-    }
-}
-
 /// A group's name and the changes that an event caused in it.
 pub type Changed = (Arc<str>, Result<Vec<Change>, PropertyError>);
 
@@ -47,8 +35,8 @@ pub type Changed = (Arc<str>, Result<Vec<Change>, PropertyError>);
 #[derive(Debug, Default)]
 pub struct Groups {
     by_name: BTreeMap<Arc<str>, Group>,
-    /// The routing state of each group, as reported by brokers.
-    routing: Arc<GroupRouting>,
+    /// The default group's configuration, which includes those of the others.
+    configuration: Option<Arc<Configuration>>,
 }
 
 impl Groups {
@@ -56,7 +44,9 @@ impl Groups {
     pub fn apply(&mut self, now: Millis, event: &Event) -> Vec<Changed> {
         if let Event::MemberAdded(member) | Event::MetadataChanged(member) = event {
             let named = member.properties.keys();
-            named.filter_map(|name| broker_info::other_group(name)).for_each(|name| self.add(name));
+            for name in named.filter_map(|name| broker_info::other_group(name)) {
+                self.add(now, name);
+            }
         }
         let mut changed = Vec::new();
         for (name, group) in &mut self.by_name {
@@ -69,7 +59,7 @@ impl Groups {
         changed
     }
 
-    fn add(&mut self, name: &str) {
+    fn add(&mut self, now: Millis, name: &str) {
         if self.by_name.contains_key(name) {
             return;
         }
@@ -81,49 +71,17 @@ impl Groups {
             found: false,
             missing_since: None,
         };
-        group.route(self.routing.get(name));
+        let configuration = self.configuration.as_ref().and_then(|all| all.of_group(name));
+        group.directory.configure(now, configuration.map(Arc::new));
         self.by_name.insert(name.into(), group);
     }
 
-    /// Applies the groups' part of a cluster configuration, and returns the changed groups.
-    ///
-    /// # Errors
-    /// The payload cannot be read.
-    pub fn learn_configuration(
-        &mut self,
-        payload: &[u8],
-    ) -> Result<Vec<Arc<str>>, ConfigurationError> {
-        let mut received = decode_group_routing(payload)?;
-        let known = &self.routing;
-        received.retain(|name, received| {
-            known.get(name).is_none_or(|known| known.version < received.version)
-        });
-        if received.is_empty() {
-            return Ok(Vec::new());
-        }
-        let mut routing = GroupRouting::clone(known);
-        routing.extend(received.into_iter().take(GROUPS_MAX));
-        Ok(self.configure(Arc::new(routing)))
-    }
-
-    /// Replaces the routing state without merging, and returns the changed groups.
-    pub fn configure(&mut self, routing: Arc<GroupRouting>) -> Vec<Arc<str>> {
-        let known = std::mem::replace(&mut self.routing, routing);
-        let mut changed = Vec::new();
+    /// Gives each group its part of the cluster configuration.
+    pub fn configure(&mut self, now: Millis, configuration: &Arc<Configuration>) {
         for (name, group) in &mut self.by_name {
-            let now = self.routing.get(&**name);
-            if now != known.get(&**name) {
-                group.route(now);
-                changed.push(Arc::clone(name));
-            }
+            group.directory.configure(now, configuration.of_group(name).map(Arc::new));
         }
-        changed
-    }
-
-    /// The current routing state of all groups.
-    #[must_use]
-    pub fn routing(&self) -> &Arc<GroupRouting> {
-        &self.routing
+        self.configuration = Some(Arc::clone(configuration));
     }
 
     /// The groups to be served, by name.
@@ -249,7 +207,7 @@ mod tests {
             let strategy = Some(configuration::request_handling::Strategy::AllPartitions(all));
             let hash = HashMod { partition_count };
             let correlation = Some(configuration::message_correlation::Correlation::HashMod(hash));
-            let routing_state = Some(RoutingState {
+            let routing_state = Some(configuration::RoutingState {
                 version,
                 active_partitions: Vec::new(),
                 request_handling: Some(RequestHandling { strategy }),
@@ -258,13 +216,16 @@ mod tests {
             let group = GroupConfiguration { routing_state, ..Default::default() };
             let groups = [("billing".to_owned(), group)].into();
             let grouped = GroupedConfiguration { global: None, groups }.encode_to_vec();
-            GossipState { cluster_topology: None, grouped }.encode_to_vec()
+            GossipState { cluster_topology: Some(Default::default()), grouped }.encode_to_vec()
         };
         let mut groups = Groups::default();
-        assert!(
-            groups.learn_configuration(&received(1, 1)).unwrap().is_empty(),
-            "the group is not known yet"
-        );
+        let mut default = BrokerDirectory::new();
+        default.apply(NOW, &Event::MemberAdded(broker(&[("default", 1)]))).unwrap();
+        let mut report = |groups: &mut Groups, payload: Vec<u8>| {
+            default.end_sync(NOW, BrokerId(0), crate::SyncReply::Payload(&payload)).unwrap();
+            groups.configure(NOW, default.configuration().unwrap());
+        };
+        report(&mut groups, received(1, 1));
         // A second partition exists, but is not active yet.
         groups.apply(NOW, &Event::MemberAdded(broker(&[("billing", 2)])));
         let numbers = |groups: &mut Groups| {
@@ -272,9 +233,13 @@ mod tests {
             (view.partitions_count, view.correlation_partitions, view.active_partition_count())
         };
         assert_eq!(numbers(&mut groups), (2, Some(1), 1));
-        assert_eq!(groups.learn_configuration(&received(2, 2)), Ok(vec!["billing".into()]));
+        report(&mut groups, received(2, 2));
         assert_eq!(numbers(&mut groups), (2, Some(2), 2));
-        assert_eq!(groups.learn_configuration(&received(1, 1)), Ok(vec![]), "an outdated version");
+        report(&mut groups, received(1, 1));
+        assert_eq!(numbers(&mut groups), (2, Some(2), 2), "it may be outdated");
+        report(&mut groups, received(1, 1));
+        groups.apply(NOW, &Event::MetadataChanged(broker(&[("billing", 1)])));
+        assert_eq!(numbers(&mut groups), (1, Some(1), 1), "the cluster was restored");
     }
 
     #[test]

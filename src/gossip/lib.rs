@@ -21,7 +21,7 @@ mod targets;
 #[cfg(test)]
 mod tests;
 
-pub use broker_directory::{BrokerDirectory, Change, Configuration};
+pub use broker_directory::{BrokerDirectory, Change, Configuration, SyncReply};
 pub use config::{Limits, SwimConfig};
 pub use groups::Groups;
 pub use io::{Event, Input, Output, ReplyToken, RequestToken, SwimIdentity};

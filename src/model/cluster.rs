@@ -30,13 +30,19 @@ pub struct ClusterView {
     /// Whether the cluster configuration has yet to arrive. Until then, messages may be hashed over
     /// the wrong number of partitions, so the gateway is not ready.
     pub awaits_configuration: bool,
+    /// The internal addresses of brokers that may belong to a cluster with another configuration.
+    #[serde(skip)]
+    pub unconfirmed_brokers: Vec<String>,
+    /// When the cluster was last found to be purged, restored or installed anew.
+    #[serde(skip)]
+    pub replaced_at: Option<Millis>,
     /// The brokers in the cluster configuration, sorted by id as strings; empty until known.
     pub configured_members: Vec<MemberId>,
     /// Version and change status of the cluster configuration; `None` until one was received.
     pub configuration: Option<ConfigurationView>,
-    /// Partitions in the order of discovery. They remain when their brokers leave.
+    /// Partitions by id. One whose brokers have left remains while the configuration has it.
     pub partitions: Vec<PartitionView>,
-    /// Brokers in the order they were discovered.
+    /// Brokers by id.
     pub brokers: Vec<BrokerView>,
     /// All members of the gossip cluster, this gateway included.
     pub members: Vec<MemberView>,
@@ -72,6 +78,8 @@ impl Default for ClusterView {
             active_partitions: None,
             cluster_id: None,
             awaits_configuration: false,
+            unconfirmed_brokers: Vec::new(),
+            replaced_at: None,
             configured_members: Vec::new(),
             configuration: None,
             partitions: Vec::new(),
@@ -121,7 +129,7 @@ pub struct PartitionView {
     pub id: PartitionId,
     /// The broker that leads it, if any.
     pub leader: Option<BrokerId>,
-    /// Highest leader term seen.
+    /// The term of its leader, or of its last one.
     pub term: i64,
     /// Its followers.
     pub followers: Vec<BrokerId>,
@@ -213,7 +221,7 @@ impl ClusterView {
         Some((partition, self.brokers.get(index)?))
     }
 
-    /// The partition with this number, if it was ever seen.
+    /// The partition with this number, if it is known.
     #[must_use]
     pub fn partition(&self, number: i64) -> Option<&PartitionView> {
         let indices = self.index.indices.get_or_init(|| {
@@ -246,6 +254,20 @@ impl ClusterView {
     #[must_use]
     pub fn broker(&self, id: BrokerId) -> Option<&BrokerView> {
         self.brokers.iter().find(|b| b.id == id)
+    }
+
+    /// A broker whose release is newer than any that beegate knows.
+    #[must_use]
+    pub fn newer_broker(&self) -> Option<&BrokerView> {
+        self.brokers.iter().find(|broker| broker.release() > Release::SUPPORTED)
+    }
+
+    /// Whether the partition's leader may hash messages over another number of partitions.
+    #[must_use]
+    pub fn has_unconfirmed_leader(&self, partition: PartitionId) -> bool {
+        let leader = || self.broker(self.partition(partition.0.into())?.leader?);
+        let mut addresses = self.unconfirmed_brokers.iter();
+        addresses.any(|address| leader().is_some_and(|leader| leader.internal_address == *address))
     }
 
     /// Whether any broker leads the partition right now.

@@ -20,6 +20,8 @@ impl Release {
     pub const V8_9: Self = Self::new(8, 9);
     /// The first whose subject names are prefixed with the partition group.
     pub const V8_10: Self = Self::new(8, 10);
+    /// The newest release whose API beegate knows.
+    pub const SUPPORTED: Self = Self::V8_10;
     /// The release that an unknown version counts as.
     pub const NEWEST: Self = Self::new(u32::MAX, 0);
 

@@ -107,7 +107,11 @@ fn strategy(view: &ClusterView, id: PartitionId) -> Result<PartitionId, GatewayE
     Ok(id)
 }
 
-fn by_correlation(view: &ClusterView, key: &[u8]) -> Result<PartitionId, GatewayError> {
+/// The partition that the hash of a correlation key or business id names.
+///
+/// # Errors
+/// [`GatewayError::NoPartitionForMessage`] or [`GatewayError::PartitionInactive`].
+pub fn by_correlation(view: &ClusterView, key: &[u8]) -> Result<PartitionId, GatewayError> {
     let counted = || u32::try_from(view.partitions_count).unwrap_or(0);
     let partitions = view.correlation_partitions.unwrap_or_else(counted);
     match correlation_partition(key, partitions) {

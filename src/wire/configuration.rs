@@ -150,14 +150,21 @@ pub fn decode(payload: &[u8]) -> Result<Option<ClusterTopology>, ConfigurationEr
     }
 }
 
-/// The routing state of each partition group, by name.
-pub type GroupRouting = BTreeMap<String, RoutingState>;
+/// The configurations of the non-default partition groups by name, without members and versions.
+pub type GroupTopologies = BTreeMap<String, ClusterTopology>;
 
-/// Decodes the routing state of all partition groups. It is empty for brokers before 8.10.
-pub fn decode_group_routing(payload: &[u8]) -> Result<GroupRouting, ConfigurationError> {
+/// Decodes the non-default partition groups. Brokers before 8.10 have none.
+pub fn decode_groups(payload: &[u8]) -> Result<GroupTopologies, ConfigurationError> {
     let grouped = GroupedConfiguration::decode(&*GossipState::decode(payload)?.grouped)?;
-    let groups = grouped.groups.into_iter();
-    Ok(groups.filter_map(|(name, group)| Some((name, group.routing_state?))).collect())
+    let cluster_id = grouped.global.unwrap_or_default().cluster_id;
+    let topology = |group: GroupConfiguration| ClusterTopology {
+        routing_state: group.routing_state,
+        cluster_id: cluster_id.clone(),
+        incarnation: group.incarnation,
+        ..ClusterTopology::default()
+    };
+    let others = grouped.groups.into_iter().filter(|(name, _)| name != DEFAULT_GROUP);
+    Ok(others.map(|(name, group)| (name, topology(group))).collect())
 }
 
 /// The default group in the format of 8.9, for brokers that no longer write that format. Versions
@@ -176,6 +183,7 @@ fn default_group(mut grouped: GroupedConfiguration) -> Option<ClusterTopology> {
         members,
         routing_state: group.routing_state,
         cluster_id: global.cluster_id,
+        incarnation: group.incarnation,
         ..ClusterTopology::default()
     })
 }
@@ -212,6 +220,7 @@ impl ClusterTopology {
         if merged.cluster_id.is_empty() {
             merged.cluster_id.clone_from(&other.cluster_id);
         }
+        merged.incarnation = self.incarnation.max(other.incarnation);
         Ok(merged)
     }
 

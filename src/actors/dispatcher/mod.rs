@@ -30,6 +30,7 @@ use crate::shared::{Shared, ViewChanged};
 use crate::ticket::{Holder, Ticket};
 use beegate_error::GatewayError;
 use beegate_model::{ClusterView, CommandKind, Millis, PartitionId, Route};
+use beegate_routing::partition::by_correlation;
 use beegate_routing::{Awaited, CircuitBreaker, Next, QueueTime, RetryPolicy, Router};
 use beegate_runtime::clock::instant;
 use beegate_runtime::random;
@@ -240,6 +241,17 @@ impl Dispatcher {
     ) {
         ticket.route_to(partition);
         let view = self.parts.shared.view();
+        if let Route::CorrelationKey(key) = &ticket.command().route {
+            // The cluster may have been replaced while the command was held.
+            if by_correlation(&view, key).ok() != Some(partition) {
+                return self.choose(ticket, self.parts.shared.clock().now(), context);
+            }
+            if view.has_unconfirmed_leader(partition)
+                && self.parts.shared.retry_policy() == RetryPolicy::Uniform
+            {
+                return self.after(ticket, unconfirmed_leader(partition), context);
+            }
+        }
         if !view.has_leader(partition) {
             return self.without_leader(ticket, partition, context);
         }
@@ -360,6 +372,12 @@ impl Dispatcher {
         }
         self.release(context);
     }
+}
+
+fn unconfirmed_leader(partition: PartitionId) -> GatewayError {
+    let detail =
+        format!("the leader of partition {partition} has not confirmed the cluster configuration");
+    GatewayError::Connect { detail }
 }
 
 fn unresponsive_leader(partition: PartitionId, breaker: &CircuitBreaker) -> GatewayError {

@@ -325,6 +325,8 @@ struct Creations {
     changes: Changes,
     /// Keys that are being looked up at other gateways.
     looking_up: BTreeSet<IdempotencyKey>,
+    /// The last replacement of the cluster's data that the outcomes reflect.
+    replaced_at: Option<Millis>,
     alarm: Alarm,
 }
 
@@ -332,11 +334,27 @@ impl Creations {
     fn new(parts: IdempotencyParts) -> Self {
         let attempts = Attempts::new(parts.bounds());
         let changes = Changes::new(parts.shared.clock().now());
-        Self { parts, attempts, changes, looking_up: BTreeSet::new(), alarm: Alarm::default() }
+        Self {
+            parts,
+            attempts,
+            changes,
+            looking_up: BTreeSet::new(),
+            replaced_at: None,
+            alarm: Alarm::default(),
+        }
     }
 
     fn now(&self) -> Millis {
         self.parts.shared.clock().now()
+    }
+
+    /// Forgets all outcomes after a purge or restore, because their instances may be gone.
+    fn follow_cluster(&mut self) {
+        let replaced_at = self.parts.shared.view().replaced_at;
+        if replaced_at > self.replaced_at {
+            self.replaced_at = replaced_at;
+            self.attempts.evict_expired(Millis(i64::MAX));
+        }
     }
 
     /// Starts the first attempt for a key, unless another gateway has the key.
@@ -429,6 +447,7 @@ impl Handler<Mail<Create>> for Creations {
 
     fn handle(&mut self, mail: Mail<Create>, _: &mut Self::Context) {
         let Create { request, waiter } = mail.open();
+        self.follow_cluster();
         let begun = self.attempts.begin(request.key, request.fingerprint, waiter, self.now());
         let gauges = &self.parts.gauges;
         let counter = match &begun {
@@ -466,6 +485,7 @@ impl Handler<Mail<Recall>> for Creations {
     /// A key that is being looked up counts as unknown, or two gateways could wait for each other.
     fn handle(&mut self, mail: Mail<Recall>, _: &mut Self::Context) {
         let Recall { key, caller } = mail.open();
+        self.follow_cluster();
         self.attempts.evict_expired(self.now());
         let known = self.attempts.contains(&key) && !self.looking_up.contains(&key);
         match known {
@@ -480,6 +500,7 @@ impl Handler<Mail<Ended>> for Creations {
 
     fn handle(&mut self, mail: Mail<Ended>, context: &mut Self::Context) {
         let Ended { key, response } = mail.open();
+        self.follow_cluster();
         self.looking_up.remove(&key);
         let waiters = self.attempts.finish(key, &response, self.now());
         self.publish();

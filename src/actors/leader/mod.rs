@@ -203,6 +203,10 @@ impl LeaderConnection {
         let Some(found) = found else {
             self.retire("no leader of the partition is known".to_owned(), context);
             self.fail_pending(&no_leader(self.partition.id));
+            // A partition that no longer exists must not stay in the alerts.
+            if view.partition(self.partition.id.0.into()).is_none() {
+                self.partition.set_health(None, false);
+            }
             return self.publish();
         };
         let moved = match &self.state {

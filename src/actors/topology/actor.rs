@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use actix::{Actor, Context, Handler, Supervised};
-use arc_swap::{ArcSwap, ArcSwapOption};
+use arc_swap::ArcSwapOption;
 
 use super::discovery::DiscoveryMonitor;
 use super::observe::TopologyState;
-use super::sync::SyncSchedule;
 use crate::leader::{Evidence, LeaderHint, Target};
 use crate::paths::Paths;
 use crate::runtime::alarm::Alarm;
@@ -17,10 +16,9 @@ use crate::runtime::policy::TOPOLOGY;
 use crate::runtime::supervise;
 use crate::shared::{BrokerEvent, Shared};
 use beegate_gossip::{self as gossip, BrokerDirectory, Change, Event};
-use beegate_model::{ClusterView, DEFAULT_GROUP, MemberState, Millis};
+use beegate_model::{ClusterView, DEFAULT_GROUP, MemberState, Millis, Release};
 use beegate_net::Messenger;
 use beegate_net::membership::{Members, Membership};
-use beegate_wire::configuration::GroupRouting;
 use beegate_wire::events::JOBS_AVAILABLE;
 
 /// The actor's kind on the admin port.
@@ -45,8 +43,6 @@ pub(super) struct TopologyParts {
     pub paths: Paths,
     /// The merged cluster configuration.
     pub configuration: Arc<ArcSwapOption<gossip::Configuration>>,
-    /// The routing state of the non-default partition groups.
-    pub routing: Arc<ArcSwap<GroupRouting>>,
 }
 
 /// The actor that maintains the cluster view.
@@ -58,13 +54,13 @@ pub struct Topology {
     pub(super) groups: gossip::Groups,
     /// The event topics that this gateway subscribes to.
     pub(super) topics: BTreeSet<String>,
-    pub(super) sync: SyncSchedule,
     /// The version of the directory that was published last.
-    published: u64,
+    pub(super) published: u64,
     /// The members at the last event.
     members: Arc<Members>,
     alarm: Alarm,
     discovery: DiscoveryMonitor,
+    warned_of_release: bool,
 }
 
 /// Starts the topology actor. It publishes the view of the default partition group to `shared`, and
@@ -83,7 +79,7 @@ pub(crate) fn start(
     supervise::start(shared.spawner().control(), cell, supervision, {
         let shared = shared.clone();
         move |mailbox| {
-            let (configuration, routing) = Default::default();
+            let configuration = Arc::default();
             Topology::new(TopologyParts {
                 mailbox,
                 shared,
@@ -91,7 +87,6 @@ pub(crate) fn start(
                 messenger,
                 paths,
                 configuration,
-                routing,
             })
         }
     })
@@ -99,9 +94,19 @@ pub(crate) fn start(
 
 impl Topology {
     fn new(parts: TopologyParts) -> Self {
-        let (directory, groups, sync, members, alarm, discovery) = Default::default();
+        let (directory, groups, members, alarm, discovery) = Default::default();
         let topics = BTreeSet::from([JOBS_AVAILABLE.to_owned()]);
-        Self { parts, directory, groups, topics, sync, published: 0, members, alarm, discovery }
+        Self {
+            parts,
+            directory,
+            groups,
+            topics,
+            published: 0,
+            members,
+            alarm,
+            discovery,
+            warned_of_release: false,
+        }
     }
 
     pub(super) fn now(&self) -> Millis {
@@ -111,9 +116,9 @@ impl Topology {
     /// Rebuilds the directories from the current members, after a start or restart.
     fn rebuild(&mut self) {
         if let Some(configuration) = self.parts.configuration.load_full() {
-            self.directory.configure(configuration);
+            self.groups.configure(self.now(), &configuration);
+            self.directory.configure(self.now(), Some(configuration));
         }
-        self.groups.configure(self.parts.routing.load_full());
         for known in &self.parts.membership.members().others {
             if known.member.state != Some(MemberState::Dead) {
                 let event = Event::MemberAdded(known.member.clone());
@@ -153,19 +158,33 @@ impl Topology {
     pub(super) fn publish(&mut self, context: &mut Context<Self>) {
         self.parts.mailbox.cell().sent();
         self.published = self.directory.version();
-        self.parts.shared.publish(Arc::new(self.view()));
+        let view = self.view();
+        self.log_changes(&view);
+        self.parts.shared.publish(Arc::new(view));
         self.arm(context);
     }
 
-    fn view(&self) -> ClusterView {
-        ClusterView {
-            awaits_configuration: self.awaits_configuration(),
-            ..self.view_of(&self.directory)
+    fn log_changes(&mut self, view: &ClusterView) {
+        if view.replaced_at > self.parts.shared.view().replaced_at {
+            log::info!(
+                "event=cluster_replaced cluster_id={:?} partitions={}",
+                view.cluster_id.as_deref().unwrap_or_default(),
+                view.partitions_count
+            );
+        }
+        if let Some(broker) = view.newer_broker().filter(|_| !self.warned_of_release) {
+            self.warned_of_release = true;
+            log::warn!(
+                "event=newer_broker version={:?} supported={} hint=\"upgrade beegate; until then, \
+                 new fields take effect only over REST and with rest.reads_from\"",
+                broker.version,
+                Release::SUPPORTED
+            );
         }
     }
 
-    pub(super) fn awaits_configuration(&self) -> bool {
-        self.directory.configuration().is_none() && !self.sync.is_absent()
+    fn view(&self) -> ClusterView {
+        self.view_of(&self.directory)
     }
 
     fn refresh(&mut self, context: &mut Context<Self>) {
@@ -185,8 +204,8 @@ impl Topology {
 
     /// Sets the alarm to the next timeout of a directory or the next configuration request.
     pub(super) fn arm(&mut self, context: &mut Context<Self>) {
-        let sync = self.sync.due().filter(|_| !self.parts.shared.view().brokers.is_empty());
-        let due = [self.directory.poll_timeout(), self.groups.poll_timeout(), sync];
+        let due =
+            [self.directory.poll_timeout(), self.groups.poll_timeout(), self.directory.sync_due()];
         let Some(due) = due.into_iter().flatten().min() else { return };
         self.alarm.set_by(due, self.parts.shared.clock(), context, Self::timeout);
     }
@@ -227,7 +246,10 @@ impl Topology {
             }
         };
         match (changed, is_default) {
-            (true, true) => self.publish(context),
+            (true, true) => {
+                self.publish_groups();
+                self.publish(context);
+            }
             (true, false) => {
                 self.publish_group(&hint.group);
                 self.arm(context);

@@ -11,10 +11,14 @@ use rand::seq::IteratorRandom as _;
 
 use super::actor::Topology;
 use crate::runtime::mailbox::Mail;
+use beegate_gossip::SyncReply;
+use beegate_model::BrokerId;
 use beegate_net::{Message, RequestError, Responder};
 use beegate_runtime::{random, task};
 use beegate_wire::Address;
-use beegate_wire::configuration::{ConfigurationError, GOSSIP_SUBJECT, SYNC_SUBJECT};
+use beegate_wire::configuration::{
+    ConfigurationError, GOSSIP_SUBJECT, SYNC_SUBJECT, decode_groups,
+};
 
 /// The brokers' own timeout for this request.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
@@ -32,42 +36,34 @@ pub(super) struct Configuration {
 #[derive(Debug)]
 struct SyncResponse {
     from: Address,
-    from_leader: bool,
+    broker: BrokerId,
     result: Result<Bytes, RequestError>,
 }
 
 impl Topology {
     /// Requests the configuration from a broker, if a request is due.
     pub(super) fn request_configuration(&mut self) {
-        let (now, view) = (self.now(), self.parts.shared.view());
-        let Some((broker, from_leader)) = self.sync.begin(now, &view) else { return };
-        let Ok(from) = broker.internal_address.parse::<Address>() else {
-            return self.sync.end(now, false, false);
-        };
+        let Some((broker, from)) = self.directory.begin_sync(self.now()) else { return };
         let (messenger, mailbox) = (self.parts.messenger.clone(), self.parts.mailbox.clone());
         task::spawn_local(async move {
             let result =
                 messenger.request_fresh(&from, SYNC_SUBJECT, Bytes::new(), SYNC_TIMEOUT).await;
-            mailbox.send(SyncResponse { from, from_leader, result });
+            mailbox.send(SyncResponse { from, broker, result });
         });
     }
 
-    fn learn_configuration(
-        &mut self,
-        from: &Address,
-        payload: &[u8],
-        context: &mut Context<Self>,
-    ) -> Result<(), ConfigurationError> {
-        let changed = self.directory.learn_configuration(payload).inspect_err(|error| {
-            log::warn!("event=configuration_refused from={from} cause=\"{error}\"");
-        })?;
-        // The groups come first: the gateway is ready as soon as the default group is published.
-        self.configure_groups(payload);
-        if changed {
-            self.parts.configuration.store(self.directory.configuration().cloned());
-            self.publish(context);
+    /// Publishes what a received configuration has changed.
+    fn follow_configuration(&mut self, context: &mut Context<Self>) {
+        if self.directory.version() == self.published {
+            return self.arm(context);
         }
-        Ok(())
+        self.parts.configuration.store(self.directory.configuration().cloned());
+        if let Some(configuration) = self.directory.configuration() {
+            self.groups.configure(self.now(), configuration);
+        }
+        // The groups come first: the gateway is ready as soon as the default group is published.
+        self.publish_groups();
+        self.publish(context);
     }
 
     /// Relays a change, which would otherwise end here and reach the brokers only with their next
@@ -85,12 +81,24 @@ impl Topology {
     }
 }
 
+/// Logs a configuration that could not be used, or only for the default partition group.
+fn log_refusal(from: &Address, payload: &[u8], result: &Result<(), ConfigurationError>) {
+    if let Err(error) = result {
+        log::warn!("event=configuration_refused from={from} cause=\"{error}\"");
+    } else if let Err(error) = decode_groups(payload) {
+        log::warn!("event=group_configuration_refused cause=\"{error}\"");
+    }
+}
+
 impl Handler<Mail<Configuration>> for Topology {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<Configuration>, context: &mut Self::Context) {
         let Configuration { message, responder } = mail.open();
-        match (self.learn_configuration(&message.sender, &message.payload, context), responder) {
+        let learnt = self.directory.learn_configuration(self.now(), &message.payload).map(drop);
+        log_refusal(&message.sender, &message.payload, &learnt);
+        self.follow_configuration(context);
+        match (learnt, responder) {
             (Ok(()), Some(responder)) => responder.reply(Bytes::new()),
             (Ok(()), None) => self.relay(&message),
             (Err(error), Some(responder)) => responder.error(error.to_string()),
@@ -103,21 +111,17 @@ impl Handler<Mail<SyncResponse>> for Topology {
     type Result = ();
 
     fn handle(&mut self, mail: Mail<SyncResponse>, context: &mut Self::Context) {
-        let SyncResponse { from, from_leader, result } = mail.open();
-        let awaited = self.awaits_configuration();
-        let unsupported = matches!(result, Err(RequestError::NoHandler { .. }));
-        match result {
-            // An unreadable configuration has been logged, and the request is repeated.
-            Ok(payload) => _ = self.learn_configuration(&from, &payload, context),
+        let SyncResponse { from, broker, result } = mail.open();
+        let reply = match &result {
+            Ok(payload) => SyncReply::Payload(payload),
+            Err(RequestError::NoHandler { .. }) => SyncReply::Unsupported,
             Err(error) => {
                 log::debug!("event=configuration_request_failed to={from} cause=\"{error}\"");
+                SyncReply::Failed
             }
-        }
-        let configured = self.directory.configuration().is_some();
-        self.sync.end(self.now(), configured, unsupported && from_leader);
-        if awaited && self.sync.is_absent() {
-            self.publish(context);
-        }
-        self.arm(context);
+        };
+        let learnt = self.directory.end_sync(self.now(), broker, reply);
+        log_refusal(&from, &result.unwrap_or_default(), &learnt);
+        self.follow_configuration(context);
     }
 }

@@ -15,9 +15,7 @@ impl Topology {
         let now = self.now();
         let changed = self.groups.apply(now, event);
         // Every view lists the members, so all are published.
-        for (group, directory) in self.groups.iter() {
-            self.parts.paths.publish(group, Arc::new(self.view_of(directory)));
-        }
+        self.publish_groups();
         self.subscribe();
         for (group, changes) in changed {
             let changes = changes.unwrap_or_else(|error| {
@@ -30,15 +28,9 @@ impl Topology {
         }
     }
 
-    /// Applies the groups' routing state from a cluster configuration.
-    pub(super) fn configure_groups(&mut self, payload: &[u8]) {
-        let changed = self.groups.learn_configuration(payload).unwrap_or_else(|error| {
-            log::warn!("event=group_configuration_refused cause=\"{error}\"");
-            Vec::new()
-        });
-        self.parts.routing.store(Arc::clone(self.groups.routing()));
-        for group in changed {
-            self.publish_group(&group);
+    pub(super) fn publish_groups(&self) {
+        for (group, directory) in self.groups.iter() {
+            self.parts.paths.publish(group, Arc::new(self.view_of(directory)));
         }
     }
 
@@ -80,7 +72,10 @@ impl Topology {
 
     pub(super) fn view_of(&self, directory: &BrokerDirectory) -> ClusterView {
         let members = self.parts.membership.members();
-        directory.view(self.now(), members.own.as_ref(), &members.others)
+        ClusterView {
+            unconfirmed_brokers: self.directory.unconfirmed_brokers(),
+            ..directory.view(self.now(), members.own.as_ref(), &members.others)
+        }
     }
 
     /// Subscribes to job notifications. Each group has its own topic. Brokers of 8.10 notify the

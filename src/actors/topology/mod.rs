@@ -13,7 +13,6 @@ mod discovery;
 mod groups;
 mod join;
 mod observe;
-mod sync;
 
 pub use actor::Topology;
 pub(crate) use actor::start;

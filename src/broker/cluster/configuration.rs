@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use prost::Message as _;
+use rand::Rng as _;
 
 use super::node::Node;
 use crate::partition::{Leader, Leadership, Partition};
@@ -16,6 +17,7 @@ use crate::partition::{Leader, Leadership, Partition};
 use crate::reply::unknown_sender;
 use beegate_model::PartitionId;
 use beegate_net::{Handlers, Message, Responder};
+use beegate_runtime::random;
 use beegate_wire::configuration::{
     self, ChangeStatus, ClusterTopology, CompletedChange, Error, ExportersConfig, GOSSIP_SUBJECT,
     MemberState, PartitionConfig, PartitionState, RequestErrorCode, Response, SYNC_SUBJECT, State,
@@ -44,11 +46,21 @@ const CHANGES: [&str; 13] = [
     subject::EXPORTER_ENABLE,
 ];
 
+/// The id of the cluster. A broker without a data directory is a new cluster at each start.
+#[must_use]
+pub fn cluster_id(name: &str, config: &beegate_config::Broker) -> String {
+    match config.data.is_empty() && config.cluster_size == 1 {
+        true => format!("{name}-{:08x}", random::rng().next_u32()),
+        false => name.to_owned(),
+    }
+}
+
 /// The current configuration of this broker's cluster.
 #[must_use]
 pub fn current(node: &Node) -> ClusterTopology {
     let partitions = node.partitions.iter().map(Partition::id);
-    build(&node.leadership, partitions, node.last_change.load(Ordering::Relaxed))
+    let topology = build(&node.leadership, partitions, node.last_change.load(Ordering::Relaxed));
+    ClusterTopology { cluster_id: node.cluster_id.clone(), ..topology }
 }
 
 /// The configuration of a cluster with these partitions.
@@ -72,6 +84,7 @@ fn build(
     if last_change > 0 {
         let never = Some(Timestamp { seconds: NEVER, nanos: 0 });
         topology.version += last_change;
+        topology.incarnation = last_change;
         topology.last_change = Some(CompletedChange {
             id: last_change,
             status: ChangeStatus::ChangeCompleted.into(),

@@ -18,6 +18,8 @@ pub struct Node {
     pub partitions: Partitions,
     /// The address of the command API.
     pub command_address: Address,
+    /// The id in the cluster configuration.
+    pub cluster_id: String,
     /// The version that this broker announces.
     pub version: String,
     /// The members of the cluster.

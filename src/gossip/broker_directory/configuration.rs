@@ -4,8 +4,8 @@
 
 use beegate_model::{ChangeStatus, ConfigurationView, PartitionId};
 use beegate_wire::configuration::{
-    self, ChangeStatus as Status, ClusterTopology, ConfigurationError, RequestPartitions,
-    RoutingState,
+    self, ChangeStatus as Status, ClusterTopology, ConfigurationError, GroupTopologies,
+    RequestPartitions, RoutingState,
 };
 
 /// The cluster configuration of one partition group.
@@ -15,13 +15,15 @@ pub struct Configuration {
     pub topology: ClusterTopology,
     /// The partitions that accept commands without a key.
     requests: Option<RequestPartitions>,
+    /// In the default group's configuration, those of the other groups.
+    groups: GroupTopologies,
 }
 
 impl Configuration {
-    fn new(topology: ClusterTopology) -> Result<Self, ConfigurationError> {
+    fn new(topology: ClusterTopology, groups: GroupTopologies) -> Result<Self, ConfigurationError> {
         let routing = topology.routing_state.as_ref();
         let requests = routing.map(RoutingState::requests).transpose()?.flatten();
-        Ok(Self { topology, requests })
+        Ok(Self { topology, requests, groups })
     }
 
     /// Decodes a payload. Returns `None` if the sender has no configuration yet.
@@ -29,23 +31,51 @@ impl Configuration {
     /// # Errors
     /// The payload is malformed.
     pub fn read(payload: &[u8]) -> Result<Option<Self>, ConfigurationError> {
-        configuration::decode(payload)?.map(Self::new).transpose()
+        // An unknown format of the other groups must not stop the default one.
+        let groups = configuration::decode_groups(payload).unwrap_or_default();
+        configuration::decode(payload)?.map(|topology| Self::new(topology, groups)).transpose()
     }
 
-    /// The configuration of a non-default partition group, of which only the routing is used.
-    ///
-    /// # Errors
-    /// The routing state is malformed.
-    pub fn for_group(routing: &RoutingState) -> Result<Self, ConfigurationError> {
-        Self::new(ClusterTopology { routing_state: Some(routing.clone()), ..Default::default() })
+    /// The configuration of a non-default partition group, if it has a valid routing state.
+    pub(crate) fn of_group(&self, name: &str) -> Option<Self> {
+        let topology = self.groups.get(name).filter(|group| group.routing_state.is_some())?;
+        Self::new(topology.clone(), GroupTopologies::new()).ok()
     }
 
-    /// The newer of two configurations, or their combination if both changed concurrently.
+    /// The newer of two configurations, or their combination if both changed concurrently. The
+    /// versions of two clusters are not comparable, so that of another cluster changes nothing.
     ///
     /// # Errors
     /// [`ConfigurationError::Conflict`].
     pub fn merge(&self, received: &Self) -> Result<Self, ConfigurationError> {
-        Self::new(self.topology.merge(&received.topology)?)
+        if self.is_of_other_cluster(received) {
+            return Ok(self.clone());
+        }
+        let mut groups = self.groups.clone();
+        for (name, theirs) in &received.groups {
+            let ours = groups.entry(name.clone()).or_default();
+            *ours = ours.merge(theirs)?;
+        }
+        Self::new(self.topology.merge(&received.topology)?, groups)
+    }
+
+    fn is_of_other_cluster(&self, other: &Self) -> bool {
+        let (ours, theirs) = (&self.topology.cluster_id, &other.topology.cluster_id);
+        !ours.is_empty() && !theirs.is_empty() && ours != theirs
+    }
+
+    /// Whether the cluster was purged, restored or installed anew since it had `earlier`.
+    pub(super) fn starts_over(&self, earlier: &Self) -> bool {
+        self.is_of_other_cluster(earlier)
+            || self.topology.incarnation > earlier.topology.incarnation
+            || self.topology.version < earlier.topology.version
+    }
+
+    /// Whether the partition exists. During a purge, only the routing state names it.
+    pub(super) fn has_partition(&self, id: PartitionId) -> bool {
+        let mut members = self.topology.members.values();
+        members.any(|member| member.partitions.contains_key(&id.0.into()))
+            || self.requests.as_ref().is_some_and(|requests| requests.accepts(id))
     }
 
     /// The announced partitions that accept commands without a key, or `None` if the configuration

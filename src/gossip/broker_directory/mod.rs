@@ -4,27 +4,31 @@
 //! publishes [`BrokerDirectory::view`] after each change. The rules are in cluster-protocol §4 and
 //! §5 and command-api §6.1. It uses no IO and no clock.
 //!
-//! Invariants: a broker has at most one role per partition; a partition's term never decreases; a
-//! broker that left the cluster leads nothing; partitions are never removed.
+//! Invariants: a broker has at most one role per partition; roles depend only on what the present
+//! members announce; a broker that left the cluster leads nothing.
 
 mod configuration;
+mod configuring;
 mod partitions;
+mod sync;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::io::Event;
 use super::members::KnownMember;
 use beegate_model::{
     BrokerId, BrokerView, ClusterView, MemberId, MemberState, MemberView, Millis, PartitionHealth,
-    PartitionId, ReplicaView,
+    PartitionId, PartitionRole, ReplicaView,
 };
 use beegate_wire::broker_info::{self, BrokerInfo, PropertyError};
-use beegate_wire::configuration::ConfigurationError;
 use beegate_wire::swim::{Address, Member};
 pub use configuration::Configuration;
 use partitions::Partitions;
+pub use sync::SyncReply;
+use sync::SyncSchedule;
 
 /// A change caused by an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +49,9 @@ struct Broker {
     command_address: String,
     version: String,
     health: Vec<(PartitionId, PartitionHealth)>,
+    /// The partitions that it leads or follows.
+    running: Vec<PartitionId>,
+    dimensions: Dimensions,
 }
 
 /// The brokers and partitions of one partition group.
@@ -55,10 +62,14 @@ pub struct BrokerDirectory {
     property: Option<String>,
     /// Cluster size, partitions and replicas; `None` until a broker or configuration was seen.
     dimensions: Option<Dimensions>,
-    /// In order of discovery.
-    brokers: Vec<Broker>,
+    brokers: BTreeMap<BrokerId, Broker>,
     partitions: Partitions,
     configuration: Option<Arc<Configuration>>,
+    /// Whether a leader has turned out to be too old to have a configuration.
+    lacks_configuration: bool,
+    /// Only the default group requests the configuration, which includes the other groups.
+    sync: SyncSchedule,
+    replaced_at: Option<Millis>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,7 +95,7 @@ impl BrokerDirectory {
     /// Whether any broker has a replica of any partition.
     #[must_use]
     pub fn has_replicas(&self) -> bool {
-        self.brokers.iter().any(|broker| !broker.health.is_empty())
+        self.brokers.values().any(|broker| !broker.health.is_empty())
     }
 
     /// Applies a membership event. Members without broker info are not brokers and are ignored. If
@@ -94,11 +105,13 @@ impl BrokerDirectory {
             Event::MemberAdded(member) | Event::MetadataChanged(member) => {
                 self.learn(now, member)?
             }
-            Event::MemberRemoved(member) => self.remove_broker(member),
+            Event::MemberRemoved(member) => self.remove_broker(now, member),
             // A suspect broker still gets commands.
             Event::ReachabilityChanged(_) | Event::IdentityConflict(_) => Vec::new(),
         };
-        self.version += u64::from(!changes.is_empty());
+        if !changes.is_empty() {
+            self.changed();
+        }
         Ok(changes)
     }
 
@@ -109,11 +122,17 @@ impl BrokerDirectory {
         };
         let mut info = BrokerInfo::from_property(property)?;
         info.node_id = self.id_of(&member.id, info.node_id);
-        self.dimensions.get_or_insert(Dimensions {
-            cluster_size: info.cluster_size,
-            partitions_count: info.partitions_count,
-            replication_factor: info.replication_factor,
-        });
+        let running = info.roles.iter().filter(|(_, role)| *role != PartitionRole::Inactive);
+        let running: Vec<_> = running.map(|(id, _)| *id).collect();
+        // After a restore or purge, brokers start their partitions again.
+        let known = self.brokers.get(&info.node_id);
+        if known.is_none_or(|known| running.iter().any(|id| !known.running.contains(id))) {
+            self.sync.doubt(info.node_id);
+        }
+        if self.partitions.term_falls(&info) {
+            self.replaced_at = Some(now);
+            self.sync.doubt(info.node_id);
+        }
         self.partitions.learn(now, &info);
         let broker = Broker {
             id: info.node_id,
@@ -122,35 +141,56 @@ impl BrokerDirectory {
             command_address: info.command_address().unwrap_or_default().to_owned(),
             version: info.version.clone(),
             health: info.roles.iter().map(|(id, _)| (*id, info.health_of(*id))).collect(),
+            running,
+            dimensions: Dimensions {
+                cluster_size: info.cluster_size,
+                partitions_count: info.partitions_count,
+                replication_factor: info.replication_factor,
+            },
         };
-        match self.brokers.iter_mut().find(|known| known.id == info.node_id) {
-            Some(known) => {
-                *known = broker;
-                Ok(vec![Change::BrokerChanged(info.node_id)])
-            }
-            None => {
-                self.brokers.push(broker);
-                Ok(vec![Change::BrokerAdded(info.node_id)])
-            }
-        }
+        Ok(vec![match self.brokers.insert(info.node_id, broker) {
+            Some(_) => Change::BrokerChanged(info.node_id),
+            None => Change::BrokerAdded(info.node_id),
+        }])
+    }
+
+    /// Derives the dimensions and the set of partitions, after brokers or the configuration changed.
+    fn changed(&mut self) {
+        self.version += 1;
+        let configured = self.configuration.as_ref().map(|configuration| Dimensions {
+            cluster_size: count(configuration.topology.cluster_size()),
+            partitions_count: count(configuration.topology.partitions_count()),
+            replication_factor: count(configuration.topology.replication_factor()),
+        });
+        let announced = self.brokers.values().next().map(|broker| broker.dimensions);
+        self.dimensions = configured.or(announced).or(self.dimensions);
+        // Brokers of 8.10 announce no count.
+        let last = self.dimensions.map(|known| known.partitions_count).filter(|count| *count > 0);
+        self.partitions.retain(|id| {
+            let exists = match &self.configuration {
+                Some(configuration) => configuration.has_partition(id),
+                None => last.is_none_or(|last| i32::from(id.0) <= last),
+            };
+            let mut replicas = self.brokers.values().flat_map(|broker| &broker.health);
+            exists || replicas.any(|(announced, _)| *announced == id)
+        });
     }
 
     /// The broker id of a member: its node id, unless a broker in another zone already has that.
     fn id_of(&self, member: &MemberId, node: BrokerId) -> BrokerId {
-        if let Some(known) = self.brokers.iter().find(|known| known.member == *member) {
+        if let Some(known) = self.brokers.values().find(|known| known.member == *member) {
             return known.id;
         }
-        let is_free = |id: &BrokerId| self.brokers.iter().all(|known| known.id != *id);
+        let is_free = |id: &BrokerId| !self.brokers.contains_key(id);
         node.with_same_node().find(is_free).unwrap_or(node)
     }
 
-    /// Removes a broker. Its partitions and the cluster's dimensions remain.
-    fn remove_broker(&mut self, member: &Member) -> Vec<Change> {
-        let Some(at) = self.brokers.iter().position(|broker| broker.member == member.id) else {
-            return Vec::new();
-        };
-        let id = self.brokers.remove(at).id;
-        self.partitions.remove_broker(id);
+    fn remove_broker(&mut self, now: Millis, member: &Member) -> Vec<Change> {
+        let known = self.brokers.values().find(|broker| broker.member == member.id);
+        let Some(id) = known.map(|broker| broker.id) else { return Vec::new() };
+        self.brokers.remove(&id);
+        self.sync.remove(id);
+        self.partitions.remove_broker(now, id);
         vec![Change::BrokerRemoved(id)]
     }
 
@@ -168,6 +208,10 @@ impl BrokerDirectory {
         term: i64,
     ) -> bool {
         let changed = self.partitions.doubt(now, partition, broker, term);
+        if changed {
+            // Another installation can take over its address before gossip notices.
+            self.sync.doubt(broker);
+        }
         self.version += u64::from(changed);
         changed
     }
@@ -196,39 +240,6 @@ impl BrokerDirectory {
         let changed = self.partitions.end_doubts(now);
         self.version += u64::from(changed);
         changed
-    }
-
-    /// The cluster configuration, once one was received.
-    #[must_use]
-    pub fn configuration(&self) -> Option<&Arc<Configuration>> {
-        self.configuration.as_ref()
-    }
-
-    /// Merges a received configuration into ours, and returns whether ours changed. On an error,
-    /// nothing changes.
-    pub fn learn_configuration(&mut self, payload: &[u8]) -> Result<bool, ConfigurationError> {
-        let Some(received) = Configuration::read(payload)? else { return Ok(false) };
-        let merged = match &self.configuration {
-            Some(ours) => ours.merge(&received)?,
-            None => received,
-        };
-        let changed = self.configuration.as_deref() != Some(&merged);
-        if changed {
-            self.configure(Arc::new(merged));
-        }
-        Ok(changed)
-    }
-
-    /// Replaces the configuration without merging.
-    pub fn configure(&mut self, configuration: Arc<Configuration>) {
-        let topology = &configuration.topology;
-        self.dimensions = Some(Dimensions {
-            cluster_size: count(topology.cluster_size()),
-            partitions_count: count(topology.partitions_count()),
-            replication_factor: count(topology.replication_factor()),
-        });
-        self.configuration = Some(configuration);
-        self.version += 1;
     }
 
     /// The version of the next view. It increases with each change.
@@ -268,17 +279,28 @@ impl BrokerDirectory {
             correlation_partitions: topology.and_then(|topology| topology.correlation_partitions()),
             active_partitions: configuration.and_then(|known| known.active(announced)),
             cluster_id: cluster_id.filter(|id| !id.is_empty()).map(Arc::from),
-            awaits_configuration: false,
+            awaits_configuration: self.property.is_none()
+                && configuration.is_none()
+                && !self.lacks_configuration,
+            unconfirmed_brokers: self.unconfirmed_brokers(),
+            replaced_at: self.replaced_at,
             configured_members: topology.map(|topology| topology.member_ids()).unwrap_or_default(),
             // Configuration changes are reported only for the default group.
             configuration: configuration
                 .filter(|_| self.property.is_none())
                 .map(Configuration::view),
             partitions,
-            brokers: self.brokers.iter().map(|broker| self.broker_view(broker)).collect(),
+            brokers: self.brokers.values().map(|broker| self.broker_view(broker)).collect(),
             members: own.into_iter().chain(others).collect(),
             index: Default::default(),
         }
+    }
+
+    /// The value of [`ClusterView::unconfirmed_brokers`]. That of the default group applies to all.
+    #[must_use]
+    pub fn unconfirmed_brokers(&self) -> Vec<String> {
+        let brokers = self.sync.unconfirmed().into_iter().filter_map(|id| self.brokers.get(&id));
+        brokers.map(|broker| broker.internal_address.to_string()).collect()
     }
 
     /// The dimensions of a non-default group, derived from the announced replicas because newer

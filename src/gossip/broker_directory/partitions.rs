@@ -1,4 +1,4 @@
-//! Roles per partition.
+//! Roles per partition, as the brokers announce them now.
 
 use beegate_model::{BrokerId, Millis, PartitionId, PartitionRole, PartitionView};
 use beegate_wire::broker_info::BrokerInfo;
@@ -19,6 +19,10 @@ const NEVER: &str = "never seen";
 struct Partition {
     id: PartitionId,
     leader: Option<BrokerId>,
+    /// The brokers that claim to lead, each with its term, in the order of their announcements.
+    claims: Vec<(BrokerId, i64)>,
+    /// The broker that leads in `term`, or that did.
+    elected: Option<BrokerId>,
     /// The leader that is currently distrusted, and until when.
     doubted: Option<(BrokerId, Millis)>,
     /// Consecutive doubts about this leader without a confirmation.
@@ -35,6 +39,8 @@ impl Partition {
         Self {
             id,
             leader: None,
+            claims: Vec::new(),
+            elected: None,
             doubted: None,
             doubts: 0,
             term: 0,
@@ -45,44 +51,36 @@ impl Partition {
         }
     }
 
-    fn drop_broker(&mut self, broker: BrokerId) {
-        if self.leader == Some(broker) {
-            self.leader = None;
-        }
-        if self.is_doubted(broker) {
-            self.doubted = None;
-        }
+    /// Replaces a broker's role, which comes with its term.
+    fn set_role(&mut self, now: Millis, broker: BrokerId, role: Option<(PartitionRole, i64)>) {
+        self.claims.retain(|(id, _)| *id != broker);
         self.followers.retain(|id| *id != broker);
         self.inactive.retain(|id| *id != broker);
+        match role {
+            Some((PartitionRole::Leader, term)) => self.claims.push((broker, term)),
+            Some((PartitionRole::Follower, _)) => self.followers.push(broker),
+            Some((PartitionRole::Inactive, _)) => self.inactive.push(broker),
+            Some((PartitionRole::Unknown(_), _)) | None => {}
+        }
+        self.followers.sort_unstable();
+        self.inactive.sort_unstable();
+        self.elect(now);
     }
 
-    fn learn(&mut self, now: Millis, broker: BrokerId, role: PartitionRole, term: i64) {
-        match role {
-            // A stale claim leaves the broker in the role it had.
-            PartitionRole::Leader if term < self.term => {}
-            // A repeated announcement does not clear a doubt that arose after the first one.
-            PartitionRole::Leader if self.is_doubted(broker) && term == self.term => {}
-            PartitionRole::Leader => {
-                if self.leader != Some(broker) || term > self.term {
-                    self.doubts = 0;
-                }
-                self.drop_broker(broker);
-                self.leader = Some(broker);
-                self.doubted = None;
-                self.term = term;
-                self.source = FROM_GOSSIP;
-                self.seen = now;
-            }
-            PartitionRole::Follower => {
-                self.drop_broker(broker);
-                self.followers.push(broker);
-            }
-            PartitionRole::Inactive => {
-                self.drop_broker(broker);
-                self.inactive.push(broker);
-            }
-            PartitionRole::Unknown(_) => self.drop_broker(broker),
+    /// Follows the highest claim. Earlier terms do not count, because a restore or purge lowers
+    /// them.
+    fn elect(&mut self, now: Millis) {
+        let Some(&(broker, term)) = self.claims.iter().max_by_key(|(_, term)| *term) else {
+            (self.leader, self.doubted) = (None, None);
+            return;
+        };
+        // A repeated announcement does not clear a doubt that arose after the first one.
+        if term == self.term && (self.leader == Some(broker) || self.is_doubted(broker)) {
+            return;
         }
+        (self.leader, self.elected, self.term) = (Some(broker), Some(broker), term);
+        (self.doubted, self.doubts) = (None, 0);
+        (self.source, self.seen) = (FROM_GOSSIP, now);
     }
 
     fn is_doubted(&self, broker: BrokerId) -> bool {
@@ -111,40 +109,42 @@ impl Partition {
     }
 }
 
-/// All partitions ever seen, in order of discovery.
+/// The known partitions, by id.
 #[derive(Debug, Default)]
 pub(super) struct Partitions(Vec<Partition>);
 
 impl Partitions {
     /// Replaces all roles of a broker; roles it no longer lists are dropped.
     pub(super) fn learn(&mut self, now: Millis, info: &BrokerInfo) {
-        let broker = info.node_id;
-        for partition in &mut self.0 {
-            if !info.roles.iter().any(|(id, _)| *id == partition.id) {
-                partition.drop_broker(broker);
+        for (id, _) in &info.roles {
+            if let Err(at) = self.0.binary_search_by_key(id, |partition| partition.id) {
+                self.0.insert(at, Partition::new(*id));
             }
         }
-        for (id, role) in &info.roles {
-            let term = info.leader_term(*id).unwrap_or_default();
-            self.entry(*id).learn(now, broker, *role, term);
+        for partition in &mut self.0 {
+            let role = info.roles.iter().find(|(id, _)| *id == partition.id);
+            let role = role.map(|(id, role)| (*role, info.leader_term(*id).unwrap_or_default()));
+            partition.set_role(now, info.node_id, role);
         }
     }
 
-    fn entry(&mut self, id: PartitionId) -> &mut Partition {
-        let found = self.0.iter().position(|partition| partition.id == id);
-        let at = found.unwrap_or(self.0.len());
-        if at == self.0.len() {
-            self.0.push(Partition::new(id));
-        }
-        &mut self.0[at]
+    /// Whether a leader announces a lower term than it had. It stores its term, so its log has
+    /// been replaced.
+    pub(super) fn term_falls(&self, info: &BrokerInfo) -> bool {
+        let mut led = self.0.iter().filter(|partition| partition.elected == Some(info.node_id));
+        led.any(|known| info.leader_term(known.id).is_some_and(|term| term < known.term))
+    }
+
+    pub(super) fn retain(&mut self, exists: impl Fn(PartitionId) -> bool) {
+        self.0.retain(|partition| exists(partition.id));
     }
 
     fn find(&mut self, id: PartitionId) -> Option<&mut Partition> {
         self.0.iter_mut().find(|partition| partition.id == id)
     }
 
-    pub(super) fn remove_broker(&mut self, broker: BrokerId) {
-        self.0.iter_mut().for_each(|partition| partition.drop_broker(broker));
+    pub(super) fn remove_broker(&mut self, now: Millis, broker: BrokerId) {
+        self.0.iter_mut().for_each(|partition| partition.set_role(now, broker, None));
     }
 
     /// Distrusts the leader, but only if it is `broker` in `term`.
@@ -207,7 +207,7 @@ impl Partitions {
         changed
     }
 
-    /// Partitions in which a broker has a role, in order of discovery.
+    /// Partitions in which a broker has a role.
     pub(super) fn roles(
         &self,
         broker: BrokerId,

@@ -3,8 +3,7 @@
 use super::*;
 use crate::Swim;
 use crate::{SwimConfig, SwimIdentity};
-use beegate_model::PartitionRole;
-use beegate_wire::configuration::{self, ClusterTopology};
+use beegate_wire::configuration::{self, ClusterTopology, ConfigurationError};
 use beegate_wire::swim::Properties;
 
 const NOW: Millis = Millis(1_700_000_000_000);
@@ -67,16 +66,16 @@ fn starts_empty() {
 }
 
 #[test]
-fn adds_brokers_in_order_and_keeps_the_first_dimensions() {
+fn brokers_are_sorted_and_the_first_gives_the_dimensions() {
     let mut directory = BrokerDirectory::new();
     let changes = directory.apply(NOW, &added(&mixed())).unwrap();
     assert_eq!(changes, [Change::BrokerAdded(BrokerId(2))]);
     directory.apply(NOW, &added(&three_partitions())).unwrap();
     let view = view(&directory);
     let dimensions = (view.cluster_size, view.partitions_count, view.replication_factor);
-    assert_eq!(dimensions, (3, 3, 3));
-    assert_eq!(view.brokers.iter().map(|b| b.id.0).collect::<Vec<_>>(), [2, 0]);
-    let broker = &view.brokers[0];
+    assert_eq!(dimensions, (1, 3, 1));
+    assert_eq!(view.brokers.iter().map(|b| b.id.0).collect::<Vec<_>>(), [0, 2]);
+    let broker = &view.brokers[1];
     assert_eq!(broker.command_address, "broker-2:26501");
     assert_eq!(broker.internal_address, "broker:26502");
     // Broker 0 claims partition 1 with term 1, below broker 2's term 7.
@@ -286,7 +285,7 @@ fn configuration_overrides_the_dimensions() {
     let mut directory = BrokerDirectory::new();
     directory.apply(NOW, &added(&mixed())).unwrap();
     let payload = vector!("topology-gossip-1-broker-3-partitions.hex");
-    let mut learn = |payload: &[u8]| directory.learn_configuration(payload);
+    let mut learn = |payload: &[u8]| directory.learn_configuration(NOW, payload);
     assert_eq!(learn(&payload), Ok(true));
     assert_eq!(learn(&payload), Ok(false), "known");
     assert_eq!(learn(&[]), Ok(false), "the sender has none");
@@ -294,7 +293,7 @@ fn configuration_overrides_the_dimensions() {
     assert_eq!((now.cluster_size, now.partitions_count, now.replication_factor), (1, 3, 1));
     assert_eq!(now.active_partitions, None);
 
-    let mut learn = |payload: &[u8]| directory.learn_configuration(payload);
+    let mut learn = |payload: &[u8]| directory.learn_configuration(NOW, payload);
     assert_eq!(learn(&vector!("topology-gossip-full.hex")), Ok(true), "a higher version");
     assert_eq!(learn(&payload), Ok(false), "a lower version");
     let now = view(&directory);
@@ -313,7 +312,7 @@ fn field(number: u8, parts: &[&[u8]]) -> Vec<u8> {
 fn view_with(payload: &[u8]) -> ClusterView {
     let mut directory = BrokerDirectory::new();
     directory.apply(NOW, &added(&three_partitions())).unwrap();
-    directory.learn_configuration(payload).unwrap();
+    directory.learn_configuration(NOW, payload).unwrap();
     view(&directory)
 }
 
@@ -367,8 +366,8 @@ fn the_grouped_format_alone_configures_the_default_group() {
 #[test]
 fn a_broken_routing_state_is_rejected() {
     let mut directory = BrokerDirectory::new();
-    directory.learn_configuration(&payload_with(1, 1, &[2])).unwrap();
-    assert!(directory.learn_configuration(&payload_with(2, 1, &[0x82])).is_err());
+    directory.learn_configuration(NOW, &payload_with(1, 1, &[2])).unwrap();
+    assert!(directory.learn_configuration(NOW, &payload_with(2, 1, &[0x82])).is_err());
     assert_eq!(directory.configuration().unwrap().topology.version, 1);
 }
 
@@ -378,7 +377,7 @@ fn configurations_of_the_same_version_are_merged_by_member() {
     let mut directory = BrokerDirectory::new();
     let mut learn = |received: &ClusterTopology| {
         let payload = configuration::encode(Some(received));
-        directory.learn_configuration(&payload)
+        directory.learn_configuration(NOW, &payload)
     };
     assert_eq!(learn(&full), Ok(true));
     let mut newer = full.clone();
@@ -400,6 +399,62 @@ fn change_plan_of_a_newer_broker_is_applied() {
     // Field 99 of the outer message is a number that this gateway does not know.
     let payload = [configuration::encode(Some(&unknown)), vec![0x98, 0x06, 0x07]].concat();
     let mut directory = BrokerDirectory::new();
-    assert_eq!(directory.learn_configuration(&payload), Ok(true));
+    assert_eq!(directory.learn_configuration(NOW, &payload), Ok(true));
     assert_eq!(directory.configuration().unwrap().topology, unknown);
+}
+
+/// A broker that leads three partitions in this term.
+fn leading(node: i32, term: i64) -> BrokerInfo {
+    let leader_terms = [1, 2, 3].map(|id| (PartitionId(id), term)).into();
+    BrokerInfo { node_id: BrokerId(node), leader_terms, ..three_partitions() }
+}
+
+#[test]
+fn a_lower_term_wins_once_no_higher_one_is_announced() {
+    let mut directory = BrokerDirectory::new();
+    directory.apply(NOW, &added(&leading(0, 8))).unwrap();
+    directory.apply(NOW, &added(&leading(1, 7))).unwrap();
+    assert_eq!(leader(&directory, 1), Some(0));
+    directory.leader_lost(NOW, PartitionId(1), BrokerId(0), 8);
+    directory.apply(NOW, &changed(&leading(1, 7))).unwrap();
+    assert_eq!(leader(&directory, 1), None, "a doubt does not revive a deposed leader");
+    directory.apply(NOW, &Event::MemberRemoved(member(&leading(0, 8)))).unwrap();
+    assert_eq!((leader(&directory, 1), view(&directory).replaced_at), (Some(1), None));
+    directory.apply(NOW, &changed(&leading(1, 1))).unwrap();
+    assert_eq!((leader(&directory, 1), view(&directory).replaced_at), (Some(1), Some(NOW)));
+}
+
+#[test]
+fn a_configuration_is_given_up_only_when_no_broker_has_it() {
+    let ours = ClusterTopology { cluster_id: "first".to_owned(), ..full() };
+    let restored = ClusterTopology { version: ours.version - 1, ..ours.clone() };
+    let installed = ClusterTopology { cluster_id: "second".to_owned(), ..full() };
+    for other in [restored, installed] {
+        let mut directory = BrokerDirectory::new();
+        directory.apply(NOW, &added(&leading(0, 1))).unwrap();
+        directory.apply(NOW, &added(&leading(1, 2))).unwrap();
+        let mut report = |broker, topology: &ClusterTopology| {
+            let payload = configuration::encode(Some(topology));
+            directory.end_sync(NOW, BrokerId(broker), SyncReply::Payload(&payload)).unwrap();
+            let view = view(&directory);
+            let adopted = directory.configuration().unwrap().topology == other;
+            assert_eq!(view.replaced_at.is_some(), adopted);
+            (adopted, view.unconfirmed_brokers.len())
+        };
+        for _ in 0..2 {
+            assert_eq!(report(0, &ours), (false, 0));
+            assert_eq!([report(1, &other), report(1, &other)], [(false, 1); 2], "it may lag");
+        }
+        assert_eq!([report(0, &other), report(0, &other)], [(false, 2), (true, 0)]);
+    }
+}
+
+#[test]
+fn a_new_incarnation_means_new_data_and_a_new_version_does_not() {
+    let mut directory = BrokerDirectory::new();
+    for (version, incarnation, replaced_at) in [(1, 0, None), (2, 0, None), (2, 1, Some(NOW))] {
+        let payload = field(1, &[&[0x08, version, 7 << 3, incarnation]]);
+        directory.learn_configuration(NOW, &payload).unwrap();
+        assert_eq!(view(&directory).replaced_at, replaced_at);
+    }
 }

@@ -45,6 +45,9 @@ pub struct GroupConfiguration {
     /// Increases with each completed change.
     #[prost(int64, tag = "1")]
     pub version: i64,
+    /// Increases with each purge or restore of a running cluster.
+    #[prost(int64, tag = "2")]
+    pub incarnation: i64,
     /// Brokers by member id.
     #[prost(btree_map = "string, message", tag = "3")]
     pub members: ::prost::alloc::collections::BTreeMap<
@@ -89,6 +92,9 @@ pub struct ClusterTopology {
     /// The id of the cluster, from 8.8 on.
     #[prost(string, tag = "6")]
     pub cluster_id: ::prost::alloc::string::String,
+    /// Increases with each purge or restore of a running cluster, from 8.9 on.
+    #[prost(int64, tag = "7")]
+    pub incarnation: i64,
 }
 /// A broker's part in the configuration.
 #[derive(Clone, PartialEq, ::prost::Message)]
