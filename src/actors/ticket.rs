@@ -15,6 +15,7 @@ use crate::admission::permits::Permits;
 use beegate_error::GatewayError;
 use beegate_model::{BrokerId, ClusterView, Command, DispatchInfo, Millis, PartitionId, Reply};
 use beegate_routing::health::is_prompt;
+use beegate_routing::retry::error_of_repetition;
 use beegate_routing::{Candidates, Place, Slot, Throttle, versions};
 use beegate_runtime::clock::instant;
 
@@ -79,6 +80,8 @@ struct Contents {
     partition: PartitionId,
     candidates: Option<Candidates>,
     failures: Vec<GatewayError>,
+    /// The error of an earlier attempt that may have been executed.
+    lost: Option<Box<GatewayError>>,
     /// Set once it has waited for a leader.
     hold: Option<Box<Hold>>,
     attempt: u32,
@@ -118,6 +121,7 @@ impl Ticket {
             partition: PartitionId(0),
             candidates: None,
             failures: Vec::new(),
+            lost: None,
             hold: None,
             attempt: 0,
             holder: Holder::Gateway,
@@ -238,6 +242,13 @@ impl Ticket {
         std::mem::take(&mut self.0.failures)
     }
 
+    /// Records an attempt that may have been executed, and returns whether it is the first.
+    pub fn note_lost(&mut self, error: &GatewayError) -> bool {
+        let is_first = self.0.lost.is_none();
+        self.0.lost.get_or_insert_with(|| Box::new(error.clone()));
+        is_first
+    }
+
     /// Its place among the held commands, if it was ever held.
     #[must_use]
     pub fn place(&self) -> Option<Place> {
@@ -297,9 +308,12 @@ impl Ticket {
         self.send_response(response)
     }
 
-    fn send_response(&mut self, response: CommandResult) -> Option<CommandResult> {
+    fn send_response(&mut self, mut response: CommandResult) -> Option<CommandResult> {
         let reply = self.0.reply.take()?;
         drop(self.0.permits.take());
+        if let Some(lost) = self.0.lost.take() {
+            response = response.map_err(|last| error_of_repetition(*lost, last));
+        }
         match reply {
             ReplyTo::Caller(caller) => {
                 caller.send((response, self.dispatch_info())).err().map(|(response, _)| response)

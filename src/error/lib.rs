@@ -536,7 +536,12 @@ impl GatewayError {
                 true
             }
             Self::Broker { code, .. } => {
-                matches!(code, ErrorCode::PartitionLeaderMismatch | ErrorCode::ResourceExhausted)
+                matches!(
+                    code,
+                    ErrorCode::PartitionLeaderMismatch
+                        | ErrorCode::PartitionUnavailable
+                        | ErrorCode::ResourceExhausted
+                )
             }
             _ => false,
         }

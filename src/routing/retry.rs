@@ -1,10 +1,11 @@
 //! The retry policy: what follows a failed attempt.
 //!
-//! A command is retried only after a failure that proves it was not executed. [`hold`](super::hold)
-//! has the queue in which it waits. Sources: command-api §3.4 (creation) and §3.6 (transport retry).
+//! A command is retried after a failure that proves it was not executed. Only a job's completion is
+//! repeated without that proof (ADR 0002). [`hold`](super::hold) has the queue in which they wait.
+//! Sources: command-api §3.4 (creation) and §3.6 (transport retry).
 
 use beegate_error::GatewayError;
-use beegate_model::{ClusterView, Command, CommandKind, ErrorCode, Route};
+use beegate_model::{ClusterView, Command, CommandKind, ErrorCode, RejectionType, Route};
 
 /// The action after a failed attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,6 +16,8 @@ pub enum Next {
     Hold,
     /// Send to the next partition at once.
     NextPartition,
+    /// Like `Hold`, but only once, because the command may have been executed.
+    Repeat,
 }
 
 /// Which failures are followed by another attempt.
@@ -45,7 +48,13 @@ impl RetryPolicy {
             let moves = no_leader || unsent || error.provably_not_executed();
             return if moves { Next::NextPartition } else { Next::Fail };
         }
+        let is_lost = matches!(
+            error,
+            GatewayError::LeaderChanged { .. } | GatewayError::ConnectionClosed { .. }
+        );
         match self {
+            // A completion deletes its job, so it cannot take effect twice.
+            Self::Uniform if is_lost && command.kind == CommandKind::CompleteJob => Next::Repeat,
             _ if !no_leader => Next::Fail,
             Self::Jvm if command.transport_retry => Next::Hold,
             Self::Jvm => Next::Fail,
@@ -75,17 +84,34 @@ impl RetryPolicy {
         }
     }
 
-    /// Whether the command reached no leader.
+    /// Whether the command reached no leader, or one that has paused its partition.
     fn lacks_leader(self, error: &GatewayError) -> bool {
         match error {
             GatewayError::Connect { .. }
             | GatewayError::ConnectTimeout { .. }
             | GatewayError::NoRemoteHandler { .. } => true,
-            GatewayError::Broker { code, .. } => *code == ErrorCode::PartitionLeaderMismatch,
+            GatewayError::Broker { code, message } => match code {
+                ErrorCode::PartitionLeaderMismatch => true,
+                _ if self == Self::Jvm => false,
+                ErrorCode::PartitionUnavailable => true,
+                // Older brokers have no code for a pause.
+                ErrorCode::InternalError => message.starts_with("Processing paused for partition"),
+                _ => false,
+            },
             // A replica is also inactive while its broker stops or starts.
             GatewayError::PartitionInactive(_) => self == Self::Uniform,
             _ => false,
         }
+    }
+}
+
+/// The error for the caller of a repeated completion. Unless the job still exists, the `lost` attempt
+/// may have completed it.
+#[must_use]
+pub fn error_of_repetition(lost: GatewayError, last: GatewayError) -> GatewayError {
+    match last {
+        GatewayError::Rejected { rejection: RejectionType::InvalidState, .. } => last,
+        _ => lost,
     }
 }
 
@@ -97,7 +123,7 @@ mod tests {
     use super::Next::{Fail, Hold, NextPartition};
     use super::RetryPolicy::{Jvm, Uniform};
     use super::*;
-    use beegate_model::{Key, PartitionId, RejectionType};
+    use beegate_model::{Key, PartitionId};
 
     fn command(kind: CommandKind, route: Route, transport_retry: bool) -> Command {
         Command {
@@ -183,20 +209,30 @@ mod tests {
     }
 
     #[test]
-    fn a_command_that_may_have_been_executed_is_never_repeated() {
+    fn other_failures_are_final() {
         let text = String::new;
         let rejection = RejectionType::NotFound;
         for error in [
             broker(ErrorCode::InternalError),
             GatewayError::Rejected { intent: "COMPLETE", rejection, reason: text() },
             GatewayError::Timeout { cause: text() },
-            GatewayError::ConnectionClosed { detail: text() },
-            GatewayError::LeaderChanged { detail: text() },
             GatewayError::ActorRestarted { actor: "x", partition: None },
             GatewayError::Internal(text()),
         ] {
             assert_eq!(decisions(Uniform, &error), [Fail; 8], "{error:?}");
             assert_eq!(decisions(Jvm, &error), [Fail; 8], "{error:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_completion_is_repeated_when_its_leader_is_lost() {
+        for error in [
+            GatewayError::ConnectionClosed { detail: String::new() },
+            GatewayError::LeaderChanged { detail: String::new() },
+        ] {
+            let expected = [Next::Repeat, Next::Repeat, Fail, Fail, Fail, Fail, Fail, Fail];
+            assert_eq!(decisions(Uniform, &error), expected);
+            assert_eq!(decisions(Jvm, &error), [Fail; 8]);
         }
     }
 

@@ -301,7 +301,9 @@ impl Dispatcher {
     fn after(&mut self, mut ticket: Ticket, error: GatewayError, context: &mut Context<Self>) {
         match self.parts.shared.retry_policy().after_failure(ticket.command(), &error) {
             Next::Fail => self.refuse(ticket, error),
-            Next::Hold => {
+            // The command itself may be what ends the connection.
+            Next::Repeat if !ticket.note_lost(&error) => self.refuse(ticket, error),
+            Next::Hold | Next::Repeat => {
                 let awaited = Awaited::Partition(ticket.partition());
                 self.hold(ticket, awaited, error, context);
             }

@@ -48,6 +48,10 @@ fn decode(kind: CommandKind, partition: PartitionId, payload: &Bytes) -> Command
         CommandReply::Response(response) => accept(kind, response),
         CommandReply::Error(ErrorResponse { code, message }) => {
             let message = name_partition(code, message, partition);
+            // Brokers report this pause as backpressure, which would lower the concurrency limit.
+            let is_paused =
+                code == ErrorCode::ResourceExhausted && message.contains("leadership transfer");
+            let code = if is_paused { ErrorCode::PartitionUnavailable } else { code };
             Err(GatewayError::Broker { code, message })
         }
     }

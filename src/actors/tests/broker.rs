@@ -29,13 +29,22 @@ pub(crate) struct Arrived {
 impl Arrived {
     /// Responds with an event that echoes the command's value.
     pub fn complete(self) {
+        self.reply(RecordType::Event, RejectionType::NullVal);
+    }
+
+    /// Responds with a rejection.
+    pub fn reject(self, rejection_type: RejectionType) {
+        self.reply(RecordType::CommandRejection, rejection_type);
+    }
+
+    fn reply(self, record_type: RecordType, rejection_type: RejectionType) {
         let response = ExecuteCommandResponse {
             partition: self.partition,
             key: self.request.key,
-            record_type: RecordType::Event,
+            record_type,
             value_type: ValueType::from_wire(self.request.value_type),
             intent: self.request.intent + 1,
-            rejection_type: RejectionType::NullVal,
+            rejection_type,
             value: self.request.value.clone(),
             rejection_reason: String::new(),
         };

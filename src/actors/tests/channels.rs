@@ -111,7 +111,7 @@ async fn forty_partitions_need_nine_sockets_a_thread_and_each_gets_its_own_repli
 async fn a_broken_socket_fails_the_commands_of_all_its_partitions_and_is_opened_once() {
     let (relayed, _gateway, session, _shutdown) = fixture().await;
     let mut arrived = relayed.broker.hold();
-    let calls = [9, 10].map(|partition| (partition, begin(&session, keyed(partition, 2))));
+    let calls = [9, 10].map(|partition| (partition, begin(&session, unrepeatable(partition, 2))));
     let _held = (arrived.recv().await, arrived.recv().await);
     relayed.relays.lock().unwrap()[0].abort();
     for (partition, call) in calls {
@@ -128,14 +128,14 @@ async fn a_broken_socket_fails_the_commands_of_all_its_partitions_and_is_opened_
 async fn a_socket_stays_until_its_last_partition_has_moved() {
     let (old, gateway, session, _shutdown) = fixture().await;
     let (new, mut arrived) = (Relayed::start().await, old.broker.hold());
-    let [moved, stayed] = [9, 10].map(|partition| begin(&session, keyed(partition, 2)));
+    let [moved, stayed] = [9, 10].map(|partition| begin(&session, unrepeatable(partition, 2)));
     let held = [arrived.recv().await.unwrap(), arrived.recv().await.unwrap()];
     gateway.publish(led_by(1, &new, &old));
     let error = moved.await.unwrap().unwrap_err();
     assert!(matches!(error, GatewayError::LeaderChanged { .. }), "{error}");
     // One of these replies is for a slot that is no longer in use.
     held.into_iter().for_each(Arrived::complete);
-    assert_eq!(stayed.await.unwrap().unwrap().key, keyed(10, 2).key);
+    assert_eq!(stayed.await.unwrap().unwrap().key, unrepeatable(10, 2).key);
 
     gateway.publish(led_by(1, &new, &new));
     eventually("closed", || old.open() == 0).await;

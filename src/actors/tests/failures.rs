@@ -48,8 +48,8 @@ async fn a_command_on_a_broken_connection_may_have_been_executed() {
     .await;
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&address)]));
     let session = session(&gateway);
-    let rest = Command { transport_retry: false, ..keyed(1, 1) };
-    for (connects, command) in (2..).zip([creation(), keyed(1, 1), rest]) {
+    let rest = Command { transport_retry: false, ..unrepeatable(1, 1) };
+    for (connects, command) in (2..).zip([creation(), unrepeatable(1, 1), rest]) {
         let error = execute(&session, command).await.unwrap_err();
         let GatewayError::ConnectionClosed { detail } = &error else { panic!("{error}") };
         assert!(
@@ -87,7 +87,7 @@ async fn garbage_and_giant_frames_end_the_connection_and_nothing_else() {
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&address)]));
     let session = session(&gateway);
     for _ in garbage {
-        let error = execute(&session, keyed(1, 1)).await.unwrap_err();
+        let error = execute(&session, unrepeatable(1, 1)).await.unwrap_err();
         assert!(matches!(error, GatewayError::ConnectionClosed { .. }), "{error}");
     }
     assert!(gateway.actors().iter().all(|actor| actor.restarts.panic == 0));
@@ -149,7 +149,7 @@ async fn a_deposed_leader_may_respond_briefly_before_its_requests_fail() {
     let session = session(&gateway);
     let call = |n| {
         let session = session.clone();
-        tokio::spawn(async move { session.execute(keyed(1, n)).await })
+        tokio::spawn(async move { session.execute(unrepeatable(1, n)).await })
     };
     let (quick, never) = (call(1), call(2));
     let (first, second) = (arrived.recv().await.unwrap(), arrived.recv().await.unwrap());
@@ -159,7 +159,7 @@ async fn a_deposed_leader_may_respond_briefly_before_its_requests_fail() {
         (second, first)
     };
     gateway.publish(view(2, &[Some(&new.address)]));
-    assert!(execute(&session, keyed(1, 3)).await.is_ok(), "the new leader responds");
+    assert!(execute(&session, unrepeatable(1, 3)).await.is_ok(), "the new leader responds");
     quick_one.complete();
     assert!(quick.await.unwrap().is_ok());
     let error = tokio::time::timeout(TEST_TIMEOUT, never).await.unwrap().unwrap().unwrap_err();

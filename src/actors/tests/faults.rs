@@ -143,7 +143,8 @@ async fn requests_to_a_former_leader_fail_soon_and_name_the_partition() {
     let successors = [(2, Some(&new.address)), (4, Some(&old.address)), (5, None)];
     for (term, successor) in successors {
         gateway.publish(with(term - 1, Some(&old.address)));
-        let returns = [creation(), keyed(1, 1), rest(keyed(1, 2))].map(|c| call(&session, c));
+        let returns =
+            [creation(), unrepeatable(1, 1), rest(unrepeatable(1, 2))].map(|c| call(&session, c));
         let mut timed_out = Vec::new();
         while timed_out.len() < 2 {
             timed_out.push(held.recv().await.unwrap());
@@ -175,7 +176,7 @@ async fn unsent_commands_go_to_the_new_leader() {
     let new = FakeBroker::start(&[1]).await;
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&deaf)]));
     let session = session(&gateway);
-    let large = |n| Command { value: vec![b'x'; 1 << 20].into(), ..rest(keyed(1, n)) };
+    let large = |n| Command { value: vec![b'x'; 1 << 20].into(), ..rest(unrepeatable(1, n)) };
     let calls: Vec<Call> = (0..24).map(|n| call(&session, large(n))).collect();
     eventually("some are sent, then no more fit", || {
         let observed = observed(&gateway, 1);

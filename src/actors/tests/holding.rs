@@ -26,20 +26,20 @@ fn rest_creation() -> Command {
     rest(CommandKind::CreateProcessInstance, Route::RoundRobin)
 }
 
-fn call(session: &SessionHandle, command: Command) -> Call {
+pub(super) fn call(session: &SessionHandle, command: Command) -> Call {
     let session = session.clone();
     tokio::spawn(async move { execute(&session, command).await })
 }
 
 /// A configuration in which no command times out during a test.
-fn patient() -> Config {
+pub(super) fn patient() -> Config {
     let mut config = config();
     config.cluster.request_timeout = Duration::from_secs(3600);
     config.cluster.leader_wait = Duration::from_secs(3600);
     config
 }
 
-async fn reaches(gateway: &Gateway, metric: &str, partition: &str, value: u32) {
+pub(super) async fn reaches(gateway: &Gateway, metric: &str, partition: &str, value: u32) {
     let sample = format!("{metric}{{partition=\"{partition}\"");
     eventually(&format!("{sample} is {value}"), || {
         let mut metrics = Exposition::default();

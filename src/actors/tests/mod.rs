@@ -13,6 +13,7 @@ mod overload;
 mod panics;
 mod path;
 mod polls;
+mod procedures;
 mod releases;
 
 use std::time::Duration;
@@ -67,6 +68,11 @@ fn keyed(partition: u16, counter: u64) -> Command {
         transport_retry: true,
         timeout: None,
     }
+}
+
+/// Like [`keyed`], but a command that is never repeated.
+fn unrepeatable(partition: u16, counter: u64) -> Command {
+    Command { kind: CommandKind::FailJob, ..keyed(partition, counter) }
 }
 
 fn creation() -> Command {
