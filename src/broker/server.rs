@@ -196,7 +196,9 @@ impl<P: Processor> Server<P> {
         // Two endpoints with separate message counters, as in a JVM broker (cluster-protocol §0).
         let tls = ClusterTls::load(&cluster.tls)?;
         let endpoint = |address: &Address| {
-            Endpoint::new(&cluster.name, address.clone(), options).with_tls(tls.clone())
+            Endpoint::new(&cluster.name, address.clone(), options)
+                .with_tls(tls.clone())
+                .with_compression(cluster.compression)
         };
         let internal_endpoint = endpoint(&sockets.internal_address);
         let messenger = Messenger::new(internal_endpoint, MessengerOptions::default());

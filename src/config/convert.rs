@@ -239,14 +239,12 @@ server.port: 1
     fn security_settings_are_never_dropped_silently() {
         let text = "zeebe.gateway.interceptors: [{ className: Guard }]\n\
                     spring.profiles.active: identity-auth\n\
-                    zeebe.gateway.cluster.messageCompression: GZIP\n\
+                    server.ssl.key-store: keys.p12\n\
                     zeebe.gateway.network.port: ${PORT}\n\
                     server.port: many\n";
         let converted = convert("a.yaml", text).expect("converts");
         assert_eq!(converted.refused.len(), 5, "{:#?}", converted.refused);
-        for part in
-            ["interceptors", "identity-auth", "messageCompression", "${PORT}", "server.port"]
-        {
+        for part in ["interceptors", "identity-auth", "key-store", "${PORT}", "server.port"] {
             assert!(converted.toml.contains(part), "{part} in {}", converted.toml);
         }
     }

@@ -39,7 +39,7 @@ pub use sections::authentication::{
     TenantRule, User,
 };
 pub use sections::broker::{Broker, BrokerCallers, CamundaVersion};
-pub use sections::cluster::{Cluster, Membership};
+pub use sections::cluster::{Cluster, Compression, Membership};
 pub use sections::compatibility::Compatibility;
 pub use sections::documents::{DocumentStore, Documents};
 pub use sections::drain::Drain;

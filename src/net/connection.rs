@@ -4,8 +4,8 @@
 //! All operations are cancel-safe, because partial reads and unwritten bytes stay in the half's
 //! buffer.
 //!
-//! Invariants: a read returns every complete frame that it received; written frames are collected
-//! in one buffer, which [`FramedWriter::flush`] sends with as few system calls as possible.
+//! Invariants: a read waits only if it has no complete frame; written frames are collected in one
+//! buffer, which [`FramedWriter::flush`] sends with as few system calls as possible.
 
 use std::io;
 use std::time::Duration;
@@ -13,7 +13,9 @@ use std::time::Duration;
 use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
+use super::compression::{Compressor, Decompressor, detect};
 use super::transport::Transport;
+use beegate_config::Compression;
 use beegate_wire::address::Address;
 use beegate_wire::frame::{Frame, FrameDecoder, FrameEncoder, FrameError, Status};
 use beegate_wire::sbe::{ExecuteCommandRequest, Message as _};
@@ -39,6 +41,9 @@ pub enum ConnectionError {
     /// The peer sent invalid frames.
     #[error("unreadable frame: {0}")]
     Frame(#[from] FrameError),
+    /// The peer uses this compression, and we use another.
+    #[error("the peer's compression is {0}: set cluster.compression = {0}")]
+    Compression(&'static str),
     /// Nothing was received from the peer for too long.
     #[error("nothing received from the peer for {0:?}")]
     Silent(Duration),
@@ -60,7 +65,12 @@ pub struct Connection<S: Transport> {
 #[derive(Debug)]
 pub struct FramedReader<R> {
     io: R,
+    /// The bytes as they were received.
     buffer: BytesMut,
+    /// Our compression, until the peer's first byte has been compared with it.
+    unchecked: Option<Compression>,
+    /// With its output.
+    decompressor: Option<(Decompressor, BytesMut)>,
     decoder: FrameDecoder,
     /// Size of the recent frames. With this much capacity, the next frame needs one read and no
     /// copy.
@@ -70,8 +80,9 @@ pub struct FramedReader<R> {
 impl<R: AsyncRead + Unpin> FramedReader<R> {
     /// A reader after the handshake; `buffer` holds what was received beyond it.
     #[must_use]
-    pub fn new(io: R, buffer: BytesMut, decoder: FrameDecoder) -> Self {
-        Self { io, buffer, decoder, expected: 0 }
+    pub fn new(io: R, buffer: BytesMut, decoder: FrameDecoder, compression: Compression) -> Self {
+        let decompressor = Decompressor::new(compression).map(|new| (new, BytesMut::new()));
+        Self { io, buffer, unchecked: Some(compression), decompressor, decoder, expected: 0 }
     }
 
     /// Waits for bytes and appends the frames they complete, at least one, to `frames`.
@@ -81,9 +92,7 @@ impl<R: AsyncRead + Unpin> FramedReader<R> {
     pub async fn read(&mut self, frames: &mut Vec<Frame>) -> Result<usize, ConnectionError> {
         loop {
             let (before, bytes) = (frames.len(), self.buffer.len());
-            while let Some(frame) = self.decoder.decode(&mut self.buffer)? {
-                frames.push(frame);
-            }
+            self.decode(frames)?;
             if frames.len() > before {
                 let count = frames.len() - before;
                 self.expected = ((bytes - self.buffer.len()) / count).min(READ_SPARE_MAX);
@@ -99,6 +108,28 @@ impl<R: AsyncRead + Unpin> FramedReader<R> {
         }
     }
 
+    /// Appends frames from the buffer, at least one if it has any.
+    fn decode(&mut self, frames: &mut Vec<Frame>) -> Result<(), ConnectionError> {
+        if let Some(&first) = self.buffer.first()
+            && self.unchecked.take().is_some_and(|ours| ours != detect(first))
+        {
+            return Err(ConnectionError::Compression(detect(first).name()));
+        }
+        let before = frames.len();
+        let Some((decompressor, plain)) = &mut self.decompressor else {
+            while let Some(frame) = self.decoder.decode(&mut self.buffer)? {
+                frames.push(frame);
+            }
+            return Ok(());
+        };
+        while frames.len() == before && decompressor.step(&mut self.buffer, plain)? {
+            while let Some(frame) = self.decoder.decode(plain)? {
+                frames.push(frame);
+            }
+        }
+        Ok(())
+    }
+
     /// The peer's advertised address, once its first frame began to arrive.
     #[must_use]
     pub fn sender(&self) -> Option<&Address> {
@@ -112,13 +143,17 @@ pub struct FramedWriter<W> {
     io: W,
     buffer: BytesMut,
     encoder: FrameEncoder,
+    compressor: Option<Compressor>,
+    /// How many bytes at the front of the buffer are compressed already.
+    compressed: usize,
 }
 
 impl<W: AsyncWrite + Unpin> FramedWriter<W> {
     /// A writer after the handshake.
     #[must_use]
-    pub fn new(io: W, encoder: FrameEncoder) -> Self {
-        Self { io, buffer: BytesMut::new(), encoder }
+    pub fn new(io: W, encoder: FrameEncoder, compression: Compression) -> Self {
+        let compressor = Compressor::new(compression);
+        Self { io, buffer: BytesMut::new(), encoder, compressor, compressed: 0 }
     }
 
     /// Appends a request to the write buffer.
@@ -162,9 +197,18 @@ impl<W: AsyncWrite + Unpin> FramedWriter<W> {
     /// # Errors
     /// The connection is unusable after any error.
     pub async fn flush(&mut self) -> Result<(), ConnectionError> {
+        if let Some(compressor) = &mut self.compressor
+            && self.compressed < self.buffer.len()
+        {
+            let output = compressor.compress(&self.buffer[self.compressed..])?;
+            self.buffer.truncate(self.compressed);
+            self.buffer.extend_from_slice(&output);
+            self.compressed = self.buffer.len();
+        }
         while !self.buffer.is_empty() {
-            if self.io.write_buf(&mut self.buffer).await? == 0 {
-                return Err(ConnectionError::Io(io::ErrorKind::WriteZero.into()));
+            match self.io.write_buf(&mut self.buffer).await? {
+                0 => return Err(ConnectionError::Io(io::ErrorKind::WriteZero.into())),
+                written => self.compressed = self.compressed.saturating_sub(written),
             }
         }
         if self.buffer.capacity() > WRITE_BUFFER_RETAINED {

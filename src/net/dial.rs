@@ -153,8 +153,8 @@ impl Endpoint {
         let decoder = FrameDecoder::new(version, self.options().frame_bytes_max);
         let encoder = FrameEncoder::new(version, self.advertised())?;
         Ok(Connection {
-            reader: FramedReader::new(read, received, decoder),
-            writer: FramedWriter::new(write, encoder),
+            reader: FramedReader::new(read, received, decoder, self.compression()),
+            writer: FramedWriter::new(write, encoder, self.compression()),
         })
     }
 }

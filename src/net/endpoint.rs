@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::resolve::Resolver;
+use beegate_config::Compression;
 use beegate_metrics::messaging::Traffic;
 use beegate_runtime::clock::instant;
 use beegate_tls::ClusterTls;
@@ -32,6 +33,7 @@ pub struct EndpointOptions {
 pub struct Endpoint {
     inner: Arc<Inner>,
     tls: Option<ClusterTls>,
+    compression: Compression,
 }
 
 #[derive(Debug)]
@@ -58,13 +60,23 @@ impl Endpoint {
         let (resolver, last_warning) = (Resolver::new(traffic.lookups()), Mutex::new(None));
         let inner =
             Inner { preamble, advertised, next_id, options, resolver, traffic, last_warning };
-        Self { inner: Arc::new(inner), tls: None }
+        Self { inner: Arc::new(inner), tls: None, compression: Compression::None }
     }
 
     /// Enables TLS on all outbound and inbound connections.
     #[must_use]
     pub fn with_tls(self, tls: Option<ClusterTls>) -> Self {
         Self { tls, ..self }
+    }
+
+    /// Compresses all outbound and inbound connections.
+    #[must_use]
+    pub fn with_compression(self, compression: Compression) -> Self {
+        Self { compression, ..self }
+    }
+
+    pub(super) fn compression(&self) -> Compression {
+        self.compression
     }
 
     /// The TLS settings, if TLS is enabled.

@@ -13,6 +13,7 @@
 //! buffer and connection count that peers can grow has a limit; an announced length never
 //! determines an allocation.
 
+mod compression;
 pub mod connection;
 pub mod dial;
 pub mod endpoint;

@@ -168,6 +168,9 @@ async fn serve_peer(
     };
     match ended {
         Ok(()) => log::debug!("event=connection_closed peer={peer}"),
+        Err(ServeError::Connection(error @ ConnectionError::Compression(_))) => {
+            endpoint.warn_incompatible(&format_args!("{peer}: {error}"));
+        }
         Err(error) => log::debug!("event=connection_ended peer={peer} reason=\"{error}\""),
     }
 }

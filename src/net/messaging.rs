@@ -14,6 +14,7 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 
 use super::connection::{Connection, ConnectionError};
+use super::dial::DialError;
 use super::endpoint::Endpoint;
 use super::peer::{MessengerOptions, Outgoing, Peer};
 use super::reply::{RequestError, counted_as, outcome};
@@ -99,9 +100,8 @@ impl Messenger {
         if let Ok(result) = tokio::time::timeout(timeout, exchange).await {
             return result;
         }
-        if let Some(sent) = sent {
-            sent.ended(Outcome::Timeout, instant());
-        }
+        let unsent = || Arc::new(DialError::Timeout { address: address.clone(), after: timeout });
+        sent.ok_or_else(unsent)?.ended(Outcome::Timeout, instant());
         Err(timed_out(address, subject, timeout))
     }
 

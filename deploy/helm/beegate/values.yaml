@@ -74,12 +74,15 @@ ingress:
       nginx.ingress.kubernetes.io/proxy-body-size: 10m
       nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
 
-# Only brokers and this release's pods may reach the cluster port.
+# Only the brokers of this namespace, this release's pods and `peers` may reach the cluster port.
 networkPolicy:
   enabled: true
   # NetworkPolicyPeers that may call gRPC and REST, and those that may read metrics. Empty means all.
   clients: []
   monitoring: []
+  # Further NetworkPolicyPeers that are cluster members, such as the brokers and gateways of another
+  # region or namespace.
+  peers: []
 
 # Requires the Prometheus Operator.
 serviceMonitor:

@@ -45,11 +45,13 @@ impl DiscoveryMonitor {
         }
         self.warned = Some(now);
         let causes = failures.join("; ");
-        Some(format!(
-            "after_ms={} cause=\"{causes}\" hint=\"cluster.initial_contact_points must name the \
-             brokers' internal port, by default 26502\"",
-            (now - since).0
-        ))
+        let hint = if contacts.iter().any(|contact| contact.unanswered) {
+            "the handshake succeeds, so cluster.compression may differ from the brokers' (none, gzip \
+             or snappy), or cluster.membership.probe_timeout may be too short"
+        } else {
+            "cluster.initial_contact_points must name the brokers' internal port, by default 26502"
+        };
+        Some(format!("after_ms={} cause=\"{causes}\" hint=\"{hint}\"", (now - since).0))
     }
 }
 
@@ -68,7 +70,10 @@ mod tests {
         let warning = monitor.check(Millis(6_000), false, &contacts).expect("a warning is due");
         assert!(warning.starts_with("after_ms=6000 cause=\"zeebe-0:26502: connection refused\""));
         assert_eq!(monitor.check(Millis(65_999), false, &contacts), None);
-        assert!(monitor.check(Millis(66_000), false, &contacts).is_some());
+        assert!(warning.contains("internal port"), "{warning}");
+        contacts[0].unanswered = true;
+        let warning = monitor.check(Millis(66_000), false, &contacts).expect("a warning is due");
+        assert!(warning.contains("cluster.compression"), "{warning}");
         assert_eq!(monitor.check(Millis(67_000), true, &contacts), None);
         assert_eq!(
             monitor.check(Millis(300_000), false, &contacts),

@@ -151,7 +151,9 @@ pub async fn join(config: &Config, options: MemberOptions) -> Result<Joined, Sta
         frame_bytes_max: config.limits.frame_size,
     };
     let tls = ClusterTls::load(&config.cluster.tls)?;
-    let endpoint = Endpoint::new(&config.cluster.name, advertised, limits).with_tls(tls.clone());
+    let endpoint = Endpoint::new(&config.cluster.name, advertised, limits)
+        .with_tls(tls.clone())
+        .with_compression(config.cluster.compression);
     let pooling =
         MessengerOptions { idle_timeout: POOL_IDLE_TIMEOUT, ..MessengerOptions::default() };
     let messenger = Messenger::new(endpoint.clone(), pooling);

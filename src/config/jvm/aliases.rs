@@ -8,6 +8,7 @@ pub(crate) const RENAMED: &[(&str, &str)] = &[
     ("zeebe.broker.gateway.*", "zeebe.gateway.*"),
     ("zeebe.broker.cluster.initialContactPoints*", "zeebe.gateway.cluster.initialContactPoints*"),
     ("zeebe.broker.cluster.clusterName", "zeebe.gateway.cluster.clusterName"),
+    ("zeebe.broker.cluster.messageCompression", "zeebe.gateway.cluster.messageCompression"),
     ("camunda.api.grpc.address", "zeebe.gateway.network.host"),
     ("camunda.api.grpc.port", "zeebe.gateway.network.port"),
     ("camunda.api.grpc.min-keep-alive-interval", "zeebe.gateway.network.minKeepAliveInterval"),

@@ -48,6 +48,7 @@ pub(crate) const KEYS: &[(&str, &str)] = &[
     ("zeebegatewayclusterrequesttimeout", "cluster.request_timeout"),
     ("zeebegatewayclusterclustername", "cluster.name"),
     ("zeebegatewayclustermemberid", "cluster.member_id"),
+    ("zeebegatewayclustermessagecompression", "cluster.compression"),
     ("zeebegatewayclusterhost", "cluster.host"),
     ("zeebegatewayclusterport", "cluster.port"),
     ("zeebegatewayclusteradvertisedhost", "cluster.advertised_host"),
@@ -129,7 +130,6 @@ pub(crate) const KEYS: &[(&str, &str)] = &[
 ];
 
 const ON: &[&str] = &["", "true", "on", "yes", "1"];
-const NONE: &[&str] = &["", "none"];
 const NOTHING: &[&str] = &[""];
 const IN_MEMORY: &[&str] = &["", "in-memory", "inmemory"];
 const KEY_STORE: &str = "key stores (PKCS#12, JKS) are not supported, only PEM. Convert with openssl \
@@ -151,11 +151,6 @@ pub(crate) const REFUSED: &[(&str, &[&str], &str)] = &[
     ("management.server.ssl.key-store", NOTHING, KEY_STORE),
     ("management.server.ssl.trust-store", NOTHING, KEY_STORE),
     ("management.server.ssl.bundle", NOTHING, KEY_STORE),
-    (
-        "zeebe.gateway.cluster.messageCompression",
-        NONE,
-        "compression of cluster messages is not implemented in this version",
-    ),
     ("document.default.store.id", IN_MEMORY, DOCUMENTS),
     ("camunda.document.default-store-id", IN_MEMORY, DOCUMENTS),
     ("zeebe.broker.gateway.enable", ON, "REST is disabled with CAMUNDA_REST_ENABLED=false"),

@@ -27,8 +27,45 @@ pub struct Cluster {
     pub leader_wait: Duration,
     #[serde(with = "value::duration")]
     pub connect_timeout: Duration,
+    pub compression: Compression,
     pub tls: ClusterTls,
     pub membership: Membership,
+}
+
+/// The compression of TCP connections between members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase", try_from = "String")]
+#[allow(missing_docs, reason = "the names are the algorithms")]
+pub enum Compression {
+    None,
+    Gzip,
+    Snappy,
+}
+
+impl Compression {
+    /// Its value in the configuration.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::None => "none",
+            Self::Gzip => "gzip",
+            Self::Snappy => "snappy",
+        }
+    }
+}
+
+/// Ignores case, as the JVM does.
+impl TryFrom<String> for Compression {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        match text.trim().to_ascii_lowercase().as_str() {
+            "" | "none" => Ok(Self::None),
+            "gzip" => Ok(Self::Gzip),
+            "snappy" => Ok(Self::Snappy),
+            _ => Err(format!("must be none, gzip or snappy, not `{text}`")),
+        }
+    }
 }
 
 /// `[cluster.membership]`.

@@ -159,6 +159,7 @@ mod tests {
             ("CAMUNDA_API_LONGPOLLING_ENABLED", "false"),
             ("CAMUNDA_CLUSTER_INITIALCONTACTPOINTS", "a:26502,b:26502"),
             ("CAMUNDA_CLUSTER_NAME", "prod"),
+            ("CAMUNDA_CLUSTER_COMPRESSIONALGORITHM", "GZIP"),
             ("CAMUNDA_CLUSTER_NETWORK_INTERNALAPI_PORT", "26602"),
             ("CAMUNDA_SECURITY_AUTHENTICATION_METHOD", "oidc"),
             ("CAMUNDA_SECURITY_AUTHENTICATION_OIDC_ISSUERURI", "https://idp"),
@@ -172,6 +173,7 @@ mod tests {
         assert!(!config.long_polling.enabled);
         assert_eq!(config.cluster.initial_contact_points, ["a:26502", "b:26502"]);
         assert_eq!(config.cluster.name, "prod");
+        assert_eq!(config.cluster.compression, crate::Compression::Gzip);
         let authentication = &config.authentication;
         assert_eq!(authentication.mode, AuthenticationMode::Oidc);
         assert_eq!(authentication.issuer, "https://idp");

@@ -64,6 +64,7 @@ mod tests {
         "broker.host",
         "broker.seed",
         "cluster.advertised_host",
+        "cluster.compression",
         "cluster.host",
         "cluster.initial_contact_points",
         "cluster.member_id",

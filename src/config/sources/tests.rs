@@ -91,8 +91,8 @@ fn environment_errors_name_the_variable() {
         @"environment variable ZEEBE_GATEWAY_NETWORK_PORT: `grpc.port` must be an integer, not `abc`"
     );
     insta::assert_snapshot!(
-        message(&environment(&[("ZEEBE_GATEWAY_CLUSTER_MESSAGECOMPRESSION", "GZIP")])),
-        @"environment variable ZEEBE_GATEWAY_CLUSTER_MESSAGECOMPRESSION: `ZEEBE_GATEWAY_CLUSTER_MESSAGECOMPRESSION` = `GZIP` cannot be honoured: compression of cluster messages is not implemented in this version"
+        message(&environment(&[("ZEEBE_GATEWAY_CLUSTER_MESSAGECOMPRESSION", "LZ4")])),
+        @"environment variable ZEEBE_GATEWAY_CLUSTER_MESSAGECOMPRESSION: `cluster.compression` must be none, gzip or snappy, not `LZ4`"
     );
 }
 

@@ -14,6 +14,7 @@ use super::members::{Contact, Members};
 use crate::endpoint::Endpoint;
 use crate::handlers::Responder;
 use crate::messaging::Messenger;
+use crate::reply::RequestError;
 use crate::sockets::UdpSocket;
 use beegate_gossip::SwimIdentity;
 use beegate_gossip::{Event, Input, Output, ReplyToken, RequestToken, Swim, SwimConfig};
@@ -48,15 +49,15 @@ pub(super) enum Control {
     Leave(oneshot::Sender<()>),
 }
 
-/// A request from a peer.
+/// A message from a peer over TCP.
 #[derive(Debug)]
-pub(super) struct Inbound {
-    pub(super) request: Request,
-    pub(super) responder: Responder,
+pub(super) enum Inbound {
+    Request(Request, Responder),
+    Gossip(Vec<Member>),
 }
 
 /// The token, recipient and result of an outgoing request.
-type PeerResponse = (RequestToken, Address, Result<Response, String>);
+type PeerResponse = (RequestToken, Address, Result<Response, RequestError>);
 
 pub(super) struct Driver {
     swim: Swim,
@@ -124,9 +125,10 @@ impl Driver {
                         Err(_) => Input::RequestFailed { token },
                     }
                 }
-                Some(Inbound { request, responder }) = inbound.recv() => {
-                    self.wait(request, responder)
-                }
+                Some(message) = inbound.recv() => match message {
+                    Inbound::Request(request, responder) => self.wait(request, responder),
+                    Inbound::Gossip(updates) => Input::Gossip(updates),
+                },
                 received = outbound.udp.recv_from(&mut datagram) => match received {
                     Ok((len, _)) => match read(datagram.get(..len).unwrap_or_default(), preamble) {
                         Some(updates) => Input::Gossip(updates),
@@ -168,9 +170,11 @@ impl Driver {
     }
 
     /// Records the result of a request to a contact point.
-    fn record_contact_result(&mut self, from: &Address, failure: Option<&String>) {
+    fn record_contact_result(&mut self, from: &Address, failure: Option<&RequestError>) {
         for contact in self.contacts.iter_mut().filter(|contact| contact.address == *from) {
-            contact.failure = failure.cloned();
+            contact.failure = failure.map(ToString::to_string);
+            contact.unanswered =
+                matches!(failure, Some(RequestError::Closed { .. } | RequestError::Timeout { .. }));
         }
     }
 
@@ -230,8 +234,9 @@ impl Outbound {
             let timeout = Duration::from_millis(u64::try_from(timeout.0).unwrap_or(0));
             let payload = Bytes::from(request.encode());
             let result = messenger.request_fresh(&to, kind.subject(), payload, timeout).await;
-            let response = result.map_err(|error| error.to_string()).and_then(|payload| {
-                kind.decode_response(&payload).map_err(|error| error.to_string())
+            let response = result.and_then(|payload| {
+                kind.decode_response(&payload)
+                    .map_err(|error| RequestError::Remote(format!("unreadable response: {error}")))
             });
             let response = response.inspect_err(|error| {
                 log::debug!("event=membership_request_failed to={to} error=\"{error}\"");

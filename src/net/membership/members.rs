@@ -25,13 +25,15 @@ pub struct Contact {
     pub address: Address,
     /// The error of the last request; `None` if it succeeded or none was sent yet.
     pub failure: Option<String>,
+    /// Whether the last request got past the handshake, but no response.
+    pub unanswered: bool,
 }
 
 impl Contact {
     /// A contact point that has not been tried yet.
     #[must_use]
     pub fn new(address: Address) -> Self {
-        Self { address, failure: None }
+        Self { address, failure: None, unanswered: false }
     }
 }
 

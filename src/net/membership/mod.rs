@@ -31,7 +31,7 @@ use beegate_gossip::{Event, Limits, SwimConfig, SwimIdentity};
 use beegate_model::{MemberId, Millis};
 use beegate_runtime::clock::whole_millis;
 use beegate_wire::address::Address;
-use beegate_wire::swim::{Properties, RequestKind, Version};
+use beegate_wire::swim::{GOSSIP_SUBJECT, Properties, RequestKind, Version, decode_gossip};
 use driver::{Control, Driver, Inbound};
 
 /// Capacity of the queue of incoming requests.
@@ -92,13 +92,21 @@ impl Candidate {
 
     /// Registers the handlers of the membership subjects.
     pub fn register(&self, handlers: &mut Handlers) {
+        // Brokers that have UDP switched off gossip on this subject.
+        let (subject, gossip) = (format!("atomix-unicast:{GOSSIP_SUBJECT}"), self.requests.clone());
+        handlers.on(&subject, move |message: Message, _: Responder| {
+            let updates = decode_gossip(&message.payload);
+            if !updates.is_ok_and(|updates| gossip.try_send(Inbound::Gossip(updates)).is_ok()) {
+                log::debug!("event=gossip_dropped from={}", message.sender);
+            }
+        });
         for kind in [RequestKind::Probe, RequestKind::Sync, RequestKind::ProbeFor] {
             let requests = self.requests.clone();
             handlers.on(kind.subject(), move |message: Message, responder: Responder| {
                 match kind.decode_request(&message.payload) {
                     Err(error) => responder.error(error.to_string()),
                     Ok(request) => {
-                        if requests.try_send(Inbound { request, responder }).is_err() {
+                        if requests.try_send(Inbound::Request(request, responder)).is_err() {
                             log::warn!("event=membership_request_dropped from={}", message.sender);
                         }
                     }

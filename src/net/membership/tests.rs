@@ -182,3 +182,14 @@ async fn wildcard_covers_ipv4_and_ipv6() {
     let taken = bind("0.0.0.0", port).await.expect_err("the port is bound");
     assert_eq!(taken.kind(), std::io::ErrorKind::AddrInUse);
 }
+
+#[tokio::test]
+async fn gossip_is_also_received_over_tcp() {
+    let (mut node, unknown) = (start("0", Vec::new()).await, start("1", Vec::new()).await);
+    harness::eventually("it runs", || unknown.membership.members().own.is_some()).await;
+    let gossip = beegate_wire::swim::encode_gossip(unknown.membership.members().own.as_slice());
+    let messenger = Messenger::new(crate::tests::endpoint(9), MessengerOptions::default());
+    let subject = "atomix-unicast:atomix-membership-gossip";
+    messenger.send(&node.address, subject, gossip.into()).unwrap();
+    node.wait_for(added("1")).await;
+}

@@ -1,6 +1,7 @@
 //! Tests of the transport over loopback.
 
 mod client;
+mod compression;
 mod server;
 
 use std::sync::Arc;

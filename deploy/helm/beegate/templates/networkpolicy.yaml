@@ -28,4 +28,7 @@ spec:
             matchLabels: {{- toYaml (.Values.camunda.brokerLabels | default $brokers) | nindent 14 }}
         - podSelector:
             matchLabels: {{- include "beegate.selector" . | nindent 14 }}
+        {{- with .Values.networkPolicy.peers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
 {{- end }}
