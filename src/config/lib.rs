@@ -30,6 +30,7 @@ pub use error::{ConfigError, Source};
 pub use id_pattern::IdPattern;
 pub use jvm::yaml::YamlError;
 pub use live::{LiveConfig, ReloadStats, Reloaded};
+pub use nearest::nearest;
 pub use reload::Adopted;
 pub use secret::SecretUrl;
 pub use sections::abuse::Abuse;

@@ -1,7 +1,7 @@
 //! Suggestions for mistyped keys.
 
 /// The candidate with the smallest edit distance, if it is close enough to be a likely typo.
-pub(super) fn nearest<'k>(key: &str, candidates: impl Iterator<Item = &'k str>) -> Option<String> {
+pub fn nearest<'k>(key: &str, candidates: impl Iterator<Item = &'k str>) -> Option<String> {
     candidates
         .map(|candidate| (distance(key, candidate), candidate))
         .min_by_key(|(distance, _)| *distance)

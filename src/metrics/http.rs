@@ -19,6 +19,7 @@ pub struct HttpMetrics {
     rows: Vec<Row>,
     unrouted: [AtomicU64; UNROUTED.len()],
     panics: AtomicU64,
+    unknown_fields: AtomicU64,
 }
 
 /// Statuses of requests that match no endpoint.
@@ -104,6 +105,7 @@ impl HttpMetrics {
                 .collect(),
             unrouted: Default::default(),
             panics: AtomicU64::new(0),
+            unknown_fields: AtomicU64::new(0),
         }
     }
 
@@ -120,6 +122,11 @@ impl HttpMetrics {
         if let Some(count) = self.unrouted.get(index_of(&UNROUTED, status)) {
             count.fetch_add(1, Ordering::Relaxed);
         }
+    }
+
+    /// Counts the unknown fields of a request.
+    pub fn unknown_fields(&self, count: usize) {
+        self.unknown_fields.fetch_add(count as u64, Ordering::Relaxed);
     }
 
     /// Counts a handler panic.
@@ -163,6 +170,9 @@ impl Source for HttpMetrics {
             let labels = labels.each_ref().map(|(name, text)| (*name, text.as_str()));
             out.sample(UNROUTED_TOTAL, &labels, count.load(Ordering::Relaxed));
         }
+        const UNKNOWN: &str = "beegate_rest_unknown_fields_total";
+        out.family(UNKNOWN, Kind::Counter, "Fields of REST commands that beegate does not know.");
+        out.sample(UNKNOWN, &[], self.unknown_fields.load(Ordering::Relaxed));
         const PANICS: &str = "beegate_rest_handler_panics_total";
         out.family(PANICS, Kind::Counter, "REST requests whose handler panicked.");
         out.sample(PANICS, &[], self.panics.load(Ordering::Relaxed));

@@ -4,6 +4,7 @@
 mod cluster;
 mod records;
 mod table;
+mod unknown;
 mod validation;
 mod walk;
 
@@ -54,7 +55,10 @@ async fn every_rest_field_reaches_the_cluster_or_is_refused_by_name() {
             names(&[NEVER, SINCE_8_10, SINCE_8_9, &of_8_9])
         }),
     ] {
-        let report = walk::rest(&Cluster::start(version, |_| ()).await).await;
+        // No official field may count as unknown.
+        let cluster =
+            Cluster::start(version, |config| config.rest.reject_unknown_fields = true).await;
+        let report = walk::rest(&cluster).await;
         assert_eq!(report.dropped, [""; 0], "{version}");
         assert_eq!(report.refused, refused, "{version}");
         assert_eq!((report.served, report.forwarded), (served, 244 - 87), "{version}");

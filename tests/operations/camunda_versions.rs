@@ -15,6 +15,8 @@ fn with_task_listener() -> String {
 async fn announced(dev: &Dev) -> Value {
     let topology = reqwest::get(format!("{}/v2/topology", dev.address("rest"))).await;
     let topology: Value = topology.expect("a response").json().await.expect("JSON");
+    assert_eq!(topology["lastCompletedChangeId"], "-1");
+    assert!(topology["clusterId"].is_string(), "{topology}");
     topology["brokers"][0]["version"].clone()
 }
 
@@ -55,6 +57,22 @@ async fn dev_follows_the_newest_release_unless_another_is_chosen() {
         assert_eq!(code == 0, deploys, "{arguments:?}: {out}{err}");
         let out = dev.ok(&format!("run {blank}"));
         assert!(out.contains(result), "{arguments:?}: {out}");
+    }
+}
+
+#[tokio::test]
+async fn a_chosen_release_treats_unknown_fields_as_camunda_does() {
+    for (arguments, status) in [
+        (&[][..], 200),
+        (&["--camunda", "8.7"], 200),
+        (&["--camunda", "8.8"], 400),
+        (&["--camunda", "8.8", "--set", "rest.reject_unknown_fields=false"], 200),
+    ] {
+        let dev = Dev::start(arguments);
+        let url = format!("{}/v2/messages/publication", dev.address("rest"));
+        let body = serde_json::json!({"name": "m", "timeToLife": 5});
+        let response = reqwest::Client::new().post(url).json(&body).send().await;
+        assert_eq!(response.expect("a response").status(), status, "{arguments:?}");
     }
 }
 

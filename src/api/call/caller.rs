@@ -209,6 +209,14 @@ impl Caller {
         granted.iter().map(String::as_str).chain(default)
     }
 
+    /// The tenants that `tenantFilter = ASSIGNED` stands for, if brokers cannot look them up: they
+    /// have no assignments for an anonymous caller.
+    #[must_use]
+    pub fn tenants_unknown_to_brokers(&self) -> Option<Vec<String>> {
+        let is_unknown = self.subject.anonymous && !self.any_tenant;
+        is_unknown.then(|| self.tenants().map(str::to_owned).collect())
+    }
+
     /// The caller of a request to the embedded broker's REST API.
     #[must_use]
     pub fn for_embedded_broker(&self) -> BrokerCaller {

@@ -1,5 +1,6 @@
 //! Fields of job requests that gRPC and REST share: leases, the tenant filter and results.
 
+use super::caller::Caller;
 use super::versioned::VersionedFields;
 use beegate_model::Release;
 use beegate_wire::record::{JobResult, JobResultCorrections, Symbol};
@@ -54,8 +55,9 @@ pub(crate) fn result_type(name: Option<&str>) -> Symbol {
 
 impl VersionedFields {
     /// Adds the options of a poll or stream. `assigned` selects all tenants of the caller.
-    pub(crate) fn activation(&mut self, assigned: bool, with_lease: bool) {
-        self.value("tenantFilter", Release::V8_9, assigned.then_some(Symbol::Borrowed("ASSIGNED")));
+    pub(crate) fn activation(&mut self, caller: &Caller, assigned: bool, with_lease: bool) {
+        let filter = || caller.tenants_unknown_to_brokers().map_or("ASSIGNED", |_| "PROVIDED");
+        self.value("tenantFilter", Release::V8_9, assigned.then(filter).map(Symbol::Borrowed));
         self.flag("withLease", Release::V8_10, Some(with_lease));
     }
 

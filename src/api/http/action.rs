@@ -16,7 +16,7 @@ use super::endpoint::{Action, OCTETS, Translate, WriteResponse};
 use super::forward;
 use super::frontend::Frontend;
 use super::input::Input;
-use super::json::{Object, Style, object};
+use super::json::{Object, Style, Unknown, object};
 use super::page::markdown;
 use super::plain::Plain;
 use super::problem::Problem;
@@ -25,6 +25,7 @@ use super::request::multipart::Part;
 use super::request::user_agent;
 use super::response::jobs_body::JobsBody;
 use super::transport::connection::Connection;
+use super::unknown_fields::Circumstances;
 use super::v2;
 use crate::call::{
     self, Caller, IDEMPOTENCY_HEADERS, execute, execute_with_key, is_large, offload,
@@ -109,17 +110,21 @@ impl Call<'_> {
             id_pattern: &self.frontend.id_pattern,
             emulate_8_6: self.frontend.emulate_8_6,
             embedded: self.frontend.embedded,
+            unknown: Default::default(),
         })
     }
 
-    /// Like [`Call::read`], but a large request is translated on another thread.
-    async fn translate(
+    /// Like [`Call::read`], but a large request is translated on another thread, and unknown fields
+    /// are checked. They come first, because they may explain why the translation failed.
+    async fn translate<T: Send + 'static>(
         &self,
         kind: CommandKind,
-        translate: impl FnOnce(&Input<'_>) -> Result<Command, Problem> + Send + 'static,
-    ) -> Result<Command, Problem> {
+        translate: impl FnOnce(&Input<'_>) -> Result<T, Problem> + Send + 'static,
+    ) -> Result<T, Problem> {
+        let translate = |input: &Input<'_>| (translate(input), input.unknown.take());
         if !is_large(self.body.len()) {
-            return self.read(kind, translate);
+            let (translated, unknown) = self.read(kind, translate);
+            return self.check_unknown(kind, &unknown).and(translated);
         }
         let (key, path, caller) = (self.key, self.named.clone(), self.caller.clone());
         let (body, parts, gateway) =
@@ -138,10 +143,31 @@ impl Call<'_> {
                 id_pattern: &id_pattern,
                 emulate_8_6,
                 embedded,
+                unknown: Default::default(),
             })
         };
         // Boxed, so that small requests do not carry its state.
-        Box::pin(offload(work)).await?
+        let (translated, unknown) = Box::pin(offload(work)).await?;
+        self.check_unknown(kind, &unknown).and(translated)
+    }
+
+    fn check_unknown(&self, kind: CommandKind, Unknown(fields): &Unknown) -> Result<(), Problem> {
+        if fields.is_empty() {
+            return Ok(());
+        }
+        self.frontend.metrics.unknown_fields(fields.len());
+        let is_newer = self.gateway().view().newer_broker().is_some();
+        let circumstances = Circumstances {
+            kind,
+            cluster_may_know: is_newer && self.frontend.may_forward_commands(),
+            has_idempotency_key: self.idempotency_key().is_some(),
+        };
+        self.frontend.unknown_fields.check(fields, circumstances)
+    }
+
+    fn idempotency_key(&self) -> Option<&[u8]> {
+        let key = IDEMPOTENCY_KEYS.iter().find_map(|name| self.request.headers().get(name));
+        key.map(HeaderValue::as_bytes)
     }
 
     fn style(&self) -> Style {
@@ -192,7 +218,7 @@ impl Call<'_> {
             Action::Plain(plain) => self.plain(plain).await,
             Action::Content { binary } => self.content(binary).await,
             Action::EveryPartition { kind, translate } => {
-                self.everywhere(self.read(kind, translate)?).await?;
+                self.everywhere(self.translate(kind, translate).await?).await?;
                 Ok(HttpResponse::NoContent().finish())
             }
             // Boxed, so that commands do not carry its state.
@@ -266,8 +292,7 @@ impl Call<'_> {
     ) -> Result<HttpResponse, Problem> {
         let command = self.translate(kind, translate).await?;
         self.frontend.name_limit.check(&command, self.gateway())?;
-        let key = IDEMPOTENCY_KEYS.iter().find_map(|name| self.request.headers().get(name));
-        let key = key.map(HeaderValue::as_bytes);
+        let key = self.idempotency_key();
         let reply = execute_with_key(&self.session()?, command, key, self.caller.lease()).await?;
         match respond {
             Some(respond) => self.json_of(reply, respond).await,
@@ -327,7 +352,7 @@ impl Call<'_> {
     /// lasts until its own timeout, or until the response holds `grpc.max_message_size` of jobs.
     /// Jobs that arrive later are returned to the broker.
     async fn activate_jobs(&self) -> Result<HttpResponse, Problem> {
-        let poll = self.read(CommandKind::ActivateJobs, v2::jobs::activation)?;
+        let poll = self.translate(CommandKind::ActivateJobs, v2::jobs::activation).await?;
         let mut poll_stream = self.session()?.activate_jobs(poll).end_when(self.caller.revoked());
         let (mut deliveries, mut capacity) = (Vec::new(), self.frontend.jobs_max);
         let half_close = self.request.conn_data::<Connection>().map(|c| Rc::clone(&c.half_close));

@@ -19,7 +19,7 @@ use super::documents::handler as documents;
 use super::endpoint::{Action, Body};
 use super::forward::{Access, ForwardError, Forwarded, Forwarder, RequestBody, Target};
 use super::frontend::{Frontend, LocalFrontend};
-use super::internal::{Api, delete_resource};
+use super::internal::{Api, delete_resource, forward_command};
 use super::json::Style;
 use super::mcp;
 use super::openapi::searches;
@@ -31,7 +31,7 @@ use super::request::charset;
 use super::request::media;
 use super::request::multipart;
 use super::request::user_agent;
-use super::response::fallback::{filter_issue, options};
+use super::response::fallback::{Miss, filter_issue, no_endpoint, options};
 use super::response::{members, unauthenticated};
 use super::router::Found;
 use super::transport::connection::Connection;
@@ -266,7 +266,10 @@ async fn serve(
             let found = match frontend.router.negotiate(found, path, request.headers()) {
                 Ok(found) => found,
                 Err(miss) => {
-                    let response = miss.response(request);
+                    let response = match miss {
+                        Miss::NotFound if frontend.has_errors_of_8_8() => no_endpoint(request),
+                        _ => miss.response(request),
+                    };
                     frontend.metrics.unrouted(response.status().as_u16());
                     return response;
                 }
@@ -416,16 +419,25 @@ async fn respond(
         parts,
         response_format,
     };
-    if matches!(action, Action::CommandOf89 { kind: model::CommandKind::DeleteResource, .. }) {
-        // Boxed, so that other commands do not carry its state.
-        let deleted = Box::pin(delete_resource(call)).await;
-        return deleted.unwrap_or_else(|problem| failed(problem, frontend, path));
+    // The rare paths are boxed, so that other commands do not carry their state.
+    let mut result = match action {
+        Action::CommandOf89 { kind: model::CommandKind::DeleteResource, .. } => {
+            Box::pin(delete_resource(&call)).await
+        }
+        _ => call.run().await,
+    };
+    if result.as_ref().is_err_and(|problem| problem.is_left_to_cluster) {
+        result = Box::pin(forward_command(&call)).await;
     }
-    call.run().await.unwrap_or_else(|problem| failed(problem, frontend, path))
+    result.unwrap_or_else(|problem| failed(problem, frontend, path))
 }
 
-fn failed(problem: Problem, frontend: &Frontend, path: &str) -> HttpResponse {
-    let problem = if frontend.emulate_8_6 { problem.into_8_6() } else { problem };
+fn failed(mut problem: Problem, frontend: &Frontend, path: &str) -> HttpResponse {
+    if frontend.emulate_8_6 {
+        problem = problem.into_8_6();
+    } else if frontend.has_errors_of_8_8() {
+        problem = problem.into_8_8();
+    }
     problem.response(path)
 }
 

@@ -16,6 +16,7 @@ use super::openapi;
 use super::request::body::{self, BodyError};
 use super::request::media;
 use super::router::Router;
+use super::unknown_fields::UnknownFields;
 use super::v2::ENDPOINTS;
 use super::v2::disabled::DisabledApis;
 use crate::call::{Caller, Guard, NameLimit};
@@ -27,8 +28,8 @@ use beegate_actors::gateway::{Gateway, RequestBytes};
 use beegate_auth::Authenticator;
 use beegate_config::{BasePath, Config, IdPattern, KeyForm, Keys};
 use beegate_metrics::http::HttpMetrics;
-use beegate_model::ClusterView;
 use beegate_model::Frontend::Rest;
+use beegate_model::{ClusterView, Release};
 use beegate_request_log::Client;
 
 /// One thread's reference to the frontend. Requests clone the `Rc`, so threads share no reference
@@ -68,6 +69,7 @@ pub(super) struct Frontend {
     pub(super) embedded: bool,
     pub(super) id_pattern: IdPattern,
     pub(super) name_limit: NameLimit,
+    pub(super) unknown_fields: UnknownFields,
     pub(super) disabled_apis: DisabledApis,
     /// `rest.keys`.
     keys: Keys,
@@ -94,6 +96,20 @@ impl Frontend {
     /// The form of keys in responses, unless a client requests another.
     pub(super) fn keys(&self, cluster: &ClusterView) -> KeyForm {
         media::default_keys(self.keys, cluster)
+    }
+
+    /// Whether a command may go to the cluster's REST API instead of a broker.
+    pub(super) fn may_forward_commands(&self) -> bool {
+        !self.emulate_8_6
+            && self.forwarder.as_ref().is_some_and(|forwarder| forwarder.routes.takes_commands())
+    }
+
+    /// Whether errors have the form of 8.8, as at the cluster's own gateway.
+    pub(super) fn has_errors_of_8_8(&self) -> bool {
+        let cluster = self.gateway.view();
+        !self.emulate_8_6
+            && !cluster.partitions.is_empty()
+            && cluster.brokers.iter().all(|broker| broker.release() >= Release::V8_8)
     }
 
     /// Creates the frontend.
@@ -136,6 +152,7 @@ impl Frontend {
             embedded: config.rest.reads_embedded,
             id_pattern: config.rest.id_pattern.clone(),
             name_limit: NameLimit::new(config),
+            unknown_fields: UnknownFields::new(config),
             disabled_apis: DisabledApis::new(config),
             // 8.6 has no string keys, and clients of the embedded broker expect numbers.
             keys: match config.rest.keys {

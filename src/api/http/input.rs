@@ -1,8 +1,10 @@
 //! The parts of a request that an endpoint translates into a command.
 
+use std::cell::RefCell;
+
 use bytes::Bytes;
 
-use super::json::{FromJson, Unreadable};
+use super::json::{FromJson, Unknown, Unreadable};
 use super::problem::Problem;
 use super::request::multipart::Part;
 use crate::call::business_id::{InvalidBusinessId, LENGTH_MAX};
@@ -34,6 +36,8 @@ pub(super) struct Input<'a> {
     pub(super) emulate_8_6: bool,
     /// Whether the cluster is the embedded broker.
     pub(super) embedded: bool,
+    /// The fields of the body that the translation did not know.
+    pub(super) unknown: RefCell<Unknown>,
 }
 
 impl<'a> Input<'a> {
@@ -44,15 +48,21 @@ impl<'a> Input<'a> {
 
     /// Parses a required body.
     pub(super) fn required<T: FromJson<'a>>(&self) -> Result<T, Problem> {
-        Ok(read(self.object()?)?)
+        Ok(self.parse(self.object()?)?)
     }
 
     /// Parses an optional body; an absent one equals an empty object.
     pub(super) fn optional<T: FromJson<'a> + Default>(&self) -> Result<T, Problem> {
         match self.present() {
-            Some(body) => Ok(read(body)?),
+            Some(body) => Ok(self.parse(body)?),
             None => Ok(T::default()),
         }
+    }
+
+    fn parse<T: FromJson<'a>>(&self, body: &'a [u8]) -> Result<T, Unreadable> {
+        let mut request = T::from_json(std::str::from_utf8(body).map_err(|_| Unreadable)?)?;
+        request.move_unknown(&mut self.unknown.borrow_mut(), "");
+        Ok(request)
     }
 
     /// The body, unless it is empty or `null`.
@@ -133,9 +143,4 @@ impl From<FieldError> for Problem {
 /// unchanged, for its error message.
 pub(super) fn constant<'k>(value: String, known: impl IntoIterator<Item = &'k str>) -> String {
     known.into_iter().find(|known| known.eq_ignore_ascii_case(&value)).map_or(value, str::to_owned)
-}
-
-fn read<'a, T: FromJson<'a>>(body: &'a [u8]) -> Result<T, Unreadable> {
-    let body = std::str::from_utf8(body).map_err(|_| Unreadable)?;
-    T::from_json(body)
 }

@@ -101,20 +101,22 @@ impl Api<'_> {
 /// Deletes a resource. If the brokers no longer have it, only the cluster's REST API can delete its
 /// history, because it finds the definition in the secondary storage. The brokers have rejected the
 /// command by then, so nothing is executed twice.
-pub(super) async fn delete_resource(call: Call<'_>) -> Result<HttpResponse, Problem> {
-    let Call { request, frontend, caller, key, .. } = call;
-    let may_forward = !frontend.emulate_8_6
-        && frontend.forwarder.as_ref().is_some_and(|it| it.routes.takes_commands())
+pub(super) async fn delete_resource(call: &Call<'_>) -> Result<HttpResponse, Problem> {
+    let may_forward = call.frontend.may_forward_commands()
         && call.read(CommandKind::DeleteResource, resources::deletes_history)?;
-    match call.run().await {
-        Err(problem) if may_forward && problem.status() == StatusCode::NOT_FOUND => {
-            let prefix = call.physical_tenant.map(|it| format!("/physical-tenants/{}", it.group()));
-            let path = format!("{}/v2/resources/{}/deletion", prefix.unwrap_or_default(), key.0);
-            let target = Target::internal(Method::POST, &path, None);
-            Api { request, frontend, caller }.forward(target, call.body).await
-        }
-        result => result,
-    }
+    call.run().await.map_err(|problem| match problem.status() {
+        StatusCode::NOT_FOUND if may_forward => problem.left_to_cluster(),
+        _ => problem,
+    })
+}
+
+/// Sends a command, whose body has been read, to the cluster's REST API.
+pub(super) async fn forward_command(call: &Call<'_>) -> Result<HttpResponse, Problem> {
+    let Call { request, frontend, caller, .. } = *call;
+    let path = frontend.base.within(request.path()).unwrap_or_default();
+    Api { request, frontend, caller }
+        .forward(Target::of_command(request, path)?, call.body.clone())
+        .await
 }
 
 async fn read(response: HttpResponse, path: &str) -> Outcome {

@@ -32,6 +32,7 @@ mod request;
 mod response;
 mod router;
 mod transport;
+mod unknown_fields;
 mod v2;
 
 use std::io;

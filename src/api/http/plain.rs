@@ -146,6 +146,11 @@ impl Plain {
             for_each_field(input.object()?, |name, json| {
                 if let Some(index) = self.fields.iter().position(|field| field.name == name) {
                     values[index] = (json != "null").then_some(json);
+                } else {
+                    input
+                        .unknown
+                        .borrow_mut()
+                        .add(name, self.fields.iter().map(|field| field.name));
                 }
                 Ok(())
             })?;
@@ -230,6 +235,7 @@ mod tests {
             id_pattern: &Config::defaults().rest.id_pattern,
             emulate_8_6: false,
             embedded: false,
+            unknown: Default::default(),
         })
     }
 

@@ -22,6 +22,8 @@ pub(crate) struct Problem {
     retry_after: Option<u32>,
     /// The status, title and detail of 8.6, if they differ.
     in_8_6: Option<(StatusCode, &'static str, Option<String>)>,
+    /// Whether the request is forwarded instead, because the cluster may understand it.
+    pub(super) is_left_to_cluster: bool,
 }
 
 /// The title of errors that the JVM's web framework detects by itself.
@@ -34,7 +36,14 @@ impl Problem {
         title: impl Into<Cow<'static, str>>,
         detail: impl Into<Cow<'static, str>>,
     ) -> Self {
-        Self { status, title: title.into(), detail: detail.into(), retry_after: None, in_8_6: None }
+        Self {
+            status,
+            title: title.into(),
+            detail: detail.into(),
+            retry_after: None,
+            in_8_6: None,
+            is_left_to_cluster: false,
+        }
     }
 
     /// The HTTP status.
@@ -63,7 +72,31 @@ impl Problem {
             return Self { retry_after: None, ..self };
         };
         let detail = detail.map_or(self.detail, Cow::Owned);
-        Self { status, title: title.into(), detail, retry_after: None, in_8_6: None }
+        Self {
+            status,
+            title: title.into(),
+            detail,
+            retry_after: None,
+            in_8_6: None,
+            is_left_to_cluster: false,
+        }
+    }
+
+    /// The problem as 8.8 reports it, with a status in place of the name of a Java class.
+    pub(super) fn into_8_8(self) -> Self {
+        let title = match self.status {
+            _ if !self.title.contains('.') => return self,
+            StatusCode::BAD_GATEWAY => "ABORTED",
+            StatusCode::SERVICE_UNAVAILABLE => "UNAVAILABLE",
+            StatusCode::GATEWAY_TIMEOUT => "DEADLINE_EXCEEDED",
+            _ => return self,
+        };
+        Self { title: title.into(), ..self }
+    }
+
+    /// Marks the request as one to forward.
+    pub(super) fn left_to_cluster(self) -> Self {
+        Self { is_left_to_cluster: true, ..self }
     }
 
     /// Writes the problem as fields of a larger response.
@@ -135,6 +168,7 @@ impl From<GatewayError> for Problem {
             detail: error.http_detail().into(),
             retry_after: error.retry_after().map(seconds),
             in_8_6: Some(in_8_6),
+            is_left_to_cluster: false,
         }
     }
 }

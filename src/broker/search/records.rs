@@ -273,8 +273,8 @@ fn job_changed(
         .set("listenerEventType", &*it.job_listener_event_type)
         .set("retries", it.retries)
         .set("priorityGiven", it.priority)
-        .set("errorCode", some(&it.error_code))
-        .set("errorMessage", some(&it.error_message))
+        .set("errorCode", &*it.error_code)
+        .set("errorMessage", &*it.error_message)
         .set("deadline", job.deadline)
         .set("lastUpdateTime", at)
         .set("endTime", ended.then_some(at));

@@ -24,6 +24,7 @@ pub struct Rest {
     #[serde(with = "value::size")]
     pub max_body_size: usize,
     pub id_pattern: IdPattern,
+    pub reject_unknown_fields: bool,
     pub keys: Keys,
     pub reads_from: Vec<String>,
     #[serde(with = "value::duration")]

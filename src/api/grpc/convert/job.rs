@@ -20,7 +20,7 @@ pub fn activate(
     max_message_size: usize,
 ) -> Result<ActivateJobs, GatewayError> {
     let assigned = is_assigned(request.tenant_filter, fields)?;
-    fields.activation(assigned, request.with_lease);
+    fields.activation(caller, assigned, request.with_lease);
     Ok(ActivateJobs {
         frontend: Frontend::Grpc,
         tenant_ids: tenants("ActivateJobs", assigned, request.tenant_ids, caller)?,
@@ -47,14 +47,15 @@ fn is_assigned(filter: i32, fields: &VersionedFields) -> Result<bool, GatewayErr
     }
 }
 
-/// The tenants to activate jobs for. With `assigned` the brokers determine them.
+/// The tenants to activate jobs for. With `assigned` the brokers determine them, if they can.
 fn tenants(
     rpc: &str,
     assigned: bool,
     requested: Vec<String>,
     caller: &Caller,
 ) -> Result<Vec<String>, GatewayError> {
-    if assigned { Ok(Vec::new()) } else { caller.job_tenants(rpc, requested) }
+    let named = if assigned { caller.tenants_unknown_to_brokers() } else { Some(requested) };
+    named.map_or(Ok(Vec::new()), |tenants| caller.job_tenants(rpc, tenants))
 }
 
 /// StreamActivatedJobs. Tenants are checked before type and timeout (gateway-behaviour §9.1).
@@ -67,7 +68,7 @@ pub fn stream(
     fields: &mut VersionedFields,
 ) -> Result<StreamJobs, StreamRefused> {
     let assigned = is_assigned(request.tenant_filter, fields)?;
-    fields.activation(assigned, request.with_lease);
+    fields.activation(caller, assigned, request.with_lease);
     let tenant_ids = tenants("StreamActivatedJobs", assigned, request.tenant_ids, caller)?;
     if is_blank(&request.r#type) {
         return Err(StreamRefused::BlankType);

@@ -14,7 +14,7 @@ use crate::call::CallKind;
 use crate::physical_tenant;
 use beegate_auth::Authenticator;
 use beegate_config::{AuthenticationMode, BasePath, Config, DocumentStore};
-use beegate_model::{DEFAULT_GROUP, Key};
+use beegate_model::{CommandKind, DEFAULT_GROUP, Key};
 use beegate_request_log::Operation;
 
 /// OAuth protected resource metadata (RFC 9728), by which MCP clients find the identity provider.
@@ -55,6 +55,8 @@ const METHODS: [&str; 7] = ["GET", "HEAD", "OPTIONS", "POST", "PUT", "PATCH", "D
 
 /// The cluster's session cookie. Those of physical tenants have a suffix.
 const SESSION_COOKIE: &str = "camunda-session";
+
+const BAD_PATH: &str = "The path has a control character or a misplaced dot segment";
 
 /// Who authenticates a forwarded request. The cluster always sees the credentials as well.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,6 +100,21 @@ impl Target {
             operation: Operation::unknown("other"),
             key: None,
         }
+    }
+
+    /// The target of a command that the gateway serves itself, but leaves to the cluster this time.
+    ///
+    /// # Errors
+    /// A path variable would lead the cluster to another endpoint.
+    pub(in crate::http) fn of_command(request: &HttpRequest, path: &str) -> Result<Self, Problem> {
+        let depth = |path: &str| path.split_terminator('/').count();
+        let normal = normalise(path).filter(|normal| depth(normal) == depth(path));
+        let normal = normal.ok_or_else(|| Problem::bad_request(BAD_PATH))?;
+        let path = match physical_tenant::split(&normal) {
+            (DEFAULT_GROUP, rest) => rest,
+            _ => &normal,
+        };
+        Ok(Self::internal(request.method().clone(), path, request.uri().query()))
     }
 }
 
@@ -193,9 +210,7 @@ impl Routes {
         let Some(path) = path.filter(|_| !served && (is_known || !self.table_only)) else {
             return Ok(None);
         };
-        let path = normalise(path).ok_or_else(|| {
-            Problem::bad_request("The path has a control character or a misplaced dot segment")
-        })?;
+        let path = normalise(path).ok_or_else(|| Problem::bad_request(BAD_PATH))?;
         match self.target(router, request.method(), &path, session) {
             None if in_table => {
                 Err(Problem::new(StatusCode::NOT_FOUND, "NOT_FOUND", "No such path"))
@@ -269,6 +284,10 @@ impl Routes {
             _ if self.cluster_authenticator.as_ref().is_some_and(is_left_to_cluster) => false,
             Action::Documents(_) => !self.documents,
             Action::License => !self.licence,
+            // Only the embedded broker has this command.
+            Action::Plain(plain) if plain.kind == CommandKind::TriggerTimer && !self.table_only => {
+                false
+            }
             // A word in place of a key is an operation that this version does not know.
             _ => !keys(found).any(|key| key.starts_with(|c: char| c.is_ascii_alphabetic())),
         }

@@ -2,8 +2,10 @@
 
 pub(super) mod cursor;
 pub(super) mod read;
+mod unknown;
 mod write;
 
 pub(super) use cursor::Unreadable;
 pub(super) use read::{FromJson, Variables, document, for_each_field, request};
+pub(super) use unknown::{Unknown, UnknownField};
 pub(super) use write::{Array, Fields, Object, Style, object, plain_object};

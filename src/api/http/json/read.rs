@@ -1,7 +1,7 @@
 //! Parses request objects with the coercions of the JVM gateway's JSON mapper (rest-v2 §3.3).
 //!
 //! A body is scanned once; each field is borrowed as a slice and converted by [`FromJson`]. Unknown
-//! fields are ignored, the last duplicate wins, and anything after the first value is ignored.
+//! fields are noted, the last duplicate wins, and anything after the first value is ignored.
 
 use std::fmt;
 
@@ -10,6 +10,7 @@ use serde::de::{SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
 use super::cursor::{Cursor, Unreadable};
+use super::unknown::Unknown;
 use beegate_wire::msgpack::json::{JsonDialect, JsonError, document_from_json};
 use beegate_wire::record::Document;
 
@@ -22,6 +23,9 @@ pub(in crate::http) trait FromJson<'a>: Sized {
     fn take(cursor: &mut Cursor<'a>) -> Result<Option<Self>, Unreadable> {
         Option::from_json(cursor.value()?)
     }
+
+    /// Moves the value's unknown fields to those of its parent, in which its path is `prefix`.
+    fn move_unknown(&mut self, _parent: &mut Unknown, _prefix: &str) {}
 }
 
 /// Defines a request object: `field: Type = "jsonName";`. Each field is an `Option`; `or` gives its
@@ -34,13 +38,18 @@ macro_rules! request {
         #[derive(Debug)]
         struct $name<$life> {
             $($field: Option<$ty>,)*
+            unknown: $crate::http::json::Unknown,
             body: std::marker::PhantomData<&$life str>,
         }
 
         impl Default for $name<'_> {
             fn default() -> Self {
                 #[allow(unused_mut, unused_assignments)]
-                let mut request = Self { $($field: None,)* body: std::marker::PhantomData };
+                let mut request = Self {
+                    $($field: None,)*
+                    unknown: Default::default(),
+                    body: std::marker::PhantomData,
+                };
                 $($(request.$field = Some($default);)?)*
                 request
             }
@@ -55,12 +64,21 @@ macro_rules! request {
                     match name {
                         $($json_name => {
                             request.$field = $crate::http::json::read::FromJson::take(cursor)?;
+                            let prefix = concat!($json_name, ".");
+                            request.$field.move_unknown(&mut request.unknown, prefix);
                         })*
-                        _ => _ = cursor.value()?,
+                        _ => {
+                            cursor.value()?;
+                            request.unknown.add(name, [$($json_name),*]);
+                        }
                     }
                     Ok(())
                 })?;
                 Ok(request)
+            }
+
+            fn move_unknown(&mut self, parent: &mut $crate::http::json::Unknown, prefix: &str) {
+                parent.take_from(&mut self.unknown, prefix);
             }
         }
     )*};
@@ -87,6 +105,10 @@ impl<'a, T: FromJson<'a>> FromJson<'a> for Option<T> {
             Err(Unreadable) if text == "\"\"" => Ok(None),
             value => value.map(Some),
         }
+    }
+
+    fn move_unknown(&mut self, parent: &mut Unknown, prefix: &str) {
+        self.iter_mut().for_each(|value| value.move_unknown(parent, prefix));
     }
 }
 
@@ -206,6 +228,10 @@ impl<'a, T: FromJson<'a>> FromJson<'a> for Vec<T> {
 
         let elements = Elements(std::marker::PhantomData);
         serde_json::Deserializer::from_str(text).deserialize_seq(elements)?
+    }
+
+    fn move_unknown(&mut self, parent: &mut Unknown, prefix: &str) {
+        self.iter_mut().for_each(|element| element.move_unknown(parent, prefix));
     }
 }
 

@@ -1,10 +1,11 @@
-//! Responses to requests that match no endpoint. They are not problem details (rest-v2 §3.2).
+//! Responses to requests that match no endpoint. In 8.6 they are not problem details (rest-v2 §3.2).
 
 use actix_web::http::header::{self, HeaderValue};
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder};
 
 use super::super::json::plain_object;
+use super::super::problem::Problem;
 use super::super::request::media::{ErrorForm, error_form};
 
 /// Why no endpoint matched.
@@ -89,6 +90,12 @@ fn body(
             escaped(path),
         )),
     }
+}
+
+/// The response to an unknown path from 8.8 on.
+pub(in crate::http) fn no_endpoint(request: &HttpRequest) -> HttpResponse {
+    let detail = format!("No endpoint {} {}.", request.method(), request.path());
+    Problem::new(StatusCode::NOT_FOUND, "Not Found", detail).response(request.path())
 }
 
 /// The response to a multipart body that the JVM's servlet filter cannot parse (rest-v2 §3.2).

@@ -125,13 +125,14 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
     }
     violations.check()?;
     let mut fields = input.versioned();
-    fields.activation(assigned, request.with_lease == Some(true));
+    fields.activation(input.caller, assigned, request.with_lease == Some(true));
     let properties = fields.properties(input.cluster)?;
     let tenant_ids = request.tenant_ids.unwrap_or_default();
     about(About::JobType, &job_type);
     let (tenant_ids, authorization) = if input.emulate_8_6 {
         (tenant_ids, input.caller.default_tenant_authorization())
     } else if assigned {
+        let tenant_ids = input.caller.tenants_unknown_to_brokers().unwrap_or(tenant_ids);
         (tenant_ids, input.caller.job_authorization())
     } else {
         let tenant_ids = input.caller.job_tenants("Activate Jobs", tenant_ids)?;

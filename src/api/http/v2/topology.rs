@@ -23,8 +23,8 @@ pub(in crate::http) fn topology(
     out.string("gatewayVersion", gateway_version(view, emulate_8_6));
     if out.all() {
         out.string_or_null("clusterId", view.cluster_id.as_deref().unwrap_or_default());
-        let change = view.configuration.map_or(0, |configuration| configuration.last_change);
-        out.string("lastCompletedChangeId", &change.to_string());
+        let change = view.configuration.map(|known| known.last_change).filter(|id| *id > 0);
+        out.string("lastCompletedChangeId", &change.unwrap_or(-1).to_string());
     }
     Ok(())
 }

@@ -103,11 +103,11 @@ fn job(it: &Json, now: Millis) -> Json {
     let is_locked = deadline.is_ok_and(|deadline| deadline.as_millisecond() > now.0);
     let listener = if string(&it["kind"]).ends_with("LISTENER") { "listener " } else { "" };
     let job = format!("its {listener}job of type '{job_type}'");
-    let text = match (string(&it["worker"]), it["errorMessage"].as_str()) {
+    let text = match (string(&it["worker"]), string(&it["errorMessage"])) {
         ("", _) if is_locked => format!("the worker that has {job}"),
         (worker, _) if is_locked => format!("the worker '{worker}', which has {job}"),
-        (_, Some(error)) => format!("a worker for {job}; the last attempt failed: {error}"),
-        (_, None) => format!("a worker for {job}"),
+        (_, "") => format!("a worker for {job}"),
+        (_, error) => format!("a worker for {job}; the last attempt failed: {error}"),
     };
     json!({
         "kind": "JOB",

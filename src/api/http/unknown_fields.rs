@@ -1,0 +1,100 @@
+//! What becomes of a command with fields that the gateway does not know.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+
+use super::json::UnknownField;
+use super::problem::Problem;
+use beegate_config::Config;
+use beegate_model::CommandKind;
+
+/// How many different fields are logged. Clients choose the names.
+const LOGGED_MAX: usize = 256;
+
+/// The treatment of a command with unknown fields.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Treatment {
+    Ignored,
+    Rejected,
+    Forwarded,
+}
+
+/// The circumstances of such a command.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Circumstances {
+    pub(super) kind: CommandKind,
+    /// Whether the cluster is of a newer release, and its REST API may execute commands.
+    pub(super) cluster_may_know: bool,
+    pub(super) has_idempotency_key: bool,
+}
+
+/// The policy for unknown fields, and those that have been logged.
+#[derive(Debug)]
+pub(super) struct UnknownFields {
+    rejects: bool,
+    honours_idempotency_keys: bool,
+    logged: Mutex<BTreeSet<String>>,
+}
+
+impl UnknownFields {
+    pub(super) fn new(config: &Config) -> Self {
+        Self {
+            rejects: config.rest.reject_unknown_fields,
+            honours_idempotency_keys: config.idempotency.enabled,
+            logged: Mutex::default(),
+        }
+    }
+
+    /// Logs the fields that are new, and fails unless the command is executed without them.
+    pub(super) fn check(
+        &self,
+        fields: &[UnknownField],
+        command: Circumstances,
+    ) -> Result<(), Problem> {
+        fields.iter().try_for_each(|field| {
+            let treatment = self.treatment(field, command);
+            self.log_once(field, command.kind, treatment);
+            match treatment {
+                Treatment::Ignored => Ok(()),
+                Treatment::Rejected => Err(refusal(field)),
+                Treatment::Forwarded => Err(refusal(field).left_to_cluster()),
+            }
+        })
+    }
+
+    fn treatment(&self, field: &UnknownField, command: Circumstances) -> Treatment {
+        // A forwarded poll would escape the job rules.
+        let forwards = command.cluster_may_know && command.kind != CommandKind::ActivateJobs;
+        // The cluster would ignore the key.
+        let needs_gateway = command.kind == CommandKind::CreateProcessInstance
+            && command.has_idempotency_key
+            && self.honours_idempotency_keys;
+        // Camunda's schema allows any attribute there.
+        let is_allowed =
+            command.kind == CommandKind::UpdateUserTask && field.path.starts_with("changeset.");
+        match forwards {
+            true if needs_gateway => Treatment::Rejected,
+            true => Treatment::Forwarded,
+            false if self.rejects && !is_allowed => Treatment::Rejected,
+            false => Treatment::Ignored,
+        }
+    }
+
+    fn log_once(&self, field: &UnknownField, kind: CommandKind, treatment: Treatment) {
+        let path = &field.path;
+        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        if logged.len() < LOGGED_MAX && logged.insert(format!("{kind:?} {path}")) {
+            log::warn!(
+                "event=unknown_field command={kind:?} field={path:?} similar={:?} \
+                 treatment={treatment:?}",
+                field.similar().unwrap_or_default()
+            );
+        }
+    }
+}
+
+/// Begins with Camunda's message, which clients may compare.
+fn refusal(field: &UnknownField) -> Problem {
+    let hint = field.similar().map(|name| format!("; did you mean '{name}'?")).unwrap_or_default();
+    Problem::bad_request(format!("Request property [{}] cannot be parsed{hint}", field.path))
+}

@@ -1,0 +1,125 @@
+//! Fields and paths that beegate does not know, and other differences between releases.
+
+use beegate::api::grpc::proto as pb;
+use beegate::config::Config;
+use beegate::metrics::Exposition;
+use serde_json::json;
+
+use super::KEY;
+use super::cluster::Cluster;
+use crate::http::Request;
+
+/// Without tenants of its own, the gateway has no checks that forwarding would bypass.
+fn transparent(config: &mut Config) {
+    (config.multi_tenancy.enabled, config.multi_tenancy.open) = (false, false);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unknown_field_is_counted_if_it_cannot_be_forwarded() {
+    for cluster in
+        [Cluster::start("8.10.0", transparent).await, Cluster::start("8.12.0", |_| ()).await]
+    {
+        let body = json!({"retryBackoff": 5, "variables": {"any": 1}});
+        assert_eq!(
+            cluster.rest("POST", &format!("/v2/jobs/{KEY}/failure"), body).await.status,
+            204
+        );
+        assert_eq!(cluster.take_commands().len(), 1);
+        let mut metrics = Exposition::default();
+        cluster.gateway.metrics().expose(&mut metrics);
+        assert!(metrics.finish().contains("\nbeegate_rest_unknown_fields_total 1"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_setting_rejects_unknown_fields_at_any_depth() {
+    let cluster = Cluster::start("8.9.0", |config| config.rest.reject_unknown_fields = true).await;
+    let nested = json!({"result": {"activateElements": [{}, {"elementID": "a"}]}});
+    let large = json!({"variable": "x".repeat(200_000)});
+    for (path, body, field, similar) in [
+        ("jobs/1/failure", json!({"retryBackoff": 5}), "retryBackoff", "retryBackOff"),
+        ("jobs/1/completion", nested, "result.activateElements.elementID", "elementId"),
+        ("jobs/1/completion", large, "variable", "variables"),
+        ("jobs/activation", json!({"fetchVariables": []}), "fetchVariables", "fetchVariable"),
+        ("roles", json!({"roleID": "a"}), "roleID", "roleId"),
+    ] {
+        let problem = cluster.rest("POST", &format!("/v2/{path}"), body).await.json();
+        let detail =
+            format!("Request property [{field}] cannot be parsed; did you mean '{similar}'?");
+        let found = json!([problem["status"], problem["title"], problem["detail"]]);
+        assert_eq!(found, json!([400, "Bad Request", detail]));
+    }
+    assert!(cluster.take_commands().is_empty());
+    let custom = json!({"changeset": {"priority": 1, "colour": "red"}});
+    assert_eq!(cluster.rest("PATCH", &format!("/v2/user-tasks/{KEY}"), custom).await.status, 204);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_newer_cluster_gets_the_commands_that_only_it_may_understand() {
+    let cluster = Cluster::start("8.12.0", |config| {
+        transparent(config);
+        config.idempotency.enabled = true;
+    })
+    .await;
+    let (create, trigger) = ("/v2/process-instances", format!("/v2/timers/{KEY}/trigger"));
+    let reserved = json!({"processDefinitionId": "p", "jobReservationToken": "t"});
+    let poll = json!({"type": "t", "timeout": 60_000, "maxJobsToActivate": 1, "new": 1});
+    for (path, body, is_forwarded) in [
+        (create, json!({"processDefinitionId": "p"}), false),
+        (create, reserved.clone(), true),
+        (create, json!({"processDefinitionAlias": "p"}), true),
+        (&trigger, json!({}), true),
+        ("/v2/jobs/activation", poll, false),
+    ] {
+        assert_eq!(cluster.rest("POST", path, body.clone()).await.status, 200, "{body}");
+        assert_eq!(cluster.take_commands().is_empty(), is_forwarded, "{body}");
+        let forwarded = std::mem::take(&mut cluster.received.lock().unwrap().forwarded);
+        let sent = ("POST".to_owned(), path.to_owned(), body.to_string().into());
+        assert_eq!(forwarded.contains(&sent), is_forwarded, "{body}");
+    }
+    let once = Request::new("POST", create).header("idempotency-key", "k");
+    assert_eq!(once.json(&reserved.to_string()).send(cluster.frontends.rest).await.status, 400);
+    assert_eq!(cluster.rest("PUT", "/v2/roles/%2e%2e", json!({"new": 1})).await.status, 400);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn errors_have_the_form_of_the_release() {
+    for (version, timeout, not_found) in [
+        ("8.6.0", "java.util.concurrent.TimeoutException", None),
+        ("8.9.0", "DEADLINE_EXCEEDED", Some("No endpoint POST /nothing.")),
+    ] {
+        let cluster = Cluster::start(version, transparent).await;
+        cluster.received.lock().unwrap().idle = true;
+        let body =
+            json!({"processDefinitionId": "p", "awaitCompletion": true, "requestTimeout": 20});
+        assert_eq!(
+            cluster.rest("POST", "/v2/process-instances", body).await.json()["title"],
+            timeout
+        );
+        let unknown = cluster.rest("POST", "/nothing", json!({})).await;
+        assert_eq!((unknown.status, unknown.json()["detail"].as_str()), (404, not_found));
+        let no_partition = cluster.rest("POST", "/v2/jobs/1/completion", json!({})).await.json();
+        assert_eq!(no_partition["title"] == "UNAVAILABLE", not_found.is_some());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_assigned_tenant_of_an_anonymous_caller_is_the_default_one() {
+    let cluster = Cluster::start("8.9.0", transparent).await;
+    let poll =
+        json!({"type": "t", "timeout": 60_000, "maxJobsToActivate": 1, "tenantFilter": "ASSIGNED"});
+    cluster.rest("POST", "/v2/jobs/activation", poll).await;
+    let poll = pb::ActivateJobsRequest {
+        r#type: "t".to_owned(),
+        timeout: 60_000,
+        max_jobs_to_activate: 1,
+        tenant_filter: pb::TenantFilter::Assigned.into(),
+        ..Default::default()
+    };
+    let mut jobs = cluster.grpc().await.activate_jobs(poll).await.unwrap().into_inner();
+    jobs.message().await.unwrap();
+    let commands = cluster.take_commands();
+    let sent: Vec<_> =
+        commands.iter().map(|sent| json!([sent["tenantFilter"], sent["tenantIds"]])).collect();
+    assert_eq!(sent, vec![json!(["PROVIDED", ["<default>"]]); 2]);
+}
