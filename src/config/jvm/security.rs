@@ -9,6 +9,7 @@ pub(crate) const METHOD: &str = "camundasecurityauthenticationmethod";
 const UNPROTECTED: &str = "camundasecurityauthenticationunprotectedapi";
 const AUTHORIZATIONS: &str = "camundasecurityauthorizationsenabled";
 const TENANT_CHECKS: &str = "camundasecuritymultitenancychecksenabled";
+const COMPRESSION: &str = "camundaclustercompressionalgorithm";
 
 /// What the JVM settings reveal about the cluster's security.
 #[derive(Default)]
@@ -33,6 +34,8 @@ impl SecuritySettings {
                 self.unprotected = is_true.then(|| at.clone());
                 !is_true
             }
+            // Every member needs it to join, so it does not show that a JVM gateway is replaced.
+            COMPRESSION if matches!(value.as_str(), "gzip" | "snappy") => false,
             key if key.starts_with("camundaapi") || key.starts_with("camundacluster") => {
                 self.secured_by_default.get_or_insert_with(|| (at.clone(), name.to_owned()));
                 false

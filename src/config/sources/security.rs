@@ -118,6 +118,9 @@ mod tests {
         let newer = ("CAMUNDA_CLUSTER_INITIALCONTACTPOINTS", "a:26502");
         assert!(load(&[newer]).expect_err("undecided").contains("authentication.mode"));
         assert_eq!(mode(&[newer, API]), (Cluster, true));
+        let gzip = ("CAMUNDA_CLUSTER_COMPRESSIONALGORITHM", "GZIP");
+        assert_eq!(mode(&[gzip, newer, API]), (Cluster, true));
+        assert_eq!(mode(&[gzip, BROKERS]), (Auto, false));
         assert_eq!(mode(&[newer, NONE]), (AuthenticationMode::None, false));
         assert_eq!(mode(&[newer, UNPROTECTED]), (AuthenticationMode::None, false));
     }
