@@ -267,6 +267,12 @@ impl Gateway {
         self.path.shared.admission().slow_bodies()
     }
 
+    /// Whether `idempotency.enabled` is set at present.
+    #[must_use]
+    pub fn honours_idempotency_keys(&self) -> bool {
+        self.path.shared.config().idempotency.enabled
+    }
+
     /// Whether new calls are rejected because the gateway is stopping.
     #[must_use]
     pub fn is_stopping(&self) -> bool {

@@ -160,7 +160,8 @@ impl Call<'_> {
         let circumstances = Circumstances {
             kind,
             cluster_may_know: is_newer && self.frontend.may_forward_commands(),
-            has_idempotency_key: self.idempotency_key().is_some(),
+            has_idempotency_key: self.idempotency_key().is_some()
+                && self.gateway().honours_idempotency_keys(),
         };
         self.frontend.unknown_fields.check(fields, circumstances)
     }

@@ -32,17 +32,12 @@ pub(super) struct Circumstances {
 #[derive(Debug)]
 pub(super) struct UnknownFields {
     rejects: bool,
-    honours_idempotency_keys: bool,
     logged: Mutex<BTreeSet<String>>,
 }
 
 impl UnknownFields {
     pub(super) fn new(config: &Config) -> Self {
-        Self {
-            rejects: config.rest.reject_unknown_fields,
-            honours_idempotency_keys: config.idempotency.enabled,
-            logged: Mutex::default(),
-        }
+        Self { rejects: config.rest.reject_unknown_fields, logged: Mutex::default() }
     }
 
     /// Logs the fields that are new, and fails unless the command is executed without them.
@@ -66,9 +61,8 @@ impl UnknownFields {
         // A forwarded poll would escape the job rules.
         let forwards = command.cluster_may_know && command.kind != CommandKind::ActivateJobs;
         // The cluster would ignore the key.
-        let needs_gateway = command.kind == CommandKind::CreateProcessInstance
-            && command.has_idempotency_key
-            && self.honours_idempotency_keys;
+        let needs_gateway =
+            command.kind == CommandKind::CreateProcessInstance && command.has_idempotency_key;
         // Camunda's schema allows any attribute there.
         let is_allowed =
             command.kind == CommandKind::UpdateUserTask && field.path.starts_with("changeset.");
