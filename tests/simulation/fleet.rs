@@ -235,7 +235,8 @@ fn simulate(seed: u64, gateways: usize, times: &mut Times) {
         simulation.start(at);
         simulation.settle("a return");
         // On a lossy, partitioned network every gateway still maps every partition.
-        simulation.world.network = Network { loss: 0.2, duplicate: 0.2, delay_max: Millis(60) };
+        simulation.world.network =
+            Network { loss: 0.2, duplicate: 0.2, delay_max: Millis(60), ..Network::HEALTHY };
         for node in &mut simulation.world.nodes {
             node.side = u8::from(node.id.as_str().parse::<usize>().expect("a number") % 2 == 0);
         }

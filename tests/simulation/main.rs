@@ -6,6 +6,7 @@
 mod fleet;
 mod gossip;
 mod job_rules;
+mod procedures;
 
 /// Reads a number from the environment.
 fn setting(name: &str) -> Option<u64> {

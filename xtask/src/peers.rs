@@ -4,6 +4,7 @@
 
 mod commands;
 mod membership;
+mod procedures;
 mod process;
 mod recordings;
 mod security;
@@ -78,6 +79,9 @@ pub fn run(arguments: &[&str]) -> Result<()> {
         table.push(format!("| {} | {row} | {secured} |", version.full));
     }
     if let Some(version) = versions.iter().find(|version| version.minor >= 10) {
+        for compression in ["GZIP", "SNAPPY"] {
+            procedures::check(version, &binary, compression).context(compression)?;
+        }
         membership::restarts_keep_ids_intact(version, &binary)?;
         table.push(format!("\nno broken member id in {} restarts", membership::RESTARTS));
     }

@@ -106,7 +106,7 @@ async fn a_partition_that_times_out_is_probed_until_it_responds() {
     assert!(begin.elapsed() >= Duration::from_millis(1_000), "{:?}", begin.elapsed());
     bad.on_command(Arrived::complete);
     let healed = async {
-        while execute(&session, brief(creation())).await.is_ok_and(|reply| reply.partition.0 == 2) {
+        while execute(&session, creation()).await.is_ok_and(|reply| reply.partition.0 == 2) {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };

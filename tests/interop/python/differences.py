@@ -89,6 +89,24 @@ INTENDED_DIFFERENCES: dict = {
         _TOO_LARGE,
     "rest/11-admin/create user": ("users can be created, as in 8.8", {"status": 201}),
 } | {
+    f"rest/{name}": (
+        "an unknown path gets a problem document, as in 8.8",
+        {"status": 404, "body_json": {
+            "type": "about:blank", "title": "Not Found", "status": 404,
+            "detail": "{{any:string}}", "instance": "{{any:string}}",
+        }},
+    )
+    for name in (
+        "01-get/topology trailing slash",
+        "01-get/unknown path",
+        "01-get/unknown path POST json",
+        "01-get/root",
+        "01-get/v2 root",
+        "01-get/path traversal",
+        "01-get/actuator is not on this port",
+        "21-identity-multitenancy/unknown path with token",
+    )
+} | {
     f"rest/01-get/query {name}": ("the embedded broker serves searches", {"status": status})
     for name, status in (
         ("search is off by default", 200),
@@ -154,6 +172,11 @@ TEXTS: list = [
         "the error names the null field; the JVM gateway reports a NullPointerException",
         r"^(Cannot invoke \".*|[\w.\[\]]+ must not be null)$",
         "(a member is null)",
+    ),
+    (
+        "a title is a status instead of a Java class, as in 8.8",
+        r"^io\.camunda\.[\w.]+\.PartitionNotFoundException$",
+        "UNAVAILABLE",
     ),
     ("topics of brokers have a prefix, as in 8.10", r"(?<=Request )default-(?=command-api)", ""),
     (

@@ -81,6 +81,11 @@ def check(report: Report, decode: Callable[[str], list[dict] | None]) -> None:
     report(kinds == expected.split(), "it renders every object, and no Secret if one is named", str(kinds))
     monitored = render({"serviceMonitor": {"enabled": True}})
     report("kind: ServiceMonitor" in monitored and "kind: ServiceMonitor" not in render({}), "it has a ServiceMonitor")
+    region = {"ipBlock": {"cidr": "10.202.0.0/16"}}
+    objects = decode(render({"networkPolicy": {"peers": [region]}})) or []
+    rules = [rule for found in objects if found["kind"] == "NetworkPolicy" for rule in found["spec"]["ingress"]]
+    opened = {port["port"] for rule in rules if region in rule.get("from", []) for port in rule["ports"]}
+    report(opened == {26502}, "further peers may reach the cluster port", str(rules))
     for values, name, wanted in DERIVED:
         value = variables(values, decode).get(f"BEEGATE_{name}")
         report(value == wanted, f"{name} is {wanted} with {json.dumps(values)}", str(value))

@@ -48,7 +48,7 @@ fn inject_fault(world: &mut World, step: u64) {
         0 => {
             let worst = world.rng.random_range(0.0..0.4);
             let delay_max = Millis(world.rng.random_range(10..120));
-            world.network = Network { loss: worst, duplicate: 0.2, delay_max };
+            world.network = Network { loss: worst, duplicate: 0.2, delay_max, ..Network::HEALTHY };
         }
         1 => {
             for n in 0..world.nodes.len() {
@@ -151,6 +151,19 @@ fn no_member_is_suspected_while_latency_is_below_the_timeout() {
     world.network = Network { delay_max: Millis(49), ..Network::HEALTHY };
     grow(&mut world);
     world.run(Millis(300_000));
+    assert_eq!((world.removals, world.suspicions), (0, 0));
+    assert_eq!(world.disagreements(), Vec::<String>::new());
+}
+
+/// With the timers of Camunda's installations for two regions. At a round trip of 100 ms, a probe
+/// takes four of them: TCP, TLS, the handshake and the request.
+#[test]
+fn no_member_is_suspected_across_regions() {
+    let mut world = World::new(5, 11);
+    (world.config.probe_timeout, world.config.probe_interval) = (Millis(1_000), Millis(2_000));
+    world.network = Network { delay_min: Millis(200), delay_max: Millis(250), ..Network::HEALTHY };
+    grow(&mut world);
+    world.run(Millis(600_000));
     assert_eq!((world.removals, world.suspicions), (0, 0));
     assert_eq!(world.disagreements(), Vec::<String>::new());
 }

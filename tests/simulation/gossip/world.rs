@@ -21,12 +21,14 @@ pub struct Network {
     pub loss: f64,
     /// Fraction of datagrams that are duplicated.
     pub duplicate: f64,
-    /// Maximum one-way delay.
+    /// Bounds of the one-way delay.
+    pub delay_min: Millis,
     pub delay_max: Millis,
 }
 
 impl Network {
-    pub const HEALTHY: Network = Network { loss: 0.0, duplicate: 0.0, delay_max: Millis(10) };
+    pub const HEALTHY: Network =
+        Network { loss: 0.0, duplicate: 0.0, delay_min: Millis(1), delay_max: Millis(10) };
 }
 
 /// A message in transit.
@@ -46,6 +48,8 @@ pub struct Node {
     pub deaf: bool,
     /// Its side of the network partition.
     pub side: u8,
+    /// Its membership events, if somebody takes them.
+    pub events: Option<Vec<Event>>,
     generation: u32,
     properties: Properties,
     /// The start time and highest incarnation that it has seen for each other member.
@@ -58,6 +62,8 @@ pub struct World {
     pub now: Millis,
     pub nodes: Vec<Node>,
     pub network: Network,
+    /// The settings of members that start.
+    pub config: SwimConfig,
     pub rng: StdRng,
     seed: u64,
     index: BTreeMap<MemberId, usize>,
@@ -82,6 +88,7 @@ impl World {
             swim: None,
             deaf: false,
             side: 0,
+            events: None,
             generation: 0,
             properties: Properties::new(),
             seen: BTreeMap::new(),
@@ -91,6 +98,7 @@ impl World {
             now: Millis(1_700_000_000_000),
             nodes: (0..size).map(node).collect(),
             network: Network::HEALTHY,
+            config: SwimConfig::default(),
             rng: StdRng::seed_from_u64(seed),
             seed,
             index: (0..size).map(|n| (MemberId::new(n.to_string()), n)).collect(),
@@ -145,7 +153,7 @@ impl World {
             version: Some(Version::new(8, 6, 0)),
             properties: node.properties.clone(),
         };
-        let swim = Swim::new(SwimConfig::default(), identity, contact_points, seed, now);
+        let swim = Swim::new(self.config.clone(), identity, contact_points, seed, now);
         node.swim = Some(swim);
         self.record(format!("{} start {n}", now.0));
         self.handle(n, Input::Tick);
@@ -198,7 +206,8 @@ impl World {
     }
 
     fn post(&mut self, packet: Packet) {
-        let delay = Millis(self.rng.random_range(1..=self.network.delay_max.0));
+        let delay =
+            Millis(self.rng.random_range(self.network.delay_min.0..=self.network.delay_max.0));
         self.next_number += 1;
         self.packets.insert((self.now + delay, self.next_number), packet);
     }
@@ -209,7 +218,7 @@ impl World {
     }
 
     /// Returns the member at an address, if it is reachable from `from`.
-    fn route(&self, from: usize, to: &Address) -> Option<usize> {
+    pub fn route(&self, from: usize, to: &Address) -> Option<usize> {
         let found = self.nodes.iter().position(|node| node.address.port == to.port)?;
         let node = &self.nodes[found];
         (node.swim.is_some() && node.side == self.nodes[from].side).then_some(found)
@@ -300,6 +309,9 @@ impl World {
     }
 
     fn observe(&mut self, n: usize, event: &Event) {
+        if let Some(events) = &mut self.nodes[n].events {
+            events.push(event.clone());
+        }
         let (what, member) = match event {
             Event::MemberAdded(member) => ("added", member),
             Event::MemberRemoved(member) => ("removed", member),
@@ -341,8 +353,9 @@ impl World {
                 problem = Some(format!("{n} holds {} ahead of itself", member.id));
             }
         }
-        let overdue =
-            |pending: &(usize, u32, RequestToken, Millis)| self.now - pending.3 > Millis(500);
+        let overdue = |pending: &(usize, u32, RequestToken, Millis)| {
+            self.now - pending.3 > self.config.probe_timeout + Millis(400)
+        };
         if self.nodes[n].pending.values().any(overdue) {
             problem = Some(format!("{n} has not responded in time"));
         }

@@ -97,6 +97,16 @@ impl Peers {
     /// Starts members with one partition and no cluster configuration. With `zoned` they are
     /// spread over zones and detect failures quickly.
     pub fn start(version: &Version, members: u16, zoned: bool) -> Result<Self> {
+        Self::start_compressed(version, members, zoned, "NONE")
+    }
+
+    /// Like [`Peers::start`], with a compression algorithm as brokers name it.
+    pub fn start_compressed(
+        version: &Version,
+        members: u16,
+        zoned: bool,
+        compression: &str,
+    ) -> Result<Self> {
         let layout = if zoned { "zoned" } else { "plain" };
         let log = cache()?.join(format!("peers-8.{}-{layout}.err", version.minor));
         let built = version.build()?;
@@ -110,6 +120,7 @@ impl Peers {
         command
             .arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=warn")
             .arg(format!("-Dpeer.version={}", version.full))
+            .arg(format!("-Dpeer.compression={compression}"))
             .arg("-cp")
             .arg(format!("{0}/classes:{0}/libraries/*", built.display()))
             .args(["beegate.peers.Main", version.full])

@@ -138,7 +138,9 @@ async fn a_user_task_is_found_by_its_tags_lists_dates_and_pending_change() {
     fixture.command(CommandKind::CompleteUserTask, key(&tasks[0], "userTaskKey"), completion);
     let pending = fixture.matching("user-tasks", json!({"state": "COMPLETING"})).await;
     assert_eq!(pending[0]["completionDate"], Json::Null);
-    let job = key(&fixture.matching("jobs", json!({})).await[0], "jobKey");
+    let job = fixture.matching("jobs", json!({})).await.remove(0);
+    assert_eq!([&job["errorCode"], &job["errorMessage"]], ["", ""], "as recorded from 8.9");
+    let job = key(&job, "jobKey");
     let denial = JobResult { denied: true, denied_reason: "no".to_owned(), ..JobResult::default() };
     let denial = [("result", property_bytes(&denial))];
     let value = with_properties(&JobRecord::default().to_bytes(), &denial).unwrap();

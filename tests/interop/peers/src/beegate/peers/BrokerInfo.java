@@ -14,7 +14,7 @@ final class BrokerInfo {
   private BrokerInfo() {}
 
   /** Every member has every partition, and leadership is assigned round-robin. */
-  static String encode(Layout layout, int id, int partitions, String version, String group) throws Exception {
+  static String encode(Layout layout, int id, int partitions, long term, String version, String group) throws Exception {
     int members = layout.members();
     // Brokers of 8.10 omit the counts, and only they have groups other than the default one.
     boolean counts = group.equals("default");
@@ -29,13 +29,15 @@ final class BrokerInfo {
     var roles = info.partitionRolesCount(partitions);
     int led = 0;
     for (int partition = 1; partition <= partitions; partition++) {
-      boolean leads = (partition - 1) % members == id;
+      boolean leads = leader(layout, partition, term) == id;
       led += leads ? 1 : 0;
       roles.next().partitionId(partition).role(leads ? PartitionRole.LEADER : PartitionRole.FOLLOWER);
     }
     var terms = info.partitionLeaderTermsCount(led);
-    for (int partition = id + 1; partition <= partitions; partition += members) {
-      terms.next().partitionId(partition).term(1);
+    for (int partition = 1; partition <= partitions; partition++) {
+      if (leader(layout, partition, term) == id) {
+        terms.next().partitionId(partition).term(term);
+      }
     }
     // On the wire the version precedes the health list, although the schema has it the other way.
     info.version(version);
@@ -48,6 +50,10 @@ final class BrokerInfo {
     setIfSupported(info, "partitionGroup", group);
     byte[] bytes = Arrays.copyOf(output.byteArray(), MessageHeaderEncoder.ENCODED_LENGTH + info.encodedLength());
     return Base64.getEncoder().encodeToString(bytes);
+  }
+
+  private static long leader(Layout layout, int partition, long term) {
+    return (partition - 1 + term - 1) % layout.members();
   }
 
   private static void setIfSupported(BrokerInfoEncoder info, String name, String value) throws Exception {

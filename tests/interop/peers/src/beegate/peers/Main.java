@@ -24,6 +24,8 @@ import java.util.function.BooleanSupplier;
  * partitions COUNT               announce this many partitions
  * group NAME COUNT               announce another partition group
  * version MEMBER VERSION         announce another version for one member
+ * step-down                      respond to no command until the next term
+ * term TERM                      announce the leaders of this term
  * restart MEMBER                 restart it once the others have removed it
  * execute HEX                    execute an encoded command
  * available TYPE [GROUP]         notify gateways of available jobs
@@ -86,6 +88,12 @@ public final class Main {
         }
       }
       case "version" -> peers.get(Integer.parseInt(words[1])).setVersion(words[2]);
+      case "step-down" -> peers.forEach(Peer::stepDown);
+      case "term" -> {
+        for (Peer peer : peers) {
+          peer.setTerm(Long.parseLong(words[1]));
+        }
+      }
       case "restart" -> restart(Integer.parseInt(words[1]));
       case "execute" -> peers.get(0).execute("", 1, HexFormat.of().parseHex(words[1]));
       case "available" -> peers.get(0).notifyJobsAvailable(words[1], words.length > 2 ? words[2] + "-" : "");

@@ -7,6 +7,7 @@ import io.atomix.cluster.Member;
 import io.atomix.cluster.MemberId;
 import io.atomix.cluster.Node;
 import io.atomix.cluster.discovery.BootstrapDiscoveryProvider;
+import io.atomix.cluster.messaging.MessagingConfig.CompressionAlgorithm;
 import io.atomix.cluster.protocol.SwimMembershipProtocolConfig;
 import io.atomix.utils.net.Address;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -15,6 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Properties;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Supplier;
 
@@ -31,6 +33,8 @@ final class Peer {
 
   private volatile String version;
   private int partitions;
+  private long term = 1;
+  private volatile boolean steppingDown;
 
   /** Starts the member. */
   Peer(Layout layout, int id, int partitions, String version, Supplier<byte[]> configuration) throws Exception {
@@ -44,13 +48,14 @@ final class Peer {
       contactPoints.add(Node.builder().withId(layout.id(other).id()).withAddress(layout.address(other)).build());
     }
     var properties = new Properties();
-    properties.setProperty("brokerInfo", BrokerInfo.encode(layout, id, partitions, version, "default"));
+    properties.setProperty("brokerInfo", BrokerInfo.encode(layout, id, partitions, term, version, "default"));
     cluster = AtomixCluster.builder(clusterConfig(), new SimpleMeterRegistry())
         .withClusterId("zeebe-cluster")
         .withMemberId(layout.id(id))
         .withAddress(layout.address(id))
         .withMessagingInterface(Layout.HOST)
         .withMessagingPort(layout.address(id).port())
+        .withMessageCompression(CompressionAlgorithm.valueOf(System.getProperty("peer.compression", "NONE")))
         .withProperties(properties)
         .withMembershipProvider(new BootstrapDiscoveryProvider(contactPoints))
         .build();
@@ -102,7 +107,11 @@ final class Peer {
   private void serve(String prefix) {
     for (int partition = 1; partition <= PARTITIONS_MAX; partition++) {
       int number = partition;
-      handle(prefix + "command-api-" + partition, (from, request) -> execute(prefix, number, request));
+      cluster.getMessagingService().registerHandler(prefix + "command-api-" + partition, (from, request) -> {
+        boolean responds = !steppingDown;
+        byte[] response = execute(prefix, number, request);
+        return responds ? CompletableFuture.completedFuture(response) : new CompletableFuture<>();
+      });
     }
     handle(prefix + "stream-add", (from, request) -> streams.add(from, minor(), prefix, request));
     handle(prefix + "stream-remove", (from, request) -> streams.remove(request));
@@ -146,6 +155,17 @@ final class Peer {
     announce("brokerInfo", partitions, "default");
   }
 
+  /** A leader that steps down never responds to its commands in flight. */
+  void stepDown() {
+    steppingDown = true;
+  }
+
+  void setTerm(long next) throws Exception {
+    term = next;
+    steppingDown = false;
+    announce("brokerInfo", partitions, "default");
+  }
+
   /** Announces another version and reads callers as that version does. The schema stays. */
   void setVersion(String other) throws Exception {
     version = other;
@@ -158,7 +178,7 @@ final class Peer {
   }
 
   private void announce(String property, int count, String group) throws Exception {
-    String info = BrokerInfo.encode(layout, id, count, version, group);
+    String info = BrokerInfo.encode(layout, id, count, term, version, group);
     cluster.getMembershipService().getLocalMember().properties().setProperty(property, info);
   }
 
