@@ -203,7 +203,9 @@ impl<P: Processor> Server<P> {
         // Two endpoints with separate message counters, as in a JVM broker (cluster-protocol §0).
         let tls = ClusterTls::load(&cluster.tls)?;
         let endpoint = |address: &Address| {
-            Endpoint::new(&cluster.name, address.clone(), options).with_tls(tls.clone())
+            Endpoint::new(&cluster.name, address.clone(), options)
+                .with_tls(tls.clone())
+                .with_compression(cluster.compression)
         };
         let internal_endpoint = endpoint(&sockets.internal_address);
         let messenger = Messenger::new(internal_endpoint, MessengerOptions::default());
@@ -214,6 +216,7 @@ impl<P: Processor> Server<P> {
             leadership: Leadership::new(config),
             partitions: Partitions::new(partitions),
             command_address: sockets.command_address.clone(),
+            cluster_id: configuration::cluster_id(&cluster.name, config),
             version: crate::version::announced(config.camunda_version),
             membership: candidate.membership(),
             messenger,

@@ -65,6 +65,7 @@ mod tests {
         "broker.secrets",
         "broker.seed",
         "cluster.advertised_host",
+        "cluster.compression",
         "cluster.host",
         "cluster.initial_contact_points",
         "cluster.member_id",
