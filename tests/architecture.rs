@@ -36,7 +36,7 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
     ("gossip/", "beegate_wire", &["swim", "broker_info", "configuration"]),
     ("request_log/", "beegate_wire", &["msgpack", "DecodeError"]),
     ("routing/", "beegate_wire", &["record"]),
-    ("tools/", "beegate_broker", &["dry_run", "similar", "xml"]),
+    ("tools/", "beegate_broker", &["dry_run", "similar"]),
 ];
 
 /// Sans-IO modules, followed by the names that they must not use.

@@ -110,12 +110,18 @@ pub(crate) fn check(page: &Page, size_max: usize) {
             assert!(!body.contains(foreign), "{name} has {foreign}");
         }
     }
-    let quoted = files.iter().flat_map(|file| file.body.split(['"', '\'']));
-    let named = quoted.filter_map(|word| {
-        let word = word.strip_prefix('/').unwrap_or(word);
-        word.strip_prefix("./").or_else(|| word.strip_prefix("page/"))
+    let named = files.iter().flat_map(|file| {
+        let folder = &file.name[..file.name.find('/').map_or(0, |slash| slash + 1)];
+        file.body.split(['"', '\'']).filter_map(move |word| {
+            match word.trim_start_matches('/').split_once('/')? {
+                (".", name) => Some(format!("{folder}{name}")),
+                (".." | "page", name) if !name.starts_with("../v2") => Some(name.to_owned()),
+                _ => None,
+            }
+        })
     });
-    let named: std::collections::BTreeSet<&str> = named.collect();
-    let there = files.iter().map(|file| file.name).filter(|name| *name != "page.html").collect();
+    let named: std::collections::BTreeSet<String> = named.collect();
+    let there =
+        files.iter().map(|file| file.name.to_owned()).filter(|name| name != "page.html").collect();
     assert_eq!(named, there, "what is named, and what is there");
 }

@@ -8,11 +8,11 @@ use std::time::Duration;
 use http::StatusCode;
 use tonic::Code;
 
-use super::output::warn;
+use crate::output::terminal::warn;
 use beegate_config::ConfigError;
 
 /// Exit code of a command whose call failed.
-pub(super) const CALL_FAILED: u8 = 2;
+pub(crate) const CALL_FAILED: u8 = 2;
 /// Exit code for an invalid configuration (`EX_CONFIG`).
 pub const BAD_CONFIGURATION: u8 = 78;
 
@@ -30,7 +30,7 @@ const CONNECTION_ADVICE: [(&str, &str); 6] = [
 
 /// Why a call gave no result.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum CallError {
+pub(crate) enum CallError {
     #[error("`{0}` is not HOST:PORT or an http, https, grpc or grpcs URL")]
     Address(String),
     #[error("{0}")]
@@ -60,7 +60,7 @@ pub(super) enum CallError {
 
 /// What a port speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Protocol {
+pub(crate) enum Protocol {
     Http,
     Grpc,
     Tls,
@@ -82,12 +82,12 @@ impl Protocol {
 }
 
 impl CallError {
-    pub(super) fn file(file: &Path, cause: impl ToString) -> Self {
+    pub(crate) fn file(file: &Path, cause: impl ToString) -> Self {
         Self::File { file: file.display().to_string(), cause: cause.to_string() }
     }
 
     /// Whether the gateway says that what the call names does not exist.
-    pub(super) const fn is_not_found(&self) -> bool {
+    pub(crate) const fn is_not_found(&self) -> bool {
         matches!(
             self,
             Self::Rejected { code: Code::NotFound, .. }
@@ -96,7 +96,7 @@ impl CallError {
     }
 
     /// The reason for which a broker has rejected a command, without the codes before it.
-    pub(super) fn rejection(&self) -> Option<&str> {
+    pub(crate) fn rejection(&self) -> Option<&str> {
         let (Self::Rejected { message, .. } | Self::Status { detail: message, .. }) = self else {
             return None;
         };
@@ -120,7 +120,7 @@ impl CallError {
     }
 
     /// Prints the error with the next step, and returns the exit code.
-    pub(super) fn report(&self) -> ExitCode {
+    pub(crate) fn report(&self) -> ExitCode {
         let problem = self.rejection().map_or_else(|| self.to_string(), str::to_owned);
         warn(format!("{problem}\n{}", self.advice().unwrap_or_default()));
         let is_configuration = matches!(self, Self::Configuration(_));
@@ -134,15 +134,36 @@ impl From<tonic::Status> for CallError {
     }
 }
 
+impl beegate_operations::Failure for CallError {
+    fn refused(reason: String) -> Self {
+        Self::Failed(reason)
+    }
+
+    fn unreadable(reason: String) -> Self {
+        Self::Failed(reason)
+    }
+
+    fn response(&self) -> Option<(StatusCode, &str)> {
+        if let Self::Status { status, detail } = self { Some((*status, detail)) } else { None }
+    }
+}
+
+/// The result of a lookup that a command can do without. A failure becomes a warning that starts
+/// with its `consequence`, but a cluster that lacks the lookup is no failure.
+pub(crate) fn optional<T>(result: Result<T, CallError>, consequence: &str) -> Option<T> {
+    let served = beegate_operations::if_served(result);
+    served.inspect_err(|error| warn(format!("{consequence}: {error}"))).ok()?
+}
+
 /// Runs a command on a runtime of its own, and prints its error if it fails.
-pub(super) fn execute(command: impl Future<Output = Result<ExitCode, CallError>>) -> ExitCode {
+pub(crate) fn execute(command: impl Future<Output = Result<ExitCode, CallError>>) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let result = runtime.map_err(CallError::from).and_then(|runtime| runtime.block_on(command));
     result.unwrap_or_else(|error| error.report())
 }
 
 /// The innermost source of an error, which is the most specific.
-pub(super) fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
+pub(crate) fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
     let mut last = error;
     while let Some(source) = last.source() {
         last = source;

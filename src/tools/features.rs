@@ -7,12 +7,12 @@ use beegate_model::Millis;
 type DryRun = fn(Millis, CamundaVersion, Vec<(String, Vec<u8>)>) -> Result<(), String>;
 
 #[cfg(feature = "broker")]
-pub(super) const DRY_RUN: Option<DryRun> = Some(beegate_broker::dry_run);
+pub(crate) const DRY_RUN: Option<DryRun> = Some(beegate_broker::dry_run);
 #[cfg(not(feature = "broker"))]
-pub(super) const DRY_RUN: Option<DryRun> = None;
+pub(crate) const DRY_RUN: Option<DryRun> = None;
 
 /// The end of an error that suggests the candidate which `name` probably misspells; else empty.
-pub(super) fn did_you_mean(name: &str, candidates: &[String]) -> String {
+pub(crate) fn did_you_mean(name: &str, candidates: &[String]) -> String {
     #[cfg(feature = "broker")]
     let similar = beegate_broker::similar(name, candidates.iter().map(String::as_str));
     #[cfg(not(feature = "broker"))]
@@ -21,7 +21,7 @@ pub(super) fn did_you_mean(name: &str, candidates: &[String]) -> String {
 }
 
 /// The message for something that needs the embedded broker.
-pub(super) fn needs_broker(what: &str) -> String {
+pub(crate) fn needs_broker(what: &str) -> String {
     format!(
         "{what} needs the embedded broker, and this beegate was built without it (cargo feature \
          `broker`)"

@@ -11,12 +11,12 @@ async fn page(to: SocketAddr, path: &str) -> Response {
     Request::new("GET", path).header("Accept", "text/html,*/*;q=0.8").send(to).await
 }
 
-/// The files that a page or script at `base` loads.
-fn referenced_files(text: &str, base: &str) -> Vec<String> {
-    let quoted = text.split(['"', '\'']);
-    let names =
-        quoted.filter_map(|word| word.strip_prefix("./").or_else(|| word.strip_prefix("page/")));
-    names.map(|name| format!("{base}/page/{name}")).collect()
+/// The files that the page or script at `path` loads.
+fn referenced_files(text: &str, path: &str) -> Vec<String> {
+    let url = reqwest::Url::parse(&format!("http://localhost{path}")).expect("a URL");
+    let is_file = |word: &&str| [".js", ".css", ".svg"].iter().any(|end| word.ends_with(end));
+    let names = text.split(['"', '\'']).filter(is_file);
+    names.map(|name| url.join(name).expect("a relative URL").path().to_owned()).collect()
 }
 
 /// Fetches the page at `base` and all files that it references.
@@ -24,7 +24,7 @@ async fn fetch_with_assets(to: SocketAddr, base: &str) -> usize {
     let html = page(to, &format!("{base}/")).await;
     assert_eq!((html.status, html.header("content-type")), (200, Some("text/html; charset=utf-8")));
     assert_eq!(html.header("vary"), Some("Accept"));
-    let mut waiting = referenced_files(&html.body, base);
+    let mut waiting = referenced_files(&html.body, &format!("{base}/"));
     let mut seen = Vec::new();
     while let Some(path) = waiting.pop() {
         if seen.contains(&path) {
@@ -39,7 +39,7 @@ async fn fetch_with_assets(to: SocketAddr, base: &str) -> usize {
             assert!(policy.contains(rule), "{path}: {rule} in {policy}");
         }
         assert!(!policy.contains("unsafe"), "{path}: {policy}");
-        waiting.extend(referenced_files(&file.body, base));
+        waiting.extend(referenced_files(&file.body, &path));
         seen.push(path);
     }
     seen.len()

@@ -113,7 +113,7 @@ async fn a_process_runs_from_a_shell() {
     assert_eq!(job["variables"]["amount"], 20);
     assert_eq!(call(&["jobs", "none"]), "there is no job of type none\n");
     call(&["start", "order", "--variables", r#"{"orderId":"o-2","amount":20}"#]);
-    call(&["jobs", "charge-card", "--fail", "the bank is closed"]);
+    call(&["jobs", "charge-card", "--json", "--fail", "the bank is closed"]);
     let incidents: Value = serde_json::from_str(&call(&["incidents", "--json"])).expect("JSON");
     assert_eq!(incidents[0]["errorType"], "JOB_NO_RETRIES");
     assert_eq!(incidents[0]["errorMessage"], "the bank is closed");

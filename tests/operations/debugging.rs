@@ -9,7 +9,7 @@ use crate::dev_process::{Dev, Running, assert_has, failing, loan, model, script,
 use crate::process::{address, beegate, run};
 
 /// `parent` calls `child` once for each of its `items`, and `child` has a job.
-fn family() -> [(&'static str, String); 2] {
+pub fn family() -> [(&'static str, String); 2] {
     let each = r#"</extensionElements><multiInstanceLoopCharacteristics><extensionElements>
         <zeebe:loopCharacteristics inputCollection="=items" inputElement="item"/>
         </extensionElements></multiInstanceLoopCharacteristics>"#;
@@ -257,6 +257,20 @@ fn an_instance_runs_again_with_the_variables_of_its_start_message() {
 }
 
 #[test]
+fn a_rerun_is_refused_without_the_first_variables() {
+    let (dev, folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    let key = dev.instance("a", &json!({"large": "x".repeat(10_000)}).to_string());
+    dev.ok(r#"jobs a --complete {"large":1}"#);
+    dev.ok(&format!("deploy {}", folder.write("a.bpmn", &script("a", "large"))));
+    let rerun = format!("instances rerun {key}");
+    assert_has(&dev.fails(&rerun, 2), "the first value of large is no longer known");
+    assert_eq!(
+        dev.json(&format!(r#"{rerun} --variables {{"large":2}}"#))["variables"]["result"],
+        2
+    );
+}
+
+#[test]
 fn an_instance_is_migrated_by_element_id() {
     let (dev, folder) = Dev::with(&loan());
     let key = dev.instance("loan", r#"{"loanId":"l-1","amount":1}"#);
@@ -285,7 +299,10 @@ async fn commands_work_with_what_a_cluster_records() {
 
     let arguments = line(&format!(r#"run {}/a.bpmn --variables {{"n":1}}"#, folder.path()));
     let mut running = Running::start(&mut dev.command(&arguments));
-    assert_has(&running.out.until("step waits for a worker of type a"), "  step (service task)\n");
+    assert_has(
+        &running.out.until("step waits for a worker for its job of type 'a'"),
+        "  step (service task)\n",
+    );
     let key = dev.first("instances", "processInstanceKey");
     assert_has(&dev.ok(&line(&format!("instances describe {key}"))), "Only the embedded broker");
     dev.ok(&line(&format!(r#"jobs --instance {key} --complete {{"n":2}}"#)));
@@ -303,7 +320,7 @@ async fn commands_work_with_what_a_cluster_records() {
     let running = Running::start(
         &mut dev.command(&line(&format!("run {}/family {arguments}", folder.path()))),
     );
-    running.out.until("step waits for a worker of type child");
+    running.out.until("step waits for a worker for its job of type 'child'");
     let parent = dev.first("instances --process parent", "processInstanceKey");
     assert_eq!(dev.first(&line(&format!("jobs --instance {parent}")), "type"), "child");
 

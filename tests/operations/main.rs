@@ -18,11 +18,13 @@ mod large_payloads;
 mod logging;
 mod metrics;
 mod mistakes;
+mod page;
 mod processes;
 mod reload;
 mod security;
 mod test_command;
 mod trees;
+mod variables;
 mod verify;
 
 use harness::process;

@@ -25,7 +25,7 @@ fn jobs_says_why_it_did_nothing() {
     let locked = dev.fails("jobs charge --complete {}", 1);
     assert_has(&locked, &format!("job {job} is locked by the worker 'beegate jobs'"));
 
-    let failed = dev.ok(&format!("jobs --key {job} --fail closed"));
+    let failed = dev.fails(&format!("jobs --key {job} --fail closed"), 0);
     assert_has(
         &failed,
         &format!("job {job} of type charge at step in instance {instance} has failed"),
@@ -145,9 +145,14 @@ async fn jobs_warns_of_what_it_could_not_look_up() {
     // A REST API that finds a job, and fails all other requests.
     let api = service_fn(async |request: http::Request<_>| {
         let status = if request.uri() == "/v2/jobs/search" { 200 } else { 500 };
-        http::Response::builder()
-            .status(status)
-            .body(json!({"items": [{"jobKey": "1"}]}).to_string())
+        http::Response::builder().status(status).body(
+            json!({"items": [{
+                "jobKey": "1", "type": "a", "state": "CREATED", "retries": 1, "tenantId": "t",
+                "processDefinitionKey": 2, "processDefinitionId": "a", "processInstanceKey": 3,
+                "elementInstanceKey": 4,
+            }]})
+            .to_string(),
+        )
     });
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let rest = listener.local_addr().expect("bound");
@@ -162,6 +167,8 @@ async fn jobs_warns_of_what_it_could_not_look_up() {
         dev.instance("a", "{}");
         let (job, grpc) = (dev.first("jobs", "jobKey"), dev.address("grpc"));
         let throw = format!("jobs a --throw E --address {grpc} --rest-address http://{rest}");
+        let publish = throw.replace("jobs a --throw E", "publish m");
+        assert_has(&dev.fails(&publish, 0), "has reached: the gateway returned 500");
         let warning = format!("cannot check whether job {job} has an incident");
         assert_has(&dev.fails(&throw, 0), &warning);
         assert_has(
@@ -170,4 +177,17 @@ async fn jobs_warns_of_what_it_could_not_look_up() {
         );
     };
     tokio::task::spawn_blocking(commands).await.expect("the commands warn");
+}
+
+#[test]
+fn invalid_variables_leave_no_job_locked() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    dev.instance("a", "{}");
+    // The second is JSON, which only the gateway refuses.
+    for invalid in ["{done:true}", r#"{"a":123456789012345678901234567890}"#] {
+        dev.fails(&format!("jobs a --complete {invalid}"), 2);
+    }
+    let job: serde_json::Value =
+        serde_json::from_str(&dev.ok("jobs a --complete {}")).expect("JSON in a pipe");
+    assert_eq!((&job["elementId"], &job["retries"]), (&json!("step"), &json!(3)));
 }

@@ -136,7 +136,10 @@ fn exit_codes_and_reports() {
     assert_eq!((code, err.as_str()), (0, ""), "{out}");
     assert_has(&out, &["  ok    a fee is added", "100.0%", "2 passed, 0 failed"]);
     let html = std::fs::read_to_string(html).expect("a report");
-    assert_has(&html, &["\"shapes.js\":\"data:text/javascript;base64,", "\\u003cbpmn:process"]);
+    assert_has(
+        &html,
+        &["\"diagram/shapes.js\":\"data:text/javascript;base64,", "\\u003cbpmn:process"],
+    );
 
     let (code, out, err) =
         run(&mut test_in(EXAMPLE, &["--filter", "DAY 13", "--min-coverage", "51"]));

@@ -11,7 +11,7 @@ use crate::{cargo, output, root, run};
 const SELECTION: [&str; 4] = ["--locked", "--package", "beegate", "--no-default-features"];
 /// Crates that this build must not contain.
 const LEFT_OUT: [&str; 5] =
-    ["beegate-broker", "beegate-engine", "beegate-feel", "roxmltree", "libsqlite3-sys"];
+    ["beegate-broker", "beegate-engine", "beegate-feel", "beegate-bpmn", "libsqlite3-sys"];
 /// The exit code for an invalid configuration.
 const BAD_CONFIGURATION: i32 = 78;
 

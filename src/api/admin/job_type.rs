@@ -7,15 +7,15 @@ use actix_web::http::{Method, StatusCode};
 use actix_web::web::Query;
 use actix_web::{HttpRequest, HttpResponse};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use super::actors::decoded;
 use super::backlog::{Backlog, Count, State};
-use super::listing::{JobType, Listing, type_name};
+use super::listing::{Listing, job_type_of, type_name};
 use super::responses::{json, path, problem};
 use crate::http::Miss;
 use beegate_actors::gateway::{Gateway, JobTypeName, JobTypeReport};
 use beegate_config::JobRule;
+use beegate_rest_model::admin::{JobType, Member, RuleReport};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -37,8 +37,8 @@ struct Details {
     counted: Counted,
     in_progress: u64,
     state: State,
-    rules: Vec<Value>,
-    gateways: Vec<Value>,
+    rules: Vec<RuleReport>,
+    gateways: Vec<Member>,
     warning: Option<String>,
 }
 
@@ -83,7 +83,7 @@ pub(super) async fn details(
     let report = listing.report.job_types.into_iter().find(|report| report.name == name);
     let report = report.unwrap_or(JobTypeReport { name, ..JobTypeReport::default() });
     let JobType { report, state, backlog: count, rules } =
-        JobType::new(report, &gateway.workers().rules(), backlog);
+        job_type_of(report, &gateway.workers().rules(), backlog);
     Some(json(&Details {
         counted: Counted { name: report.name, count },
         in_progress: report.jobs.in_progress,

@@ -4,11 +4,10 @@ use actix_web::http::{Method, StatusCode, header};
 use actix_web::web::{Payload, Query};
 use actix_web::{HttpRequest, HttpResponse};
 use serde::Deserialize;
-use serde_json::{Value, json};
 
 use super::actors::decoded;
 use super::backlog::Backlog;
-use super::listing::{Listing, confirmations, name_of, rule_json, type_name};
+use super::listing::{Listing, confirmations, name_of, rule_report, type_name};
 use super::management::body;
 use super::responses::{json as json_response, problem};
 use crate::http::Miss;
@@ -16,6 +15,7 @@ use beegate_actors::gateway::{Gateway, RuleKind, RuleRequest};
 use beegate_config::{JobRule, parse_duration};
 use beegate_model::{DEFAULT_GROUP, Frontend, Millis};
 use beegate_request_log::{About, Client, Headers, Operation, Short, Status};
+use beegate_rest_model::admin::{RuleChange, RuleReport, Rules};
 
 pub(super) const PREFIX: &str = "/job-types/";
 const REASON_MAX: usize = 256;
@@ -119,15 +119,15 @@ impl Options {
     }
 }
 
-fn rules(gateway: &Gateway, job_type: Option<&str>) -> Vec<Value> {
+fn rules(gateway: &Gateway, job_type: Option<&str>) -> Vec<RuleReport> {
     let mut rules = gateway.workers().rules();
     rules.retain(|rule| job_type.is_none_or(|job_type| job_type == rule.scope.job_type));
-    rules.iter().map(rule_json).collect()
+    rules.iter().map(rule_report).collect()
 }
 
 /// `/job-types`: the rules in effect.
 pub(super) fn all(gateway: &Gateway) -> HttpResponse {
-    json_response(&json!({ "rules": rules(gateway, None) }))
+    json_response(&Rules { rules: rules(gateway, None) })
 }
 
 /// Handles a path that starts with [`PREFIX`].
@@ -198,10 +198,10 @@ async fn apply(
     let (outcomes, listing) =
         tokio::join!(gateway.workers().change(change), Listing::read(gateway, backlog, true));
     let outcomes = outcomes.map_err(|conflict| conflict.to_string())?;
-    Ok(json_response(&json!({
-        "job_type": name.job_type,
-        "rules": rules(gateway, Some(&name.job_type)),
-        "gateways": confirmations(outcomes),
-        "warning": listing.with(ruled.iter().map(name_of)).warning(&name),
-    })))
+    Ok(json_response(&RuleChange {
+        rules: rules(gateway, Some(&name.job_type)),
+        gateways: confirmations(outcomes),
+        warning: listing.with(ruled.iter().map(name_of)).warning(&name),
+        job_type: name.job_type,
+    }))
 }

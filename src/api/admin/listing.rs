@@ -2,30 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use serde::Serialize;
-use serde_json::{Value, json};
-
-use super::backlog::{Backlog, Count, State};
+use super::backlog::{Backlog, state_of};
 use beegate_actors::gateway::{
     Gateway, JobTypeName, JobTypeReport, MemberOutcome, Report, Rule, RuleKind,
 };
 use beegate_model::DEFAULT_GROUP;
 use beegate_request_log::iso_time;
+use beegate_rest_model::admin::{JobType, Member, Reply, RuleReport};
 use beegate_runtime::clock::wall;
-
-#[derive(Serialize)]
-pub(super) struct JobType {
-    #[serde(flatten)]
-    pub(super) report: JobTypeReport,
-    pub(super) state: State,
-    pub(super) backlog: Count,
-    pub(super) rules: Vec<Value>,
-}
 
 pub(super) struct Listing {
     pub(super) report: Report,
     /// The gateways that were asked.
-    pub(super) gateways: Vec<Value>,
+    pub(super) gateways: Vec<Member>,
 }
 
 impl Listing {
@@ -64,18 +53,16 @@ impl Listing {
     }
 }
 
-impl JobType {
-    pub(super) fn new(report: JobTypeReport, rules: &[Rule], backlog: &Backlog) -> Self {
-        let rules: Vec<_> = rules.iter().filter(|rule| name_of(rule) == report.name).collect();
-        let is_paused =
-            rules.iter().any(|rule| rule.kind() == RuleKind::Pause && rule.scope.tenant.is_none());
-        let count = backlog.count(&report.name);
-        Self {
-            state: State::of(&report, &count, is_paused),
-            rules: rules.into_iter().map(rule_json).collect(),
-            backlog: count,
-            report,
-        }
+pub(super) fn job_type_of(report: JobTypeReport, rules: &[Rule], backlog: &Backlog) -> JobType {
+    let rules: Vec<_> = rules.iter().filter(|rule| name_of(rule) == report.name).collect();
+    let is_paused =
+        rules.iter().any(|rule| rule.kind() == RuleKind::Pause && rule.scope.tenant.is_none());
+    let count = backlog.count(&report.name);
+    JobType {
+        state: state_of(&report, &count, is_paused),
+        rules: rules.into_iter().map(rule_report).collect(),
+        backlog: count,
+        report,
     }
 }
 
@@ -88,27 +75,35 @@ pub(super) fn name_of(rule: &Rule) -> JobTypeName {
     type_name(&rule.scope.job_type, Some(&rule.scope.physical_tenant))
 }
 
-pub(super) fn rule_json(rule: &Rule) -> Value {
-    let mut value = json!(rule);
-    value["kind"] = json!(rule.kind());
-    value["expires_at"] = json!(rule.expires_at.map(iso_time));
-    value["expires_in_ms"] = json!(rule.expires_at.map(|at| (at - wall()).0.max(0)));
-    value
+pub(super) fn rule_report(rule: &Rule) -> RuleReport {
+    let word = |variant: serde_json::Value| variant.as_str().unwrap_or_default().to_owned();
+    RuleReport {
+        name: name_of(rule),
+        tenant: rule.scope.tenant.clone(),
+        kind: word(serde_json::json!(rule.kind())),
+        jobs_per_second: rule.jobs_per_second,
+        concurrent: rule.concurrent,
+        expires_at: rule.expires_at.map(iso_time),
+        expires_in_ms: rule.expires_at.map(|at| (at - wall()).0.max(0)),
+        source: word(serde_json::json!(rule.source)),
+        gateway: rule.gateway.clone(),
+        set_by: rule.set_by.clone(),
+        reason: rule.reason.clone(),
+    }
 }
 
-fn member(MemberOutcome { member_id, own, error, admin_url }: MemberOutcome) -> Value {
-    json!({
-        "member_id": member_id,
-        "own": own,
-        "responded": error.is_none(),
-        "error": error,
-        "admin_url": admin_url,
-    })
+fn member(MemberOutcome { member_id, own, error, admin_url }: MemberOutcome) -> Member {
+    Member { member_id, own, reply: Reply::Report { responded: error.is_none(), admin_url }, error }
 }
 
 /// Whether each gateway has applied a change.
-pub(super) fn confirmations(outcomes: Vec<MemberOutcome>) -> Vec<Value> {
-    let entry = |MemberOutcome { member_id, own, error, .. }| json!({ "member_id": member_id, "own": own, "applied": error.is_none(), "error": error });
+pub(super) fn confirmations(outcomes: Vec<MemberOutcome>) -> Vec<Member> {
+    let entry = |MemberOutcome { member_id, own, error, .. }| Member {
+        member_id,
+        own,
+        reply: Reply::Change { applied: error.is_none() },
+        error,
+    };
     outcomes.into_iter().map(entry).collect()
 }
 

@@ -4,16 +4,16 @@ use actix_web::http::{Method, StatusCode, header};
 use actix_web::web::Query;
 use actix_web::{HttpRequest, HttpResponse};
 use serde::Deserialize;
-use serde_json::json;
 
 use super::actors::decoded;
 use super::backlog::Backlog;
-use super::listing::{JobType, Listing, confirmations, name_of, suggestion};
+use super::listing::{Listing, confirmations, job_type_of, name_of, suggestion};
 use super::responses::{json as json_response, problem};
 use crate::http::Miss;
 use beegate_actors::gateway::{Gateway, WORKER_LIMITS};
 use beegate_model::Frontend;
 use beegate_request_log::{Client, Headers, Operation, Status};
+use beegate_rest_model::admin::{Disconnection, Workers};
 
 /// How disconnecting a worker appears in the request and audit logs.
 const DISCONNECT: Operation =
@@ -61,12 +61,12 @@ pub(super) async fn all(
     let Listing { report, gateways } = listing.with(rules.iter().map(name_of));
     let selected =
         report.job_types.into_iter().filter(|report| parameters.selects(&report.name.job_type));
-    json_response(&json!({
-        "job_types": selected.map(|report| JobType::new(report, &rules, backlog)).collect::<Vec<_>>(),
-        "gateways": gateways,
-        "truncated": report.truncated,
-        "limits": WORKER_LIMITS,
-    }))
+    json_response(&Workers {
+        job_types: selected.map(|report| job_type_of(report, &rules, backlog)).collect(),
+        gateways,
+        truncated: report.truncated,
+        limits: WORKER_LIMITS,
+    })
 }
 
 /// Handles `/workers/{name}`; `None` for any other path.
@@ -112,9 +112,6 @@ async fn disconnect(
     let clients = named.iter().flat_map(|worker| &worker.clients);
     let open_calls: usize = clients.map(|client| client.open_calls).sum();
     let outcomes = gateway.workers().disconnect(&name, parameters.job_type, whole_fleet).await;
-    HttpResponse::Accepted().json(json!({
-        "worker": name,
-        "open_calls": open_calls,
-        "gateways": confirmations(outcomes),
-    }))
+    let gateways = confirmations(outcomes);
+    HttpResponse::Accepted().json(Disconnection { worker: name, open_calls, gateways })
 }

@@ -4,12 +4,14 @@ import { $, text } from './dom.js';
 
 const STORAGE_KEY = 'beegate-token';
 
+const isPassword = (entered) => 'passwords' in $('token').dataset && entered.includes(':');
+
 /** The `authorization` header, if credentials are stored. */
 export function authHeaders() {
   const token = sessionStorage.getItem(STORAGE_KEY);
   if (!token) return {};
-  const isPassword = 'passwords' in $('token').dataset && token.includes(':');
-  return { authorization: isPassword ? `Basic ${btoa(token)}` : `Bearer ${token}` };
+  const utf8 = String.fromCharCode(...new TextEncoder().encode(token));
+  return { authorization: isPassword(token) ? `Basic ${btoa(utf8)}` : `Bearer ${token}` };
 }
 
 /** Whether the login form is visible. */
@@ -28,8 +30,10 @@ export function showLogin() {
 export function login(then) {
   $('login-form').addEventListener('submit', (event) => {
     event.preventDefault();
-    const value = $('token').value.trim();
-    if (!/^[\x21-\x7e]+$/.test(value)) return text($('login-why'), 'A token consists of visible ASCII characters.');
+    const entered = $('token').value;
+    const value = isPassword(entered) ? entered : entered.trim();
+    if (!isPassword(value) && !/^[\x21-\x7e]+$/.test(value))
+      return text($('login-why'), 'A token consists of visible ASCII characters.');
     sessionStorage.setItem(STORAGE_KEY, value);
     $('token').value = '';
     $('login').hidden = true;

@@ -197,7 +197,9 @@ impl Call<'_> {
             }
             // Boxed, so that commands do not carry its state.
             Action::ActivateJobs => Box::pin(self.activate_jobs()).await,
-            Action::Documents(_) => Err(Problem::bad_request("Failed to read request")),
+            Action::Documents(_) | Action::Page(_) => {
+                Err(Problem::bad_request("Failed to read request"))
+            }
             Action::Topology => {
                 let (peer, cluster) = (self.peer(), self.gateway().view());
                 let view = self.frontend.fleet.topology(model::Frontend::Rest, peer, &cluster);

@@ -402,6 +402,14 @@ async fn respond(
         _ => Vec::new(),
     };
     let action = found.endpoint.action;
+    if let Action::Page(action) = action {
+        let api = Api { request, frontend, caller };
+        // Boxed, so that commands do not carry its state.
+        let response = Box::pin(page::operations::respond(&api, action, key.0, &body)).await;
+        // Its calls have noted their own operations, and the last of them is a search.
+        note(|note| (note.operation, note.key) = (found.endpoint.operation(), Some(key)));
+        return response;
+    }
     let keys = frontend.keys(&physical_tenant.as_ref().unwrap_or(&frontend.gateway).view());
     let response_format = media::response_format(request.headers(), keys);
     let call = Call {

@@ -89,10 +89,21 @@ pub(super) enum Action {
     OpenApi,
     /// Converts Markdown to HTML for the web page.
     Markdown,
+    /// Runs an operation for the web page, as several calls of the REST API.
+    Page(PageAction),
     /// Forwards the request to the cluster's REST API.
     Forward { changes: bool },
     /// Always fails as a bad request with this detail, as the JVM gateway does.
     Refuse(&'static str),
+}
+
+/// An operation that the web page shares with the commands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum PageAction {
+    Tree,
+    PlanMigration,
+    PlanRerun,
+    Resolve,
 }
 
 /// An operation on documents (rest-v2 §5.7).
@@ -132,6 +143,7 @@ impl Endpoint {
             }
             Action::Documents(_) => CallKind::ChangeDocuments,
             Action::Forward { changes } => CallKind::Forwarded { changes },
+            Action::Page(action) => CallKind::Forwarded { changes: action == PageAction::Resolve },
             Action::Topology
             | Action::License
             | Action::Status
@@ -153,6 +165,7 @@ impl Endpoint {
                 | Action::Fleet
                 | Action::OpenApi
                 | Action::Markdown
+                | Action::Page(_)
         );
         !of_default
     }

@@ -5,7 +5,6 @@ use actix_web::body::to_bytes_limited;
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse};
 use bytes::Bytes;
-use serde_json::Value as Json;
 
 use super::action::{Call, named, session};
 use super::forward::{self, ForwardError, Forwarded, RequestBody, Target};
@@ -14,9 +13,10 @@ use super::problem::Problem;
 use super::request::media::{self, ResponseFormat};
 use super::transport::connection::Connection;
 use super::v2::resources;
-use crate::call::Caller;
+use crate::call::{Caller, is_large, offload};
 use beegate_config::KeyForm;
 use beegate_model::CommandKind;
+use beegate_operations::{Failure, Rest};
 use beegate_request_log::note;
 
 /// The maximum size of a response, which is held in memory.
@@ -36,16 +36,52 @@ pub(super) struct Outcome {
     pub(super) body: Bytes,
 }
 
-impl Api<'_> {
-    /// Calls an operation. `target` is its path and query, without the base path. Keys in the
-    /// response are strings.
-    pub(super) async fn call(&self, method: Method, target: &str, body: Option<&Json>) -> Outcome {
-        let (path, query) = target.split_once('?').map_or((target, None), |(p, q)| (p, Some(q)));
-        let body = body.map_or_else(Bytes::new, |body| body.to_string().into());
-        let response = self.execute(method, path, query, body).await;
-        read(response.unwrap_or_else(|problem| problem.response(path)), path).await
+impl From<Problem> for Outcome {
+    fn from(problem: Problem) -> Self {
+        Self { status: problem.status(), body: problem.body("about:blank").into() }
+    }
+}
+
+impl Failure for Outcome {
+    fn refused(reason: String) -> Self {
+        Problem::new(StatusCode::CONFLICT, "INVALID_STATE", reason).into()
     }
 
+    fn unreadable(reason: String) -> Self {
+        Problem::new(StatusCode::BAD_GATEWAY, "ABORTED", reason).into()
+    }
+
+    fn response(&self) -> Option<(http::StatusCode, &str)> {
+        Some((self.status.as_u16().try_into().ok()?, str::from_utf8(&self.body).ok()?))
+    }
+}
+
+/// Keys in the responses are strings.
+impl Rest for Api<'_> {
+    type Error = Outcome;
+
+    async fn fetch(&self, verb: http::Method, path: &str, body: String) -> Result<Bytes, Outcome> {
+        let method = verb.as_str().parse().expect("both versions of `http` have the same methods");
+        let target = &*format!("/v2/{path}");
+        let (path, query) = target.split_once('?').map_or((target, None), |(p, q)| (p, Some(q)));
+        let response = Box::pin(self.execute(method, path, query, body.into())).await;
+        let outcome = read(response.unwrap_or_else(|problem| problem.response(path)), path).await;
+        if outcome.status.is_success() { Ok(outcome.body) } else { Err(outcome) }
+    }
+
+    async fn parse<T: Send + 'static>(
+        &self,
+        body: Bytes,
+        parser: fn(&[u8]) -> T,
+    ) -> Result<T, Outcome> {
+        if !is_large(body.len()) {
+            return Ok(parser(&body));
+        }
+        Ok(offload(move || parser(&body)).await.map_err(Problem::from)?)
+    }
+}
+
+impl Api<'_> {
     /// Gets a path from the embedded broker, although the gateway serves that path itself.
     pub(super) async fn get_from_broker(&self, path: &str) -> Outcome {
         let response = self.forward(Target::internal(Method::GET, path, None), Bytes::new()).await;
@@ -66,7 +102,7 @@ impl Api<'_> {
         // The access and audit logs show what was done, not how it was requested.
         note(|note| note.operation = found.endpoint.operation());
         if found.endpoint.is_forwarded() {
-            return self.forward(Target::internal(method, path, query), body).await;
+            return self.forward(Target::internal(method, path, query).own(), body).await;
         }
         let call = Call {
             request: self.request,

@@ -45,6 +45,8 @@ impl ApiRequest {
 pub enum ApiResponse {
     /// 200 with JSON.
     Json(Json),
+    /// 200 with JSON that holds variables, and is therefore passed on as text.
+    JsonText(String),
     /// 201 with the JSON of the created entity.
     Created(Json),
     /// 200 with XML.

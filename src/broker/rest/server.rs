@@ -86,6 +86,7 @@ impl Server {
             Err(error) => error.into_response(&path),
         };
         match outcome {
+            ApiResponse::JsonText(json) => response(200, "application/json", json),
             ApiResponse::Json(json) => response(200, "application/json", json.to_string()),
             ApiResponse::Created(json) => response(201, "application/json", json.to_string()),
             ApiResponse::Xml(xml) => response(200, "text/xml", xml),

@@ -218,7 +218,7 @@ impl<'a> Visible<'a> {
     }
 
     /// A task is visible by its process, by its key, or by a property that names the caller.
-    fn user_tasks(&self) -> Option<String> {
+    pub fn user_tasks(&self) -> Option<String> {
         let access = self.access;
         let read = Permission::new("USER_TASK", "READ");
         let mut any = vec![

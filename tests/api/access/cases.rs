@@ -245,6 +245,9 @@ static EXEMPT: &[(&str, &[&str])] = &[
         "POST /v2/job-types/status",
     ]),
     ("It converts the request and reads nothing", &["POST /page/markdown"]),
+    ("It only calls other routes as its caller, which `operations/page.rs` tests", &[
+        "read /page/instances/*", "POST /page/instances/*", "POST /page/incidents/*",
+    ]),
     ("`logins` tests it", &[
         "GET /v2/authentication/me", "POST /v2/authentication/me/authorizations/search", "POST /v2/setup/user",
     ]),

@@ -190,8 +190,8 @@ window.parseXml = (xml) =>
 
 window.ownDiagram = async (xml) => {
   const [{ readModel }, { draw }, parsed] = await Promise.all([
-    import('/page/bpmn.js'),
-    import('/page/diagram.js'),
+    import('/page/model/bpmn.js'),
+    import('/page/diagram/diagram.js'),
     window.parseXml(xml),
   ]);
   const container = Object.assign(document.createElement('div'), { className: 'diagram' });
@@ -216,8 +216,8 @@ window.ownDiagram = async (xml) => {
 /** Gives every element badges, and returns what is covered by one or lies outside the fitted view. */
 window.hiddenBadges = async (xml) => {
   const [{ readModel }, { draw }, parsed] = await Promise.all([
-    import('/page/bpmn.js'),
-    import('/page/diagram.js'),
+    import('/page/model/bpmn.js'),
+    import('/page/diagram/diagram.js'),
     window.parseXml(xml),
   ]);
   const container = Object.assign(document.createElement('div'), { className: 'diagram' });

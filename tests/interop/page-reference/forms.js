@@ -112,7 +112,7 @@ function ownStep(field, step) {
 }
 
 window.ownForm = async (schema, variables, steps) => {
-  const { formFields } = await import('/page/form.js');
+  const { formFields } = await import('/page/forms/form.js');
   const form = formFields(schema, variables);
   const { element } = form;
   document.body.replaceChildren(element);

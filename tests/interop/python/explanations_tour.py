@@ -17,7 +17,11 @@ from processes_tour import DROP, MODELS, REST, looks, press, select, write
 AS_CLUSTER = """
 const send = window.fetch;
 const own = /timers|-messages|gateway-evaluations|variable-changes|visible-variables|tree$|explanation$|test-case$/;
-window.fetch = async (url, request) => (own.test(url) ? new Response('{}', { status: 404 }) : send(url, request));
+window.fetch = async (url, request) => {
+  if (own.test(url)) return new Response('{}', { status: 404 });
+  const response = await send(url, request);
+  return /rerun-plan$/.test(url) ? Response.json({ ...(await response.json()), isCurrent: true }) : response;
+};
 """
 
 # The buttons of the current view that are outside the window's width, or outside a part that scrolls.

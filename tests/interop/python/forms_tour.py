@@ -35,7 +35,7 @@ found?.focus();
 return found === document.activeElement;
 """
 SHOW_FORM = """
-return import('/page/form.js').then(({ formFields }) => {
+return import('/page/forms/form.js').then(({ formFields }) => {
   window.form = formFields({ components: arguments[0] }, arguments[1]);
   document.getElementById('task-fields').replaceChildren(window.form.element);
   document.getElementById('task-form').hidden = false;

@@ -254,6 +254,19 @@ def tries_a_decision(page: Page) -> None:
     press(page, "dialog", "Close")
 
 
+def logs_in_with_any_password(page: Page) -> None:
+    header = page.browser.run("""
+    return import('/page/token.js').then(({ authHeaders }) => {
+      document.getElementById('token').value = 'test:123£ ';
+      document.getElementById('login-form').requestSubmit();
+      const { authorization } = authHeaders();
+      sessionStorage.clear();
+      return authorization;
+    });
+    """)
+    check(header == "Basic dGVzdDoxMjPCoyA=", "a password is sent whole, in UTF-8", header)
+
+
 def works_on_a_cluster(page: Page) -> None:
     page.browser.devtools("Page.addScriptToEvaluateOnNewDocument", source=AS_CLUSTER)
     go(page, f"#instances/{start(parcels=PARCELS, weight=2)}")
@@ -294,6 +307,7 @@ def main() -> None:
                 migrates_by_id,
                 downloads_a_test,
                 tries_a_decision,
+                logs_in_with_any_password,
                 works_on_a_cluster,
             ):
                 step(page)

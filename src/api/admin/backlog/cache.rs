@@ -5,13 +5,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::future::join_all;
-use serde::Serialize;
 
 use super::search::Search;
 use super::survey::{self, Survey, TYPES_MAX};
 use beegate_actors::gateway::JobTypeName;
 use beegate_config::Config;
 use beegate_model::Millis;
+use beegate_rest_model::admin::Count;
 use beegate_runtime::clock::Clock;
 
 /// How long a request waits for a survey. KEDA gives up after three seconds.
@@ -20,32 +20,6 @@ const PATIENCE: Duration = Duration::from_secs(2);
 const STALE_AFTER: Millis = Millis(60_000);
 /// How many of the counted types may be chosen by requests.
 const REQUESTED_MAX: usize = TYPES_MAX / 4;
-
-/// What is known about the open jobs of a type.
-#[derive(Clone, Debug, Default, Serialize)]
-pub(crate) struct Count {
-    /// Includes the jobs in progress. `None` if it is unknown.
-    pub(crate) open: Option<u64>,
-    /// Whether the search stopped counting, so that there are more.
-    pub(crate) capped: bool,
-    /// Whether it could not be refreshed.
-    pub(crate) stale: bool,
-    pub(crate) oldest_age_ms: Option<i64>,
-    pub(crate) counted_ms_ago: Option<i64>,
-    /// Why it is unknown or stale.
-    pub(crate) error: Option<String>,
-}
-
-impl Count {
-    fn unknown(reason: &str) -> Self {
-        Self { error: Some(reason.to_owned()), ..Self::default() }
-    }
-
-    /// The number of open jobs, unless it is unknown or stale.
-    pub(crate) fn current(&self) -> Option<u64> {
-        self.open.filter(|_| !self.stale)
-    }
-}
 
 /// The cached surveys of one physical tenant.
 #[derive(Debug, Default)]

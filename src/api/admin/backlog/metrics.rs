@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use super::cache::{Backlog, Count};
+use super::cache::Backlog;
 use super::survey::TYPES_MAX;
 use beegate_actors::gateway::Report;
 use beegate_metrics::{Exposition, Kind};
 use beegate_model::{DEFAULT_GROUP, PHYSICAL_TENANT};
+use beegate_rest_model::admin::Count;
 
 const CURRENT: &str = "beegate_backlog_current";
 const OPEN: &str = "beegate_job_type_open_jobs";

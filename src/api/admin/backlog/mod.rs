@@ -12,6 +12,7 @@ mod search;
 mod state;
 mod survey;
 
-pub(super) use cache::{Backlog, Count};
+pub(super) use beegate_rest_model::admin::{Count, State};
+pub(super) use cache::Backlog;
 pub(super) use metrics::expose;
-pub(super) use state::State;
+pub(super) use state::state_of;

@@ -1,53 +1,30 @@
 //! How a job type is doing, judged from its open jobs and from what its workers do.
 
-use serde::Serialize;
-
-use super::cache::Count;
 use beegate_actors::gateway::JobTypeReport;
+use beegate_rest_model::admin::{Count, State};
 
 /// A type makes progress if a job was finished within this time.
 const PROGRESS_MS: i64 = 60_000;
 
-/// The state of a job type. `docs/concepts/backlog.md` explains them to operators.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum State {
-    Paused,
-    NoWorker,
-    /// Jobs wait without progress, and the oldest is not new.
-    Stalled,
-    /// Jobs wait without progress, but they are new or wait for people.
-    Waiting,
-    /// Jobs wait, and there is progress.
-    Busy,
-    /// Workers have all open jobs, and have not finished one recently.
-    Running,
-    Ok,
-    /// There is neither a current count nor progress.
-    Unknown,
-}
-
-impl State {
-    pub(crate) fn of(report: &JobTypeReport, count: &Count, is_paused: bool) -> Self {
-        let progresses = report.finished_ms_ago.is_some_and(|age| age < PROGRESS_MS);
-        let is_new = count.oldest_age_ms.is_some_and(|age| age < PROGRESS_MS);
-        let waiting = count.current().map(|open| open.saturating_sub(report.jobs.in_progress));
-        match waiting {
-            _ if is_paused => Self::Paused,
-            Some(0) if progresses || count.open == Some(0) => {
-                // Jobs may have been announced since the count.
-                let is_newer = report.announced_ms_ago < count.counted_ms_ago;
-                if report.without_worker && is_newer { Self::NoWorker } else { Self::Ok }
-            }
-            Some(0) => Self::Running,
-            Some(_) if report.is_unserved() => Self::NoWorker,
-            Some(_) if progresses => Self::Busy,
-            Some(_) if is_new || report.name.is_user_task() => Self::Waiting,
-            Some(_) => Self::Stalled,
-            None if report.without_worker => Self::NoWorker,
-            None if progresses => Self::Ok,
-            None => Self::Unknown,
+pub(crate) fn state_of(report: &JobTypeReport, count: &Count, is_paused: bool) -> State {
+    let progresses = report.finished_ms_ago.is_some_and(|age| age < PROGRESS_MS);
+    let is_new = count.oldest_age_ms.is_some_and(|age| age < PROGRESS_MS);
+    let waiting = count.current().map(|open| open.saturating_sub(report.jobs.in_progress));
+    match waiting {
+        _ if is_paused => State::Paused,
+        Some(0) if progresses || count.open == Some(0) => {
+            // Jobs may have been announced since the count.
+            let is_newer = report.announced_ms_ago < count.counted_ms_ago;
+            if report.without_worker && is_newer { State::NoWorker } else { State::Ok }
         }
+        Some(0) => State::Running,
+        Some(_) if report.is_unserved() => State::NoWorker,
+        Some(_) if progresses => State::Busy,
+        Some(_) if is_new || report.name.is_user_task() => State::Waiting,
+        Some(_) => State::Stalled,
+        None if report.without_worker => State::NoWorker,
+        None if progresses => State::Ok,
+        None => State::Unknown,
     }
 }
 
@@ -84,20 +61,20 @@ mod tests {
             (recent, Count::default(), State::Ok),
         ] {
             assert_eq!(
-                State::of(&served(finished), &count, false),
+                state_of(&served(finished), &count, false),
                 expected,
                 "{finished:?} {count:?}"
             );
-            assert_eq!(State::of(&served(finished), &count, true), State::Paused);
+            assert_eq!(state_of(&served(finished), &count, true), State::Paused);
         }
     }
 
     #[test]
     fn waiting_jobs_need_a_worker_unless_people_complete_them() {
         let mut report = JobTypeReport::default();
-        assert_eq!(State::of(&report, &count(1, None), false), State::NoWorker);
+        assert_eq!(state_of(&report, &count(1, None), false), State::NoWorker);
         report.name.job_type = "io.camunda.zeebe:userTask".to_owned();
-        assert_eq!(State::of(&report, &count(1, None), false), State::Waiting);
+        assert_eq!(state_of(&report, &count(1, None), false), State::Waiting);
     }
 
     #[test]
@@ -106,7 +83,7 @@ mod tests {
             let announced_ms_ago = Some(announced);
             let report =
                 JobTypeReport { without_worker: true, announced_ms_ago, ..Default::default() };
-            assert_eq!(State::of(&report, &count(0, None), false), expected);
+            assert_eq!(state_of(&report, &count(0, None), false), expected);
         }
     }
 }

@@ -28,7 +28,7 @@ use actix_web::http::{Method, StatusCode, Version};
 use actix_web::web::Payload;
 use actix_web::{HttpRequest, HttpResponse};
 use bytes::Bytes;
-use http::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_LENGTH};
+use http::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderMap, Request, Response};
 use hyper::body::Incoming;
 use tokio::sync::Semaphore;
@@ -253,6 +253,11 @@ impl Forwarder {
         let streamed = matches!(body, Outgoing::Streamed(_));
         if let Some(length) = announced_length(request.headers()).filter(|_| streamed) {
             headers.insert(CONTENT_LENGTH, length.into());
+        }
+        if target.is_own {
+            headers.remove(ACCEPT_ENCODING);
+            headers.insert(ACCEPT, http::HeaderValue::from_static(beegate_operations::ACCEPTED));
+            headers.insert(CONTENT_TYPE, http::HeaderValue::from_static("application/json"));
         }
         // The gateway edits these two kinds of response, so they must not be compressed.
         let accept = headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();

@@ -77,6 +77,8 @@ pub(in crate::http) struct Target {
     pub(in crate::http) access: Access,
     /// Whether the request changes nothing and may therefore be sent twice.
     pub(super) safe: bool,
+    /// Whether the gateway wrote the body and reads the response, whatever the client accepts.
+    pub(super) is_own: bool,
     /// The row of the HTTP metrics.
     pub(in crate::http) index: usize,
     pub(in crate::http) operation: Operation,
@@ -94,10 +96,16 @@ impl Target {
             path: path.to_owned(),
             query: query.map(str::to_owned),
             access: Access::Gateway,
+            is_own: false,
             index: 0,
             operation: Operation::unknown("other"),
             key: None,
         }
+    }
+
+    /// The same target, for a response that the gateway reads itself.
+    pub(in crate::http) fn own(self) -> Self {
+        Self { is_own: true, ..self }
     }
 }
 
@@ -251,6 +259,7 @@ impl Routes {
             query: None,
             access: if session || is_public { Access::Open } else { access },
             safe,
+            is_own: false,
             index,
             operation: CallKind::Forwarded { changes: !safe }
                 .operation(METHODS[method_index], name),

@@ -17,6 +17,7 @@ use serde_json::{Value as Json, json};
 use super::internal::Api;
 use super::openapi::searches;
 use super::request::media;
+use beegate_rest_model::{Object, object};
 use protocol::{
     Error, INTERNAL_ERROR, INVALID_PARAMS, INVALID_REQUEST, METHOD_NOT_FOUND, PARSE_ERROR,
     UNSUPPORTED_VERSION, VERSION_HEADER, VERSIONS,
@@ -35,21 +36,25 @@ pub(super) async fn respond(api: &Api<'_>, body: &[u8]) -> HttpResponse {
         let message = "The Content-Type must be application/json".to_owned();
         return refuse(StatusCode::UNSUPPORTED_MEDIA_TYPE, INVALID_REQUEST, message);
     }
-    let message: Json = match serde_json::from_slice(body) {
-        Ok(message) => message,
+    let message: Object = match serde_json::from_slice::<beegate_rest_model::Json>(body) {
+        Ok(message) => message.read().unwrap_or_default(),
         Err(error) => return refuse(StatusCode::BAD_REQUEST, PARSE_ERROR, error.to_string()),
     };
+    let id: Option<Json> = message.member("id");
     let version = headers.get(VERSION_HEADER).map(|it| String::from_utf8_lossy(it.as_bytes()));
     if let Some(requested) = version.filter(|version| !VERSIONS.contains(&version.as_ref())) {
-        return unsupported_version(&message["id"], &requested);
+        return unsupported_version(&id.unwrap_or_default(), &requested);
     }
-    match (message["jsonrpc"].as_str(), message["method"].as_str(), message.get("id")) {
+    let [protocol, method] = ["jsonrpc", "method"].map(|name| message.member::<String>(name));
+    match (protocol.as_deref(), method.as_deref(), &id) {
         (Some("2.0"), Some(method), Some(id @ (Json::String(_) | Json::Number(_)))) => {
-            let params = &message["params"];
-            if !metadata::is_required(headers, params) {
+            let params = &message.member::<Object>("params").unwrap_or_default().without_nulls();
+            let envelope =
+                &Json::from_iter(["_meta", "name"].map(|name| (name, params.member::<Json>(name))));
+            if !metadata::is_required(headers, envelope) {
                 return reply(StatusCode::OK, id, execute_older(api, method, params).await);
             }
-            if let Err(error) = metadata::check(headers, method, params) {
+            if let Err(error) = metadata::check(headers, method, envelope) {
                 return reply(StatusCode::BAD_REQUEST, id, Err(error));
             }
             match execute_newest(api, method, params).await {
@@ -66,12 +71,11 @@ pub(super) async fn respond(api: &Api<'_>, body: &[u8]) -> HttpResponse {
     }
 }
 
-fn reply(status: StatusCode, id: &Json, outcome: Result<Json, Error>) -> HttpResponse {
+fn reply(status: StatusCode, id: &Json, outcome: Result<Object, Error>) -> HttpResponse {
+    let head = object! {"jsonrpc": "2.0", "id": id};
     HttpResponse::build(status).json(match outcome {
-        Ok(result) => json!({"jsonrpc": "2.0", "id": id, "result": result}),
-        Err((code, message)) => {
-            json!({"jsonrpc": "2.0", "id": id, "error": {"code": code, "message": message}})
-        }
+        Ok(result) => head.with("result", &result),
+        Err((code, message)) => head.with("error", &json!({"code": code, "message": message})),
     })
 }
 
@@ -87,53 +91,54 @@ fn server_info() -> Json {
     json!({"name": "beegate", "version": env!("CARGO_PKG_VERSION")})
 }
 
-async fn execute_newest(api: &Api<'_>, method: &str, params: &Json) -> Result<Json, Error> {
+async fn execute_newest(api: &Api<'_>, method: &str, params: &Object) -> Result<Object, Error> {
     let mut result = match method {
-        "server/discover" => json!({"supportedVersions": VERSIONS, "capabilities": {"tools": {}}}),
+        "server/discover" => {
+            object! {"supportedVersions": VERSIONS, "capabilities": json!({"tools": {}})}
+        }
         _ => execute(api, method, params).await?,
     };
-    result["resultType"] = "complete".into();
-    result["_meta"] = json!({"io.modelcontextprotocol/serverInfo": server_info()});
+    let metadata = json!({"io.modelcontextprotocol/serverInfo": server_info()});
+    result = result.with("resultType", "complete").with("_meta", &metadata);
     if matches!(method, "server/discover" | "tools/list") {
         // These change only with a restart, but may require authentication.
-        result["ttlMs"] = 60_000.into();
-        result["cacheScope"] = "private".into();
+        result = result.with("ttlMs", &60_000).with("cacheScope", "private");
     }
     Ok(result)
 }
 
-async fn execute_older(api: &Api<'_>, method: &str, params: &Json) -> Result<Json, Error> {
+async fn execute_older(api: &Api<'_>, method: &str, params: &Object) -> Result<Object, Error> {
     match method {
         "initialize" => {
             let [_, older @ ..] = VERSIONS;
-            let requested = older.into_iter().find(|known| params["protocolVersion"] == *known);
-            Ok(json!({
+            let requested: String = params.member("protocolVersion").unwrap_or_default();
+            let requested = older.into_iter().find(|known| requested == *known);
+            Ok(object! {
                 "protocolVersion": requested.unwrap_or(older[0]),
-                "capabilities": {"tools": {}},
+                "capabilities": json!({"tools": {}}),
                 "serverInfo": server_info(),
-            }))
+            })
         }
-        "ping" => Ok(json!({})),
+        "ping" => Ok(object! {}),
         _ => execute(api, method, params).await,
     }
 }
 
 /// Executes a method that all versions have.
-async fn execute(api: &Api<'_>, method: &str, params: &Json) -> Result<Json, Error> {
+async fn execute(api: &Api<'_>, method: &str, params: &Object) -> Result<Object, Error> {
     match method {
         "tools/list" => {
             let document = searches::document(api).await;
             let document = document.map_err(|it| (INTERNAL_ERROR, it.body(api.request.path())))?;
             let tools = TOOLS.iter().map(|tool| schema::describe(tool, &document));
-            Ok(json!({"tools": Json::from_iter(tools)}))
+            Ok(object! {"tools": Json::from_iter(tools)})
         }
         "tools/call" => {
-            let name = &params["name"];
+            let name: Json = params.member("name").unwrap_or_default();
             let tool = TOOLS.iter().find(|tool| name == tool.name);
             let tool = tool.ok_or_else(|| (INVALID_PARAMS, format!("There is no tool {name}")))?;
-            match &params["arguments"] {
-                Json::Object(arguments) => Ok(tool.call(api, arguments.clone()).await),
-                Json::Null => Ok(tool.call(api, serde_json::Map::new()).await),
+            match params.0.get("arguments").map_or(Ok(object! {}), |given| given.read()) {
+                Ok(arguments) => Ok(tool.call(api, arguments).await),
                 _ => Err((INVALID_PARAMS, "The arguments must be an object".to_owned())),
             }
         }

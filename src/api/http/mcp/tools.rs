@@ -1,10 +1,12 @@
 //! The tools that Camunda 8.9 documents, each as calls of the REST API.
 
-use actix_web::http::Method;
-use serde_json::{Map, Value as Json, json};
+use http::Method;
+use serde_json::{Value, json};
 
 use super::super::internal::{Api, Outcome};
 use super::super::problem::Problem;
+use beegate_operations::{Rest as _, incidents};
+use beegate_rest_model::{Json, Key, Object, object};
 
 /// A tool and its REST operation.
 #[derive(Debug)]
@@ -71,10 +73,8 @@ pub(super) static TOOLS: &[Tool] = &[
         "Returns one variable with its whole value, as JSON."),
 ];
 
-type Arguments = Map<String, Json>;
-
-/// The body of a successful response, or a problem document.
-type Done = Result<Json, Json>;
+/// The body of a successful response, or a sentence.
+type Done = Result<String, Outcome>;
 
 impl Tool {
     pub(super) fn method(&self) -> Method {
@@ -87,122 +87,100 @@ impl Tool {
     }
 
     /// Calls the tool. An error is a result too, so that the model can react to it.
-    pub(super) async fn call(&self, api: &Api<'_>, arguments: Arguments) -> Json {
-        let done = self.run(api, arguments).await;
+    pub(super) async fn call(&self, api: &Api<'_>, arguments: Object) -> Object {
+        // Models send null for parameters that they do not use.
+        let done = self.run(api, arguments.without_nulls()).await;
         let is_error = done.is_err();
-        let (Ok(value) | Err(value)) = done;
-        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        let mut result = json!({"content": [{"type": "text", "text": text}], "isError": is_error});
-        if value.is_object() {
-            result["structuredContent"] = value;
-        }
-        result
+        let text = done.unwrap_or_else(|error| String::from_utf8_lossy(&error.body).into_owned());
+        let result = object! {
+            "content": [object! {"type": "text", "text": text}],
+            "isError": is_error,
+            "structuredContent": serde_json::from_str::<Object>(&text).ok(),
+        };
+        result.without_nulls()
     }
 
-    async fn run(&self, api: &Api<'_>, mut arguments: Arguments) -> Done {
-        // Models send null for parameters that they do not use.
-        arguments.retain(|_, value| !value.is_null());
-        let (mut path, mut key) = (self.path.to_owned(), 0);
+    async fn run(&self, api: &Api<'_>, mut arguments: Object) -> Done {
+        let (mut path, mut key) = (self.path.replace("/v2/", ""), Key(0));
         if let Some(name) = self.key() {
-            let given = arguments.remove(name).unwrap_or_default();
-            let number = given.as_u64().or_else(|| given.as_str()?.parse().ok());
+            let given = arguments.0.shift_remove(name).unwrap_or_default();
+            let number = given.read().ok().filter(|key: &Key| key.0 >= 0);
             key =
                 number.ok_or_else(|| self.invalid(format!("{name} must be a key, not {given}")))?;
             path = path.replace(&format!("{{{name}}}"), &key.to_string());
         }
         let known: &[&str] = match self.kind {
-            Kind::Create => {
-                return done(api.call(Method::POST, &path, Some(&arguments.into())).await);
-            }
+            Kind::Create => return self.fetch(api, &path, Json::of(&arguments).to_string()).await,
             Kind::Search => &["filter", "sort", "page", "truncateValues"],
             Kind::Assign => &["assignee", "assignmentOptions"],
             Kind::Status | Kind::Get | Kind::Resolve => &[],
         };
-        if let Some(name) = arguments.keys().find(|name| !known.contains(&name.as_str())) {
+        if let Some(name) = arguments.0.keys().find(|name| !known.contains(&name.as_str())) {
             return Err(self.invalid(format!("{} has no parameter '{name}'", self.name)));
         }
         match self.kind {
             Kind::Status => {
-                let healthy = api.call(Method::GET, &path, None).await.status.is_success();
+                let healthy = self.fetch(api, &path, String::new()).await.is_ok();
                 Ok(if healthy { "HEALTHY" } else { "UNHEALTHY" }.into())
             }
-            Kind::Search => search(api, path, arguments).await,
-            Kind::Assign => self.assign(api, &path, key, arguments).await,
-            Kind::Resolve => resolve(api, &path, key).await,
-            Kind::Get | Kind::Create => done(api.call(Method::GET, &path, None).await),
+            Kind::Search => {
+                let truncates = arguments.0.shift_remove("truncateValues").unwrap_or_default();
+                if truncates.read().ok() == Some(false) {
+                    path += "?truncateValues=false";
+                }
+                let request = Json::of(&arguments).read();
+                let request = request.map_err(|error| self.invalid(error.to_string()))?;
+                self.fetch(api, &path, translated(request)).await
+            }
+            Kind::Assign => self.assign(api, &path, key, &arguments).await,
+            Kind::Resolve => {
+                incidents::resolve(api, &api.get(&format!("incidents/{key}")).await?, None).await?;
+                Ok(format!("Incident with key {key} resolved."))
+            }
+            Kind::Get | Kind::Create => self.fetch(api, &path, String::new()).await,
         }
     }
 
-    async fn assign(&self, api: &Api<'_>, path: &str, key: u64, mut arguments: Arguments) -> Done {
-        let assignee = match arguments.remove("assignee") {
-            Some(Json::String(name)) if !name.trim().is_empty() => name,
-            None | Some(Json::String(_)) => {
-                done(
-                    api.call(Method::DELETE, &format!("/v2/user-tasks/{key}/assignee"), None).await,
-                )?;
-                return Ok(format!("User task with key {key} unassigned.").into());
-            }
-            Some(other) => {
-                return Err(self.invalid(format!("assignee must be a string, not {other}")));
-            }
-        };
-        let mut body = match arguments.remove("assignmentOptions") {
-            None => json!({}),
-            Some(options @ Json::Object(_)) => options,
-            Some(_) => return Err(self.invalid("assignmentOptions must be an object".to_owned())),
-        };
-        body["assignee"] = assignee.as_str().into();
-        done(api.call(Method::POST, path, Some(&body)).await)?;
-        Ok(format!("User task with key {key} assigned to {assignee}.").into())
+    async fn fetch(&self, api: &Api<'_>, path: &str, body: String) -> Done {
+        Ok(String::from_utf8_lossy(&api.fetch(self.method(), path, body).await?).into_owned())
     }
 
-    fn invalid(&self, detail: String) -> Json {
-        parse(Problem::invalid(detail).body(self.path).as_bytes())
+    async fn assign(&self, api: &Api<'_>, path: &str, key: Key, arguments: &Object) -> Done {
+        let given = arguments.0.get("assignee").cloned().unwrap_or_default();
+        let invalid = |_| self.invalid(format!("assignee must be a string, not {given}"));
+        let assignee: Option<String> = given.read().map_err(invalid)?;
+        let Some(assignee) = assignee.filter(|name| !name.trim().is_empty()) else {
+            api.send(Method::DELETE, &format!("user-tasks/{key}/assignee"), json!({})).await?;
+            return Ok(format!("User task with key {key} unassigned."));
+        };
+        let options = arguments.0.get("assignmentOptions").map_or(Ok(object! {}), Json::read);
+        let options =
+            options.map_err(|_| self.invalid("assignmentOptions must be an object".to_owned()))?;
+        api.send(Method::POST, path, options.with("assignee", &assignee)).await?;
+        Ok(format!("User task with key {key} assigned to {assignee}."))
     }
-}
 
-/// JSON, or else the text itself.
-fn parse(body: &[u8]) -> Json {
-    serde_json::from_slice(body).unwrap_or_else(|_| String::from_utf8_lossy(body).into())
-}
-
-fn done(Outcome { status, body }: Outcome) -> Done {
-    if status.is_success() { Ok(parse(&body)) } else { Err(parse(&body)) }
+    fn invalid(&self, detail: String) -> Outcome {
+        let problem = Problem::invalid(detail);
+        Outcome { status: problem.status(), body: problem.body(self.path).into() }
+    }
 }
 
 /// Translates date ranges to operators, and sort fields such as `START_DATE` to those of the API.
-async fn search(api: &Api<'_>, mut path: String, mut arguments: Arguments) -> Done {
-    if arguments.remove("truncateValues") == Some(Json::Bool(false)) {
-        path += "?truncateValues=false";
-    }
-    if let Some(Json::Object(filter)) = arguments.get_mut("filter") {
+fn translated(mut arguments: Value) -> String {
+    if let Some(Value::Object(filter)) = arguments.get_mut("filter") {
         filter.retain(|_, value| !value.is_null());
-        for range in filter.values_mut().filter_map(Json::as_object_mut) {
+        for range in filter.values_mut().filter_map(Value::as_object_mut) {
             for (bound, operator) in [("from", "$gte"), ("to", "$lt")] {
                 let date = range.remove(bound).filter(|date| !date.is_null());
                 range.extend(date.map(|date| (operator.to_owned(), date)));
             }
         }
     }
-    for sort in arguments.get_mut("sort").and_then(Json::as_array_mut).into_iter().flatten() {
-        if let Some(Json::String(field)) = sort.get_mut("field") {
+    for sort in arguments.get_mut("sort").and_then(Value::as_array_mut).into_iter().flatten() {
+        if let Some(Value::String(field)) = sort.get_mut("field") {
             field.retain(|character| character != '_');
         }
     }
-    done(api.call(Method::POST, &path, Some(&arguments.into())).await)
-}
-
-/// Resolves an incident. A job without retries first gets one, or it could not run again.
-async fn resolve(api: &Api<'_>, path: &str, key: u64) -> Done {
-    let incident = done(api.call(Method::GET, &format!("/v2/incidents/{key}"), None).await)?;
-    if let Some(job) = incident["jobKey"].as_str().filter(|_| incident["state"] == "ACTIVE") {
-        let exhausted = json!({"filter": {"jobKey": job, "retries": {"$lte": 0}}});
-        let found = done(api.call(Method::POST, "/v2/jobs/search", Some(&exhausted)).await)?;
-        if found["page"]["totalItems"] != 0 {
-            let retries = json!({"changeset": {"retries": 1}});
-            done(api.call(Method::PATCH, &format!("/v2/jobs/{job}"), Some(&retries)).await)?;
-        }
-    }
-    done(api.call(Method::POST, path, None).await)?;
-    Ok(format!("Incident with key {key} resolved.").into())
+    arguments.to_string()
 }

@@ -8,6 +8,8 @@ use serde_json::{Value as Json, json};
 use super::super::v2::ENDPOINTS;
 use super::paths::paths;
 use beegate_config::BasePath;
+use beegate_rest_model::items::Items;
+use beegate_rest_model::{plans, schema, tree};
 
 const COMPONENTS: &str = include_str!("components.json");
 
@@ -20,7 +22,19 @@ pub(in crate::http) fn at(base_path: BasePath) -> Document {
 }
 
 pub(super) fn generate(base_path: &str) -> Json {
-    let components: Json = serde_json::from_str(COMPONENTS).expect("the tests parse this file");
+    let mut components: Json = serde_json::from_str(COMPONENTS).expect("the tests parse this file");
+    for (name, derived) in [
+        ("JobTypes", schema::<tree::JobTypes>()),
+        ("JobTypeStatuses", schema::<Items<tree::JobTypeStatus>>()),
+        ("TreeOptions", schema::<plans::TreeOptions>()),
+        ("Tree", schema::<tree::Tree>()),
+        ("MigrationOptions", schema::<plans::MigrationOptions>()),
+        ("MigrationPlan", schema::<plans::MigrationPlan>()),
+        ("RerunPlan", schema::<plans::RerunPlan>()),
+        ("ResolutionOutcome", schema::<plans::Resolution>()),
+    ] {
+        components["schemas"][name] = derived;
+    }
     json!({
         "openapi": "3.0.3",
         "info": {

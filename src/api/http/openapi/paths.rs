@@ -160,6 +160,7 @@ fn error_statuses(endpoint: &Endpoint) -> &'static [u16] {
         | Action::CurrentUser
         | Action::OpenApi => &[405, 406],
         Action::Fleet => &[400, 405, 406],
+        Action::Page(_) => &[400, 403, 404, 405, 406, 408, 409, 413, 415, 429, 500, 502, 503, 504],
         Action::Refuse(_) => &[400, 404, 405, 406, 408, 413, 415],
         Action::Documents(action) => match action {
             DocumentAction::Create => &[400, 405, 406, 408, 409, 413, 415, 500, 501, 507],

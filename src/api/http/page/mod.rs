@@ -4,6 +4,7 @@
 
 pub(super) mod links;
 pub(super) mod markdown;
+pub(super) mod operations;
 
 use actix_web::http::Method;
 use actix_web::{HttpRequest, HttpResponse};
@@ -12,23 +13,26 @@ use crate::assets::{Page, files, respond};
 use beegate_config::BasePath;
 
 const PAGE: Page = Page(files!(
-    "assets": "page.html",
-    // Diagrams, forms and tasks.
-    "diagram.css", "badges.js", "shapes.js", "viewport.js", "form.css", "documents.js", "feel.js",
-    "form-controls.js", "form-data.js", "form-displays.js", "form-validation.js", "form-values.js",
-    "markup.js", "template.js", "user-tasks.js",
-    // Finding instances, and explanations.
-    "address.js", "find.js", "instances.js", "instance-list.js", "selection.js", "triggers.js",
-    "events.js", "embedded.js", "why.js", "blocks.js", "gateways.js", "decision.js", "decisions.js",
-    "messages.js", "expression.js", "try-decision.js", "reads.js",
-    // The view of one instance.
-    "instance.css", "instance.js", "cluster-tree.js", "details.js", "nodes.js", "reruns.js",
-    "resolution.js", "tree.js", "variables.js", "waits.js",
-    // The views.
-    "processes.css", "main.js", "api.js", "bpmn.js", "changes.js", "deploy.js",
-    "diagram.js", "dialog.js", "form.js", "heading.js", "icons.js", "incidents.js",
-    "job-types.js", "jobs.js", "json.js", "layout.js", "live.js", "models.js", "notice.js", "pager.js",
-    "process.js", "processes.js", "start.js", "states.js", "task.js", "tasks.js", "times.js"
+    "assets": "page.html", "main.js", "processes.css",
+    "client/api.js", "client/embedded.js", "client/feel.js", "client/job-types.js",
+    "client/models.js", "client/user-tasks.js",
+    "ui/address.js", "ui/blocks.js", "ui/dialog.js", "ui/heading.js", "ui/json.js", "ui/live.js",
+    "ui/notice.js", "ui/pager.js", "ui/states.js", "ui/times.js",
+    "model/bpmn.js", "model/events.js", "model/layout.js", "model/reads.js",
+    "diagram/badges.js", "diagram/diagram.js", "diagram/diagram.css", "diagram/icons.js",
+    "diagram/shapes.js", "diagram/viewport.js",
+    "forms/documents.js", "forms/form.js", "forms/form.css", "forms/form-controls.js",
+    "forms/form-data.js", "forms/form-displays.js", "forms/form-validation.js",
+    "forms/form-values.js", "forms/markup.js", "forms/template.js",
+    "actions/changes.js", "actions/deploy.js", "actions/reruns.js", "actions/resolution.js",
+    "actions/start.js", "actions/triggers.js", "actions/try-decision.js",
+    "instance/decision.js", "instance/details.js",
+    "instance/expression.js", "instance/gateways.js", "instance/instance.js",
+    "instance/instance.css", "instance/nodes.js", "instance/tree.js", "instance/variables.js",
+    "instance/waits.js", "instance/why.js",
+    "views/decisions.js", "views/find.js", "views/incidents.js", "views/instance-list.js",
+    "views/instances.js", "views/jobs.js", "views/messages.js", "views/process.js",
+    "views/processes.js", "views/selection.js", "views/task.js", "views/tasks.js",
 ));
 
 /// The page or one of its files; `None` for any other request.

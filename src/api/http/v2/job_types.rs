@@ -1,53 +1,22 @@
 //! `POST /v2/job-types/status`: why the jobs of a type wait. Only gateways know the job rules and
 //! the workers. The response names no worker and no operator, because every caller may ask.
 
-use serde::{Deserialize, Serialize};
-
 use super::super::problem::Problem;
 use crate::call::Caller;
 use beegate_actors::gateway::{Gateway, JobTypeName, JobTypeReport, Rule, RuleKind};
 use beegate_model::DEFAULT_TENANT;
+use beegate_rest_model::items::Items;
+use beegate_rest_model::tree::{JobTypeStatus, JobTypes, Supply as State};
 
 /// Maximum number of types in a request.
 const TYPES_MAX: usize = 200;
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Request {
-    job_types: Vec<String>,
-    tenant_id: Option<String>,
-}
-
-#[derive(Serialize)]
-pub(in crate::http) struct Response {
-    items: Vec<Status>,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct Status {
-    job_type: String,
-    state: State,
-    reason: String,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
-enum State {
-    Paused,
-    NoWorker,
-    Limited,
-    Busy,
-    Ready,
-    Unknown,
-}
 
 pub(in crate::http) async fn status(
     gateway: &Gateway,
     caller: &Caller,
     body: &[u8],
-) -> Result<Response, Problem> {
-    let Request { job_types, tenant_id } = serde_json::from_slice(body)
+) -> Result<Items<JobTypeStatus>, Problem> {
+    let JobTypes { job_types, tenant_id } = serde_json::from_slice(body)
         .map_err(|error| Problem::bad_request(format!("Failed to read request: {error}")))?;
     if job_types.len() > TYPES_MAX {
         return Err(Problem::bad_request(format!("There are more than {TYPES_MAX} job types")));
@@ -72,9 +41,9 @@ pub(in crate::http) async fn status(
             }
             judged => judged,
         };
-        Status { job_type: unknown.name.job_type, state, reason }
+        JobTypeStatus { job_type: unknown.name.job_type, state, reason }
     };
-    Ok(Response { items: job_types.into_iter().map(status).collect() })
+    Ok(Items { items: job_types.into_iter().map(status).collect() })
 }
 
 fn judge(report: &JobTypeReport, rules: &[Rule], tenant: &str) -> (State, String) {

@@ -2,7 +2,9 @@
 
 use actix_web::http::Method;
 
-use super::endpoint::{Action, Body, DocumentAction, Endpoint, Translate, WriteResponse};
+use super::endpoint::{
+    Action, Body, DocumentAction, Endpoint, PageAction, Translate, WriteResponse,
+};
 use super::openapi::description::{Description, doc};
 use super::plain::{Plain, Target};
 use beegate_model::CommandKind as Kind;
@@ -110,6 +112,22 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
         doc("convertMarkdown",
             "Convert the Markdown of a form to HTML, for the web page. The result is not \
                 sanitised.").tag("cluster").takes("Markdown").returns("Html")),
+    extra(Method::POST, "/page/instances/{processInstanceKey}/nodes", Body::Required,
+        Action::Page(PageAction::Tree),
+        doc("searchTree", "Build the tree of an instance from a cluster's searches.")
+            .tag("page").takes("TreeOptions").returns("Tree")),
+    extra(Method::POST, "/page/instances/{processInstanceKey}/migration-plan", Body::Required,
+        Action::Page(PageAction::PlanMigration),
+        doc("planMigration", "Map the elements of an instance to those of another version.")
+            .tag("page").takes("MigrationOptions").returns("MigrationPlan")),
+    extra(Method::GET, "/page/instances/{processInstanceKey}/rerun-plan", Body::None,
+        Action::Page(PageAction::PlanRerun),
+        doc("planRerun", "Get the newest version, and the variables that an instance started with.")
+            .tag("page").returns("RerunPlan")),
+    extra(Method::POST, "/page/incidents/{incidentKey}/resolution", Body::None,
+        Action::Page(PageAction::Resolve),
+        doc("retryIncident", "Resolve an incident, and give its job a retry if it has none.")
+            .tag("page").returns("ResolutionOutcome")),
     row(Method::POST, "/v2/process-instances", Body::Required,
         content(Kind::CreateProcessInstance, process_instances::create,
             process_instances::created),

@@ -9,26 +9,30 @@ use crate::rest::entity::Entity;
 use crate::rest::request::{ApiError, ApiResponse, ApiResult};
 use crate::search::explain;
 use crate::search::tables::{DECISION_INSTANCES, ELEMENT_INSTANCES, PROCESS_INSTANCES};
+use beegate_rest_model::items::Items;
+use beegate_rest_model::tree::Tree;
 
 /// All explanations of a process instance.
 pub fn instance(database: &Connection, call: &Call) -> ApiResult {
-    let instance = Entity::of(&PROCESS_INSTANCES, call)?;
-    let explanation = explain::instance::explanation(database, call.key()?, call.request.now)?;
-    explanation.map(ApiResponse::Json).ok_or_else(|| instance.not_found())
+    let tree = read_tree(database, call)?;
+    Ok(ApiResponse::Json(json!(explain::instance::explanation(database, call.key()?, tree)?)))
 }
 
 /// The tree of a process instance.
 pub fn tree(database: &Connection, call: &Call) -> ApiResult {
+    Ok(ApiResponse::Json(json!(read_tree(database, call)?)))
+}
+
+fn read_tree(database: &Connection, call: &Call) -> ApiResult<Tree> {
     let instance = Entity::of(&PROCESS_INSTANCES, call)?;
-    let tree = explain::tree::tree(database, call.key()?, call.request.now)?;
-    tree.map(ApiResponse::Json).ok_or_else(|| instance.not_found())
+    let tree = explain::tree::tree(database, call.key()?, &call.request.access, call.request.now)?;
+    tree.ok_or_else(|| instance.not_found())
 }
 
 /// A completed process instance as a test case.
 pub fn test_case(database: &Connection, call: &Call) -> ApiResult {
-    let instance = Entity::of(&PROCESS_INSTANCES, call)?;
-    let file = explain::test_case::of_instance(database, call.key()?, call.request.now)?;
-    file.ok_or_else(|| instance.not_found())?.map(ApiResponse::Json).map_err(|reason| {
+    let file = explain::test_case::of_instance(database, &read_tree(database, call)?)?;
+    file.map(|file| ApiResponse::JsonText(file.to_string())).map_err(|reason| {
         ApiError::Conflict(format!("The instance cannot become a test case: {reason}"))
     })
 }
@@ -38,7 +42,7 @@ pub fn evaluation(database: &Connection, call: &Call) -> ApiResult {
     let evaluation = Entity::of(&DECISION_INSTANCES, call)?;
     match explain::decisions::of_evaluation(database, call.key()?)? {
         items if items.is_empty() => Err(evaluation.not_found()),
-        items => Ok(ApiResponse::Json(json!({"items": items}))),
+        items => Ok(ApiResponse::Json(json!(Items { items }))),
     }
 }
 

@@ -12,6 +12,10 @@ use crate::search::tables::{
     MESSAGE_SUBSCRIPTIONS, PROCESS_INSTANCES, ROLES, SEQUENCE_FLOWS, USERS, VARIABLES,
 };
 use crate::search::{explain, job_statistics, members, statistics, waits};
+use beegate_rest_model::explanation::{ExplainedDecision, Explanation, SeenVariable};
+use beegate_rest_model::items::Items;
+use beegate_rest_model::schema;
+use beegate_rest_model::tree::Tree;
 
 fn text() -> Json {
     value(Kind::Text)
@@ -95,13 +99,13 @@ pub fn call_hierarchy(operation: &mut Operation<'_>) {
 pub fn explanation(operation: &mut Operation<'_>) {
     let summary =
         "Get the tree, gateway choices, decisions, messages, timers and variable changes.";
-    operation.responds(summary, any_object());
+    operation.responds(summary, schema::<Explanation>());
 }
 
 /// The tree of an instance.
 pub fn tree(operation: &mut Operation<'_>) {
     let summary = "Get the elements of an instance and of those that it called, with their waits.";
-    operation.responds(summary, any_object());
+    operation.responds(summary, schema::<Tree>());
 }
 
 /// An instance as a test case.
@@ -113,12 +117,15 @@ pub fn test_case(operation: &mut Operation<'_>) {
 /// The explanation of a decision evaluation.
 pub fn evaluation(operation: &mut Operation<'_>) {
     let summary = "Get the decisions of an evaluation, with failed cells, variables and warnings.";
-    operation.responds(summary, any_object());
+    operation.responds(summary, schema::<Items<ExplainedDecision>>());
 }
 
 /// The variables of an element instance.
 pub fn variables_seen(operation: &mut Operation<'_>) {
-    operation.responds("Get the variables that an element instance saw.", any_object());
+    operation.responds(
+        "Get the variables that an element instance saw.",
+        schema::<Items<SeenVariable>>(),
+    );
 }
 
 fn members_of(operation: &mut Operation<'_>, members: &str, table: &Table) {

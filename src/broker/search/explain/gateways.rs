@@ -1,14 +1,15 @@
 //! Indexing of the choices of gateways.
 
 use rusqlite::Connection;
-use serde_json::{Value as Json, json};
 
-use super::reads::{variable, variable_names};
+use super::reads::{self, variable_names};
 use super::tables::GATEWAY_EVALUATIONS;
 use super::text::{self, VALUE_CHARS};
 use crate::search::row::Row;
 use beegate_engine::{ElementRef, FlowChoice};
 use beegate_model::Millis;
+use beegate_rest_model::Json;
+use beegate_rest_model::explanation::Flow;
 
 /// Stores a gateway's choice. The one after an incident replaces the one that raised it.
 pub fn write(
@@ -29,28 +30,27 @@ pub fn write(
         .set("elementId", gateway.element_id())
         .set("elementName", gateway.element().name.as_deref())
         .set("evaluationDate", at)
-        .set("flows", Json::from_iter(flows).to_string())
+        .set("flows", Json::of(&Vec::from_iter(flows)).to_string())
         .put(database)
 }
 
-fn flow(gateway: &ElementRef, choice: &FlowChoice, names: &[String]) -> Json {
+fn flow(gateway: &ElementRef, choice: &FlowChoice, names: &[String]) -> Flow {
     let process = &gateway.definition.process;
     let flow = process.flow(choice.flow);
     let target = process.element(flow.target);
     let trace = choice.trace.as_ref();
     let result = trace.and_then(|trace| trace.result.as_ref().ok()).map(text::json);
-    let reads = trace.iter().flat_map(|trace| &trace.reads).map(|read| variable(read, names));
-    let warnings = trace.iter().flat_map(|trace| &trace.warnings);
-    json!({
-        "flowId": flow.id,
-        "targetElementId": target.id,
-        "targetElementName": target.name,
-        "isDefault": choice.is_default,
-        "isTaken": choice.is_taken,
-        "condition": flow.condition.as_ref().filter(|_| trace.is_some()).map(|it| it.text()),
-        "result": result.as_deref().map(|result| text::prefix(result, VALUE_CHARS)),
-        "failure": trace.and_then(|trace| trace.result.as_ref().err()),
-        "variables": Json::from_iter(reads),
-        "warnings": Json::from_iter(warnings.map(|warning| text::prefix(warning, VALUE_CHARS))),
-    })
+    let condition = flow.condition.as_ref().filter(|_| trace.is_some());
+    let reads = trace.map(|trace| reads::of(&trace.reads, &trace.warnings, names));
+    Flow {
+        flow_id: flow.id.clone(),
+        target_element_id: target.id.clone(),
+        target_element_name: target.name.clone(),
+        is_default: choice.is_default,
+        is_taken: choice.is_taken,
+        condition: condition.map(|condition| condition.text().to_owned()),
+        result: result.map(|result| text::prefix(&result, VALUE_CHARS).to_owned()),
+        failure: trace.and_then(|trace| trace.result.as_ref().err().cloned()),
+        reads: reads.unwrap_or_default(),
+    }
 }

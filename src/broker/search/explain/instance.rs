@@ -4,13 +4,16 @@ use rusqlite::Connection;
 use rusqlite::types::Value;
 use serde_json::{Value as Json, json};
 
-use super::items::{array, key_of, string};
+use super::items::typed;
 use super::tables::{GATEWAY_EVALUATIONS, MESSAGES, TIMERS};
-use super::{decisions, reasons, tree, variables};
+use super::{decisions, reasons, variables};
 use crate::search::paging::{self, Rows};
 use crate::search::query::{Condition, QueryResult};
 use crate::search::tables::{DECISION_INSTANCES, ELEMENT_INSTANCES, PROCESS_INSTANCES};
-use beegate_model::Millis;
+use beegate_rest_model::Key;
+use beegate_rest_model::explanation::{Explanation, Facts};
+use beegate_rest_model::items::{Evaluation, Found, Page};
+use beegate_rest_model::tree::Tree;
 
 /// Maximum number of items of each kind in the explanation of an instance.
 const ITEMS_MAX: usize = 200;
@@ -46,25 +49,21 @@ pub fn messages(
     Ok(found)
 }
 
-/// The tree of a process instance, with its facts and those of the instances that it called. `None`
-/// if there is no such instance.
+/// The tree of a process instance, with its facts and those of the instances that it called.
 ///
 /// # Errors
 /// A database error.
-pub fn explanation(database: &Connection, key: i64, now: Millis) -> QueryResult<Option<Json>> {
-    let Some(tree) = tree::tree(database, key, now)? else { return Ok(None) };
-    let nodes = array(&tree["items"]).iter().skip(1);
-    let mut called: Vec<&Json> = nodes.filter(|node| node["type"] == "PROCESS").collect();
-    called.sort_by_key(|node| (node["hasIncident"] != true, !node["endDate"].is_null()));
-    let called = called.iter().take(CALLED_MAX).filter_map(|node| key_of(&node["key"]));
-    let mut all = facts(database, key)?;
-    all["calledInstances"] = called.map(|key| facts(database, key)).collect::<QueryResult<_>>()?;
-    all["tree"] = tree;
-    Ok(Some(all))
+pub fn explanation(database: &Connection, key: i64, tree: Tree) -> QueryResult<Explanation> {
+    let mut called =
+        Vec::from_iter(tree.items.iter().skip(1).filter(|node| node.r#type == "PROCESS"));
+    called.sort_by_key(|node| (!node.has_incident, node.end_date.is_some()));
+    let called = called.iter().take(CALLED_MAX).map(|node| facts(database, node.key.0));
+    let called_instances = called.collect::<QueryResult<_>>()?;
+    Ok(Explanation { facts: facts(database, key)?, called_instances, tree: Some(tree) })
 }
 
 /// What was recorded about one process instance, oldest first.
-fn facts(database: &Connection, key: i64) -> QueryResult<Json> {
+fn facts(database: &Connection, key: i64) -> QueryResult<Facts> {
     let newest = |fields: &[&str]| {
         let sort = fields.iter().map(|field| json!({"field": field, "order": "DESC"}));
         json!({"sort": Json::from_iter(sort), "page": {"limit": ITEMS_MAX}}).to_string()
@@ -72,22 +71,22 @@ fn facts(database: &Connection, key: i64) -> QueryResult<Json> {
     let own = |rows: Rows<'_>, order: &[&str]| {
         let within = Condition::new("t.processInstanceKey = ?", [Value::Integer(key)]);
         let request = paging::request(newest(order).as_bytes())?;
-        paging::search(database, request, Rows { within, ..rows }, false).map(oldest_first)
+        paging::search(database, request, Rows { within, ..rows }, false)
     };
     let all = |table| Rows::of(table, Condition::new("1", []));
     let by_evaluation = ["decisionEvaluationKey", "decisionEvaluationInstanceKey"];
-    let mut decisions = own(all(&DECISION_INSTANCES), &by_evaluation)?;
-    let ids = array(&decisions["items"]).iter().map(|it| string(&it[DECISION_INSTANCES.key]));
-    decisions["items"] = decisions::explained(database, ids.map(str::to_owned).collect())?.into();
-    let missed = messages(database, newest(&["publishDate", "messageKey"]).as_bytes(), Some(key))?;
-    Ok(json!({
-        "processInstanceKey": key.to_string(),
-        "gateways": own(all(&GATEWAY_EVALUATIONS), &["elementInstanceKey"])?,
-        "decisions": decisions,
-        "missedMessages": oldest_first(missed),
-        "timers": own(all(&TIMERS), &["dueDate"])?,
-        "variableChanges": own(variables::changes(), &["setDate", "revision", "variableKey"])?,
-    }))
+    let Found { items, total_items } = oldest_first(own(all(&DECISION_INSTANCES), &by_evaluation))?;
+    let ids = items.into_iter().map(|item: Evaluation| item.decision_evaluation_instance_key);
+    let missed = messages(database, newest(&["publishDate", "messageKey"]).as_bytes(), Some(key));
+    let changes = own(variables::changes(), &["setDate", "revision", "variableKey"]);
+    Ok(Facts {
+        process_instance_key: Key(key),
+        gateways: oldest_first(own(all(&GATEWAY_EVALUATIONS), &["elementInstanceKey"]))?,
+        decisions: Found { items: decisions::explained(database, ids.collect())?, total_items },
+        missed_messages: oldest_first(missed)?,
+        timers: oldest_first(own(all(&TIMERS), &["dueDate"]))?,
+        variable_changes: oldest_first(changes)?,
+    })
 }
 
 /// The variables that an element instance saw; `None` if there is no such instance.
@@ -104,8 +103,8 @@ pub fn variables_seen(database: &Connection, key: i64) -> QueryResult<Option<Jso
 }
 
 /// Reverses a page of the newest items, and replaces its cursors with the total.
-fn oldest_first(mut page: Json) -> Json {
-    let mut items = page["items"].take();
-    items.as_array_mut().into_iter().for_each(|items| items.reverse());
-    json!({"items": items, "totalItems": page["page"]["totalItems"]})
+fn oldest_first<T: serde::de::DeserializeOwned>(page: QueryResult<Json>) -> QueryResult<Found<T>> {
+    let Page { mut items, page } = typed(page?)?;
+    items.reverse();
+    Ok(Found { items, total_items: page.total_items })
 }

@@ -1,10 +1,9 @@
 //! The variables that an expression read, as gateways and decisions show them.
 
 use rusqlite::{Connection, params};
-use serde_json::{Value as Json, json};
 
 use super::text::{self, VALUE_CHARS};
-use beegate_engine::Read;
+use beegate_rest_model::explanation::{Read, Reads};
 
 /// Maximum number of variable names that are compared with a misspelt one.
 const NAMES_MAX: i64 = 1_000;
@@ -19,13 +18,16 @@ pub fn variable_names(
     select.query_map(params![outer, inner, NAMES_MAX], |row| row.get(0))?.collect()
 }
 
-/// A variable with its value. A missing one has the most similar of `names` instead.
-pub fn variable(read: &Read, names: &[String]) -> Json {
-    let Some(value) = read.value.as_ref().map(text::json) else {
-        let similar = text::similar(&read.name, names.iter().map(String::as_str));
-        return json!({"name": read.name, "value": null, "isTruncated": false, "similarName": similar});
+/// The variables with their values. A missing one has the most similar of `names` instead.
+pub fn of(variables: &[beegate_engine::Read], warnings: &[String], names: &[String]) -> Reads {
+    let short = |text: &String| text::prefix(text, VALUE_CHARS).to_owned();
+    let variable = |read: &beegate_engine::Read| {
+        let whole = read.value.as_ref().map(text::json);
+        let value = whole.as_ref().map(short);
+        let candidates = names.iter().map(String::as_str).filter(|_| whole.is_none());
+        let similar_name = text::similar(&read.name, candidates).map(str::to_owned);
+        Read { name: read.name.to_string(), is_truncated: value != whole, value, similar_name }
     };
-    let start = text::prefix(&value, VALUE_CHARS);
-    let is_truncated = start.len() < value.len();
-    json!({"name": read.name, "value": start, "isTruncated": is_truncated, "similarName": null})
+    let variables = variables.iter().map(variable).collect();
+    Reads { variables, warnings: warnings.iter().map(short).collect() }
 }

@@ -10,6 +10,7 @@ use rusqlite::{Connection, OptionalExtension as _, Params, params};
 use serde_json::{Value as Json, json};
 
 use super::text;
+use beegate_operations::outline::Outline;
 
 /// Maximum number of other correlation keys that a reason lists, the most similar first.
 const KEYS_MAX: usize = 5;
@@ -195,17 +196,13 @@ impl Models<'_> {
                 OR EXISTS (SELECT 1 FROM \"process-instances\" p \
                   WHERE p.processDefinitionKey = d.processDefinitionKey AND p.state = 'ACTIVE'))";
             for model in texts(self.database, models, [tenant])? {
-                names.extend(declared_names(&model).unwrap_or_default());
+                let declared = Outline::parse(&model).names.into_iter();
+                names.extend(
+                    declared.filter_map(|(of, name)| (of == "messageName").then_some(name)),
+                );
             }
             self.names.insert(tenant.to_owned(), names);
         }
         Ok(&self.names[tenant])
     }
-}
-
-fn declared_names(model: &str) -> Option<Vec<String>> {
-    let document = beegate_xml::parse(model).ok()?;
-    let messages =
-        document.root_element().children().filter(|it| it.tag_name().name() == "message");
-    Some(messages.filter_map(|it| it.attribute("name")).map(str::to_owned).collect())
 }

@@ -23,12 +23,6 @@ pub fn prefix(text: &str, limit: usize) -> &str {
     text.char_indices().nth(limit).map_or(text, |(end, _)| &text[..end])
 }
 
-/// The name of an element on one line, or its id if it has none.
-pub fn label(name: Option<&str>, id: &str) -> String {
-    let words: Vec<&str> = name.unwrap_or_default().split_whitespace().collect();
-    if words.is_empty() { id.to_owned() } else { words.join(" ") }
-}
-
 /// The candidate that `name` most probably misspells.
 pub fn similar<'a>(name: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let allowed = prefix(name, NAME_CHARS).chars().count() / 3;

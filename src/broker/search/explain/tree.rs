@@ -1,26 +1,30 @@
 //! The tree of a process instance: its elements, their iterations, and the instances that they
-//! called. It is a list in depth-first order, so that no client has to parse deep JSON.
+//! called.
 
 use std::cmp::Reverse;
+use std::collections::hash_map::Entry;
 use std::collections::{BinaryHeap, HashMap, HashSet};
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension as _, params};
-use serde_json::{Value as Json, json};
 
-use super::items::{self, key_of, string};
-use super::models::Processes;
+use super::items::{self, LIST};
+use super::joins;
 use super::tables::TIMERS;
-use super::text;
-use super::waits::{self, Facts};
-use crate::search::columns::Table;
 use crate::search::paging;
 use crate::search::query::{Condition, QueryResult};
 use crate::search::tables::{
     ELEMENT_INSTANCES, INCIDENTS, JOBS, MESSAGE_SUBSCRIPTIONS, PROCESS_INSTANCES, USER_TASKS,
 };
-use beegate_bpmn::Process;
+use crate::search::visibility::{RowFilter, Visible};
+use beegate_engine::Access;
 use beegate_model::Millis;
+use beegate_operations::outline::{Outline, Process};
+use beegate_operations::tree::{Work, arrange};
+use beegate_operations::waits::{self, Facts, Recorded};
+use beegate_rest_model::Key;
+use beegate_rest_model::items::{Element, Instance, Timer};
+use beegate_rest_model::tree::{Iteration, Node, Tree};
 
 /// Maximum number of nodes.
 const NODES_MAX: usize = 1_000;
@@ -28,8 +32,6 @@ const NODES_MAX: usize = 1_000;
 const CHILDREN_MAX: usize = 200;
 /// Maximum number of jobs of a node. An element has several through its listeners.
 const JOBS_MAX: usize = 10;
-/// Maximum number of characters of an iteration's item.
-const ITEM_CHARS: usize = 200;
 
 /// Which nodes a tree that is too large keeps: the first of these.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,7 +49,6 @@ struct Place {
     rank: Rank,
     key: i64,
     parent: Option<i64>,
-    depth: usize,
     is_process: bool,
 }
 
@@ -62,45 +63,54 @@ struct Kept {
 ///
 /// # Errors
 /// A database error.
-pub fn tree(database: &Connection, key: i64, now: Millis) -> QueryResult<Option<Json>> {
+pub fn tree(
+    database: &Connection,
+    key: i64,
+    access: &Access,
+    now: Millis,
+) -> QueryResult<Option<Tree>> {
     let Some(instance) = paging::one(database, &PROCESS_INSTANCES, Value::Integer(key))? else {
         return Ok(None);
     };
-    let root = key_of(&instance["rootProcessInstanceKey"]).unwrap_or(key);
-    let kept = depth_first(select(database, key, &blocked(database, root, key)?)?);
-    let details = Details::read(database, &kept)?;
-    let mut shown_children = HashMap::<i64, usize>::new();
-    for parent in kept.iter().filter_map(|it| it.place.parent) {
-        *shown_children.entry(parent).or_default() += 1;
-    }
-    let running = kept.iter().filter(|it| !matches!(it.place.rank, Rank::Ended(_)));
-    let busy: HashSet<i64> = running.filter_map(|it| it.place.parent).collect();
-    let mut processes = Processes::new(database);
+    let root = items::typed::<Instance>(instance)?.root_process_instance_key.unwrap_or(Key(key));
+    let kept = select(database, key, &blocked(database, root.0, key)?)?;
+    let (mut rows, mut work, mut timers) = read(database, &kept, access)?;
+    let bodies = rows.values().filter(|node| node.r#type == "MULTI_INSTANCE_BODY");
+    let bodies: HashSet<Key> = bodies.map(|node| node.key).collect();
+    let mut processes = HashMap::new();
     let mut nodes = Vec::with_capacity(kept.len());
     for Kept { place, children } in &kept {
-        let mut node = details.node(place);
-        node["omittedChildren"] = (children - shown_children.get(&place.key).unwrap_or(&0)).into();
-        let parent = place.parent.and_then(|parent| details.rows.get(&parent));
-        if parent.is_some_and(|parent| parent["type"] == "MULTI_INSTANCE_BODY") {
-            let process = processes.of(&node)?;
-            node["iteration"] = iteration(database, &node, process)?;
+        let Some(mut node) = rows.remove(&Key(place.key)) else { continue };
+        let mut shown = kept.iter().filter(|child| child.place.parent == Some(place.key));
+        node.parent_key = place.parent.map(Key);
+        node.omitted_children = children - shown.clone().count();
+        let subscriptions = &work.assign(&mut node);
+        node.jobs.drain(..node.jobs.len().saturating_sub(JOBS_MAX));
+        if let Entry::Vacant(entry) = processes.entry(node.process_definition_key) {
+            let outline = Outline::parse(&items::model(database, *entry.key())?);
+            entry.insert(outline.into_process(&node.process_definition_id));
         }
-        if node["endDate"].is_null() {
-            let facts = Facts {
-                node: &node,
-                process: processes.of(&node)?,
-                subscriptions: of(&details.subscriptions, place.key),
-                timers: of(&details.timers, place.key),
+        let process = processes[&node.process_definition_key].as_ref();
+        if node.parent_key.is_some_and(|parent| bodies.contains(&parent)) {
+            node.iteration = Some(iteration(database, &node, process)?);
+        }
+        if node.end_date.is_none() {
+            let own = timers.extract_if(.., |timer| timer.element_instance_key == Some(node.key));
+            let timers = &Vec::from_iter(own);
+            let recorded = Some(Recorded {
+                timers,
+                signal: signal(database, node.key)?,
                 has_children: *children > 0,
-                has_running_children: busy.contains(&place.key),
-                now,
-            };
-            node["waits"] = waits::of(database, &facts)?.into();
+                has_running_children: shown.any(|kept| !matches!(kept.place.rank, Rank::Ended(_))),
+            });
+            node.waits = waits::of(&node, &Facts { process, subscriptions, recorded, now });
+            if let Some(process) = process.filter(|_| *children > 0) {
+                node.waits.extend(joins::of(database, &node, process)?);
+            }
         }
         nodes.push(node);
     }
-    let is_truncated = nodes.iter().any(|node| node["omittedChildren"] != 0);
-    Ok(Some(json!({"items": nodes, "isTruncated": is_truncated})))
+    Ok(Some(arrange(nodes)))
 }
 
 /// The element and process instances that have an active incident or contain one.
@@ -116,7 +126,7 @@ fn blocked(database: &Connection, root: i64, instance: i64) -> rusqlite::Result<
 
 /// Grows the tree from its root, always by the best node whose parent it already has.
 fn select(database: &Connection, key: i64, blocked: &HashSet<i64>) -> rusqlite::Result<Vec<Kept>> {
-    let root = Place { rank: Rank::Running(key), key, parent: None, depth: 0, is_process: true };
+    let root = Place { rank: Rank::Running(key), key, parent: None, is_process: true };
     let mut candidates = BinaryHeap::from([Reverse(root)]);
     let mut by_parent = HashMap::<Option<i64>, Vec<Place>>::new();
     let mut kept = Vec::new();
@@ -130,14 +140,13 @@ fn select(database: &Connection, key: i64, blocked: &HashSet<i64>) -> rusqlite::
         }
         let mut children = by_parent.remove(&Some(place.key)).unwrap_or_default();
         children.sort_unstable();
-        let best = children.iter().take(CHILDREN_MAX);
-        candidates.extend(best.map(|child| Reverse(Place { depth: place.depth + 1, ..*child })));
+        candidates.extend(children.iter().take(CHILDREN_MAX).copied().map(Reverse));
         kept.push(Kept { place, children: children.len() });
     }
     Ok(kept)
 }
 
-/// The elements of a process instance and the instances that they called, without their depth.
+/// The elements of a process instance and the instances that they called.
 fn contents(
     database: &Connection,
     instance: i64,
@@ -154,130 +163,62 @@ fn contents(
             true => Rank::Running(key),
             false => Rank::Ended(Reverse(key)),
         };
-        Ok(Place { rank, key, parent: row.get(1)?, depth: 0, is_process: row.get(3)? })
+        Ok(Place { rank, key, parent: row.get(1)?, is_process: row.get(3)? })
     };
     database.prepare_cached(sql)?.query_map([instance], place)?.collect()
 }
 
-/// Siblings get their keys from one partition, so the keys order them in time.
-fn depth_first(mut kept: Vec<Kept>) -> Vec<Kept> {
-    kept.sort_unstable_by_key(|it| Reverse(it.place.key));
-    let mut by_parent = HashMap::<Option<i64>, Vec<Kept>>::new();
-    kept.into_iter().for_each(|it| by_parent.entry(it.place.parent).or_default().push(it));
-    let (mut pending, mut ordered) = (by_parent.remove(&None).unwrap_or_default(), Vec::new());
-    while let Some(next) = pending.pop() {
-        pending.extend(by_parent.remove(&Some(next.place.key)).unwrap_or_default());
-        ordered.push(next);
-    }
-    ordered
+/// The nodes, and what belongs to them.
+fn read(
+    database: &Connection,
+    kept: &[Kept],
+    access: &Access,
+) -> QueryResult<(HashMap<Key, Node>, Work, Vec<Timer>)> {
+    let places = kept.iter().map(|kept| kept.place);
+    let keys = items::list(places.clone().map(|place| place.key));
+    let instances = items::list(places.filter(|place| place.is_process).map(|place| place.key));
+    let by = |column| Condition::new(format!("t.{column} IN {LIST}"), [keys.clone()]);
+    let roots = items::select::<Instance>(database, &PROCESS_INSTANCES, by("processInstanceKey"))?;
+    let inner = items::select::<Element>(database, &ELEMENT_INSTANCES, by("elementInstanceKey"))?;
+    let nodes = roots.into_iter().map(Node::from).chain(inner.into_iter().map(Node::from));
+    let own = |condition: &str| {
+        let sql = format!("t.processInstanceKey IN {LIST} AND +t.elementInstanceKey IN {LIST}");
+        Condition::new(format!("{sql} AND ({condition})"), [instances.clone(), keys.clone()])
+    };
+    // The permission to read an instance does not cover its user tasks.
+    let readable = Visible::new(access, RowFilter::UserTasks).user_tasks();
+    let work = Work {
+        jobs: items::select(database, &JOBS, own("1"))?,
+        tasks: items::select(database, &USER_TASKS, own(readable.as_deref().unwrap_or("1")))?,
+        incidents: items::select(database, &INCIDENTS, own("t.state = 'ACTIVE'"))?,
+        subscriptions: items::select(database, &MESSAGE_SUBSCRIPTIONS, own("1"))?,
+    };
+    let timers = items::select(database, &TIMERS, own("1"))?;
+    Ok((nodes.map(|node| (node.key, node)).collect(), work, timers))
 }
 
-type ByElement = HashMap<i64, Vec<Json>>;
-
-fn of(items: &ByElement, key: i64) -> &[Json] {
-    items.get(&key).map_or(&[], Vec::as_slice)
-}
-
-/// The items of the searches that belong to the nodes, by the keys of the nodes.
-struct Details {
-    rows: HashMap<i64, Json>,
-    jobs: ByElement,
-    tasks: ByElement,
-    incidents: ByElement,
-    subscriptions: ByElement,
-    timers: ByElement,
-}
-
-impl Details {
-    fn read(database: &Connection, kept: &[Kept]) -> QueryResult<Self> {
-        let places = kept.iter().map(|it| it.place);
-        let keys = items::list(places.clone().map(|place| place.key));
-        let instances = items::list(places.filter(|it| it.is_process).map(|place| place.key));
-        let mut rows = HashMap::new();
-        for table in [&PROCESS_INSTANCES, &ELEMENT_INSTANCES] {
-            let within =
-                Condition::new(format!("t.{} IN {}", table.key, items::LIST), [keys.clone()]);
-            let found = paging::items(database, table, within)?;
-            rows.extend(found.into_iter().filter_map(|row| Some((key_of(&row[table.key])?, row))));
-        }
-        let by_element = |table: &Table, condition: &str| {
-            let list = items::LIST;
-            let sql = format!(
-                "t.processInstanceKey IN {list} AND +t.elementInstanceKey IN {list} AND {condition}"
-            );
-            let within = Condition::new(sql, [instances.clone(), keys.clone()]);
-            let mut all = ByElement::new();
-            for item in paging::items(database, table, within)? {
-                all.entry(key_of(&item["elementInstanceKey"]).unwrap_or(-1))
-                    .or_default()
-                    .push(item);
-            }
-            QueryResult::Ok(all)
-        };
-        Ok(Self {
-            rows,
-            jobs: by_element(&JOBS, "1")?,
-            tasks: by_element(&USER_TASKS, "1")?,
-            incidents: by_element(&INCIDENTS, "t.state = 'ACTIVE'")?,
-            subscriptions: by_element(&MESSAGE_SUBSCRIPTIONS, "1")?,
-            timers: by_element(&TIMERS, "1")?,
-        })
-    }
-
-    /// A node, as far as it needs no model.
-    fn node(&self, place: &Place) -> Json {
-        let row = self.rows.get(&place.key).unwrap_or(&Json::Null);
-        let (kind, id, name) = match place.is_process {
-            true => ("PROCESS", &row["processDefinitionId"], &row["processDefinitionName"]),
-            false => (string(&row["type"]), &row["elementId"], &row["elementName"]),
-        };
-        let jobs = of(&self.jobs, place.key);
-        json!({
-            "key": place.key.to_string(),
-            "parentKey": place.parent.map(|key| key.to_string()),
-            "depth": place.depth,
-            "type": kind,
-            "elementId": id,
-            "name": text::label(name.as_str(), string(id)),
-            "state": row["state"],
-            "startDate": row["startDate"],
-            "endDate": row["endDate"],
-            "processInstanceKey": row["processInstanceKey"],
-            "processDefinitionKey": row["processDefinitionKey"],
-            "processDefinitionId": row["processDefinitionId"],
-            "tenantId": row["tenantId"],
-            "hasIncident": row["hasIncident"],
-            "iteration": null,
-            "jobs": jobs[jobs.len().saturating_sub(JOBS_MAX)..],
-            "userTask": of(&self.tasks, place.key).last(),
-            "incidents": of(&self.incidents, place.key),
-            "waits": [],
-        })
-    }
+/// The name of the signal that an intermediate event waits for.
+fn signal(database: &Connection, event: Key) -> rusqlite::Result<Option<String>> {
+    let sql = "SELECT details ->> 'signalName' FROM awaited WHERE elementInstanceKey = ?";
+    Ok(database.prepare_cached(sql)?.query_row([event.0], |row| row.get(0)).optional()?.flatten())
 }
 
 /// The counter and the item of an inner instance of a multi-instance activity.
 fn iteration(
     database: &Connection,
-    node: &Json,
+    node: &Node,
     process: Option<&Process>,
-) -> rusqlite::Result<Json> {
-    let element = process.and_then(|it| Some(it.element(it.find(string(&node["elementId"]))?)));
-    let variable = element.and_then(|it| it.multi_instance.as_ref()?.input_element.as_deref());
+) -> rusqlite::Result<Iteration> {
+    let element = process.and_then(|process| process.element(&node.element_id));
+    let variable = element.and_then(|element| element.input_element.as_deref());
     // The first value, because a mapping or a worker may have replaced the item since.
     let sql = "SELECT substr(coalesce((SELECT e.value FROM \"earlier-values\" e \
           WHERE e.variableKey = v.variableKey AND e.revision = 1), v.value), 1, ?) \
         FROM variables v WHERE scopeKey = ? AND name = ?";
     let local = |name: Option<&str>| {
-        let values = params![ITEM_CHARS as i64 + 1, key_of(&node["key"]), name];
+        let values = params![Iteration::ITEM_CHARS as i64 + 1, node.key.0, name];
         database.prepare_cached(sql)?.query_row(values, |row| row.get::<_, String>(0)).optional()
     };
-    let counter = local(Some("loopCounter"))?.and_then(|it| it.parse::<i64>().ok());
-    let item = local(variable)?;
-    Ok(json!({
-        "counter": counter,
-        "variable": variable,
-        "item": item.as_deref().map(|item| text::prefix(item, ITEM_CHARS)),
-        "isTruncated": item.is_some_and(|item| item.chars().count() > ITEM_CHARS),
-    }))
+    let counter = local(Some("loopCounter"))?;
+    Ok(Iteration::new(counter.as_deref(), variable, local(variable)?.as_deref()))
 }

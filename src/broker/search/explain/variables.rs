@@ -11,6 +11,8 @@ use crate::search::query::Condition;
 use crate::search::values::{KnownValues, StoredValue};
 use beegate_engine::{ElementRef, Entries, Origin};
 use beegate_model::Millis;
+use beegate_rest_model::explanation::SeenVariable;
+use beegate_rest_model::items::Items;
 
 /// Maximum number of earlier values of one variable.
 const EARLIER_MAX: i64 = 50;
@@ -146,6 +148,6 @@ pub fn seen_by(database: &Connection, element_instance: i64) -> rusqlite::Result
             seen.entry(row.get(0)?).or_insert(row.get(1)?);
         }
     }
-    let items = seen.into_iter().map(|(name, value)| json!({"name": name, "value": value}));
-    Ok(json!({"items": Json::from_iter(items)}))
+    let items = seen.into_iter().map(|(name, value)| SeenVariable { name, value });
+    Ok(json!(Items { items: items.collect() }))
 }

@@ -1,25 +1,28 @@
 // The entry point: routes the URL fragment to a view.
 
 import { $, text } from './dom.js';
-import { address, restoreFilter, wireFilter } from './address.js';
-import * as decisions from './decisions.js';
-import { wireDeploy } from './deploy.js';
-import { wireDialog } from './dialog.js';
-import { wireFind } from './find.js';
-import * as incidents from './incidents.js';
-import * as instance from './instance.js';
-import * as instances from './instances.js';
-import * as jobs from './jobs.js';
-import { show, start } from './live.js';
-import * as messages from './messages.js';
-import { age, wireNotice } from './notice.js';
-import * as process from './process.js';
-import * as processes from './processes.js';
-import * as task from './task.js';
-import * as tasks from './tasks.js';
+import { address, restoreFilter, wireFilter } from './ui/address.js';
+import * as decisions from './views/decisions.js';
+import { wireDeploy } from './actions/deploy.js';
+import { wireDialog } from './ui/dialog.js';
+import { wireFind } from './views/find.js';
+import * as incidents from './views/incidents.js';
+import * as instance from './instance/instance.js';
+import * as instances from './views/instances.js';
+import * as jobs from './views/jobs.js';
+import { show, start } from './ui/live.js';
+import * as messages from './views/messages.js';
+import { age, wireNotice } from './ui/notice.js';
+import * as process from './views/process.js';
+import * as processes from './views/processes.js';
+import * as task from './views/task.js';
+import * as tasks from './views/tasks.js';
 import { theme } from './theme.js';
 
-/** By the first segment of the fragment: the section and view for the list, and for one item. */
+/**
+ * By the first segment of the fragment: the section and view for the list, and for one item.
+ * @type {Record<string, [string, { open: Function }][]>}
+ */
 const VIEWS = {
   processes: [
     ['processes', processes],
@@ -51,7 +54,7 @@ function route() {
   const [id, view] = isItem ? item : list;
   for (const [section] of Object.values(VIEWS).flat()) $(section).hidden = section !== id;
   for (const link of document.querySelectorAll('nav a')) {
-    if (link.hash === `#${list[0]}`) link.setAttribute('aria-current', 'page');
+    if (link.getAttribute('href') === `#${list[0]}`) link.setAttribute('aria-current', 'page');
     else link.removeAttribute('aria-current');
   }
   for (const form of $(id).querySelectorAll('form[data-filter]')) restoreFilter(form);

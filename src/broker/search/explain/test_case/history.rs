@@ -4,15 +4,15 @@ use std::collections::{HashMap, HashSet};
 
 use jiff::Timestamp;
 use rusqlite::Connection;
-use serde_json::{Map, Value as Json};
 
-use super::super::items::{self, array, key_of, string};
-use super::super::models::Processes;
-use crate::search::paging;
+use super::super::items::{self, select};
 use crate::search::query::{Condition, QueryResult};
 use crate::search::tables::{CORRELATED_MESSAGES, INCIDENTS, PROCESS_INSTANCES, SEQUENCE_FLOWS};
 use crate::search::values::WHOLE;
 use beegate_bpmn::{Element, Process};
+use beegate_rest_model::items::{Correlation, Incident, Instance, State, TakenFlow};
+use beegate_rest_model::tree::{Node, Tree};
+use beegate_rest_model::{Json, Key, Object};
 
 /// Why an instance cannot be replayed. It completes "The instance cannot become a test case: ".
 pub type Unfit = String;
@@ -27,7 +27,7 @@ pub struct Assignment {
     /// `None` if only its start is still stored.
     pub value: Option<Json>,
     pub revision: i64,
-    pub scope: String,
+    pub scope: Key,
     pub time: i64,
     /// The id of the element that set it.
     pub element: Option<String>,
@@ -40,103 +40,100 @@ pub struct Assignment {
 /// The history of a completed instance.
 pub struct History<'a> {
     /// The nodes of its tree, the instance first.
-    pub nodes: &'a [Json],
-    by_key: HashMap<&'a str, &'a Json>,
+    pub nodes: &'a [Node],
+    by_key: HashMap<Key, &'a Node>,
     /// By definition key.
-    processes: HashMap<&'a str, Process>,
+    processes: HashMap<Key, Process>,
     /// Oldest first.
     pub assignments: Vec<Assignment>,
     /// Oldest first.
-    pub correlations: Vec<Json>,
-    pub incidents: Vec<Json>,
+    pub correlations: Vec<Correlation>,
+    pub incidents: Vec<Incident>,
     /// The flows that were taken, each with its process instance.
-    pub flows: HashSet<(String, String)>,
+    pub flows: HashSet<(Key, String)>,
 }
 
 /// A date field in milliseconds; 0 if it is null.
-pub fn time(date: &Json) -> i64 {
-    string(date).parse().map_or(0, |time: Timestamp| time.as_millisecond())
+pub fn time(date: &Option<String>) -> i64 {
+    let date = date.as_deref().unwrap_or_default();
+    date.parse().map_or(0, |time: Timestamp| time.as_millisecond())
 }
 
 impl<'a> History<'a> {
-    pub fn read(database: &Connection, tree: &'a Json) -> QueryResult<Result<Self, Unfit>> {
-        let nodes = array(&tree["items"]);
-        let instances = nodes.iter().filter(|node| node["type"] == "PROCESS");
-        let keys = items::list(instances.clone().filter_map(|node| key_of(&node["key"])));
-        let all = |table| {
-            let sql = format!("t.processInstanceKey IN {}", items::LIST);
-            paging::items(database, table, Condition::new(sql, [keys.clone()]))
-        };
-        let is_called = all(&PROCESS_INSTANCES)?.iter().any(|instance| {
-            instance["processInstanceKey"] == nodes[0]["key"]
-                && !instance["parentProcessInstanceKey"].is_null()
-        });
+    pub fn read(database: &Connection, tree: &'a Tree) -> QueryResult<Result<Self, Unfit>> {
+        let nodes = &tree.items;
+        let instances = nodes.iter().filter(|node| node.r#type == "PROCESS");
+        let keys = items::list(instances.clone().map(|node| node.key.0));
+        let own =
+            Condition::new(format!("t.processInstanceKey IN {}", items::LIST), [keys.clone()]);
+        let all: Vec<Instance> = select(database, &PROCESS_INSTANCES, own.clone())?;
+        let is_called = all.iter().all(|instance| instance.parent_process_instance_key.is_some());
         let unfit = |reason: &str| Ok(Err(reason.to_owned()));
         if is_called {
             return unfit("another instance called it; choose that one");
-        } else if nodes[0]["state"] != "COMPLETED" {
+        } else if nodes[0].state != State::Completed {
             return unfit("it has not completed");
-        } else if tree["isTruncated"] == true {
+        } else if tree.is_truncated {
             return unfit("it has too many elements");
         }
-        let (mut models, mut processes) = (Processes::new(database), HashMap::new());
-        for instance in instances {
-            let Some(process) = models.of(instance)? else {
+        let mut processes = HashMap::new();
+        let ids = instances.map(|node| (node.process_definition_key, &node.process_definition_id));
+        for (definition, id) in ids.collect::<HashSet<_>>() {
+            let model = beegate_bpmn::load(items::model(database, definition)?.as_bytes());
+            let Some(process) = model.into_iter().flatten().find(|process| process.id == *id)
+            else {
                 return unfit("the model of a process is no longer stored");
             };
-            let definition = string(&instance["processDefinitionKey"]);
-            processes.entry(definition).or_insert_with(|| process.clone());
+            processes.insert(definition, process);
         }
         let Some(assignments) = assignments(database, &keys)? else {
             return unfit("its variables are too many or too large");
         };
-        let mut correlations = all(&CORRELATED_MESSAGES)?;
-        correlations.sort_by_key(|it| (time(&it["correlationTime"]), key_of(&it["messageKey"])));
-        let flow = |it: &Json| {
-            (string(&it["processInstanceKey"]).to_owned(), string(&it["elementId"]).to_owned())
-        };
+        let mut correlations = select::<Correlation>(database, &CORRELATED_MESSAGES, own.clone())?;
+        correlations.sort_by_key(|message| (time(&message.correlation_time), message.message_key));
+        let flow = |flow: TakenFlow| (flow.process_instance_key, flow.element_id);
         Ok(Ok(Self {
             nodes,
-            by_key: nodes.iter().map(|node| (string(&node["key"]), node)).collect(),
+            by_key: nodes.iter().map(|node| (node.key, node)).collect(),
             processes,
             assignments,
             correlations,
-            incidents: all(&INCIDENTS)?,
-            flows: all(&SEQUENCE_FLOWS)?.iter().map(flow).collect(),
+            incidents: select(database, &INCIDENTS, own.clone())?,
+            flows: select(database, &SEQUENCE_FLOWS, own)?.into_iter().map(flow).collect(),
         }))
     }
 
-    pub fn root(&self) -> &'a Json {
+    pub fn root(&self) -> &'a Node {
         &self.nodes[0]
     }
 
     /// The elements of the instance itself.
-    pub fn own_elements(&self) -> impl Iterator<Item = &'a Json> + use<'a> {
+    pub fn own_elements(&self) -> impl Iterator<Item = &'a Node> + use<'a> {
         let root = self.root();
-        self.nodes[1..].iter().filter(|node| node["processInstanceKey"] == root["key"])
+        self.nodes[1..].iter().filter(|node| node.process_instance_key == root.key)
     }
 
-    pub fn node(&self, key: &str) -> Option<&'a Json> {
-        self.by_key.get(key).copied()
+    pub fn node(&self, key: Key) -> Option<&'a Node> {
+        self.by_key.get(&key).copied()
     }
 
-    pub fn parent(&self, node: &Json) -> Option<&'a Json> {
-        self.node(node["parentKey"].as_str()?)
+    pub fn parent(&self, node: &Node) -> Option<&'a Node> {
+        self.node(node.parent_key?)
     }
 
-    pub fn process(&self, node: &Json) -> Option<&Process> {
-        self.processes.get(string(&node["processDefinitionKey"]))
+    pub fn process(&self, node: &Node) -> Option<&Process> {
+        self.processes.get(&node.process_definition_key)
     }
 
-    pub fn element(&self, node: &Json) -> Option<&Element> {
+    pub fn element(&self, node: &Node) -> Option<&Element> {
         let process = self.process(node)?;
-        Some(process.element(process.find(string(&node["elementId"]))?))
+        Some(process.element(process.find(&node.element_id)?))
     }
 
     /// The variables with which the instance ended.
-    pub fn final_variables(&self) -> Map<String, Json> {
-        let own = self.assignments.iter().filter(|it| self.root()["key"] == it.scope);
-        own.filter_map(|it| Some((it.name.clone(), it.value.clone()?))).collect()
+    pub fn final_variables(&self) -> Object {
+        let own = self.assignments.iter().filter(|it| self.root().key == it.scope);
+        Object(own.filter_map(|it| Some((it.name.clone(), it.value.clone()?))).collect())
     }
 }
 
@@ -168,7 +165,7 @@ fn assignments(
             name: row.get(0)?,
             value: value.and_then(|value| serde_json::from_str(&value).ok()),
             revision: number(2)?,
-            scope: number(3)?.to_string(),
+            scope: Key(number(3)?),
             time: number(4)?,
             element: row.get(5)?,
             command: row.get(6)?,

@@ -10,30 +10,25 @@ mod steps;
 use std::collections::HashSet;
 
 use rusqlite::Connection;
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
-use super::items::{self, array, key_of, string};
-use super::tree;
+use super::items;
 use crate::search::query::QueryResult;
-use beegate_model::Millis;
+use beegate_rest_model::items::State;
+use beegate_rest_model::tree::{Node, Tree};
+use beegate_rest_model::{Json, Object, object};
 use history::History;
 pub use history::Unfit;
 
 const SCHEMA: &str = "https://camunda.com/json-schema/cpt-test-cases/8.9/schema.json";
 
-/// A file with the test case of an instance; `None` if there is no such instance.
+/// A file with the test case of an instance.
 ///
 /// # Errors
 /// A database error. The inner error says why the instance cannot be replayed.
-pub fn of_instance(
-    database: &Connection,
-    key: i64,
-    now: Millis,
-) -> QueryResult<Option<Result<Json, Unfit>>> {
-    let Some(tree) = tree::tree(database, key, now)? else { return Ok(None) };
-    let history = History::read(database, &tree)?;
-    let is_repeatable = is_repeatable(database, array(&tree["items"]))?;
-    Ok(Some(history.and_then(|history| file(&history, is_repeatable))))
+pub fn of_instance(database: &Connection, tree: &Tree) -> QueryResult<Result<Json, Unfit>> {
+    let is_repeatable = is_repeatable(database, &tree.items)?;
+    Ok(History::read(database, tree)?.and_then(|history| file(&history, is_repeatable)))
 }
 
 fn file(history: &History<'_>, is_repeatable: bool) -> Result<Json, Unfit> {
@@ -44,62 +39,49 @@ fn file(history: &History<'_>, is_repeatable: bool) -> Result<Json, Unfit> {
 
     let root = history.root();
     let ends = history.own_elements().filter(|node| {
-        node["type"] == "END_EVENT" && node["depth"] == 1 && node["state"] == "COMPLETED"
+        node.r#type == "END_EVENT" && node.depth == 1 && node.state == State::Completed
     });
-    let end = ends.last().map(|end| format!(" at {}", string(&end["name"])));
-    let case = json!({
-        "name": format!("{} ends{}", string(&root["name"]), end.unwrap_or_default()),
-        "description": format!(
-            "Recorded from the instance {}, started at {}.",
-            string(&root["key"]),
-            string(&root["startDate"])
-        ),
+    let end = ends.last().map(|end| format!(" at {}", end.name));
+    let started = root.start_date.as_deref().unwrap_or_default();
+    let case = object! {
+        "name": format!("{} ends{}", root.name, end.unwrap_or_default()),
+        "description": format!("Recorded from the instance {}, started at {started}.", root.key),
         "instructions": instructions,
-    });
-    Ok(json!({"$schema": SCHEMA, "testCases": [case]}))
+    };
+    Ok(Json::of(&object! {"$schema": SCHEMA, "testCases": [case]}))
 }
 
 /// That the instance completes with the same elements and variables.
-fn assertions(history: &History<'_>, is_repeatable: bool) -> Vec<Json> {
-    let instance = json!({"processDefinitionId": history.root()["processDefinitionId"]});
+fn assertions(history: &History<'_>, is_repeatable: bool) -> Vec<Object> {
+    let instance = json!({"processDefinitionId": history.root().process_definition_id});
     let mut seen = HashSet::new();
     let elements = history.own_elements().filter(|node| {
-        node["state"] == "COMPLETED"
+        node.state == State::Completed
             && history.element(node).is_some()
-            && seen.insert(string(&node["elementId"]))
+            && seen.insert(&node.element_id)
     });
-    let elements = Json::from_iter(elements.map(|node| json!({"elementId": node["elementId"]})));
+    let elements = Vec::from_iter(elements.map(|node| json!({"elementId": node.element_id})));
+    let assert = |kind| object! {"type": kind, "processInstanceSelector": instance};
+    let completed = |kind| assert(kind).with("state", "IS_COMPLETED");
     let mut assertions = vec![
-        json!({
-            "type": "ASSERT_PROCESS_INSTANCE",
-            "processInstanceSelector": instance,
-            "state": "IS_COMPLETED",
-        }),
-        json!({
-            "type": "ASSERT_ELEMENT_INSTANCES",
-            "processInstanceSelector": instance,
-            "elementSelectors": elements,
-            "state": "IS_COMPLETED",
-        }),
+        completed("ASSERT_PROCESS_INSTANCE"),
+        completed("ASSERT_ELEMENT_INSTANCES").with("elementSelectors", &elements),
     ];
     let variables = history.final_variables();
-    if !variables.is_empty() {
-        let mut assertion =
-            json!({"type": "ASSERT_VARIABLES", "processInstanceSelector": instance});
-        match is_repeatable {
-            true => assertion["variables"] = variables.into(),
-            false => assertion["variableNames"] = variables.keys().cloned().collect(),
-        }
-        assertions.push(assertion);
+    if !variables.0.is_empty() {
+        let assertion = assert("ASSERT_VARIABLES");
+        assertions.push(match is_repeatable {
+            true => assertion.with("variables", &variables),
+            false => assertion.with("variableNames", &Vec::from_iter(variables.0.keys())),
+        });
     }
     assertions
 }
 
 /// Whether the models of these nodes compute the same values in every run.
-fn is_repeatable(database: &Connection, nodes: &[Json]) -> rusqlite::Result<bool> {
+fn is_repeatable(database: &Connection, nodes: &[Node]) -> rusqlite::Result<bool> {
     const VARYING: [&str; 5] =
         ["now()", "today()", "uuid()", "random number()", "camunda.processInstance"];
-    let keys = |field| items::list(nodes.iter().filter_map(|node| key_of(&node[field])));
     let list = items::LIST;
     let sql = format!(
         "SELECT 1 FROM (SELECT xml FROM \"process-definitions\" WHERE processDefinitionKey IN {list} \
@@ -108,8 +90,8 @@ fn is_repeatable(database: &Connection, nodes: &[Json]) -> rusqlite::Result<bool
          ), json_each(?) varying WHERE instr(xml, varying.value)"
     );
     let values = [
-        keys("processDefinitionKey"),
-        keys("processInstanceKey"),
+        items::list(nodes.iter().map(|node| node.process_definition_key.0)),
+        items::list(nodes.iter().map(|node| node.process_instance_key.0)),
         json!(VARYING).to_string().into(),
     ];
     database.prepare_cached(&sql)?.exists(values).map(|varies| !varies)

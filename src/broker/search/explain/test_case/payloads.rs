@@ -4,10 +4,10 @@ use std::collections::HashMap;
 
 use serde_json::{Value as Json, json};
 
-use super::super::items::string;
 use super::history::{Assignment, History, Unfit};
 use super::steps::Step;
 use beegate_bpmn::Element;
+use beegate_rest_model::tree::Node;
 
 /// Gives the steps their variables, and adds a step for each update of variables by a client.
 pub fn add<'a>(history: &History<'a>, steps: &mut Vec<Step<'a>>) -> Result<(), Unfit> {
@@ -19,11 +19,12 @@ pub fn add<'a>(history: &History<'a>, steps: &mut Vec<Step<'a>>) -> Result<(), U
         if it.next_key == 0 || it.revision != previous + 1 {
             return Err(lost());
         }
-        let Some(scope) = history.node(&it.scope) else { continue };
+        let Some(scope) = history.node(it.scope) else { continue };
         let step = if it.command.as_deref() == Some("SetVariables") && it.element.is_none() {
             // It precedes whatever gets the next key.
             let moment = (it.time, it.next_key - 1);
-            if updates.last().is_none_or(|last| (last.moment, last.node) != (moment, scope)) {
+            if updates.last().is_none_or(|last| (last.moment, last.node.key) != (moment, scope.key))
+            {
                 updates.push(Step::new(moment, scope, update(scope)));
             }
             updates.last_mut()
@@ -34,42 +35,42 @@ pub fn add<'a>(history: &History<'a>, steps: &mut Vec<Step<'a>>) -> Result<(), U
             candidates.find(|step| brought(history, step, it, scope))
         };
         if let Some(step) = step {
-            step.variables.insert(it.name.clone(), it.value.clone().ok_or_else(lost)?);
+            step.variables.0.insert(it.name.clone(), it.value.clone().ok_or_else(lost)?);
         }
     }
     steps.extend(updates);
     Ok(())
 }
 
-fn update(scope: &Json) -> Json {
-    let instance = json!({"processDefinitionId": scope["processDefinitionId"]});
+fn update(scope: &Node) -> Json {
+    let instance = json!({"processDefinitionId": scope.process_definition_id});
     let mut instruction = json!({"type": "UPDATE_VARIABLES", "processInstanceSelector": instance});
-    if scope["type"] != "PROCESS" {
-        instruction["elementSelector"] = json!({"elementId": scope["elementId"]});
+    if scope.r#type != "PROCESS" {
+        instruction["elementSelector"] = json!({"elementId": scope.element_id});
     }
     instruction
 }
 
 /// Whether a value can be part of a step's request, and not something that the engine computed.
-fn brought(history: &History<'_>, step: &Step<'_>, it: &Assignment, scope: &Json) -> bool {
+fn brought(history: &History<'_>, step: &Step<'_>, it: &Assignment, scope: &Node) -> bool {
     if history.element(scope).is_some_and(|element| is_initial(element, it)) {
         return false;
     }
-    match string(&step.instruction["type"]) {
+    match step.instruction["type"].as_str().unwrap_or_default() {
         "INCREASE_TIME" => false,
-        "CREATE_PROCESS_INSTANCE" => it.element.is_none() && scope["key"] == step.node["key"],
+        "CREATE_PROCESS_INSTANCE" => it.element.is_none() && scope.key == step.node.key,
         // The variables of an error are local to the event that catches it.
         "THROW_BPMN_ERROR_FROM_JOB" => {
             history.element(scope).is_some_and(Element::catches_errors) && it.revision == 1
         }
-        _ if it.element.as_deref() != step.node["elementId"].as_str() => false,
+        _ if it.element.as_ref() != Some(&step.node.element_id) => false,
         // With output mappings a request sets local variables, and the others are their results.
         _ if history.element(step.node).is_some_and(|it| !it.io_mapping.outputs.is_empty()) => {
-            scope["key"] == step.node["key"]
+            scope.key == step.node.key
         }
         _ => {
             let mut scopes = std::iter::successors(Some(step.node), |node| history.parent(node));
-            !is_collected(history, step.node, it) && scopes.any(|node| node["key"] == scope["key"])
+            !is_collected(history, step.node, it) && scopes.any(|node| node.key == scope.key)
         }
     }
 }
@@ -86,7 +87,7 @@ fn is_initial(element: &Element, it: &Assignment) -> bool {
 }
 
 /// Whether it is the list in which a multi-instance activity collects its outputs.
-fn is_collected(history: &History<'_>, node: &Json, it: &Assignment) -> bool {
+fn is_collected(history: &History<'_>, node: &Node, it: &Assignment) -> bool {
     let repeat = history.element(node).and_then(|element| element.multi_instance.as_ref());
     repeat
         .and_then(|repeat| repeat.output.as_ref())

@@ -3,13 +3,15 @@
 use std::collections::HashMap;
 
 use jiff::SignedDuration;
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Value as Json, json};
 
-use super::super::items::{array, key_of, string};
 use super::history::{History, Unfit, time};
 use beegate_bpmn::{Element, ElementKind, Throw, Timer, Trigger};
 use beegate_feel::{Cycle, Interval};
 use beegate_model::Millis;
+use beegate_rest_model::items::{Correlation, State, USER_TASK_JOB};
+use beegate_rest_model::tree::Node;
+use beegate_rest_model::{Key, Object, object};
 
 /// When something happened. Within a millisecond, keys order causes before their effects.
 pub type Moment = (i64, i64);
@@ -18,42 +20,42 @@ pub type Moment = (i64, i64);
 pub struct Step<'a> {
     pub moment: Moment,
     /// The element or process instance that it acts on.
-    pub node: &'a Json,
+    pub node: &'a Node,
     /// The instruction, without its variables.
     pub instruction: Json,
-    pub variables: Map<String, Json>,
+    pub variables: Object,
 }
 
 impl<'a> Step<'a> {
-    pub fn new(moment: Moment, node: &'a Json, instruction: Json) -> Self {
-        Self { moment, node, instruction, variables: Map::new() }
+    pub fn new(moment: Moment, node: &'a Node, instruction: Json) -> Self {
+        Self { moment, node, instruction, variables: Object::default() }
     }
 }
 
-fn moment(date: &Json, key: &Json) -> Moment {
-    (time(date), key_of(key).unwrap_or_default())
+fn moment(date: &Option<String>, key: Key) -> Moment {
+    (time(date), key.0)
 }
 
 /// The steps of an instance, in order. The first one starts it.
 pub fn find<'a>(history: &History<'a>) -> Result<Vec<Step<'a>>, Unfit> {
     // An incident of a job leaves no trace in the result, so the job just succeeds at once.
-    if let Some(incident) = history.incidents.iter().find(|it| it["jobKey"].is_null()) {
-        let element = string(&incident["elementId"]);
+    if let Some(incident) = history.incidents.iter().find(|incident| incident.job_key.is_none()) {
+        let element = &incident.element_id;
         return Err(format!("it needed a repair of an incident at '{element}'; run it again"));
     }
     let root = history.root();
     let (mut steps, mut timers, mut is_started) = (Vec::new(), Vec::new(), false);
-    let mut correlations: Vec<&Json> = history.correlations.iter().collect();
-    let mut nodes: Vec<&Json> = history.nodes.iter().collect();
-    nodes.sort_by_key(|node| key_of(&node["key"]));
+    let mut correlations: Vec<&Correlation> = history.correlations.iter().collect();
+    let mut nodes: Vec<&Node> = history.nodes.iter().collect();
+    nodes.sort_by_key(|node| node.key);
     for node in nodes {
         let Some(element) = history.element(node) else { continue };
         check_reached(history, node, element)?;
         steps.extend(work(node)?);
-        if node["state"] != "COMPLETED" || node["type"] == "MULTI_INSTANCE_BODY" {
+        if node.state != State::Completed || node.r#type == "MULTI_INSTANCE_BODY" {
             continue;
         }
-        let is_start = node["type"] == "START_EVENT" && node["parentKey"] == root["key"];
+        let is_start = node.r#type == "START_EVENT" && node.parent_key == Some(root.key);
         let instruction = match (&element.kind, element.trigger()) {
             (ElementKind::ReceiveTask(_), _) | (_, Some(Trigger::Message(_))) => {
                 message(&mut correlations, node)?
@@ -76,13 +78,13 @@ pub fn find<'a>(history: &History<'a>) -> Result<Vec<Step<'a>>, Unfit> {
             _ => continue,
         };
         is_started |= is_start;
-        steps.push(Step::new(moment(&node["endDate"], &node["key"]), node, instruction));
+        steps.push(Step::new(moment(&node.end_date, node.key), node, instruction));
     }
     if !is_started {
-        let selector = json!({"processDefinitionId": root["processDefinitionId"]});
+        let selector = json!({"processDefinitionId": root.process_definition_id});
         let create =
             json!({"type": "CREATE_PROCESS_INSTANCE", "processDefinitionSelector": selector});
-        steps.push(Step::new(moment(&root["startDate"], &root["key"]), root, create));
+        steps.push(Step::new(moment(&root.start_date, root.key), root, create));
     }
     steps.extend(clock(history, timers));
     steps.sort_by_key(|step| step.moment);
@@ -90,7 +92,7 @@ pub fn find<'a>(history: &History<'a>) -> Result<Vec<Step<'a>>, Unfit> {
 }
 
 /// The instructions of steps that have their variables.
-pub fn instructions(mut steps: Vec<Step<'_>>) -> Vec<Json> {
+pub fn instructions(mut steps: Vec<Step<'_>>) -> Vec<Object> {
     steps.sort_by_key(|step| step.moment);
     // A selector finds the oldest job or task of an element, so those that ran in parallel are
     // completed in the order of their creation.
@@ -109,31 +111,29 @@ pub fn instructions(mut steps: Vec<Step<'_>>) -> Vec<Json> {
         places.into_iter().zip(oldest_first).for_each(|(place, index)| order[place] = index);
     }
     let instruction = |index: usize| {
-        let Step { instruction, variables, .. } = &mut steps[index];
-        if !variables.is_empty() {
-            instruction["variables"] = std::mem::take(variables).into();
-        }
-        instruction.take()
+        let Step { instruction, variables, .. } = &steps[index];
+        let fields = instruction.as_object().into_iter().flatten();
+        let all = fields.fold(object! {}, |all, (name, value)| all.with(name, value));
+        if variables.0.is_empty() { all } else { all.with("variables", variables) }
     };
     order.into_iter().map(instruction).collect()
 }
 
 /// The format cannot move tokens, or stand in for a called instance that is not there.
-fn check_reached(history: &History<'_>, node: &Json, element: &Element) -> Result<(), Unfit> {
+fn check_reached(history: &History<'_>, node: &Node, element: &Element) -> Result<(), Unfit> {
     let Some(process) = history.process(node) else { return Ok(()) };
-    let instance = string(&node["processInstanceKey"]);
     let mut incoming = element.incoming.iter().map(|flow| process.flow(*flow));
     // The engine takes no flow after an event-based gateway or a link.
     let is_reached = incoming.any(|flow| {
-        history.flows.contains(&(instance.to_owned(), flow.id.clone()))
+        history.flows.contains(&(node.process_instance_key, flow.id.clone()))
             || matches!(process.element(flow.source).kind, ElementKind::EventBasedGateway)
             || matches!(element.trigger(), Some(Trigger::Link))
     });
     if !is_reached && !element.incoming.is_empty() {
         return Err(format!("a token was put on '{}' without a sequence flow", element.id));
     }
-    let has_child = || history.nodes.iter().any(|other| other["parentKey"] == node["key"]);
-    if node["type"] == "CALL_ACTIVITY" && node["state"] == "COMPLETED" && !has_child() {
+    let has_child = || history.nodes.iter().any(|other| other.parent_key == Some(node.key));
+    if node.r#type == "CALL_ACTIVITY" && node.state == State::Completed && !has_child() {
         return Err(format!(
             "the instance that '{}' called is gone, or hidden from you",
             element.id
@@ -143,44 +143,45 @@ fn check_reached(history: &History<'_>, node: &Json, element: &Element) -> Resul
 }
 
 /// The steps that ended the jobs and the user task of a node.
-fn work(node: &Json) -> Result<Vec<Step<'_>>, Unfit> {
-    let (element, process) = (&node["elementId"], &node["processDefinitionId"]);
+fn work(node: &Node) -> Result<Vec<Step<'_>>, Unfit> {
+    let (element, process) = (&node.element_id, &node.process_definition_id);
     let selector = json!({"elementId": element, "processDefinitionId": process});
     let mut steps = Vec::new();
-    for job in array(&node["jobs"]).iter().filter(|job| job["state"] != "CANCELED") {
-        if matches!(string(&job["kind"]), "TASK_LISTENER" | "AD_HOC_SUB_PROCESS") {
-            return Err(format!("the results of the jobs of '{}' are not stored", string(element)));
+    for job in node.jobs.iter().filter(|job| job.state != "CANCELED") {
+        if matches!(job.kind.as_deref(), Some("TASK_LISTENER" | "AD_HOC_SUB_PROCESS")) {
+            return Err(format!("the results of the jobs of '{element}' are not stored"));
         }
         let mut instruction = json!({"type": "COMPLETE_JOB", "jobSelector": selector});
-        if job["state"] != "COMPLETED" {
+        if job.state != "COMPLETED" {
             instruction["type"] = "THROW_BPMN_ERROR_FROM_JOB".into();
-            instruction["errorCode"] = job["errorCode"].clone();
+            instruction["errorCode"] = json!(job.error_code);
         }
-        steps.push(Step::new(moment(&job["endTime"], &job["jobKey"]), node, instruction));
+        steps.push(Step::new(moment(&job.end_time, job.job_key), node, instruction));
     }
-    let task = &node["userTask"];
-    if task["state"] == "COMPLETED" {
+    let has_task =
+        node.user_task.is_some() || node.jobs.iter().any(|job| job.r#type == USER_TASK_JOB);
+    if node.r#type == "USER_TASK" && node.state == State::Completed && !has_task {
+        return Err(format!("the user task of '{element}' is hidden from you"));
+    }
+    if let Some(task) = node.user_task.as_ref().filter(|task| task.state == State::Completed) {
         let instruction = json!({"type": "COMPLETE_USER_TASK", "userTaskSelector": selector});
-        steps.push(Step::new(
-            moment(&task["completionDate"], &task["userTaskKey"]),
-            node,
-            instruction,
-        ));
+        steps.push(Step::new(moment(&task.completion_date, task.user_task_key), node, instruction));
     }
     Ok(steps)
 }
 
 /// Takes the oldest of the remaining correlations to this element.
-fn message(correlations: &mut Vec<&Json>, node: &Json) -> Result<Json, Unfit> {
-    let is_own =
-        |it: &&Json| ["processInstanceKey", "elementId"].iter().all(|id| it[id] == node[id]);
-    let index = correlations.iter().position(is_own);
-    let missing = || format!("the message of '{}' is not stored", string(&node["elementId"]));
+fn message(correlations: &mut Vec<&Correlation>, node: &Node) -> Result<Json, Unfit> {
+    let index = correlations.iter().position(|message| {
+        message.process_instance_key == node.process_instance_key
+            && message.element_id.as_ref() == Some(&node.element_id)
+    });
+    let missing = || format!("the message of '{}' is not stored", node.element_id);
     let it = correlations.remove(index.ok_or_else(missing)?);
     Ok(json!({
         "type": "PUBLISH_MESSAGE",
-        "name": it["messageName"],
-        "correlationKey": it["correlationKey"],
+        "name": it.message_name,
+        "correlationKey": it.correlation_key,
     }))
 }
 
@@ -194,8 +195,8 @@ fn throws_signal(history: &History<'_>, name: &str) -> bool {
 
 /// The steps that make timers fire. The test's clock moves only by them, so a timer is due at its
 /// duration after the time that this clock showed when the timer was set.
-fn clock<'a>(history: &History<'a>, mut timers: Vec<(&'a Json, &Timer)>) -> Vec<Step<'a>> {
-    let fired = |event: &Json| moment(&event["endDate"], &event["key"]);
+fn clock<'a>(history: &History<'a>, mut timers: Vec<(&'a Node, &Timer)>) -> Vec<Step<'a>> {
+    let fired = |event: &Node| moment(&event.end_date, event.key);
     timers.sort_by_key(|(event, _)| fired(event));
     // The readings of the test's clock after each timer, in milliseconds from its start.
     let mut readings: Vec<(Moment, i64)> = Vec::new();
@@ -203,9 +204,9 @@ fn clock<'a>(history: &History<'a>, mut timers: Vec<(&'a Json, &Timer)>) -> Vec<
     let mut steps = Vec::new();
     for (event, timer) in timers {
         let owner = owner(history, event).unwrap_or(event);
-        let set = moment(&owner["startDate"], &owner["key"]);
+        let set = moment(&owner.start_date, owner.key);
         let start = readings.iter().rfind(|(at, _)| *at < set).map_or(0, |(_, reading)| *reading);
-        let cycle = (string(&owner["key"]), string(&event["elementId"]));
+        let cycle = (&owner.key, &event.element_id);
         let due = match duration(timer) {
             Some(duration) => last_due.get(&cycle).unwrap_or(&start) + duration,
             None => start + fired(event).0 - set.0,
@@ -235,7 +236,7 @@ fn duration(timer: &Timer) -> Option<i64> {
 }
 
 /// The element instance whose start set the timer of an event, unless that is the event itself.
-fn owner<'a>(history: &History<'a>, event: &Json) -> Option<&'a Json> {
+fn owner<'a>(history: &History<'a>, event: &Node) -> Option<&'a Node> {
     let (process, element) = (history.process(event)?, history.element(event)?);
     let source = match &element.kind {
         ElementKind::StartEvent(_) => return history.parent(history.parent(event)?),
@@ -244,8 +245,6 @@ fn owner<'a>(history: &History<'a>, event: &Json) -> Option<&'a Json> {
             .filter(|source| matches!(source.kind, ElementKind::EventBasedGateway))?,
     };
     history.nodes.iter().rfind(|node| {
-        node["parentKey"] == event["parentKey"]
-            && node["elementId"] == source.id
-            && key_of(&node["key"]) < key_of(&event["key"])
+        node.parent_key == event.parent_key && node.element_id == source.id && node.key < event.key
     })
 }

@@ -1,0 +1,174 @@
+// User actions on a process instance. Most open a dialog for their input first.
+
+import { get, send, tenantOf, withJson } from '../client/api.js';
+import { ancestors, child } from '../model/bpmn.js';
+import { openDialog, field, nameField, note } from '../ui/dialog.js';
+import { make } from '../dom.js';
+import { indented, jsonField } from '../ui/json.js';
+import { modelOf } from '../client/models.js';
+
+const VARIABLES_LABEL = 'Variables, as JSON';
+
+/** Completes a job in place of a worker. */
+export function complete({ jobKey }, { name }) {
+  const variables = jsonField(VARIABLES_LABEL, '{}');
+  openDialog(`Complete the job of “${name}”`, 'Complete', [variables], () =>
+    send('POST', `jobs/${jobKey}/completion`, withJson({}, 'variables', variables.read())),
+  );
+}
+
+/** The error codes that boundary events and event sub-processes around an element catch. */
+function errorCodes({ elements }, id) {
+  const scopes = [id, ...ancestors(elements, id)];
+  const scopeOf = (event) => event.host ?? (event.kind === 'startEvent' && elements.get(event.inside)?.inside);
+  const codes = [...elements.values()]
+    .filter((event) => event.event === 'error' && scopes.includes(scopeOf(event)))
+    .map((event) => elements.get(child(event.xml, 'errorEventDefinition').getAttribute('errorRef')))
+    .map((error) => error?.xml.getAttribute('errorCode'));
+  return [...new Set(codes.filter(Boolean))];
+}
+
+/** Fails a job or throws a BPMN error, in place of a worker. */
+export async function fail({ jobKey }, node) {
+  const codes = errorCodes(await modelOf(node.process), node.elementId);
+  const code = field('BPMN error code; leave it empty to fail the job and raise an incident');
+  const choices = make('p', { class: 'bar' }, ...(codes.length > 0 ? ['The model catches'] : []));
+  for (const one of codes) {
+    const button = make('button', { type: 'button' }, one);
+    button.addEventListener('click', () => code.write(one));
+    choices.append(button);
+  }
+  const message = field('Message');
+  openDialog(`Fail the job of “${node.name}”`, 'Fail the job', [code, choices, message], () =>
+    code.read()
+      ? send('POST', `jobs/${jobKey}/error`, { errorCode: code.read(), errorMessage: message.read() })
+      : send('POST', `jobs/${jobKey}/failure`, { retries: 0, errorMessage: message.read() }),
+  );
+}
+
+export function publish(subscription) {
+  const { messageName: name, correlationKey } = subscription;
+  const variables = jsonField(VARIABLES_LABEL, '{}');
+  openDialog(`Publish the message “${name}”`, 'Publish', [variables], () =>
+    send(
+      'POST',
+      'messages/publication',
+      withJson({ name, correlationKey, ...tenantOf(subscription) }, 'variables', variables.read()),
+    ),
+  );
+}
+
+/** Broadcasts a signal in the tenant of `owner`, then calls `done`. */
+export function broadcast(owner, name, done, json = '{}') {
+  const [signal, variables] = [nameField('Signal name', name), jsonField(VARIABLES_LABEL, indented(json))];
+  openDialog(
+    `Broadcast the signal “${name}”`,
+    'Broadcast',
+    [signal, variables, note('A signal reaches everything that waits for it, in every process.')],
+    async () => {
+      await send(
+        'POST',
+        'signals/broadcast',
+        withJson({ signalName: signal.read(), ...tenantOf(owner) }, 'variables', variables.read()),
+      );
+      done?.();
+    },
+  );
+}
+
+export async function change({ variableKey, name, value, isTruncated, scopeKey }) {
+  const fullValue = isTruncated ? (await get(`variables/${variableKey}`)).value : value;
+  const input = jsonField('Value, as JSON', indented(fullValue), false);
+  openDialog(`Change “${name}”`, 'Change', [input], () =>
+    send(
+      'PUT',
+      `element-instances/${scopeKey}/variables`,
+      `{"variables":${withJson({}, name, input.read())},"local":true}`,
+    ),
+  );
+}
+
+/** Sets each variable in the nearest scope that has it, or else in the process. */
+export function setVariables(scope) {
+  const variables = jsonField(VARIABLES_LABEL, '{\n  "name": "value"\n}');
+  openDialog('Set variables', 'Set', [variables], () =>
+    send('PUT', `element-instances/${scope}/variables`, withJson({}, 'variables', variables.read())),
+  );
+}
+
+const SPANS = [
+  ['minutes', 60000],
+  ['hours', 3600000],
+  ['days', 86400000],
+];
+
+/** Briefly moves the brokers' clock forward, which fires all timers that are due by then. */
+export function advanceClock({ startDate }) {
+  const amount = field('Time since the element started', {
+    type: 'number',
+    min: 0,
+    step: 'any',
+    value: 1,
+    required: true,
+  });
+  const unit = make(
+    'select',
+    { 'aria-label': 'Unit' },
+    ...SPANS.map(([name, ms]) => make('option', { value: ms }, name)),
+  );
+  const remark = note(
+    'All timers that are due by then fire, in every instance. On a cluster, this requires a controllable clock.',
+  );
+  openDialog('Advance the clock', 'Advance', [amount, make('p', {}, unit), remark], async () => {
+    // Add a second, because a timer starts slightly after its element.
+    const timestamp = new Date(startDate).getTime() + Math.ceil(Number(amount.read()) * Number(unit.value)) + 1000;
+    await send('PUT', 'clock', { timestamp });
+    await send('POST', 'clock/reset');
+  });
+}
+
+export function cancel(instance) {
+  const warning = make('p', {}, 'All its active elements are terminated. This cannot be undone.');
+  openDialog('Cancel this instance?', 'Cancel the instance', [warning], () =>
+    send('POST', `process-instances/${instance}/cancellation`),
+  );
+}
+
+/** Whether a token can be put on an element. */
+export const isTarget = (one) =>
+  /(Task|^task|Event|Gateway|[aA]ctivity|[sS]ubProcess)$/.test(one.kind) &&
+  !one.host &&
+  !one.ofEvent &&
+  one.kind !== 'startEvent';
+
+/** Activates an element with variables for the process, and terminates others. */
+function modify(instance, elementId, variables, terminateInstructions) {
+  const instructions = JSON.stringify(JSON.parse(variables)) === '{}' ? '[]' : `[{"variables":${variables}}]`;
+  const activation = withJson({ elementId }, 'variableInstructions', instructions);
+  return send(
+    'POST',
+    `process-instances/${instance}/modification`,
+    withJson({ terminateInstructions }, 'activateInstructions', `[${activation}]`),
+  );
+}
+
+/** Terminates an element and activates another instead. */
+export function move({ key, elementId, name, processInstanceKey }, model) {
+  const targets = [...model.elements.values()].filter(
+    (one) => model.own(one.id) && one.id !== elementId && isTarget(one),
+  );
+  const select = make('select', {}, ...targets.map((one) => make('option', { value: one.id }, one.name || one.id)));
+  const variables = jsonField('Variables to set, as JSON', '{}');
+  openDialog(`Move from “${name}”`, 'Move', [make('label', { class: 'line' }, 'Continue at', select), variables], () =>
+    modify(processInstanceKey, select.value, variables.read(), [{ elementInstanceKey: key }]),
+  );
+}
+
+/** Adds a token to an element. */
+export function activate({ processInstanceKey }, { id, name }) {
+  const variables = jsonField('Variables to set, as JSON', '{}');
+  const remark = note('This adds a token. The elements that are active now stay active.');
+  openDialog(`Activate “${name || id}”`, 'Activate', [remark, variables], () =>
+    modify(processInstanceKey, id, variables.read(), []),
+  );
+}

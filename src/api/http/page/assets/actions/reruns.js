@@ -1,0 +1,57 @@
+// What follows a change of the model: running an instance again, migrating it, and saving it as a test.
+
+import { OPERATIONS, get, getText, query, search, send } from '../client/api.js';
+import { note, openDialog } from '../ui/dialog.js';
+import { make } from '../dom.js';
+import { indented } from '../ui/json.js';
+import { namesOf } from '../client/models.js';
+import { notice } from '../ui/notice.js';
+import { startProcess } from './triggers.js';
+
+/** The newest version of an instance's process; undefined if all are deleted. */
+export async function newestVersion({ processDefinitionId, tenantId }, signal) {
+  const filter = { processDefinitionId, tenantId, isLatestVersion: true };
+  const { items } = await search('process-definitions', { filter }, signal);
+  return items.find((one) => one.state !== 'DELETED');
+}
+
+/** Starts the newest version with the variables that an instance started with. A cluster has only the last ones. */
+export async function runAgain({ processInstanceKey: key }, newest) {
+  const { variables, isCurrent, ...plan } = await get(`${OPERATIONS}/instances/${key}/rerun-plan`);
+  const origin = isCurrent
+    ? 'A cluster does not keep earlier values, so the variables are the last ones of the instance.'
+    : 'The variables are those that the instance started with.';
+  const remark = `This starts version ${plan.version}. ${origin}`;
+  await startProcess({ ...newest, ...plan }, { json: variables, remark });
+}
+
+/** Migrates an instance. Elements are mapped by id, and the user maps the active ones that are gone. */
+export async function migrate(instance, newest) {
+  const key = instance.processInstanceKey;
+  const plan = (renamed) =>
+    query(`${OPERATIONS}/instances/${key}/migration-plan`, { version: newest.version, renamed });
+  const [oldName, newName, { unmapped }] = await Promise.all([namesOf(instance), namesOf(newest), plan({})]);
+  const option = (id) => make('option', { value: id }, newName(id) === id ? id : `${newName(id)} (${id})`);
+  const choices = Object.entries(unmapped).map(([id, targets]) => {
+    const select = make('select', { required: '' }, make('option', { value: '' }, 'Choose…'), ...targets.map(option));
+    const label = `“${oldName(id)}” is active, but not in the new version. Continue it as`;
+    return { id, select, element: make('label', { class: 'line' }, label, select) };
+  });
+  const remark = note(
+    'Elements are mapped by id. Jobs, tasks, timers and message subscriptions that exist keep their settings; later elements run as in the new version.',
+  );
+  openDialog(`Migrate to version ${newest.version}?`, 'Migrate', [remark, ...choices], async () => {
+    const { request } = await plan(Object.fromEntries(choices.map(({ id, select }) => [id, select.value])));
+    await send('POST', `process-instances/${key}/migration`, request);
+    notice('good', `The instance is migrated to version ${newest.version}.`);
+  });
+}
+
+export async function downloadTestCase({ processInstanceKey, processDefinitionId }) {
+  const json = indented(await getText(`process-instances/${processInstanceKey}/test-case`));
+  const href = URL.createObjectURL(new Blob([`${json}\n`], { type: 'application/json' }));
+  const download = `${processDefinitionId}.test.json`;
+  make('a', { href, download }).click();
+  URL.revokeObjectURL(href);
+  notice('good', `Put ${download} beside the models, and run it with “beegate test”.`);
+}

@@ -1,0 +1,76 @@
+// The dialog that starts a process instance.
+
+import { send, tenantOf, withJson } from '../client/api.js';
+import { extension } from '../model/bpmn.js';
+import { openDialog } from '../ui/dialog.js';
+import { $, make } from '../dom.js';
+import { formFields } from '../forms/form.js';
+import { indented, jsonField } from '../ui/json.js';
+import { modelOf } from '../client/models.js';
+import { variablesRead } from '../model/reads.js';
+import { loadForm } from '../client/user-tasks.js';
+
+/** Loads the form of the process's plain start event, as `loadForm` does. */
+async function startForm(definition) {
+  const { processDefinitionKey: key, processDefinitionId: id } = definition;
+  const model = await modelOf(definition);
+  const start = [...model.elements.values()].find(
+    (one) => one.kind === 'startEvent' && one.inside === id && !one.event,
+  );
+  const form = start && extension(start.xml, 'formDefinition');
+  return loadForm({
+    model,
+    reference: form?.getAttribute('formKey'),
+    path: form?.hasAttribute('formId') && `process-definitions/${key}/form`,
+  });
+}
+
+// Other dialogs rely on the browser's validation. The event may arrive after the dialog was reopened.
+$('dialog').addEventListener('close', () => {
+  if (!$('dialog').open) $('dialog-form').noValidate = false;
+});
+
+/** Names the variables that the model reads. */
+async function hint(definition) {
+  const names = variablesRead(await modelOf(definition), definition.processDefinitionId);
+  return names.length > 0 ? `The model reads ${names.join(', ')}. Workers, forms or messages may set some later.` : '';
+}
+
+/**
+ * Prompts for the initial variables, starts an instance and navigates to it. The start form is not
+ * used with `given` variables, or for a start `at` another element.
+ */
+export async function openStartDialog(definition, { given = undefined, at = undefined }) {
+  const { processDefinitionKey: key, processDefinitionId: id, name } = definition;
+  const storageKey = `beegate-variables ${id}`;
+  /** @type {{ schema?: any, note?: string }} */
+  const { schema, note } =
+    given || at
+      ? {}
+      : await startForm(definition).catch((error) => ({ note: `The form could not be loaded: ${error.message}` }));
+  const fields = schema
+    ? formFields(schema, {})
+    : jsonField('Variables, as JSON', indented(given?.json ?? sessionStorage.getItem(storageKey) ?? '{}'));
+  const remark = make('p', { class: 'muted' }, given?.remark ?? (schema ? '' : await hint(definition)));
+  const request = {
+    processDefinitionKey: key,
+    startInstructions: at && [{ elementId: at.id }],
+    ...tenantOf(definition),
+  };
+  $('dialog-form').noValidate = true;
+  let starting = null;
+  const start = async () => {
+    const variables = await fields.read();
+    const made = await send('POST', 'process-instances', withJson(request, 'variables', variables));
+    sessionStorage.setItem(storageKey, variables);
+    location.hash = `#instances/${made.processInstanceKey}`;
+  };
+  // A form may have submit buttons of its own, which stay enabled.
+  const title = `Start ${name || id}${at ? ` at “${at.name || at.id}”` : ''}`;
+  openDialog(title, 'Start', [make('p', { class: 'warn' }, note ?? ''), remark, fields], () => {
+    starting ??= start().finally(() => {
+      starting = null;
+    });
+    return starting;
+  });
+}

@@ -1,0 +1,99 @@
+// The client of the REST API that is served on the same port as this page.
+
+import { showLogin, authHeaders } from '../token.js';
+
+const TIMEOUT = 15000;
+const ROOT = new URL('../../v2/', import.meta.url);
+/** Requests keys as strings, because some exceed JavaScript's safe integer range. */
+const WITH_KEYS = 'application/vnd.camunda.api.keys.string+json, application/json;q=0.9';
+
+/** The gateway responded with an error status. */
+export class HttpError extends Error {
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+function httpError(status, problem) {
+  if (status === 401) showLogin();
+  return new HttpError(status, problem.detail ?? problem.title ?? `HTTP status ${status}`);
+}
+
+async function call(method, path, { body = null, signal = null, accept = 'application/json', as = 'json' } = {}) {
+  const headers = { accept, ...authHeaders() };
+  if (typeof body === 'string') headers['content-type'] = 'application/json';
+  const deadline = AbortSignal.timeout(TIMEOUT);
+  /** @type {RequestInit} */
+  const request = {
+    method,
+    headers,
+    body,
+    cache: 'no-store',
+    signal: signal ? AbortSignal.any([signal, deadline]) : deadline,
+  };
+  const response = await fetch(new URL(path, ROOT), request);
+  if (!response.ok) throw httpError(response.status, await response.json().catch(() => ({})));
+  return response.status === 204 ? null : response[as]();
+}
+
+/** The `tenantId` of a command about an entity. Without multi-tenancy there must be none. */
+export const tenantOf = ({ tenantId }) => (tenantId === '<default>' ? {} : { tenantId });
+
+/** Fetches a resource. Returns null for an empty response. */
+export const get = (path, signal) => call('GET', path, { signal });
+
+/** Fetches a resource without parsing it, so that large numbers keep their digits. */
+export const getText = (path) => call('GET', path, { as: 'text' });
+
+/** Sends a read-only request that has a body. */
+export const query = (path, request, signal) => call('POST', path, { body: JSON.stringify(request), signal });
+
+/** The path below which the gateway runs the operations that the page shares with the commands. */
+export const OPERATIONS = new URL('..', import.meta.url).href.slice(0, -1);
+
+/** A page of a collection: `{ items, page }`. */
+export const search = (what, request, signal) => query(`${what}/search`, request, signal);
+
+/** Counts the matches of a filter. Returns the `page` of a search with limit 1. */
+export const total = async (what, filter, signal) => (await search(what, { filter, page: { limit: 1 } }, signal)).page;
+
+/** Sends a command. The body is an object, a `FormData` or a JSON string. */
+export function send(method, path, body) {
+  const plain = typeof body === 'string' || body instanceof FormData || body === undefined;
+  return call(method, path, { body: plain ? body : JSON.stringify(body), accept: WITH_KEYS });
+}
+
+/**
+ * Serialises `fields` plus one field whose JSON is inserted verbatim, so that large numbers do not
+ * lose digits in JavaScript.
+ */
+export function withJson(fields, name, json) {
+  const rest = JSON.stringify(fields).slice(1, -1);
+  return `{${rest}${rest && ','}${JSON.stringify(name)}:${json}}`;
+}
+
+/**
+ * Fetches an XML document. The browser parses the response, so no script turns a string into
+ * markup.
+ */
+export function getXml(path, signal) {
+  return new Promise((resolve, reject) => {
+    const request = new XMLHttpRequest();
+    request.open('GET', new URL(path, ROOT));
+    request.responseType = 'document';
+    request.overrideMimeType('text/xml');
+    request.timeout = TIMEOUT;
+    for (const [name, value] of Object.entries(authHeaders())) request.setRequestHeader(name, value);
+    request.onload = () => {
+      if (request.status !== 200) reject(httpError(request.status, {}));
+      else if (request.responseXML) resolve(request.responseXML);
+      else reject(new Error('the model is not valid XML'));
+    };
+    request.onerror = () => reject(new TypeError('no response'));
+    request.ontimeout = () => reject(new DOMException('the request timed out', 'TimeoutError'));
+    request.onabort = () => reject(new DOMException('the request was aborted', 'AbortError'));
+    signal?.addEventListener('abort', () => request.abort());
+    request.send();
+  });
+}

@@ -1,0 +1,257 @@
+// The input components of a form. Each is created once for a node, and then updated in place, so
+// that the focus and unfinished input survive. A control is `{ element, update(node), problem() }`.
+
+import { make, text } from '../dom.js';
+import { localTime, same, timeFromInput, timeToInput, toNumber } from './form-values.js';
+
+const INPUT_TYPES = { email: 'email', phone: 'tel' };
+
+/** A control that is one input. `read` converts its text to a value, and `write` a value to text. */
+function typed(input, change, read = (value) => value, write = (value) => value ?? '') {
+  input.autocomplete = 'off';
+  input.addEventListener('input', () => change(read(input.value)));
+  // An incomplete date has no value, so it causes no input event.
+  input.addEventListener('keyup', () => input.validity.badInput && change(null));
+  const update = (node) => {
+    if (!same(read(input.value), node.value)) input.value = write(node.value);
+    input.readOnly = node.isLocked;
+    input.disabled = Boolean(node.part.disabled);
+  };
+  return { element: input, update };
+}
+
+function number(part, change) {
+  const step = part.increment || (part.decimalDigits > 0 ? `1e-${part.decimalDigits}` : 'any');
+  const input = make('input', { type: 'number', step });
+  const control = typed(input, change, (value) => toNumber(part, value));
+  return { ...control, problem: () => input.validity.badInput && 'Value is not a number.' };
+}
+
+function datetime(part, change) {
+  const { subtype = 'date' } = part;
+  const input = make('input', { type: subtype === 'datetime' ? 'datetime-local' : subtype });
+  const today = `${localTime(new Date()).slice(0, 10)}${subtype === 'date' ? '' : 'T00:00'}`;
+  if (subtype !== 'time') input.max = subtype === 'date' ? '9999-12-31' : '9999-12-31T23:59';
+  if (subtype !== 'time' && part.disallowPassedDates) input.min = today;
+  if (subtype !== 'date' && part.timeInterval > 0) input.step = part.timeInterval * 60;
+  let isEdited = false;
+  input.addEventListener('input', () => {
+    isEdited = true;
+  });
+  const problem = () => {
+    if (input.validity.badInput)
+      return subtype === 'datetime' ? 'Date and time must both be entered.' : `The ${subtype} is incomplete.`;
+    return isEdited && input.validity.rangeUnderflow && 'The date must not be in the past.';
+  };
+  return {
+    ...typed(
+      input,
+      change,
+      (value) => timeFromInput(part, value),
+      (value) => timeToInput(part, value),
+    ),
+    problem,
+  };
+}
+
+function checkbox(_, change) {
+  const input = make('input', { type: 'checkbox' });
+  input.addEventListener('change', () => change(input.checked));
+  return {
+    element: input,
+    update: (node) => Object.assign(input, { checked: node.value === true, disabled: node.isLocked }),
+  };
+}
+
+/** Calls `build` only if its argument differs from the previous one. */
+export function whenChanged(build) {
+  let previous;
+  let result;
+  return (value) => {
+    if (result === undefined || !same(value, previous)) result = [build(value)];
+    previous = value;
+    return result[0];
+  };
+}
+
+const listOf = (value) => (Array.isArray(value) ? value : []);
+const without = (values, value) => listOf(values).filter((one) => !same(one, value));
+const has = (values, value) => listOf(values).some((one) => same(one, value));
+
+function select(_, change, current) {
+  const input = make('select');
+  input.addEventListener('change', () => change(current().options[input.selectedIndex - 1]?.value ?? null));
+  const offer = whenChanged((options) =>
+    input.replaceChildren(new Option('–', ''), ...options.map(({ label }) => new Option(label))),
+  );
+  const update = ({ options, value, isLocked }) => {
+    offer(options);
+    input.selectedIndex = options.findIndex((option) => same(option.value, value)) + 1;
+    input.disabled = isLocked;
+  };
+  return { element: input, update };
+}
+
+/** Radio buttons or checkboxes. */
+function choices(part, change, current) {
+  const isRadio = part.type === 'radio';
+  const element = make('div', { role: isRadio ? 'radiogroup' : 'group', class: 'choices' });
+  const offer = whenChanged((options) =>
+    element.replaceChildren(
+      ...options.map(({ label, value }) => {
+        const input = make('input', { type: isRadio ? 'radio' : 'checkbox', name: current().id });
+        input.addEventListener('change', () =>
+          change(isRadio ? value : [...without(current().value, value), ...(input.checked ? [value] : [])]),
+        );
+        return make('label', {}, input, label);
+      }),
+    ),
+  );
+  const update = ({ options, value, isLocked }) => {
+    offer(options);
+    element.querySelectorAll('input').forEach((input, index) => {
+      Object.assign(input, { checked: has(isRadio ? [value] : value, options[index].value), disabled: isLocked });
+    });
+  };
+  return { element, update };
+}
+
+/** The chosen options as buttons that remove them, and a text input that suggests the others. */
+function taglist(_, change, current) {
+  const tags = make('span', { class: 'tags' });
+  const suggestions = make('datalist', { id: `${current().id}-options` });
+  const input = make('input', { list: suggestions.id, autocomplete: 'off', placeholder: 'Add…' });
+  const remaining = () => current().options.filter((option) => !has(current().value, option.value));
+  const add = (matches) => {
+    const option = remaining().find(({ label }) => matches(label.toLowerCase(), input.value.toLowerCase()));
+    if (!option || input.value === '') return;
+    input.value = '';
+    change([...listOf(current().value), option.value]);
+  };
+  // Choosing a suggestion adds it at once. Typed text may be the start of a longer label.
+  input.addEventListener(
+    'input',
+    (event) => /^(insertText|delete)/.test(event.inputType ?? '') || add((label, entered) => label === entered),
+  );
+  input.addEventListener('keydown', (event) => {
+    if (event.key !== 'Enter') return;
+    event.preventDefault();
+    add((label, entered) => label === entered);
+    add((label, entered) => label.includes(entered));
+  });
+  const show = whenChanged(({ options, value, isLocked }) => {
+    suggestions.replaceChildren(...remaining().map(({ label }) => new Option(label)));
+    tags.replaceChildren(
+      ...listOf(value).map((one) => {
+        const label = options.find((option) => same(option.value, one))?.label ?? JSON.stringify(one);
+        const button = make(
+          'button',
+          { type: 'button', 'aria-label': `Remove ${label}`, disabled: isLocked },
+          `${label} ×`,
+        );
+        button.addEventListener('click', () => {
+          input.focus();
+          change(without(current().value, one));
+        });
+        return button;
+      }),
+    );
+    input.disabled = isLocked;
+  });
+  return {
+    element: make('div', { class: 'taglist' }, tags, input, suggestions),
+    input,
+    update: ({ options, value, isLocked }) => show({ options, value, isLocked }),
+  };
+}
+
+/** Until the form is submitted, the value lists the names of the files, which `form.files` holds. */
+function filepicker(_, change, current, form) {
+  const input = make('input', { type: 'file' });
+  input.addEventListener('change', () => {
+    const chosen = [...input.files].map((file) => ({
+      pendingFile: form.files.push(file) - 1,
+      metadata: { fileName: file.name, contentType: file.type, size: file.size },
+    }));
+    change(chosen.length > 0 ? chosen : null);
+  });
+  const update = ({ value, accept, multiple, isLocked }) => {
+    const shown = new DataTransfer();
+    for (const one of listOf(value)) if (form.files[one?.pendingFile]) shown.items.add(form.files[one.pendingFile]);
+    Object.assign(input, { files: shown.files, accept: accept ?? '', multiple: multiple === true, disabled: isLocked });
+  };
+  return { element: input, update };
+}
+
+/** @type {Map<string, Function>} */
+const CONTROLS = new Map(
+  Object.entries({
+    textfield: (part, change) =>
+      typed(make('input', { type: 'text', inputmode: INPUT_TYPES[part.validate?.validationType] }), change),
+    textarea: (_, change) => typed(make('textarea', { rows: 3 }), change),
+    number,
+    datetime,
+    checkbox,
+    select,
+    radio: choices,
+    checklist: choices,
+    taglist,
+    filepicker,
+  }),
+);
+
+export const hasControl = (part) => CONTROLS.has(part.type);
+
+export const firstLine = (value) => String(value ?? '').split('\n')[0];
+
+function labelOf({ part, label, dateLabel, timeLabel }) {
+  const labels = { date: [dateLabel], time: [timeLabel], datetime: [dateLabel, timeLabel] }[part.subtype ?? 'date'];
+  return part.type === 'datetime' ? (labels ?? []).map(firstLine).filter(Boolean).join(', ') : firstLine(label);
+}
+
+/** Creates the view of a field: its control with label, adorners, description and errors. */
+export function fieldView(first, form) {
+  let node = first;
+  const { id, part } = node;
+  const change = (value) => {
+    node = { ...node, value };
+    form.change(node, value);
+  };
+  const control = CONTROLS.get(part.type)(part, change, () => node, form);
+  const input = control.input ?? control.element;
+  const label = make(input.matches('div') ? 'span' : 'label', {
+    id: `${id}-label`,
+    for: !input.matches('div') && id,
+    class: 'name',
+  });
+  const [prefix, suffix] = [make('span', { class: 'adorner' }), make('span', { class: 'adorner' })];
+  const description = make('div', { id: `${id}-description`, class: 'muted' });
+  const errors = make('ul', { id: `${id}-errors`, class: 'errors' });
+  input.id = id;
+  input.setAttribute('aria-describedby', `${description.id} ${errors.id}`);
+  const parts =
+    part.type === 'checkbox'
+      ? [make('div', {}, input, label)]
+      : [label, make('div', { class: 'control' }, prefix, control.element, suffix)];
+  const showErrors = whenChanged((messages) => {
+    errors.replaceChildren(...messages.map((message) => make('li', { class: 'bad' }, message)));
+    input.ariaInvalid = messages.length > 0;
+  });
+  return {
+    element: make('div', {}, ...parts, description, errors),
+    problem: control.problem,
+    showErrors,
+    focus: () => (input.querySelector('input') ?? input).focus(),
+    update(next) {
+      node = next;
+      control.update(node);
+      text(label, labelOf(node));
+      input.ariaLabel = labelOf(node) || part.key;
+      label.classList.toggle('required', Boolean(node.rules.required));
+      if (part.type !== 'checklist') input.ariaRequired = Boolean(node.rules.required);
+      text(prefix, firstLine(node.prefixAdorner));
+      text(suffix, firstLine(node.suffixAdorner));
+      text(description, firstLine(node.description));
+    },
+  };
+}

@@ -1,0 +1,47 @@
+// The form that evaluates a FEEL expression in the scope of the selected node.
+
+import { $, make, text } from '../dom.js';
+import { get, send, tenantOf, withJson } from '../client/api.js';
+import { literal } from '../ui/blocks.js';
+import { isProcess } from './nodes.js';
+
+let current = null;
+
+/** A scope that has ended needs the history of variables, which a cluster lacks. */
+export function offerScope({ node, explains }) {
+  const scope = node.key ? node : node.process;
+  if (scope.key !== current?.key) $('expression-result').replaceChildren();
+  current = scope;
+  $('expression').hidden = Boolean(scope.endDate) && !explains;
+}
+
+/** The request for a scope, and a sentence on the variables that it uses. */
+async function request(expression, scope) {
+  const common = { expression: expression.startsWith('=') ? expression : `=${expression}`, ...tenantOf(scope) };
+  if (!scope.endDate) return [{ ...common, scopeKey: scope.key }, 'With the current variables.'];
+  const { items } = await get(`element-instances/${scope.key}/visible-variables`);
+  const known = items.filter((one) => one.value !== null).map(({ name, value }) => `${JSON.stringify(name)}:${value}`);
+  const lost = items.filter((one) => one.value === null).map(({ name }) => name);
+  const moment = isProcess(scope) ? 'when the instance ended' : 'when the element started, and its last local ones';
+  const without = lost.length > 0 ? ` The values of ${lost.join(', ')} are no longer stored.` : '';
+  return [withJson(common, 'variables', `{${known}}`), `With the variables as they were ${moment}.${without}`];
+}
+
+$('expression-form').addEventListener('submit', async (event) => {
+  event.preventDefault();
+  const output = $('expression-result');
+  const scope = current;
+  text(output, '…');
+  try {
+    const [body, sentence] = await request($('expression-text').value.trim(), scope);
+    const { result, warnings } = await send('POST', 'expression/evaluation', body);
+    if (scope.key !== current.key) return;
+    output.replaceChildren(
+      make('p', {}, 'Result: ', literal(JSON.stringify(result))),
+      ...warnings.map((one) => make('p', { class: 'warn' }, one.message ?? one)),
+      make('p', { class: 'muted' }, sentence),
+    );
+  } catch (error) {
+    output.replaceChildren(make('p', { class: 'bad pre' }, error.message));
+  }
+});

@@ -1,0 +1,79 @@
+// The variables that the selected node sees, and the history of each.
+
+import { $, buttons, make, rows } from '../dom.js';
+import { search } from '../client/api.js';
+import { literal, row, table } from '../ui/blocks.js';
+import { change } from '../actions/changes.js';
+import { openDialog } from '../ui/dialog.js';
+import { isProcess, lineage, nameOf } from './nodes.js';
+import { pager } from '../ui/pager.js';
+import { buttonAction } from '../ui/notice.js';
+import { exactly } from '../ui/times.js';
+
+/** A longer value gets a line of its own. */
+const SHORT_MAX = 12;
+
+const pages = pager($('variables-pager'), 50);
+
+export const resetVariables = () => pages.reset();
+
+/** "Charge card (complete job, by worker-1)". */
+function origin({ setByElementId: id, setByCommand: command, setByCaller: caller }, model) {
+  const call = command && command.replace(/\B[A-Z]/g, ' $&').toLowerCase() + (caller ? `, by ${caller}` : '');
+  const element = id && (model.elements.get(id)?.name || id);
+  if (element) return call ? `${element} (${call})` : element;
+  return call ? `A client (${call})` : 'Not recorded';
+}
+
+async function showHistory({ variableKey, name }, model) {
+  const { items } = await search('variable-changes', {
+    filter: { variableKey },
+    sort: [{ field: 'revision', order: 'DESC' }],
+  });
+  const dropped = items.at(-1)?.revision > 1 ? '; earlier ones are no longer stored' : '';
+  const body = items.map((one) =>
+    row(
+      null,
+      String(one.revision),
+      literal(one.value + (one.isTruncated ? '…' : '')),
+      exactly(one.setDate),
+      make('span', { class: 'pre' }, origin(one, model)),
+    ),
+  );
+  openDialog(`History of “${name}”`, null, [
+    table(`Values, newest first${dropped}`, ['No.', 'Value', 'Time', 'Set by'], body, 'stacks'),
+  ]);
+}
+
+/** Lists the variables of a node and of the scopes around it in its process. */
+export async function drawVariables({ node, model, explains }, signal) {
+  const { process } = node;
+  const scopes = lineage(node).filter((one) => one.key && one.process === process);
+  const filter = { processInstanceKey: process.key, scopeKey: { $in: scopes.map((one) => one.key) } };
+  const found = await search('variables', { filter, sort: [{ field: 'name' }], page: pages.wanted() }, signal);
+  pages.got(found);
+  rows(
+    $('variables-rows'),
+    found.items.map((one) => {
+      const scope = scopes.find(({ key }) => key === one.scopeKey);
+      const local = isProcess(scope)
+        ? ''
+        : make('div', { class: 'muted', title: nameOf(scope) }, `in ${nameOf(scope)}`);
+      return {
+        key: one.variableKey,
+        cells: [
+          { parts: [one.name, local], class: 'code' },
+          {
+            text: one.value + (one.isTruncated ? '…' : ''),
+            class: one.value.length > SHORT_MAX ? 'code below' : 'code',
+          },
+          buttons(
+            !scope.endDate && ['Change…', buttonAction(() => change(one))],
+            explains && ['History…', buttonAction(() => showHistory(one, model))],
+          ),
+        ],
+      };
+    }),
+    'No variables.',
+  );
+}

@@ -1,0 +1,99 @@
+// The table of what the selected node and those inside it wait for, with the actions that end each wait.
+
+import { $, buttons, make, rows, text } from '../dom.js';
+import { send } from '../client/api.js';
+import { advanceClock, broadcast, complete, fail, publish } from '../actions/changes.js';
+import { count } from '../format.js';
+import { statusOf } from '../client/job-types.js';
+import { isProcess, itemOf, lineage, pathOf } from './nodes.js';
+import { buttonAction } from '../ui/notice.js';
+import { resolveOne, verbOf } from '../actions/resolution.js';
+import { due } from '../ui/times.js';
+
+const ROWS_MAX = 50;
+
+function openTask({ userTaskKey, jobKey }) {
+  const back = new URLSearchParams({ back: location.hash.slice(1) });
+  location.hash = `#tasks/${userTaskKey ?? `job-${jobKey}`}?${back}`;
+}
+
+const jobActions = (wait, node) => [
+  ['Complete…', () => complete(wait, node)],
+  ['Fail…', buttonAction(() => fail(wait, node))],
+];
+
+/** The buttons for each kind of wait. */
+const ACTIONS = {
+  INCIDENT: (wait) => [[verbOf(wait), buttonAction(() => resolveOne(wait))]],
+  JOB: jobActions,
+  USER_TASK: (wait, node) => [
+    (wait.userTaskKey || wait.jobKey) && ['Open', () => openTask(wait)],
+    ...(wait.jobKey ? jobActions(wait, node) : []),
+  ],
+  MESSAGE: (wait, node) => [['Publish…', () => publish({ ...wait, tenantId: node.tenantId })]],
+  TIMER: ({ timerKey }, node) => [
+    ...(timerKey ? [['Fire now', buttonAction(() => send('POST', `timers/${timerKey}/trigger`))]] : []),
+    ['Advance clock…', () => advanceClock(node)],
+  ],
+  SIGNAL: (wait, node) => [['Broadcast…', () => broadcast(node, wait.signalName)]],
+  SUSPENDED: (_, node) => [['Resume', buttonAction(() => send('POST', `process-instances/${node.key}/resumption`))]],
+};
+
+function schedule({ dueDate, repetitions }) {
+  if (!dueDate) return '';
+  const again = repetitions < 0 ? 'without end' : `${count(repetitions)} more ${repetitions === 1 ? 'time' : 'times'}`;
+  return `, due ${due(dueDate)}${repetitions ? `; it then repeats ${again}` : ''}`;
+}
+
+const jobOf = ({ wait, node }) => ({ type: wait.jobType, tenantId: node.tenantId });
+
+function description({ wait, node }, status) {
+  const incident = node.incidents.find((one) => one.incidentKey === wait.incidentKey);
+  const item = lineage(node).map(itemOf).find(Boolean);
+  return [
+    wait.text + schedule(wait),
+    incident ? make('div', { class: 'bad pre' }, incident.errorMessage) : '',
+    status ? make('div', { class: status.tone }, status.reason) : '',
+    item ? make('div', { class: 'muted code' }, item) : '',
+  ];
+}
+
+/** What blocks comes first, and the events that a whole process listens to come last. */
+const rank = ({ wait, node }) => (['INCIDENT', 'SUSPENDED'].includes(wait.kind) ? 0 : 1 + Number(isProcess(node)));
+
+function nothing({ state, endDate, type }) {
+  if (endDate) return `Nothing: it ${state === 'COMPLETED' ? 'has completed' : 'was canceled'}.`;
+  return `No wait is known.${type.endsWith('PROCESS') ? ' A token may be waiting at a joining gateway.' : ''}`;
+}
+
+/** `inside` are the nodes of the subtree of `node`. */
+export async function drawWaits({ node: top, inside, explains, select }, signal) {
+  const all = inside
+    .flatMap((node) => node.waits.map((wait, index) => ({ wait, node, index })))
+    .sort((a, b) => rank(a) - rank(b));
+  const shown = all.slice(0, ROWS_MAX);
+  const status = await statusOf(shown.filter(({ wait }) => wait.needsWorker).map(jobOf), signal);
+  $('waits').hidden = !top.key || Boolean(top.endDate && top.parent);
+  rows(
+    $('waits-rows'),
+    shown.map((one) => {
+      const { wait, node, index } = one;
+      return {
+        // A button must not change its meaning while it has the focus.
+        key: `${node.key} ${wait.kind} ${wait.incidentKey ?? wait.jobKey ?? wait.elementId ?? index}`,
+        cells: [
+          { ...buttons([pathOf(node, top), () => select(node)]), class: 'names' },
+          { parts: description(one, wait.needsWorker && status(jobOf(one))), class: 'below' },
+          buttons(...(ACTIONS[wait.kind]?.(wait, node) ?? [])),
+        ],
+      };
+    }),
+    nothing(top),
+  );
+  const notes = [
+    all.length > shown.length &&
+      `${count(all.length - shown.length)} more waits are not shown; select them in the tree.`,
+    !explains && all.some(({ wait }) => wait.kind === 'TIMER') && 'A cluster does not report when timers are due.',
+  ];
+  text($('waits-more'), notes.filter(Boolean).join(' '));
+}

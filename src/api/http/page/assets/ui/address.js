@@ -1,0 +1,66 @@
+// The URL fragment, `#view/key?filter`, and the forms whose values it stores.
+
+/** The parts of the fragment. */
+export function address() {
+  const [path, ...rest] = location.hash.slice(1).split('?');
+  const [name, key] = path.split('/');
+  return { path, name, key, filter: new URLSearchParams(rest.join('?')) };
+}
+
+/** A value of the filter, or `fallback` if the URL has none. */
+export const filterValue = (name, fallback = '') => address().filter.get(name) ?? fallback;
+
+/** Changes the filter without a new history entry. An empty value is removed. */
+export function setFilter(values) {
+  const { path, filter } = address();
+  for (const [name, value] of Object.entries(values)) {
+    if (value) filter.set(name, value);
+    else filter.delete(name);
+  }
+  history.replaceState(null, '', `#${path}${filter.size > 0 ? '?' : ''}${filter}`);
+}
+
+const controls = (form) => [...form.elements].filter((one) => one.name);
+const isTime = (control) => control.type === 'datetime-local';
+const initial = (control) => control.options?.[0]?.value ?? '';
+
+/** The URL has times in UTC, so that a link means the same in every time zone. */
+function localTime(moment) {
+  const date = new Date(moment);
+  if (Number.isNaN(date.getTime())) return '';
+  return new Date(date.getTime() - date.getTimezoneOffset() * 60000).toISOString().slice(0, 16);
+}
+
+/** Sets the named controls of a form from the URL. */
+export function restoreFilter(form) {
+  for (const control of controls(form)) {
+    const value = filterValue(control.name, initial(control));
+    control.value = isTime(control) ? localTime(value) : value;
+    if (control.selectedIndex === -1) control.selectedIndex = 0;
+  }
+}
+
+/** Stores a named control of a form in the URL whenever it changes, then calls `changed`. */
+export function wireFilter(form, changed) {
+  form.addEventListener('submit', (event) => event.preventDefault());
+  const store = ({ target }) => {
+    if (!target.name) return;
+    const value = isTime(target) && target.value ? new Date(target.value).toISOString() : target.value;
+    const stored = value === initial(target) ? '' : value;
+    if (stored === filterValue(target.name)) return;
+    setFilter({ [target.name]: stored });
+    changed?.(target.name);
+  };
+  for (const type of ['input', 'change']) form.addEventListener(type, store);
+}
+
+/** The filter property for the times `after` and `before` in the URL; undefined without both. */
+export function timeRange() {
+  const bounds = [
+    ['$gte', filterValue('after')],
+    ['$lte', filterValue('before')],
+  ].filter(([, value]) => localTime(value));
+  return bounds.length > 0
+    ? Object.fromEntries(bounds.map(([name, value]) => [name, new Date(value).toISOString()]))
+    : undefined;
+}

@@ -1,0 +1,88 @@
+// Live updates: reloads the view a few seconds after each response, while the tab is visible.
+
+import { $, text, tone } from '../dom.js';
+import { isLoginVisible, login } from '../token.js';
+
+const INTERVAL = 3000;
+
+let view = null;
+let section = null;
+let running = null;
+let timer = 0;
+let paused = false;
+
+/**
+ * Switches to a view: a function that fetches and renders, given an abort signal. It returns false
+ * when nothing can change any more. `item` is the section of a view that shows one item. It may
+ * still hold the previous item's content and actions, so these stay hidden until the view has loaded.
+ */
+export function show(next, item) {
+  [view, section] = [next, item];
+  section?.setAttribute('data-state', 'loading');
+  tone($('link'), 'idle', 'loading');
+  return reload();
+}
+
+/** Reloads the view immediately. */
+export async function reload() {
+  clearTimeout(timer);
+  running?.abort();
+  if (!view || document.hidden) return;
+  running = new AbortController();
+  const { signal } = running;
+  const began = performance.now();
+  let problem = null;
+  let changes = true;
+  try {
+    changes = (await view(signal)) !== false;
+  } catch (error) {
+    problem = error;
+  }
+  if (signal.aborted) return;
+  showItem(problem);
+  showStatus(problem);
+  // Poll a slow gateway less often.
+  const took = performance.now() - began;
+  if (changes && !paused && !isLoginVisible()) timer = setTimeout(reload, Math.max(INTERVAL, took * 5));
+}
+
+function showItem(problem) {
+  if (!section) return;
+  if (!problem) section.removeAttribute('data-state');
+  else if (problem.status === 404 || section.hasAttribute('data-state')) {
+    section.setAttribute('data-state', 'missing');
+    text(section.querySelector('h2'), [400, 404].includes(problem.status) ? 'Not found' : 'Not loaded');
+    document.title = 'beegate';
+  }
+}
+
+function describe({ status, message }) {
+  if (!status) return `The gateway is not responding (${message}).`;
+  return status === 404
+    ? 'There is nothing with this key. It may have been deleted; on a cluster, recent changes can take a moment to appear.'
+    : `The gateway returned an error: ${message}`;
+}
+
+function showStatus(problem) {
+  const lost = problem !== null && !isLoginVisible();
+  document.documentElement.classList.toggle('stale', lost);
+  $('lost').hidden = !lost;
+  if (lost) text($('lost'), describe(problem));
+  if (isLoginVisible()) tone($('link'), 'warn', 'token needed');
+  else if (lost) tone($('link'), 'bad', problem.status ? 'error' : 'no response');
+  else tone($('link'), paused ? 'warn' : 'good', paused ? 'paused' : 'live');
+}
+
+/** Connects the Pause button, and resumes updates when the tab becomes visible. */
+export function start() {
+  const button = $('pause');
+  button.addEventListener('click', () => {
+    paused = !paused;
+    button.setAttribute('aria-pressed', String(paused));
+    reload();
+  });
+  document.addEventListener('visibilitychange', () => {
+    if (!document.hidden && !paused) reload();
+  });
+  login(reload);
+}

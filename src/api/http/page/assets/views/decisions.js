@@ -1,0 +1,67 @@
+// The view of the deployed decisions and of all evaluations, including those outside a process.
+
+import { $, buttons, code, free, num, rows } from '../dom.js';
+import { filterValue, timeRange, wireFilter } from '../ui/address.js';
+import { search } from '../client/api.js';
+import { blocks } from '../ui/blocks.js';
+import { decisionBlock } from '../instance/decision.js';
+import { heading } from '../ui/heading.js';
+import { reload } from '../ui/live.js';
+import { buttonAction } from '../ui/notice.js';
+import { pager } from '../ui/pager.js';
+import { tryDecision } from '../actions/try-decision.js';
+
+const pages = pager($('decisions-pager'), 20);
+const deployed = pager($('deployed-pager'), 10);
+/** Maximum number of versions of all decisions. Not every cluster can filter for the latest. */
+const VERSIONS_MAX = 1000;
+
+async function drawDeployed(signal) {
+  const request = { sort: [{ field: 'decisionDefinitionKey', order: 'DESC' }], page: { limit: VERSIONS_MAX } };
+  const { items } = await search('decision-definitions', request, signal);
+  const nameOf = (one) => one.name || one.decisionDefinitionId;
+  const latest = [...Map.groupBy(items, (one) => `${one.tenantId} ${one.decisionDefinitionId}`).values()]
+    .map(([newest]) => newest)
+    .sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
+  rows(
+    $('deployed-rows'),
+    deployed.slice(latest).map((one) => ({
+      key: one.decisionDefinitionKey,
+      cells: [
+        free(nameOf(one)),
+        code(one.decisionDefinitionId),
+        num(one.version),
+        free(one.decisionRequirementsName || one.decisionRequirementsId),
+        buttons(['Try…', buttonAction(() => tryDecision(one))]),
+      ],
+    })),
+    'No decision is deployed. Drop a DMN file on this page, or choose Deploy files.',
+  );
+}
+
+async function drawEvaluations(signal) {
+  const filter = { state: filterValue('state') || undefined, evaluationDate: timeRange() };
+  const found = await search(
+    'decision-instances',
+    { filter, sort: [{ field: 'evaluationDate', order: 'DESC' }], page: pages.wanted() },
+    signal,
+  );
+  pages.got(found);
+  blocks(
+    $('decisions-list'),
+    found.items.map((one) => decisionBlock(one, true)),
+  );
+  $('decisions-none').hidden = found.items.length > 0;
+}
+
+wireFilter($('decisions-form'), () => {
+  pages.reset();
+  reload();
+});
+
+export function open() {
+  heading('decisions-h', 'Decisions');
+  pages.reset();
+  deployed.reset();
+  return (signal) => Promise.all([drawDeployed(signal), drawEvaluations(signal)]);
+}

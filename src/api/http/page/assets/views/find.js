@@ -1,0 +1,175 @@
+// The search box: turns a text into a view or into a filter for process instances.
+
+import { $ } from '../dom.js';
+import { HttpError, get, search } from '../client/api.js';
+
+const PAGE = 1000;
+/** Maximum number of processes whose names are compared with a text. */
+const PROCESSES_MAX = 10000;
+/** Maximum number of process ids, business ids or keys in one filter. */
+const MATCHES_MAX = 100;
+const KEY_MAX = 2n ** 63n;
+
+const escaped = (text) => text.replace(/[\\*?]/g, '\\$&');
+const isKey = (text) => /^\d+$/.test(text) && BigInt(text) < KEY_MAX;
+const ofInstance = ({ processInstanceKey: key, elementInstanceKey: node }) =>
+  key > 0 ? `#instances/${key}${node ? `?node=${node}` : ''}` : null;
+
+/**
+ * The collections in which a key is looked up, each with its key field and the view of an item.
+ * @type {[string, string, (item: any) => string | null][]}
+ */
+const KEYED = [
+  ['process-instances', 'processInstanceKey', ofInstance],
+  ['process-definitions', 'processDefinitionKey', (one) => `#processes/${one.processDefinitionKey}`],
+  ['user-tasks', 'userTaskKey', (one) => `#tasks/${one.userTaskKey}`],
+  ['element-instances', 'elementInstanceKey', ofInstance],
+  ['jobs', 'jobKey', ofInstance],
+  ['incidents', 'incidentKey', ofInstance],
+  ['decision-instances', 'decisionEvaluationKey', ofInstance],
+];
+
+/** Returns no items instead of the error for a field that the cluster does not have, or may not show. */
+async function itemsOrNone(what, request, signal) {
+  try {
+    return (await search(what, request, signal)).items;
+  } catch (error) {
+    if (error instanceof HttpError && [400, 403].includes(error.status)) return [];
+    throw error;
+  }
+}
+
+/** The view of whatever has this key; undefined if the text is no key of anything. */
+export async function viewOfKey(text, signal) {
+  if (!isKey(text)) return undefined;
+  const found = await Promise.all(
+    KEYED.map(
+      async ([what, field, view]) =>
+        (await itemsOrNone(what, { filter: { [field]: text }, page: { limit: 1 } }, signal)).map(view)[0],
+    ),
+  );
+  return found.find(Boolean);
+}
+
+/** The latest version of every process, by name. */
+export async function latestProcesses(signal) {
+  const all = [];
+  for (let after; all.length < PROCESSES_MAX;) {
+    const request = {
+      filter: { isLatestVersion: true },
+      sort: [{ field: 'processDefinitionId' }],
+      page: { limit: PAGE, after },
+    };
+    const { items, page } = await search('process-definitions', request, signal);
+    all.push(...items);
+    if (items.length < PAGE) break;
+    after = page.endCursor;
+  }
+  const nameOf = (one) => one.name || one.processDefinitionId;
+  return all.sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
+}
+
+/** The newest active incidents, as a search response. */
+export function activeIncidents(signal) {
+  const sort = [{ field: 'creationTime', order: 'DESC' }];
+  return search('incidents', { filter: { state: 'ACTIVE' }, sort, page: { limit: PAGE } }, signal);
+}
+
+/** The incidents whose message contains a text, in any case. */
+export const withMessage = (incidents, text) =>
+  incidents.filter((one) => one.errorMessage.toLowerCase().includes(text.toLowerCase()));
+
+/** The processes whose name or id contains a text, in any case. Searches compare exact case only. */
+export function named(processes, text) {
+  const wanted = text.toLowerCase();
+  return processes.filter((one) =>
+    [one.name, one.processDefinitionId].some((name) => name?.toLowerCase().includes(wanted)),
+  );
+}
+
+/** The business ids that equal a text in any case. In the pattern, each letter is a wildcard. */
+async function businessIds(text, signal) {
+  const $like = escaped(text).replace(/\p{L}/gu, '?');
+  const spellings = { $in: [text, text.toLowerCase(), text.toUpperCase()] };
+  const found = await Promise.all(
+    [
+      [spellings, MATCHES_MAX],
+      [{ $like }, PAGE],
+    ].map(([businessId, limit]) =>
+      itemsOrNone('process-instances', { filter: { businessId }, page: { limit } }, signal),
+    ),
+  );
+  return [...new Set(found.flat().map((one) => one.businessId))].filter(
+    (id) => id?.toLowerCase() === text.toLowerCase(),
+  );
+}
+
+/** The stored forms of a typed value: a string, and whatever it means as JSON. */
+function spellings(value) {
+  const all = new Set([JSON.stringify(value), value]);
+  try {
+    const parsed = JSON.parse(value);
+    if (typeof parsed === 'object') all.add(JSON.stringify(parsed));
+  } catch {
+    all.delete(value);
+  }
+  return [...all];
+}
+
+/** The variables that have a value at a path such as `applicant.name`. */
+async function withNestedValue(path, value, signal) {
+  const [name, ...fields] = path.split('.');
+  if (fields.length === 0) return [];
+  const wanted = spellings(value);
+  const containing = (json) => {
+    const filter = { name, value: { $like: `*${escaped(`${JSON.stringify(fields.at(-1))}:${json}`)}*` } };
+    return itemsOrNone('variables', { filter, page: { limit: MATCHES_MAX } }, signal);
+  };
+  const found = (await Promise.all(wanted.map(containing))).flat();
+  const whole = await Promise.all(
+    found.map((one) => (one.isTruncated ? get(`variables/${one.variableKey}`, signal) : one)),
+  );
+  const valueAt = (json) => fields.reduce((outer, field) => outer?.[field], JSON.parse(json));
+  const texts = wanted.map((json) => JSON.stringify(JSON.parse(json)));
+  return whole.filter((one) => texts.includes(JSON.stringify(valueAt(one.value))));
+}
+
+/** The alternatives of a filter for the instances that match a text; empty if none can. */
+export async function alternatives(text, processes, signal) {
+  const ids = [...new Set(named(processes, text).map((one) => one.processDefinitionId))].slice(0, MATCHES_MAX);
+  const [, name, value] = text.match(/^([^=]+?)\s*=\s*(.*)$/s) ?? [];
+  const [business, incidents, nested] = await Promise.all([
+    businessIds(text, signal),
+    activeIncidents(signal),
+    name ? withNestedValue(name, value, signal) : [],
+  ]);
+  const keys = [...new Set([...nested, ...withMessage(incidents.items, text)].map((one) => one.processInstanceKey))];
+  return [
+    keys.length > 0 && { processInstanceKey: { $in: keys.slice(0, MATCHES_MAX) } },
+    ids.length > 0 && { processDefinitionId: { $in: ids } },
+    business.length > 0 && { businessId: { $in: business.slice(0, MATCHES_MAX) } },
+    name && { variables: [{ name, value: { $in: spellings(value) } }] },
+  ].filter(Boolean);
+}
+
+export function wireFind() {
+  $('find-form').addEventListener('submit', (event) => {
+    event.preventDefault();
+    const q = $('find').value.trim();
+    const before = location.hash;
+    location.hash = q ? `#instances?${new URLSearchParams({ q, state: 'all' })}` : '#instances';
+    if (location.hash === before) dispatchEvent(new HashChangeEvent('hashchange'));
+  });
+  addEventListener('keydown', (event) => {
+    if (
+      event.key !== '/' ||
+      event.ctrlKey ||
+      event.metaKey ||
+      document.activeElement.closest('input, textarea, select, dialog')
+    )
+      return;
+    event.preventDefault();
+    $('find').select();
+    $('find').focus();
+  });
+}

@@ -1,0 +1,108 @@
+// The list of process instances with its filter. Two views share it.
+
+import { $, link, make, num, rows } from '../dom.js';
+import { filterValue, restoreFilter, setFilter, timeRange, wireFilter } from '../ui/address.js';
+import { search } from '../client/api.js';
+import { ifSupported } from '../client/embedded.js';
+import { reload } from '../ui/live.js';
+import { pager } from '../ui/pager.js';
+import { clearSelection, selectable } from './selection.js';
+import { stateCell } from '../ui/states.js';
+import { took, when } from '../ui/times.js';
+
+const STATES = {
+  running: { state: 'ACTIVE' },
+  incident: { state: 'ACTIVE', hasIncident: true },
+  suspended: { state: 'SUSPENDED' },
+  completed: { state: 'COMPLETED' },
+  canceled: { state: 'TERMINATED' },
+  all: {},
+};
+const NEWEST_FIRST = ['startDate', 'processInstanceKey'].map((field) => ({ field, order: 'DESC' }));
+/** Maximum number of active elements that are searched for a page, and that are named in a row. */
+const [ACTIVE_MAX, NAMES_MAX] = [1000, 3];
+const CONTAINER = /PROCESS|MULTI_INSTANCE_BODY/;
+const NOTHING = { items: [], page: { totalItems: 0 } };
+
+const pages = pager($('instances-pager'), 25);
+
+/** Returns to the first page and reloads, for when the filter has changed. */
+export function filterChanged() {
+  pages.reset();
+  clearSelection();
+  reload();
+}
+
+/** Moves the list to the end of a section. `isOfProcess` hides what a process's view already says. */
+export function placeList(section, isOfProcess) {
+  const list = $('instance-list');
+  section.append(list);
+  list.classList.toggle('of-process', isOfProcess);
+  $('instances-rows').replaceChildren();
+  $('instances-element').hidden = true;
+  restoreFilter($('instances-form'));
+  pages.reset();
+  clearSelection();
+}
+
+/** The active elements of the running instances. An older cluster cannot search them by several keys. */
+async function activeElements(instances, signal) {
+  const keys = instances.filter((one) => !one.endDate).map((one) => one.processInstanceKey);
+  const request = { filter: { processInstanceKey: { $in: keys }, state: 'ACTIVE' }, page: { limit: ACTIVE_MAX } };
+  const found = keys.length > 0 ? await ifSupported(search('element-instances', request, signal)) : null;
+  return found?.items.filter((one) => !CONTAINER.test(one.type)) ?? [];
+}
+
+/** The message of an incident in an instance, or in one that it called. */
+async function incidentOf({ processInstanceKey: key, hasIncident }, signal) {
+  if (!hasIncident) return undefined;
+  const request = { filter: { state: 'ACTIVE' }, page: { limit: 1 } };
+  return (await search(`process-instances/${key}/incidents`, request, signal)).items[0]?.errorMessage;
+}
+
+function position({ processInstanceKey: key }, active, incident) {
+  const own = active.filter((one) => one.processInstanceKey === key);
+  const names = [...new Set(own.map((one) => one.elementName || one.elementId))];
+  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : '';
+  const message = incident ? make('div', { class: 'bad brief', title: incident }, incident) : '';
+  return { parts: [names.slice(0, NAMES_MAX).join(', ') + more || (incident ? '' : '–'), message], class: 'wrap' };
+}
+
+/** Lists the instances that match `scope` and the filter in the URL. A null scope matches none. */
+export async function drawList(scope, whenNoneRuns, signal) {
+  const state = Object.hasOwn(STATES, filterValue('state')) ? filterValue('state') : 'running';
+  const startDate = timeRange();
+  const request = { filter: { ...scope, ...STATES[state], startDate }, sort: NEWEST_FIRST, page: pages.wanted() };
+  const found = scope ? await search('process-instances', request, signal) : NOTHING;
+  const [active, ...incidents] = await Promise.all([
+    activeElements(found.items, signal),
+    ...found.items.map((one) => incidentOf(one, signal)),
+  ]);
+  pages.got(found);
+  const firstCells = selectable(found.items);
+  rows(
+    $('instances-rows'),
+    found.items.map((one, index) => ({
+      key: one.processInstanceKey,
+      cells: [
+        firstCells[index],
+        stateCell(one),
+        link(`#processes/${one.processDefinitionKey}`, one.processDefinitionName || one.processDefinitionId, 'wrap'),
+        num(one.processDefinitionVersion),
+        position(one, active, incidents[index]),
+        when(one.startDate),
+        num(took(one)),
+        one.businessId ?? '–',
+        one.parentProcessInstanceKey
+          ? link(`#instances/${one.parentProcessInstanceKey}`, one.parentProcessInstanceKey, 'code')
+          : '–',
+      ],
+    })),
+    (state === 'running' && !startDate && whenNoneRuns) || 'No matching instances.',
+  );
+}
+
+wireFilter($('instances-form'), (name) => {
+  if (name === 'process') setFilter({ version: '' });
+  filterChanged();
+});

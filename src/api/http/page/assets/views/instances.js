@@ -1,0 +1,87 @@
+// The view of the instances of all processes, and of the results of the search box.
+
+import { $, make, text } from '../dom.js';
+import { filterValue } from '../ui/address.js';
+import { search } from '../client/api.js';
+import { alternatives, latestProcesses, named, viewOfKey } from './find.js';
+import { heading } from '../ui/heading.js';
+import { drawList, placeList } from './instance-list.js';
+
+const VERSIONS_MAX = 100;
+/** Maximum number of processes that the results of a search link to. */
+const LINKS_MAX = 10;
+
+/** Replaces the options of a select after its first, unless they are the same. */
+function offer(select, options) {
+  const wanted = filterValue(select.name);
+  if (wanted && !options.some(([value]) => value === wanted)) options.push([wanted, wanted]);
+  const now = [...select.options].slice(1).map((one) => [one.value, one.textContent]);
+  if (JSON.stringify(now) !== JSON.stringify(options)) {
+    select.replaceChildren(select.options[0], ...options.map(([value, label]) => make('option', { value }, label)));
+  }
+  select.value = wanted;
+}
+
+async function offerVersions(processDefinitionId, signal) {
+  const request = {
+    filter: { processDefinitionId },
+    sort: [{ field: 'version', order: 'DESC' }],
+    page: { limit: VERSIONS_MAX },
+  };
+  const { items } = processDefinitionId ? await search('process-definitions', request, signal) : { items: [] };
+  offer(
+    $('instances-version'),
+    [...new Set(items.map((one) => String(one.version)))].map((version) => [version, version]),
+  );
+  $('instances-version').disabled = !processDefinitionId;
+}
+
+function linkProcesses(processes) {
+  const links = processes
+    .slice(0, LINKS_MAX)
+    .map((one) => make('a', { href: `#processes/${one.processDefinitionKey}` }, one.name || one.processDefinitionId));
+  const more = processes.length > LINKS_MAX ? `, and ${processes.length - LINKS_MAX} more` : '';
+  $('found-processes').replaceChildren('Matching processes: ', ...links.flatMap((one) => [', ', one]).slice(1), more);
+  $('found-processes').hidden = links.length === 0;
+}
+
+/** The filter for a search text; null if nothing can match it. */
+async function filterOf(wanted, processes, signal) {
+  if (!wanted) return {};
+  linkProcesses(named(processes, wanted));
+  const $or = await alternatives(wanted, processes, signal);
+  return $or.length > 1 ? { $or } : ($or[0] ?? null);
+}
+
+export function open() {
+  const wanted = filterValue('q');
+  heading('instances-h', wanted ? `Results for “${wanted}”` : 'Instances');
+  $('find').value = wanted;
+  $('found-processes').hidden = true;
+  text(
+    $('found-help'),
+    wanted
+      ? 'Searched keys, business ids, names and ids of processes, messages of incidents, and variables given as name=value or name.field=value.'
+      : '',
+  );
+  placeList($('instances'), false);
+  // A search text is resolved once, and again only while nothing matches it.
+  let matching = null;
+  return async (signal) => {
+    const view = matching ? null : await viewOfKey(wanted, signal);
+    if (view) return location.replace(view);
+    const [id, version] = [filterValue('process'), Number(filterValue('version'))];
+    const [processes] = await Promise.all([latestProcesses(signal), offerVersions(id, signal)]);
+    offer($('instances-process'), [
+      ...new Map(processes.map((one) => [one.processDefinitionId, one.name || one.processDefinitionId])),
+    ]);
+    matching ??= await filterOf(wanted, processes, signal);
+    const chosen = id && {
+      processDefinitionId: id,
+      processDefinitionVersion: Number.isInteger(version) && version > 0 ? version : undefined,
+    };
+    const scope =
+      matching && (id && matching.processDefinitionId ? { ...chosen, $or: [matching] } : { ...matching, ...chosen });
+    return drawList(scope, !wanted && !id && 'No instances are running. Start one under Processes.', signal);
+  };
+}

@@ -1,0 +1,74 @@
+// The view of the deployed processes and their instance counts.
+
+import { $, buttons, code, free, link, num, rows } from '../dom.js';
+import { filterValue, wireFilter } from '../ui/address.js';
+import { latestProcesses, named } from './find.js';
+import { heading } from '../ui/heading.js';
+import { reload } from '../ui/live.js';
+import { total } from '../client/api.js';
+import { buttonAction } from '../ui/notice.js';
+import { all, pager } from '../ui/pager.js';
+import { startProcess } from '../actions/triggers.js';
+
+const pages = pager($('processes-pager'), 20);
+/** The last counts of each process, shown until there are newer ones. */
+const counts = new Map();
+
+const keyOf = (one) => `${one.tenantId} ${one.processDefinitionId}`;
+
+async function recount(definition, anyIncident, signal) {
+  const own = { processDefinitionId: definition.processDefinitionId, tenantId: definition.tenantId, state: 'ACTIVE' };
+  const [running, incidents] = await Promise.all([
+    total('process-instances', own, signal),
+    anyIncident ? total('incidents', own, signal) : { totalItems: 0 },
+  ]);
+  counts.set(keyOf(definition), { running: all(running), incidents: all(incidents) });
+}
+
+function draw(items, empty) {
+  rows(
+    $('processes-rows'),
+    items.map((one) => {
+      const { running, incidents } = counts.get(keyOf(one)) ?? { running: '…', incidents: '…' };
+      return {
+        key: one.processDefinitionKey,
+        cells: [
+          link(`#processes/${one.processDefinitionKey}`, one.name || one.processDefinitionId, 'wrap'),
+          code(one.processDefinitionId),
+          num(one.version),
+          num(running),
+          /^[0…]/.test(incidents) ? num(incidents) : { text: incidents, tone: 'bad', class: 'num' },
+          free(one.resourceName),
+          buttons(['Start…', buttonAction(() => startProcess(one))]),
+        ],
+      };
+    }),
+    empty,
+  );
+}
+
+async function refresh(signal) {
+  const wanted = filterValue('q').trim();
+  const [latest, incidents] = await Promise.all([
+    latestProcesses(signal),
+    total('incidents', { state: 'ACTIVE' }, signal),
+  ]);
+  const items = pages.slice(named(latest, wanted).filter((one) => one.state !== 'DELETED'));
+  const empty = wanted
+    ? 'No process has this name or id.'
+    : 'Nothing is deployed yet. Drop a BPMN file on this page, or choose Deploy files.';
+  draw(items, empty);
+  await Promise.all(items.map((one) => recount(one, incidents.totalItems > 0, signal)));
+  draw(items, empty);
+}
+
+wireFilter($('processes-form'), () => {
+  pages.reset();
+  reload();
+});
+
+export function open() {
+  heading('processes-h', 'Processes');
+  pages.reset();
+  return refresh;
+}

@@ -1,0 +1,127 @@
+// The selection in a list of instances, and the actions on all selected ones.
+
+import { $, make, text } from '../dom.js';
+import { search, send } from '../client/api.js';
+import { openDialog } from '../ui/dialog.js';
+import { buttonAction, notice } from '../ui/notice.js';
+import { resolveIncident } from '../actions/resolution.js';
+
+/** Maximum number of incidents that one retry resolves in each instance. */
+const INCIDENTS_MAX = 1000;
+/** Maximum number of failures that a notice lists. */
+const LISTED_MAX = 3;
+
+/** The selected instances by key, also those on other pages of the list. */
+const selected = new Map();
+/** The instances of the current page by key, each with its checkbox. */
+let listed = new Map();
+
+const instances = (count) => `${count} ${count === 1 ? 'instance' : 'instances'}`;
+
+function update() {
+  const all = $('select-all');
+  for (const [key, { box, instance }] of listed)
+    [box.checked, box.disabled] = [selected.has(key), Boolean(instance.endDate)];
+  const boxes = [...listed.values()].map(({ box }) => box).filter((box) => !box.disabled);
+  const checked = boxes.filter((box) => box.checked).length;
+  all.disabled = boxes.length === 0;
+  all.checked = checked > 0 && checked === boxes.length;
+  all.indeterminate = checked > 0 && !all.checked;
+  text($('selection-count'), selected.size > 0 ? `${instances(selected.size)} selected` : '');
+  $('selection-retry').disabled = ![...selected.values()].some((one) => one.hasIncident);
+  $('selection-cancel').disabled = selected.size === 0;
+}
+
+function choose(key, isChosen) {
+  const { instance } = listed.get(key);
+  if (isChosen && !instance.endDate) selected.set(key, instance);
+  else selected.delete(key);
+}
+
+/** The first cell of a row: a checkbox and the link to the instance. */
+function entry(key) {
+  const box = make('input', { type: 'checkbox', 'aria-label': `Select instance ${key}` });
+  box.addEventListener('change', () => {
+    choose(key, box.checked);
+    update();
+  });
+  return { box, cell: make('span', { class: 'code' }, box, make('a', { href: `#instances/${key}` }, key)) };
+}
+
+/** Takes the instances of the current page, and returns the first cell of each. */
+export function selectable(items) {
+  const before = listed;
+  listed = new Map(
+    items.map((instance) => {
+      const key = instance.processInstanceKey;
+      return [key, { ...(before.get(key) ?? entry(key)), instance }];
+    }),
+  );
+  for (const key of listed.keys()) choose(key, selected.has(key));
+  update();
+  return [...listed.values()].map(({ cell }) => cell);
+}
+
+export function clearSelection() {
+  selected.clear();
+  update();
+}
+
+/** Applies an action to each instance, and reports the result. Those that failed stay selected. */
+async function apply(chosen, action, done) {
+  const failures = [];
+  for (const { processInstanceKey: key } of chosen) {
+    try {
+      await action(key);
+      selected.delete(key);
+    } catch (error) {
+      failures.push(`${key}: ${error.message}`);
+    }
+  }
+  update();
+  const summary = `${done} ${instances(chosen.length - failures.length)}.`;
+  if (failures.length === 0) notice('good', summary);
+  else notice('bad', [`${summary} ${failures.length} failed:`, ...failures.slice(0, LISTED_MAX)].join('\n'));
+}
+
+async function retry(key) {
+  const { items } = await search(`process-instances/${key}/incidents`, {
+    filter: { state: 'ACTIVE' },
+    page: { limit: INCIDENTS_MAX },
+  });
+  let again;
+  for (const incident of items) again = (await resolveIncident(incident)) ?? again;
+  if (again) throw new Error(`the incident occurred again: ${again}`);
+}
+
+function cancel() {
+  const chosen = [...selected.values()];
+  // Only a root can be canceled, and that terminates the instances that it called.
+  const roots = chosen.filter(
+    (one) =>
+      ![one.parentProcessInstanceKey, one.rootProcessInstanceKey].some(
+        (key) => key !== one.processInstanceKey && selected.has(key),
+      ),
+  );
+  const note = make('p', {}, 'All their active elements are terminated. This cannot be undone.');
+  openDialog(`Cancel ${instances(chosen.length)}?`, `Cancel ${instances(chosen.length)}`, [note], () => {
+    for (const one of chosen) if (!roots.includes(one)) selected.delete(one.processInstanceKey);
+    return apply(roots, (key) => send('POST', `process-instances/${key}/cancellation`), 'Canceled');
+  });
+}
+
+$('select-all').addEventListener('change', ({ target }) => {
+  for (const key of listed.keys()) choose(key, target.checked);
+  update();
+});
+$('selection-retry').addEventListener(
+  'click',
+  buttonAction(() =>
+    apply(
+      [...selected.values()].filter((one) => one.hasIncident),
+      retry,
+      'Retried',
+    ),
+  ),
+);
+$('selection-cancel').addEventListener('click', cancel);

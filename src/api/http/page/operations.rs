@@ -1,0 +1,56 @@
+//! Runs the operations that the page shares with the commands. Their calls are those of the page's
+//! user, with that user's permissions and tenants.
+
+use actix_web::HttpResponse;
+use serde_json::from_slice;
+
+use super::super::endpoint::PageAction;
+use super::super::internal::{Api, Outcome};
+use super::super::problem::Problem;
+use super::super::request::media::PROBLEM;
+use beegate_operations::tree::Searcher;
+use beegate_operations::{Rest as _, incidents, plans};
+use beegate_rest_model::plans::{Resolution, TreeOptions};
+use beegate_rest_model::{Key, Object};
+use beegate_runtime::clock::wall;
+
+/// Responds with the result, or with the error of the call that failed.
+pub(in crate::http) async fn respond(
+    api: &Api<'_>,
+    action: PageAction,
+    key: i64,
+    body: &[u8],
+) -> HttpResponse {
+    let failed =
+        |Outcome { status, body }| HttpResponse::build(status).content_type(PROBLEM).body(body);
+    run(api, action, Key(key), body).await.unwrap_or_else(failed)
+}
+
+async fn run(
+    api: &Api<'_>,
+    action: PageAction,
+    key: Key,
+    body: &[u8],
+) -> Result<HttpResponse, Outcome> {
+    let invalid = |error| Problem::bad_request(format!("Failed to read request: {error}"));
+    let mut ok = HttpResponse::Ok();
+    Ok(match action {
+        PageAction::Tree => {
+            let TreeOptions { selected } = from_slice(body).map_err(invalid)?;
+            ok.json(Searcher::new(api).tree(key, &selected, wall()).await?)
+        }
+        PageAction::PlanMigration => {
+            ok.json(plans::migration(api, key, &from_slice(body).map_err(invalid)?).await?)
+        }
+        PageAction::PlanRerun => {
+            ok.json(plans::rerun(api, &api.instance(key).await?, Object::default()).await?)
+        }
+        PageAction::Resolve => {
+            let incident = api.get(&format!("incidents/{key}")).await?;
+            incidents::resolve(api, &incident, None).await?;
+            let next = incidents::successor(api, &incident).await?;
+            let next = next.filter(|next| next.incident_key != key);
+            ok.json(Resolution { recurrence: next.map(|next| next.error_message) })
+        }
+    })
+}

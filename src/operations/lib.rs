@@ -1,0 +1,13 @@
+//! The operations that take several calls of the REST API, or a model.
+//!
+//! They reach the API through [`Rest`]. The commands implement it with an HTTP client. The gateway
+//! implements it for its web page and its MCP server, with calls on behalf of their caller.
+
+pub mod incidents;
+pub mod outline;
+pub mod plans;
+mod rest;
+pub mod tree;
+pub mod waits;
+
+pub use rest::{ACCEPTED, Failure, ITEMS_MAX, Rest, if_served};

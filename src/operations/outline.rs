@@ -1,0 +1,264 @@
+//! The outline of a model file: its elements, and what it defines and refers to. Unlike the embedded
+//! broker's parser it validates nothing, so it reads whatever a cluster runs.
+
+#![allow(missing_docs, reason = "fields have a comment where their name is not enough")]
+
+use std::collections::HashMap;
+
+use roxmltree::Node;
+use serde_json::Value;
+
+use beegate_rest_model::tree::label;
+
+/// The property in which Modeler keeps an element's example data.
+const EXAMPLE_DATA: &str = "camundaModeler:exampleOutputJson";
+
+/// The parts of a model file. One that is not well-formed has none; its deployment says why.
+#[derive(Debug, Default)]
+pub struct Outline {
+    /// The XML, decoded.
+    pub text: String,
+    pub processes: Vec<Process>,
+    pub decisions: Vec<Decision>,
+    /// The ids that no other file of the same deployment may have, each with its kind.
+    pub ids: Vec<(&'static str, String)>,
+    pub references: Vec<Reference>,
+    /// The names that instructions of tests can refer to, each with the field that does.
+    pub names: Vec<(&'static str, String)>,
+}
+
+/// The use of a process, decision, form or resource.
+#[derive(Debug)]
+pub struct Reference {
+    pub kind: &'static str,
+    /// It starts with `=` if it is computed.
+    pub id: String,
+    /// Whether it means the version in the same deployment.
+    pub is_bound: bool,
+    /// Its position in the text.
+    pub offset: usize,
+}
+
+/// An executable process.
+#[derive(Debug, Default)]
+pub struct Process {
+    pub id: String,
+    /// Its flow nodes and sequence flows, at any depth.
+    pub elements: Vec<Element>,
+    by_id: HashMap<String, usize>,
+}
+
+#[derive(Debug)]
+pub struct Element {
+    pub id: String,
+    /// Its name on one line, or else its id.
+    pub label: String,
+    /// Its tag, such as `serviceTask`.
+    pub kind: String,
+    /// The id of the process or sub-process around it.
+    pub scope: String,
+    /// The source and the target of a sequence flow.
+    pub ends: Option<(String, String)>,
+    /// The activity of a boundary event, or the scope around the event sub-process of a start event.
+    pub host: Option<String>,
+    /// The type of an event, such as `timer`.
+    pub event: Option<String>,
+    /// The name of its signal, or the expression of its timer or condition.
+    pub trigger: String,
+    pub interrupts: bool,
+    pub is_multi_instance: bool,
+    pub input_element: Option<String>,
+    /// JSON.
+    pub example_data: Option<String>,
+}
+
+#[derive(Debug, Default)]
+pub struct Decision {
+    pub id: String,
+    /// A literal expression.
+    pub expression: Option<String>,
+    /// The input expressions of a table.
+    pub inputs: Vec<String>,
+    /// The input entries of each rule.
+    pub rules: Vec<Vec<String>>,
+}
+
+impl Process {
+    pub fn element(&self, id: &str) -> Option<&Element> {
+        self.elements.get(*self.by_id.get(id)?)
+    }
+
+    /// Each sequence flow, with its source and its target.
+    pub fn flows(&self) -> impl Iterator<Item = [&Element; 3]> {
+        self.elements.iter().filter_map(|flow| {
+            let (source, target) = flow.ends.as_ref()?;
+            Some([flow, self.element(source)?, self.element(target)?])
+        })
+    }
+}
+
+impl Outline {
+    /// Reads the file with this resource name.
+    pub fn of(name: &str, content: &[u8]) -> Self {
+        let kind = match name.rsplit('.').next() {
+            Some("form") => "form",
+            Some("rpa") => "resource",
+            _ => return Self::parse(&beegate_xml::decode(content).unwrap_or_default()),
+        };
+        let json: Value = serde_json::from_slice(content).unwrap_or_default();
+        let id = json["id"].as_str().map(|id| (kind, id.to_owned()));
+        Self { ids: Vec::from_iter(id), ..Self::default() }
+    }
+
+    /// Reads BPMN or DMN.
+    pub fn parse(text: &str) -> Self {
+        let mut outline = Self::default();
+        let Ok(document) = beegate_xml::parse(text) else { return outline };
+        let root = document.root_element();
+        for node in root.children() {
+            match name(node) {
+                "process" if is_true(node, "isExecutable") => outline.add_process(node),
+                "decision" => outline.add_decision(node),
+                "message" => outline.add_name("messageName", node.attribute("name")),
+                "signal" => outline.add_name("signalName", node.attribute("name")),
+                _ => {}
+            }
+        }
+        if !outline.decisions.is_empty() {
+            outline.ids.push(("decision requirements", id(root)));
+        }
+        outline.text = text.to_owned();
+        outline
+    }
+
+    pub fn into_process(self, id: &str) -> Option<Process> {
+        self.processes.into_iter().find(|process| process.id == id)
+    }
+
+    fn add_process(&mut self, xml: Node<'_, '_>) {
+        let mut process = Process { id: id(xml), ..Process::default() };
+        for node in xml.descendants() {
+            match name(node) {
+                "taskDefinition" | "taskListener" | "executionListener" => {
+                    self.add_name("jobType", node.attribute("type"));
+                }
+                "calledElement" => {
+                    self.add_name("processDefinitionId", node.attribute("processId"));
+                    self.add_reference("process", node);
+                }
+                "calledDecision" => {
+                    self.add_name("decisionDefinitionId", node.attribute("decisionId"));
+                    self.add_reference("decision", node);
+                }
+                "formDefinition" => self.add_reference("form", node),
+                "linkedResource" => self.add_reference("resource", node),
+                "sequenceFlow" => process.elements.push(element(node)),
+                _ if is_flow_node(node) => {
+                    process.elements.push(element(node));
+                    self.add_name("elementId", node.attribute("id"));
+                    self.add_name("elementName", node.attribute("name"));
+                }
+                _ => {}
+            }
+        }
+        process.by_id.extend(process.elements.iter().map(|element| element.id.clone()).zip(0..));
+        self.add_name("processDefinitionId", Some(&process.id));
+        self.ids.push(("process", process.id.clone()));
+        self.processes.push(process);
+    }
+
+    fn add_decision(&mut self, xml: Node<'_, '_>) {
+        let texts = |node, path| Vec::from_iter(below(node, path).map(|part| text(part, "text")));
+        self.decisions.push(Decision {
+            id: id(xml),
+            expression: texts(xml, "literalExpression").pop(),
+            inputs: texts(xml, "decisionTable/input/inputExpression"),
+            rules: below(xml, "decisionTable/rule").map(|rule| texts(rule, "inputEntry")).collect(),
+        });
+        self.ids.push(("decision", id(xml)));
+        self.add_name("decisionDefinitionId", xml.attribute("id"));
+        self.add_name("decisionDefinitionName", xml.attribute("name"));
+    }
+
+    fn add_name(&mut self, field: &'static str, name: Option<&str>) {
+        self.names.extend(name.map(|name| (field, name.to_owned())));
+    }
+
+    fn add_reference(&mut self, kind: &'static str, node: Node<'_, '_>) {
+        if let Some(id) = attribute(node, &format!("{kind}Id")) {
+            let is_bound = node.attribute("bindingType") == Some("deployment");
+            self.references.push(Reference { kind, id, is_bound, offset: node.range().start });
+        }
+    }
+}
+
+fn is_flow_node(node: Node<'_, '_>) -> bool {
+    const CONTAINERS: [&str; 4] = ["process", "subProcess", "adHocSubProcess", "transaction"];
+    const ENDINGS: [&str; 6] = ["Event", "Gateway", "Task", "task", "Process", "Activity"];
+    node.parent_element().is_some_and(|parent| CONTAINERS.contains(&name(parent)))
+        && ENDINGS.iter().any(|ending| name(node).ends_with(ending))
+}
+
+fn element(node: Node<'_, '_>) -> Element {
+    let scope = node.parent_element().unwrap_or(node);
+    let is_handler = name(node) == "startEvent" && is_true(scope, "triggeredByEvent");
+    let definition = node.children().find(|child| name(*child).ends_with("EventDefinition"));
+    let repeat = below(node, "multiInstanceLoopCharacteristics").next();
+    let items = repeat.and_then(|all| below(all, "extensionElements/loopCharacteristics").next());
+    let mut properties = below(node, "extensionElements/properties/property");
+    let example = properties.find(|property| property.attribute("name") == Some(EXAMPLE_DATA));
+    let interrupts = node.attribute("cancelActivity").or(node.attribute("isInterrupting"));
+    Element {
+        id: id(node),
+        label: label(node.attribute("name"), &id(node)),
+        kind: name(node).to_owned(),
+        scope: id(scope),
+        ends: attribute(node, "sourceRef").zip(attribute(node, "targetRef")),
+        host: if is_handler { scope.parent().map(id) } else { attribute(node, "attachedToRef") },
+        event: definition.map(|definition| name(definition).replace("EventDefinition", "")),
+        trigger: definition.and_then(trigger).unwrap_or_default(),
+        interrupts: !matches!(interrupts, Some("false" | "0")),
+        is_multi_instance: repeat.is_some(),
+        input_element: items.and_then(|items| attribute(items, "inputElement")),
+        example_data: example.and_then(|property| attribute(property, "value")),
+    }
+}
+
+fn trigger(definition: Node<'_, '_>) -> Option<String> {
+    let Some(wanted) = definition.attribute("signalRef") else {
+        let parts = ["condition", "timeDate", "timeDuration", "timeCycle"];
+        return Some(parts.map(|part| text(definition, part)).concat());
+    };
+    let mut signals = definition.document().root_element().children();
+    attribute(signals.find(|signal| signal.attribute("id") == Some(wanted))?, "name")
+}
+
+/// The nodes at a path of tags, such as `decisionTable/rule`.
+fn below<'a, 'input>(parent: Node<'a, 'input>, path: &str) -> std::vec::IntoIter<Node<'a, 'input>> {
+    let mut nodes = vec![parent];
+    for tag in path.split('/') {
+        nodes = nodes.iter().flat_map(Node::children).filter(|node| name(*node) == tag).collect();
+    }
+    nodes.into_iter()
+}
+
+fn text(parent: Node<'_, '_>, path: &str) -> String {
+    let parts = below(parent, path).flat_map(|node| node.children()).filter(Node::is_text);
+    parts.filter_map(|part| part.text()).collect::<String>().trim().to_owned()
+}
+
+fn attribute(node: Node<'_, '_>, name: &str) -> Option<String> {
+    node.attribute(name).filter(|value| !value.is_empty()).map(str::to_owned)
+}
+
+fn is_true(node: Node<'_, '_>, attribute: &str) -> bool {
+    matches!(node.attribute(attribute), Some("true" | "1"))
+}
+
+fn name<'a>(node: Node<'a, '_>) -> &'a str {
+    node.tag_name().name()
+}
+
+fn id(node: Node<'_, '_>) -> String {
+    attribute(node, "id").unwrap_or_default()
+}

@@ -1,0 +1,125 @@
+//! The responses of `/workers` and `/job-types` on the admin port. What older gateways lack has a
+//! default.
+
+use serde::{Deserialize, Serialize};
+
+use crate::workers::{JobTypeName, JobTypeReport, Limits};
+
+#[derive(Debug, Deserialize, Serialize)]
+pub struct Workers {
+    pub job_types: Vec<JobType>,
+    pub gateways: Vec<Member>,
+    pub truncated: bool,
+    pub limits: Limits,
+}
+
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub struct JobType {
+    #[serde(flatten)]
+    pub report: JobTypeReport,
+    pub state: State,
+    pub backlog: Count,
+    pub rules: Vec<RuleReport>,
+}
+
+/// The state of a job type. `docs/concepts/backlog.md` explains them to operators.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum State {
+    Paused,
+    NoWorker,
+    /// Jobs wait without progress, and the oldest is not new.
+    Stalled,
+    /// Jobs wait without progress, but they are new or wait for people.
+    Waiting,
+    /// Jobs wait, and there is progress.
+    Busy,
+    /// Workers have all open jobs, and have not finished one recently.
+    Running,
+    Ok,
+    /// There is neither a current count nor progress.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+/// What is known about the open jobs of a type.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub struct Count {
+    /// Includes the jobs in progress. `None` if it is unknown.
+    pub open: Option<u64>,
+    /// Whether the search stopped counting, so that there are more.
+    pub capped: bool,
+    /// Whether it could not be refreshed.
+    pub stale: bool,
+    pub oldest_age_ms: Option<i64>,
+    pub counted_ms_ago: Option<i64>,
+    /// Why it is unknown or stale.
+    pub error: Option<String>,
+}
+
+impl Count {
+    pub fn unknown(reason: &str) -> Self {
+        Self { error: Some(reason.to_owned()), ..Self::default() }
+    }
+
+    /// The number of open jobs, unless it is unknown or stale.
+    pub fn current(&self) -> Option<u64> {
+        self.open.filter(|_| !self.stale)
+    }
+}
+
+/// A pause or a limit.
+#[derive(Debug, Deserialize, Serialize)]
+pub struct RuleReport {
+    #[serde(flatten)]
+    pub name: JobTypeName,
+    pub tenant: Option<String>,
+    pub kind: String,
+    pub jobs_per_second: Option<f64>,
+    pub concurrent: Option<u32>,
+    pub expires_at: Option<String>,
+    pub expires_in_ms: Option<i64>,
+    pub source: String,
+    pub gateway: Option<String>,
+    pub set_by: Option<String>,
+    pub reason: Option<String>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+pub struct Rules {
+    pub rules: Vec<RuleReport>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+pub struct RuleChange {
+    pub job_type: String,
+    pub rules: Vec<RuleReport>,
+    pub gateways: Vec<Member>,
+    pub warning: Option<String>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+pub struct Disconnection {
+    pub worker: String,
+    pub open_calls: usize,
+    pub gateways: Vec<Member>,
+}
+
+/// A gateway that was asked for a report or for a change.
+#[derive(Debug, Deserialize, Serialize)]
+pub struct Member {
+    pub member_id: String,
+    pub own: bool,
+    pub error: Option<String>,
+    #[serde(flatten)]
+    pub reply: Reply,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(untagged)]
+pub enum Reply {
+    Report { responded: bool, admin_url: Option<String> },
+    Change { applied: bool },
+}

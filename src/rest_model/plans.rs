@@ -1,0 +1,66 @@
+//! The requests and results of the operations that the gateway runs for its web page.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::Key;
+
+#[derive(Debug, Deserialize, JsonSchema)]
+pub struct TreeOptions {
+    /// The nodes whose children are searched first.
+    pub selected: Vec<Key>,
+}
+
+#[derive(Debug, Deserialize, JsonSchema)]
+pub struct MigrationOptions {
+    /// By default, the newest.
+    pub version: Option<i32>,
+    /// The new id of each element whose id has changed.
+    pub renamed: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct MigrationPlan {
+    pub version: i32,
+    /// The request that executes it.
+    pub request: Migration,
+    /// The active elements without a mapping, each with the elements that it can continue as.
+    pub unmapped: BTreeMap<String, Vec<String>>,
+    /// The ids that only the target has.
+    pub new_ids: Vec<String>,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Migration {
+    pub target_process_definition_key: Key,
+    pub mapping_instructions: Vec<Mapping>,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Mapping {
+    pub source_element_id: String,
+    pub target_element_id: String,
+}
+
+/// What starts the newest version of a process as an instance was started.
+#[derive(Debug, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RerunPlan {
+    pub process_definition_key: Key,
+    pub version: i32,
+    /// JSON as text, because JavaScript would round its numbers.
+    pub variables: String,
+    /// Whether these are the current values, because a cluster records no others.
+    pub is_current: bool,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct Resolution {
+    /// The message of the incident that replaced it at once.
+    pub recurrence: Option<String>,
+}

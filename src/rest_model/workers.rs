@@ -1,0 +1,228 @@
+//! What a gateway reports about its workers, and how the reports of a fleet add up.
+//!
+//! Gateways send these types to each other as JSON. Times are ages, so clocks need not agree.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+/// A worker may pause for this long between two polls before its job type counts as unserved.
+const POLL_GAP_MS: i64 = 10_000;
+
+/// How many entries one gateway lists.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Limits {
+    /// Job types.
+    pub job_types: usize,
+    /// Pairs of job type and worker name.
+    pub workers: usize,
+    /// Clients of all workers.
+    pub clients: usize,
+}
+
+/// The limits of every gateway.
+pub const LIMITS: Limits = Limits { job_types: 1_000, workers: 2_000, clients: 5_000 };
+
+/// How a worker gets its jobs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Mode {
+    /// It polls.
+    Polling,
+    /// It has a job stream.
+    Streaming,
+}
+
+/// Identifies a job type.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct JobTypeName {
+    /// The type.
+    pub job_type: String,
+    /// Its physical tenant.
+    pub physical_tenant: String,
+}
+
+impl JobTypeName {
+    /// Whether people complete these jobs in a task list, which does not activate them.
+    #[must_use]
+    pub fn is_user_task(&self) -> bool {
+        self.job_type == crate::items::USER_TASK_JOB
+    }
+}
+
+/// What became of a worker's jobs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct JobCounts {
+    /// Activated for it.
+    pub activated: u64,
+    /// Completed.
+    pub completed: u64,
+    /// Failed.
+    pub failed: u64,
+    /// Ended with a BPMN error.
+    pub errors_thrown: u64,
+    /// Without a result at their deadline.
+    pub timed_out: u64,
+    /// Returned to the broker, because the worker did not receive them.
+    pub returned: u64,
+    /// Currently without a result, and before their deadline.
+    pub in_progress: u64,
+}
+
+impl JobCounts {
+    /// Adds the counts of `other`.
+    pub fn add(&mut self, other: &Self) {
+        let add = |total: &mut u64, count: u64| *total = total.saturating_add(count);
+        add(&mut self.activated, other.activated);
+        add(&mut self.completed, other.completed);
+        add(&mut self.failed, other.failed);
+        add(&mut self.errors_thrown, other.errors_thrown);
+        add(&mut self.timed_out, other.timed_out);
+        add(&mut self.returned, other.returned);
+        add(&mut self.in_progress, other.in_progress);
+    }
+}
+
+/// A program that asks for jobs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Client {
+    /// Whether it polls or streams.
+    pub mode: Mode,
+    /// `grpc` or `rest`.
+    pub protocol: String,
+    /// Its address, as a trusted proxy reported it if there is one.
+    pub address: Option<IpAddr>,
+    /// Its authenticated name.
+    pub caller: Option<String>,
+    /// Its user agent.
+    pub library: Option<String>,
+    /// The tenants that it asks for.
+    pub tenants: Vec<String>,
+}
+
+/// A client at one gateway.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClientReport {
+    /// Who it is.
+    #[serde(flatten)]
+    pub client: Client,
+    /// The gateway that it calls.
+    pub gateway: String,
+    /// Its open polls or streams.
+    pub open_calls: usize,
+    /// The time since it last had one.
+    pub last_seen_ms_ago: i64,
+}
+
+/// A worker name of a job type.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct WorkerReport {
+    /// The name.
+    pub name: String,
+    /// Whether it has an open poll or stream.
+    pub connected: bool,
+    /// The time since its last poll, stream or result.
+    pub last_seen_ms_ago: i64,
+    /// Its jobs.
+    pub jobs: JobCounts,
+    /// The programs that use this name.
+    pub clients: Vec<ClientReport>,
+}
+
+/// A job type and its workers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct JobTypeReport {
+    /// Which one.
+    #[serde(flatten)]
+    pub name: JobTypeName,
+    /// Whether brokers have announced jobs and no worker has asked since.
+    pub without_worker: bool,
+    /// The time since a broker last announced jobs.
+    pub announced_ms_ago: Option<i64>,
+    /// The time since a worker last had a poll or stream open.
+    pub asked_ms_ago: Option<i64>,
+    /// The time since a worker last completed a job or threw an error for one.
+    pub finished_ms_ago: Option<i64>,
+    /// The jobs of the listed workers.
+    pub jobs: JobCounts,
+    /// The workers, by name.
+    pub workers: Vec<WorkerReport>,
+}
+
+/// The workers of a gateway or a fleet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Report {
+    /// The job types, by name.
+    pub job_types: Vec<JobTypeReport>,
+    /// Whether entries were recently dropped because of the [`LIMITS`].
+    pub truncated: bool,
+}
+
+/// Whether brokers have announced jobs, and no worker has asked since.
+pub fn is_without_worker(
+    name: &JobTypeName,
+    announced_ms_ago: Option<i64>,
+    asked_ms_ago: Option<i64>,
+) -> bool {
+    announced_ms_ago.is_some_and(|announced| match asked_ms_ago {
+        Some(asked) => asked > announced && asked >= POLL_GAP_MS,
+        None => !name.is_user_task(),
+    })
+}
+
+impl Report {
+    /// Adds up reports. A job type or worker that occurs several times becomes one entry.
+    #[must_use]
+    pub fn merge(reports: impl IntoIterator<Item = Self>) -> Self {
+        let (mut types, mut truncated) = (BTreeMap::<JobTypeName, JobTypeReport>::new(), false);
+        let latest = |a: Option<i64>, b: Option<i64>| a.into_iter().chain(b).min();
+        for report in reports {
+            truncated |= report.truncated;
+            for one in report.job_types {
+                let all = types.entry(one.name.clone()).or_default();
+                all.name = one.name;
+                all.announced_ms_ago = latest(all.announced_ms_ago, one.announced_ms_ago);
+                all.asked_ms_ago = latest(all.asked_ms_ago, one.asked_ms_ago);
+                all.finished_ms_ago = latest(all.finished_ms_ago, one.finished_ms_ago);
+                all.workers.extend(one.workers);
+            }
+        }
+        Self { job_types: types.into_values().map(JobTypeReport::summed).collect(), truncated }
+    }
+}
+
+impl JobTypeReport {
+    /// Whether it needs a worker, and none asks for jobs, has one, or has just finished one.
+    #[must_use]
+    pub fn is_unserved(&self) -> bool {
+        match self.asked_ms_ago.into_iter().chain(self.finished_ms_ago).min() {
+            Some(age) => age >= POLL_GAP_MS && self.jobs.in_progress == 0,
+            None => !self.name.is_user_task(),
+        }
+    }
+
+    fn summed(mut self) -> Self {
+        self.without_worker =
+            is_without_worker(&self.name, self.announced_ms_ago, self.asked_ms_ago);
+        self.workers.iter().for_each(|worker| self.jobs.add(&worker.jobs));
+        self.workers.sort_by(|a, b| a.name.cmp(&b.name));
+        self.workers.dedup_by(|next, all| {
+            let is_same = next.name == all.name;
+            if is_same {
+                all.last_seen_ms_ago = all.last_seen_ms_ago.min(next.last_seen_ms_ago);
+                all.jobs.add(&next.jobs);
+                all.clients.append(&mut next.clients);
+            }
+            is_same
+        });
+        for worker in &mut self.workers {
+            worker.connected = worker.clients.iter().any(|client| client.open_calls > 0);
+        }
+        self
+    }
+}

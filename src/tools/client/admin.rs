@@ -1,0 +1,85 @@
+//! The client of beegate's admin port.
+
+use std::process::ExitCode;
+
+use http::header::AUTHORIZATION;
+use http::{HeaderValue, Method, Request, Response, StatusCode};
+use hyper::body::Incoming;
+use serde_json::Value;
+
+use super::credentials::{bearer, first_line};
+use super::http::{HttpClient, tls_config};
+use super::options::{AdminOptions, DEFAULT_TIMEOUT};
+use super::target::{Endpoint, Sources};
+use crate::error::{CallError, execute};
+use beegate_config::Loader;
+use beegate_rest_model::Whole;
+
+/// A client of one gateway's admin port.
+pub(crate) struct AdminClient {
+    /// Whether the command prints JSON.
+    pub(crate) json: bool,
+    endpoint: Endpoint,
+    authorization: Option<HeaderValue>,
+    http: HttpClient,
+}
+
+impl AdminOptions {
+    /// Runs a command with its arguments and a client, and prints its error if it fails.
+    pub(crate) fn run<A>(
+        &self,
+        loader: &Loader,
+        arguments: A,
+        command: impl AsyncFnOnce(A, &AdminClient) -> Result<ExitCode, CallError>,
+    ) -> ExitCode {
+        execute(async {
+            command(arguments, &AdminClient::new(self, &Sources::read(loader)?)?).await
+        })
+    }
+}
+
+impl AdminClient {
+    fn new(options: &AdminOptions, sources: &Sources) -> Result<Self, CallError> {
+        let token = match &options.token_file {
+            Some(file) => first_line(file)?,
+            None => sources.config.admin.token.clone(),
+        };
+        let tls = tls_config(&options.tls, &sources.environment)?;
+        Ok(Self {
+            json: options.json,
+            endpoint: sources.admin(options)?,
+            authorization: (!token.is_empty()).then(|| bearer(&token)).transpose()?,
+            http: HttpClient::new(tls, options.timeout.unwrap_or(DEFAULT_TIMEOUT)),
+        })
+    }
+
+    /// The address as `HOST:PORT`.
+    pub(crate) fn address(&self) -> String {
+        self.endpoint.to_string()
+    }
+
+    /// Sends a request and returns the JSON response.
+    pub(crate) async fn request<T: serde::de::DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Whole<T>, CallError> {
+        let url = format!("{}{path}", self.endpoint.url());
+        match self.http.json(method, &url, self.authorization.clone(), body).await {
+            Err(error @ CallError::Status { status: StatusCode::UNAUTHORIZED, .. }) => {
+                Err(CallError::Failed(format!("{error}\npass the admin token with --token-file")))
+            }
+            result => result,
+        }
+    }
+
+    /// Opens an endless response, whatever its status.
+    pub(crate) async fn stream(&self, path: &str) -> Result<Response<Incoming>, CallError> {
+        let mut request = Request::get(format!("{}{path}", self.endpoint.url()));
+        if let Some(authorization) = &self.authorization {
+            request = request.header(AUTHORIZATION, authorization);
+        }
+        self.http.open(request, "").await
+    }
+}

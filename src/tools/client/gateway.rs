@@ -1,0 +1,348 @@
+//! The client of a gateway's gRPC and REST APIs. It connects when a command first needs to.
+
+use std::cell::RefCell;
+use std::error::Error as _;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use http::{HeaderValue, Method, StatusCode};
+use rustls::ClientConfig;
+use serde_json::Value;
+use tokio::sync::OnceCell;
+use tonic::transport::Channel;
+use tonic::{Code, Response, Status};
+
+use super::credentials::Credentials;
+use super::grpc::{self, Metadata, Transport};
+use super::http::{HttpClient, tls_config};
+use super::options::{DEFAULT_TIMEOUT, GatewayOptions, TlsOptions};
+use super::probe;
+use super::target::{Endpoint, Sources, Target};
+use crate::error::{CallError, Protocol, execute, root_cause};
+use beegate_config::{Config, Loader};
+use beegate_operations::Rest;
+use beegate_proto::fleet::GatewaysRequest;
+use beegate_proto::fleet::fleet_client::FleetClient;
+use beegate_proto::gateway::gateway_client::GatewayClient;
+use beegate_proto::gateway::{ResolveIncidentRequest, TopologyRequest, UpdateJobRetriesRequest};
+use beegate_rest_model::Key;
+
+/// How long credentials are reused. Long-running commands must outlive a token.
+const CREDENTIALS_LIFETIME: Duration = Duration::from_secs(30);
+
+/// A client of one gateway.
+pub(crate) struct Client {
+    /// Whether the command prints JSON.
+    pub(crate) json: bool,
+    /// The timeout of a call.
+    pub(crate) timeout: Duration,
+    target: Target,
+    tls: TlsOptions,
+    credentials: Credentials,
+    authorization: RefCell<Option<(Instant, Option<HeaderValue>)>>,
+    /// The address that the target lacks.
+    discovered: OnceCell<Endpoint>,
+    channel: OnceCell<Channel>,
+    http: OnceCell<HttpClient>,
+}
+
+impl GatewayOptions {
+    /// Runs a command with its arguments and a client, and prints its error if it fails.
+    pub(crate) fn run<A>(
+        &self,
+        loader: &Loader,
+        arguments: A,
+        command: impl AsyncFnOnce(A, &Client) -> Result<ExitCode, CallError>,
+    ) -> ExitCode {
+        execute(async { command(arguments, &Client::new(self, Sources::read(loader)?)?).await })
+    }
+}
+
+impl Client {
+    /// A client that ignores the environment and the configuration.
+    #[cfg(feature = "broker")]
+    pub(crate) fn without_credentials(
+        grpc: &str,
+        rest: &str,
+        timeout: Duration,
+    ) -> Result<Self, CallError> {
+        let options = GatewayOptions {
+            address: Some(grpc.to_owned()),
+            rest_address: Some(rest.to_owned()),
+            timeout: Some(timeout),
+            ..GatewayOptions::default()
+        };
+        Self::new(&options, Sources::none())
+    }
+
+    fn new(options: &GatewayOptions, sources: Sources) -> Result<Self, CallError> {
+        Ok(Self {
+            json: options.json,
+            timeout: options.timeout.unwrap_or(DEFAULT_TIMEOUT),
+            target: sources.gateway(options)?,
+            tls: options.tls.clone(),
+            credentials: Credentials {
+                options: options.credentials.clone(),
+                environment: sources.environment,
+            },
+            authorization: RefCell::default(),
+            discovered: OnceCell::new(),
+            channel: OnceCell::new(),
+            http: OnceCell::new(),
+        })
+    }
+
+    /// The `Authorization` header, if there are credentials.
+    pub(crate) async fn authorization(&self) -> Result<Option<HeaderValue>, CallError> {
+        let cached = self.authorization.borrow().clone();
+        if let Some((_, header)) = cached.filter(|(at, _)| at.elapsed() < CREDENTIALS_LIFETIME) {
+            return Ok(header);
+        }
+        let header = self.credentials.header(self.timeout).await?;
+        self.authorization.replace(Some((Instant::now(), header.clone())));
+        Ok(header)
+    }
+
+    /// The gRPC API. Pass its calls to [`Self::call`].
+    pub(crate) async fn gateway(&self) -> Result<GatewayClient<Transport>, CallError> {
+        Ok(GatewayClient::new(self.transport().await?))
+    }
+
+    /// The gRPC channel with the credentials.
+    pub(crate) async fn transport(&self) -> Result<Transport, CallError> {
+        let metadata = Metadata::new(self.authorization().await?);
+        Ok(Transport::new(self.channel().await?, metadata))
+    }
+
+    /// The gRPC channel without credentials.
+    pub(crate) async fn channel(&self) -> Result<Channel, CallError> {
+        self.connect(self.grpc().await?).await
+    }
+
+    /// Awaits a gRPC call within the timeout.
+    pub(crate) async fn call<T>(
+        &self,
+        call: impl Future<Output = Result<Response<T>, Status>>,
+    ) -> Result<T, CallError> {
+        self.call_within(self.timeout, call).await
+    }
+
+    /// Awaits a gRPC call that may take longer than others.
+    pub(crate) async fn call_within<T>(
+        &self,
+        timeout: Duration,
+        call: impl Future<Output = Result<Response<T>, Status>>,
+    ) -> Result<T, CallError> {
+        await_call(self.grpc().await?, timeout, call).await
+    }
+
+    /// The gRPC address as `HOST:PORT`, and whether it uses TLS.
+    pub(crate) async fn grpc_address(&self) -> Result<(String, bool), CallError> {
+        self.grpc().await.map(|grpc| (grpc.to_string(), grpc.tls))
+    }
+
+    /// Rewrites the error of a command whose key belongs to no `what`. A mistyped key may also name
+    /// a partition that does not exist, which a gateway reports like an outage.
+    pub(crate) async fn unknown_key(&self, error: CallError, what: &str, key: Key) -> CallError {
+        let is_unavailable = matches!(
+            error,
+            CallError::Rejected { code: Code::Unavailable, .. }
+                | CallError::Status { status: StatusCode::SERVICE_UNAVAILABLE, .. }
+        );
+        let lacks_partition = async || {
+            let topology =
+                async { self.call(self.gateway().await?.topology(TopologyRequest {})).await };
+            // A gateway that has found no broker knows of no partitions.
+            let count = topology.await.map_or(0, |topology| i64::from(topology.partitions_count));
+            count > 0 && !(1..=count).contains(&beegate_model::Key(key.0).partition_number())
+        };
+        // Over REST, only a broker's rejection is about the key: a path may be unknown too.
+        let is_about_key =
+            matches!(error, CallError::Rejected { .. }) || error.rejection().is_some();
+        if (error.is_not_found() && is_about_key) || (is_unavailable && lacks_partition().await) {
+            return CallError::Failed(format!("there is no {what} with the key {key}"));
+        }
+        error
+    }
+
+    /// Sends a command for the `what` with this key to a path of the REST API.
+    pub(crate) async fn command(
+        &self,
+        (what, key): (&str, Key),
+        method: Method,
+        path: &str,
+        body: impl serde::Serialize,
+    ) -> Result<(), CallError> {
+        let Err(error) = self.send(method, path, body).await else { return Ok(()) };
+        Err(self.unknown_key(error, what, key).await)
+    }
+
+    /// The URL that `/v2` is appended to.
+    pub(crate) async fn rest_url(&self) -> Result<String, CallError> {
+        self.rest().await.map(Endpoint::url)
+    }
+
+    /// The HTTP client with the TLS settings.
+    pub(crate) async fn http(&self) -> Result<&HttpClient, CallError> {
+        let new = async || Ok(HttpClient::new(self.tls_config()?, self.timeout));
+        self.http.get_or_try_init(new).await
+    }
+
+    async fn connect(&self, to: &Endpoint) -> Result<Channel, CallError> {
+        let connect = async || {
+            let tls = to.tls.then(|| self.tls_config()).transpose()?;
+            let late = |_| CallError::Unreachable {
+                address: to.to_string(),
+                cause: format!("no response within {:?}", self.timeout),
+            };
+            tokio::time::timeout(self.timeout, grpc::connect(to, tls)).await.map_err(late)?
+        };
+        self.channel.get_or_try_init(connect).await.cloned()
+    }
+
+    fn tls_config(&self) -> Result<ClientConfig, CallError> {
+        tls_config(&self.tls, &self.credentials.environment)
+    }
+
+    async fn grpc(&self) -> Result<&Endpoint, CallError> {
+        match &self.target {
+            Target::Both { grpc, .. } | Target::Grpc(grpc) => Ok(grpc),
+            Target::Rest(rest) => self.discovered.get_or_try_init(|| self.find_grpc(rest)).await,
+        }
+    }
+
+    async fn rest(&self) -> Result<&Endpoint, CallError> {
+        match &self.target {
+            Target::Both { rest, .. } | Target::Rest(rest) => Ok(rest),
+            Target::Grpc(grpc) => self.discovered.get_or_try_init(|| self.find_rest(grpc)).await,
+        }
+    }
+
+    /// Asks the REST port for the gRPC port. The JVM gateway cannot say, and has the default.
+    async fn find_grpc(&self, rest: &Endpoint) -> Result<Endpoint, CallError> {
+        let (url, credentials) = (rest.url() + "/cluster/gateways", self.authorization().await?);
+        let fleet = match self.http().await?.json(Method::GET, &url, credentials, None).await {
+            Err(CallError::Status { status, .. }) if status != 401 => Value::Null,
+            other => other?,
+        };
+        let mut gateways = fleet["gateways"].as_array().into_iter().flatten();
+        let port_of = |gateway: &Value, name: &str| port(gateway[name].as_str()?);
+        let own = gateways.find(|gateway| port_of(gateway, "rest") == Some(rest.port));
+        let port = own.and_then(|own| port_of(own, "grpc"));
+        Ok(rest.sibling(port.unwrap_or_else(|| Config::defaults().grpc.port)))
+    }
+
+    /// Asks the gRPC port for the REST port, like [`Self::find_grpc`].
+    async fn find_rest(&self, grpc: &Endpoint) -> Result<Endpoint, CallError> {
+        let metadata = Metadata::new(self.authorization().await?);
+        let mut fleet = FleetClient::new(Transport::new(self.connect(grpc).await?, metadata));
+        let call = fleet.gateways(GatewaysRequest::default());
+        let gateways = match await_call(grpc, self.timeout, call).await {
+            Err(CallError::Rejected { code, .. }) if code != Code::Unauthenticated => Vec::new(),
+            other => other?.gateways,
+        };
+        let own = gateways.iter().find(|gateway| port(&gateway.grpc) == Some(grpc.port));
+        let port = own.and_then(|own| port(&own.rest));
+        Ok(grpc.sibling(port.unwrap_or_else(|| Config::defaults().rest.port)))
+    }
+}
+
+/// Incidents are resolved over gRPC, which also works for a gateway without a REST port.
+impl Rest for Client {
+    type Error = CallError;
+
+    async fn fetch(&self, method: Method, path: &str, body: String) -> Result<Bytes, CallError> {
+        let url = format!("{}/v2/{path}", Box::pin(self.rest_url()).await?);
+        self.http().await?.fetch(method, &url, self.authorization().await?, body).await
+    }
+
+    async fn update_retries(&self, job: Key, retries: i32) -> Result<(), CallError> {
+        let request = UpdateJobRetriesRequest { job_key: job.0, retries, ..Default::default() };
+        let result = self.call(self.gateway().await?.update_job_retries(request)).await;
+        let Err(error) = result else { return Ok(()) };
+        Err(self.unknown_key(error, "open job", job).await)
+    }
+
+    async fn resolve_incident(&self, incident: Key) -> Result<(), CallError> {
+        let request = ResolveIncidentRequest { incident_key: incident.0, ..Default::default() };
+        let result = self.call(self.gateway().await?.resolve_incident(request)).await;
+        let Err(error) = result else { return Ok(()) };
+        Err(match error.rejection().filter(|reason| reason.contains("has no retries")) {
+            Some(reason) => CallError::Failed(format!("{reason}\npass the job's key with --job")),
+            None => self.unknown_key(error, "open incident", incident).await,
+        })
+    }
+}
+
+fn port(address: &str) -> Option<u16> {
+    address.rsplit_once(':')?.1.parse().ok()
+}
+
+async fn await_call<T>(
+    endpoint: &Endpoint,
+    timeout: Duration,
+    call: impl Future<Output = Result<Response<T>, Status>>,
+) -> Result<T, CallError> {
+    let address = endpoint.to_string();
+    let status = match tokio::time::timeout(timeout, call).await {
+        Ok(Ok(response)) => return Ok(response.into_inner()),
+        Ok(Err(status)) => status,
+        Err(_) => return Err(CallError::Timeout { address, timeout }),
+    };
+    // No HTTP status maps to these codes, so they come from a gRPC server.
+    let is_grpc = matches!(
+        status.code(),
+        Code::InvalidArgument | Code::NotFound | Code::FailedPrecondition | Code::DeadlineExceeded
+    );
+    if !is_grpc
+        && !endpoint.tls
+        && let Some(found @ (Protocol::Http | Protocol::Tls)) = probe::protocol(&address).await
+    {
+        return Err(CallError::Protocol { address, found });
+    }
+    Err(match status.source().map(root_cause) {
+        // Only a transport error has a source.
+        Some(cause) => CallError::Unreachable { address, cause },
+        None => status.into(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use super::*;
+
+    /// The error of a call to a server that sends `greeting` and leaves the connection open.
+    async fn error(greeting: &'static [u8], timeout: Duration) -> String {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+        let address = listener.local_addr().expect("bound").to_string();
+        std::thread::spawn(move || {
+            let mut open = Vec::new();
+            for stream in listener.incoming() {
+                let mut stream = stream.expect("a client");
+                let _gone = stream.write_all(greeting);
+                open.push(stream);
+            }
+        });
+        let (address, timeout) = (Some(address), Some(timeout));
+        let options = GatewayOptions { address, timeout, ..GatewayOptions::default() };
+        let sources = Sources::read(&Loader::default()).expect("the defaults");
+        let client = Client::new(&options, sources).expect("an address");
+        let mut gateway = GatewayClient::new(client.channel().await.expect("connects"));
+        client.call(gateway.topology(TopologyRequest {})).await.expect_err("no gRPC").to_string()
+    }
+
+    #[tokio::test]
+    async fn an_http_port_is_reported_as_such() {
+        let error = error(b"HTTP/1.1 400 Bad Request\r\n\r\n", Duration::from_secs(60)).await;
+        assert!(error.contains(" speaks HTTP, not gRPC"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn a_late_response_is_not_a_failed_connection() {
+        let error = error(b"", Duration::from_secs(2)).await;
+        assert!(error.contains(" did not respond within 2s"), "{error}");
+    }
+}

@@ -1,0 +1,169 @@
+//! A small HTTP client for REST calls, the admin port and token requests, and the TLS settings that
+//! it shares with gRPC.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
+use http::{HeaderValue, Method, Request, Response, request};
+use http_body_util::{BodyExt as _, Full, Limited};
+use hyper::body::Incoming;
+use rustls::ClientConfig;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::environment::{CA_FILE, CERT_FILE, Environment, KEY_FILE};
+use super::options::TlsOptions;
+use super::probe;
+use crate::error::{CallError, Protocol, root_cause};
+use beegate_tls::{self as tls, TlsError};
+
+/// The largest response body, in bytes.
+const BODY_MAX: usize = 64 << 20;
+
+/// Speaks HTTP/1.1, with or without TLS. It does not follow redirects.
+#[derive(Clone)]
+pub(crate) struct HttpClient {
+    client: tls::HttpClient,
+    timeout: Duration,
+}
+
+impl HttpClient {
+    pub(super) fn new(tls: ClientConfig, timeout: Duration) -> Self {
+        Self { client: tls::HttpClient::new(tls, timeout), timeout }
+    }
+
+    /// A client without a certificate, which trusts the authorities in `ca_file` or the system's.
+    pub(crate) fn trusting(ca_file: Option<&Path>, timeout: Duration) -> Result<Self, CallError> {
+        Ok(Self::new(trusting(ca_file)?, timeout))
+    }
+
+    /// Sends a request and returns as soon as the response's headers have arrived.
+    pub(super) async fn open(
+        &self,
+        request: request::Builder,
+        body: impl Into<Bytes>,
+    ) -> Result<Response<Incoming>, CallError> {
+        let address = authority(&request);
+        let request: Request<_> = request
+            .body(Full::new(body.into()))
+            .map_err(|error| CallError::Failed(format!("cannot build the request: {error}")))?;
+        let is_plain = request.uri().scheme_str() == Some("http");
+        match tokio::time::timeout(self.timeout, self.client.request(request)).await {
+            Ok(Ok(response)) => Ok(response),
+            Ok(Err(error)) => {
+                if is_plain
+                    && let Some(found @ (Protocol::Grpc | Protocol::Tls)) =
+                        probe::protocol(&address).await
+                {
+                    return Err(CallError::Protocol { address, found });
+                }
+                Err(CallError::Unreachable { address, cause: root_cause(&error) })
+            }
+            Err(_) => Err(CallError::Timeout { address, timeout: self.timeout }),
+        }
+    }
+
+    /// Sends a request and reads the whole response.
+    pub(crate) async fn send(
+        &self,
+        request: request::Builder,
+        body: impl Into<Bytes>,
+    ) -> Result<Response<Bytes>, CallError> {
+        let address = authority(&request);
+        let (head, body) = self.open(request, body).await?.into_parts();
+        match tokio::time::timeout(self.timeout, Limited::new(body, BODY_MAX).collect()).await {
+            Ok(Ok(body)) => Ok(Response::from_parts(head, body.to_bytes())),
+            Ok(Err(error)) => Err(CallError::Failed(format!("{address}: {}", root_cause(&*error)))),
+            Err(_) => Err(CallError::Timeout { address, timeout: self.timeout }),
+        }
+    }
+
+    /// Calls a JSON API. An empty response is null, and any status but 2xx is an error.
+    pub(crate) async fn json<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        url: &str,
+        authorization: Option<HeaderValue>,
+        body: Option<&Value>,
+    ) -> Result<T, CallError> {
+        let body = body.map(Value::to_string).unwrap_or_default();
+        let response = self.fetch(method, url, authorization, body).await?;
+        serde_json::from_slice(if response.is_empty() { b"null" } else { &response })
+            .map_err(|error| CallError::Failed(format!("cannot read the JSON of {url}: {error}")))
+    }
+
+    /// Like [`Self::json`], for a response of any type.
+    pub(super) async fn fetch(
+        &self,
+        method: Method,
+        url: &str,
+        authorization: Option<HeaderValue>,
+        body: String,
+    ) -> Result<Bytes, CallError> {
+        let mut request = Request::builder()
+            .method(method)
+            .uri(url)
+            .header(ACCEPT, beegate_operations::ACCEPTED)
+            .header(CONTENT_TYPE, "application/json");
+        if let Some(authorization) = authorization {
+            request = request.header(AUTHORIZATION, authorization);
+        }
+        let response = self.send(request, body).await?;
+        let (status, body) = (response.status(), response.into_body());
+        if status.is_success() {
+            return Ok(body);
+        }
+        let problem: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let detail = problem["detail"].as_str().unwrap_or(url).to_owned();
+        Err(CallError::Status { status, detail })
+    }
+}
+
+fn authority(request: &request::Builder) -> String {
+    request.uri_ref().and_then(|uri| uri.authority()).map(ToString::to_string).unwrap_or_default()
+}
+
+/// The authorities to trust and the client certificate, from the options or their variables.
+pub(super) fn tls_config(
+    options: &TlsOptions,
+    environment: &Environment,
+) -> Result<ClientConfig, CallError> {
+    let path = |given: &Option<PathBuf>, names| {
+        given.clone().or_else(|| environment.get(names).map(PathBuf::from))
+    };
+    let mut config = trusting(path(&options.ca_file, CA_FILE).as_deref())?;
+    let (chain, key) =
+        match (path(&options.cert_file, CERT_FILE), path(&options.key_file, KEY_FILE)) {
+            (Some(chain), Some(key)) => (chain, key),
+            (None, None) => return Ok(config),
+            _ => {
+                return Err(CallError::Tls(
+                    "a client certificate and its key need each other".into(),
+                ));
+            }
+        };
+    let certificates = CertificateDer::pem_file_iter(&chain).and_then(Iterator::collect);
+    let certificates = certificates.map_err(|error| CallError::file(&chain, error))?;
+    let key = PrivateKeyDer::from_pem_file(&key).map_err(|error| CallError::file(&key, error))?;
+    let certified = CertifiedKey::from_der(certificates, key, config.crypto_provider());
+    let certified = certified.map_err(|error| CallError::file(&chain, error))?;
+    config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(certified));
+    Ok(config)
+}
+
+/// Trusts the authorities in `ca_file`, or the system's.
+fn trusting(ca_file: Option<&Path>) -> Result<ClientConfig, CallError> {
+    let file = ca_file.map(|file| file.display().to_string()).unwrap_or_default();
+    tls::client("--ca-file", &file).map_err(|error| match error {
+        TlsError::File { file, problem, .. } => {
+            CallError::File { file, cause: problem.to_string() }
+        }
+        other => CallError::Tls(other.to_string()),
+    })
+}

@@ -1,0 +1,77 @@
+//! The filters and lookups that several commands share.
+
+use std::collections::BTreeSet;
+use std::sync::Once;
+
+use serde_json::{Value, json};
+
+use super::gateway::Client;
+use crate::error::CallError;
+use crate::output::warn;
+use beegate_operations::{Rest as _, if_served};
+use beegate_rest_model::Key;
+use beegate_rest_model::items::{Instance, Items};
+use beegate_rest_model::tree::{JobTypeStatus, JobTypes, Tree, WaitKind};
+
+/// The maximum number of called instances in a filter.
+const CALLED_MAX: usize = 500;
+/// Maximum number of job types in one request for their status.
+const TYPES_MAX: usize = 200;
+
+/// The filter on `endTime` for jobs that are neither completed nor canceled. A list of states would
+/// not do: each release has more, and refuses those that it does not know.
+pub(crate) fn not_ended() -> Value {
+    json!({"$exists": false})
+}
+
+/// The filter for user tasks that are neither completed nor canceled.
+pub(crate) fn open_tasks() -> Value {
+    json!({"$in": ["CREATING", "CREATED", "ASSIGNING", "UPDATING", "COMPLETING", "CANCELING"]})
+}
+
+impl Client {
+    /// The filter on `processInstanceKey` for an instance and those that it has called, at any depth.
+    pub(crate) async fn with_called(&self, key: Option<Key>) -> Result<Value, CallError> {
+        let Some(key) = key else { return Ok(Value::Null) };
+        let (mut keys, mut searched) = (vec![key], 0);
+        while searched < keys.len() && keys.len() <= CALLED_MAX {
+            let filter = json!({"parentProcessInstanceKey": {"$in": keys[searched..]}});
+            searched = keys.len();
+            let called = self.search(filter, "-startDate", CALLED_MAX + 1 - keys.len()).await?;
+            keys.extend(called.items.iter().map(|item: &Instance| item.process_instance_key));
+        }
+        if keys.len() > CALLED_MAX {
+            warn(format!("only {CALLED_MAX} of the instances that {key} has called are searched"));
+        }
+        Ok(if keys.len() == 1 { json!(key) } else { json!({"$in": keys}) })
+    }
+
+    /// What the gateway knows about the workers and rules of job types. That only adds to other
+    /// output, so a failure is a warning. It is given once, because `run` keeps asking.
+    pub(crate) async fn job_statuses(&self, types: &[&str], tenant: &str) -> Vec<JobTypeStatus> {
+        static WARNING: Once = Once::new();
+        let job_types = types.iter().take(TYPES_MAX).map(ToString::to_string).collect();
+        let request = JobTypes { job_types, tenant_id: Some(tenant.to_owned()) };
+        match if_served(self.post("job-types/status", request).await) {
+            Ok(response) => response.map_or_else(Vec::new, |Items { items }| items),
+            Err(error) => {
+                WARNING.call_once(|| warn(format!("cannot determine why jobs wait: {error}")));
+                Vec::new()
+            }
+        }
+    }
+
+    /// The status of each job type for which a tree needs a worker.
+    pub(crate) async fn statuses_of(&self, tree: &Tree) -> Vec<JobTypeStatus> {
+        let mut types = BTreeSet::new();
+        for wait in tree.items.iter().flat_map(|node| &node.waits) {
+            if let WaitKind::Job { job_type, needs_worker: true, .. } = &wait.kind {
+                types.insert(job_type.as_str());
+            }
+        }
+        let Some(root) = tree.items.first().filter(|_| !types.is_empty()) else {
+            return Vec::new();
+        };
+        self.job_statuses(&Vec::from_iter(types), &root.tenant_id).await
+    }
+}

@@ -1,0 +1,125 @@
+//! `beegate check`: validates the configuration, or reports why the embedded broker would reject
+//! models.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Args;
+use serde_json::json;
+
+use super::dev::CAMUNDA_VERSIONS;
+use crate::error::BAD_CONFIGURATION;
+use crate::features::{DRY_RUN, needs_broker};
+use crate::output::hints::file_hint;
+use crate::output::{print, print_json, printable, warn};
+use crate::project::models::{self, Model};
+use beegate_config::{CamundaVersion, Loaded, Loader};
+use beegate_runtime::clock::Clock;
+use beegate_tls as tls;
+
+/// Arguments of `beegate check`.
+#[derive(Args, Debug, Default)]
+pub struct CheckArguments {
+    /// Processes, decisions and forms, or folders that contain them.
+    pub(crate) files: Vec<PathBuf>,
+
+    /// Checks models by the rules of this Camunda release.
+    #[arg(long, value_name = "VERSION", value_parser = CAMUNDA_VERSIONS)]
+    pub(crate) camunda: Option<String>,
+
+    /// Fails on warnings too.
+    #[arg(long)]
+    strict: bool,
+
+    /// Prints JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// Prints warnings and certificate errors, or confirms that the configuration is valid. The caller
+/// has already checked the rules between keys.
+#[must_use]
+pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
+    for warning in &loaded.warnings {
+        warn(format!("warning: {warning}"));
+    }
+    if let Err(errors) = tls::check(&loaded.config) {
+        errors.iter().for_each(warn);
+        return ExitCode::from(BAD_CONFIGURATION);
+    }
+    let ok = !arguments.strict || loaded.warnings.is_empty();
+    match loaded.warnings.len() {
+        _ if arguments.json => print_json(&json!({"ok": ok, "warnings": loaded.warnings})),
+        0 => print("configuration is valid"),
+        1 => print("configuration is valid, with 1 warning"),
+        count => print(format!("configuration is valid, with {count} warnings")),
+    }
+    if ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Prints the rejection, if any, with the line number of each element.
+pub(crate) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
+    let Some(dry_run) = DRY_RUN else {
+        warn(needs_broker("checking models"));
+        return ExitCode::from(BAD_CONFIGURATION);
+    };
+    let hint = arguments.files.iter().find_map(|file| file_hint(&file.display().to_string()));
+    let read = || models::load(&arguments.files).map_err(|error| error.to_string());
+    let models = match hint.map_or_else(read, Err) {
+        Ok(models) => models,
+        Err(error) => {
+            warn(error);
+            return ExitCode::FAILURE;
+        }
+    };
+    let resources = models.iter().map(|model| (model.name.clone(), model.content.to_vec()));
+    let version = version(arguments, loader);
+    let rejection = dry_run(Clock::system().now(), version, resources.collect()).err();
+    let rejection = rejection.map(|reason| models::locate(&reason, &models));
+    let ok = rejection.is_none() && !(arguments.strict && models.iter().any(Model::is_plain));
+    let files: Vec<String> = models.iter().map(Model::file).collect();
+    match (&rejection, &files[..]) {
+        _ if arguments.json => print_json(&json!({"ok": ok, "files": files, "error": rejection})),
+        (Some(rejection), _) => print(rejection),
+        (None, [file]) => print(format!("{} can be deployed", printable(file))),
+        (None, _) => print(format!("{} files can be deployed", files.len())),
+    }
+    // It may be deployed separately, so this does not fail `--strict`.
+    if rejection.is_none() {
+        crate::project::references::missing(&models)
+            .iter()
+            .for_each(|it| warn(format!("note: {it}")));
+    }
+    if ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// The release to check against. Models can be checked even if the configuration is invalid.
+fn version(arguments: &CheckArguments, loader: &Loader) -> CamundaVersion {
+    match loader.load() {
+        Ok(loaded) => loaded.config.broker.camunda_version,
+        Err(error) => {
+            warn(format!("warning: ignoring the configuration: {error}"));
+            let named = serde_json::from_value(json!(arguments.camunda));
+            named.unwrap_or(CamundaVersion::Unset)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn strict_fails_on_a_file_that_is_not_read_as_a_model() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let check = |name: &str, strict| {
+            let file = folder.path().join(name);
+            std::fs::write(&file, r#"{"id": "a"}"#).expect("written");
+            let arguments = CheckArguments { files: vec![file], strict, ..Default::default() };
+            models(&arguments, &Loader::default())
+        };
+        assert_eq!(check("a.FORM", true), ExitCode::SUCCESS);
+        assert_eq!(check("a.from", false), ExitCode::SUCCESS);
+        assert_eq!(check("a.from", true), ExitCode::FAILURE);
+    }
+}

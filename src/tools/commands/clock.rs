@@ -1,0 +1,63 @@
+//! `beegate clock`: pins and resets the brokers' clock.
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand};
+use http::Method;
+use jiff::Timestamp;
+use serde_json::json;
+
+use crate::client::GatewayOptions;
+use crate::output::print_result;
+use beegate_config::{Loader, parse_duration};
+use beegate_operations::Rest as _;
+
+/// The actions of `beegate clock`.
+#[derive(Debug, Subcommand)]
+pub enum Action {
+    /// Stops the clock at a time. All timers that are due by then fire, in every instance.
+    Pin(PinArguments),
+    /// Lets the clock follow the system time again.
+    Reset(ResetArguments),
+}
+
+#[derive(Args, Debug)]
+pub struct PinArguments {
+    /// A time such as 2030-01-31T12:00:00Z, or a duration such as 2h after the system time.
+    #[arg(value_parser = time)]
+    time: Timestamp,
+
+    #[command(flatten)]
+    gateway: GatewayOptions,
+}
+
+#[derive(Args, Debug)]
+pub struct ResetArguments {
+    #[command(flatten)]
+    gateway: GatewayOptions,
+}
+
+fn time(given: &str) -> Result<Timestamp, &'static str> {
+    let later = || Timestamp::now().checked_add(parse_duration(given).ok()?).ok();
+    let time = given.parse().ok().or_else(later);
+    time.ok_or("is neither a time such as 2030-01-31T12:00:00Z nor a duration such as 2h")
+}
+
+pub(crate) fn run(action: &Action, loader: &Loader) -> ExitCode {
+    match action {
+        Action::Pin(PinArguments { time, gateway }) => {
+            gateway.run(loader, (), async |(), client| {
+                let request = json!({"timestamp": time.as_millisecond()});
+                client.send(Method::PUT, "clock", &request).await?;
+                let sentence = format!("the clock stands at {time:.3} until `beegate clock reset`");
+                print_result(client.json, &request, sentence);
+                Ok(ExitCode::SUCCESS)
+            })
+        }
+        Action::Reset(ResetArguments { gateway }) => gateway.run(loader, (), async |(), client| {
+            client.send(Method::POST, "clock/reset", &json!({})).await?;
+            print_result(client.json, &json!({}), "the clock follows the system time");
+            Ok(ExitCode::SUCCESS)
+        }),
+    }
+}

@@ -1,0 +1,124 @@
+//! Deployed processes and decisions: their lists, and the error for an id that none of them has.
+
+use std::process::ExitCode;
+
+use clap::Args;
+use http::StatusCode;
+use serde_json::json;
+
+use super::listing::{at_least_one, print_list};
+use crate::client::{Client, GatewayOptions, TenantOption};
+use crate::error::CallError;
+use crate::features::did_you_mean;
+use beegate_config::Loader;
+use beegate_operations::Rest as _;
+use beegate_rest_model::items::{Definition, Found};
+use beegate_rest_model::{Whole, object};
+
+/// How many ids are compared with an unknown one.
+const COMPARED_MAX: usize = 1000;
+
+/// A kind of definition, with the names that the REST API has for it.
+pub(crate) struct Kind {
+    noun: &'static str,
+    plural: &'static str,
+    path: &'static str,
+    id: &'static str,
+    /// The column that says where it is defined.
+    source: &'static str,
+}
+
+pub(crate) const PROCESSES: Kind = Kind {
+    noun: "process",
+    plural: "processes",
+    path: "process-definitions/search",
+    id: "processDefinitionId",
+    source: "file",
+};
+
+pub(crate) const DECISIONS: Kind = Kind {
+    noun: "decision",
+    plural: "decisions",
+    path: "decision-definitions/search",
+    id: "decisionDefinitionId",
+    source: "requirements",
+};
+
+/// Arguments of `beegate processes list` and `beegate decisions list`.
+#[derive(Args, Debug)]
+pub struct ListArguments {
+    /// Includes older versions.
+    #[arg(long)]
+    all: bool,
+
+    /// The maximum number to list, ordered by id.
+    #[arg(long, value_name = "NUMBER", default_value_t = 50, value_parser = at_least_one())]
+    limit: usize,
+
+    #[command(flatten)]
+    tenant: TenantOption,
+
+    #[command(flatten)]
+    gateway: GatewayOptions,
+}
+
+impl Kind {
+    /// Prints the list.
+    pub(crate) fn list(&self, arguments: &ListArguments, loader: &Loader) -> ExitCode {
+        let ListArguments { all, limit, tenant, gateway } = arguments;
+        let Self { noun, plural, source, .. } = self;
+        let row = |item: &Whole<Definition>| {
+            let Definition { id, name, version, key, .. } = &item.known;
+            object! {noun: id, "name": name, "version": version, "key": key, source: item.source}
+        };
+        gateway.run(loader, (), async |(), client| {
+            Ok(print_list(client, &self.search(client, *all, tenant, *limit).await?, plural, row))
+        })
+    }
+
+    /// Rewrites the error of a command for an id that is not deployed.
+    pub(crate) async fn unknown_id(
+        &self,
+        client: &Client,
+        error: CallError,
+        id: &str,
+        tenant: &TenantOption,
+    ) -> CallError {
+        if !error.is_not_found() {
+            return error;
+        }
+        let Ok(found) = self.search(client, false, tenant, COMPARED_MAX).await else {
+            return error;
+        };
+        let ids: Vec<String> = found.items.iter().map(|item| item.id.clone()).collect();
+        // Then something else is missing, such as the version.
+        if ids.iter().any(|known| known == id) || found.total_items > ids.len() {
+            return error;
+        }
+        let Self { noun, plural, .. } = self;
+        CallError::Failed(format!(
+            "no {noun} with the id {id} is deployed{}\n`beegate {plural}` lists those that are",
+            did_you_mean(id, &ids)
+        ))
+    }
+
+    async fn search(
+        &self,
+        client: &Client,
+        all_versions: bool,
+        tenant: &TenantOption,
+        limit: usize,
+    ) -> Result<Found<Whole<Definition>>, CallError> {
+        let search = async |is_latest: Option<bool>| {
+            let filter = json!({"isLatestVersion": is_latest, "tenantId": tenant.named()});
+            client.search_at(self.path, filter, self.id, limit).await
+        };
+        match search((!all_versions).then_some(true)).await {
+            // Decisions have that filter from 8.9 on.
+            Err(CallError::Status { status: StatusCode::BAD_REQUEST, .. }) if !all_versions => {
+                search(None).await
+            }
+            found => found,
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! `beegate instances describe`: everything that the searches know about one process instance.
+
+use std::collections::BTreeMap;
+use std::process::ExitCode;
+
+use serde::Serialize;
+use serde_json::json;
+
+use super::listing::report_omitted;
+use crate::client::{Client, not_ended, open_tasks};
+use crate::error::CallError;
+use crate::output::{cell, explanation, json_line, print, print_json, table, tree};
+use beegate_operations::tree::{Searcher, open_incidents};
+use beegate_operations::{ITEMS_MAX, Rest as _, if_served};
+use beegate_rest_model::explanation::Explanation;
+use beegate_rest_model::items::{
+    Element, Incident, Instance, Job, Subscription, UserTask, Variable,
+};
+use beegate_rest_model::{Key, Object, Whole, object};
+use beegate_runtime::clock::wall;
+
+/// The maximum number of local variables in the text.
+const LOCALS_MAX: usize = 1000;
+
+/// An instance as JSON. The items are those of the REST API.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Description {
+    #[serde(flatten)]
+    instance: Whole<Instance>,
+    element_instances: Vec<Whole<Element>>,
+    /// Including those of called processes.
+    incidents: Vec<Whole<Incident>>,
+    jobs: Vec<Whole<Job>>,
+    user_tasks: Vec<Whole<UserTask>>,
+    message_subscriptions: Vec<Whole<Subscription>>,
+    variables: Object,
+    local_variables: BTreeMap<Key, Object>,
+    /// Only the embedded broker has one.
+    explanation: Option<Whole<Explanation>>,
+}
+
+pub(crate) async fn run(key: Key, client: &Client) -> Result<ExitCode, CallError> {
+    let instance: Whole<Instance> = client.get(&format!("process-instances/{key}")).await?;
+    let explanation: Option<Whole<_>> =
+        if_served(client.get(&format!("process-instances/{key}/explanation")).await)?;
+    if !client.json {
+        print(text(client, &instance, explanation.as_deref()).await?);
+        return Ok(ExitCode::SUCCESS);
+    }
+    // Of a long history, the end matters most.
+    let filter = json!({"processInstanceKey": key});
+    let elements = client.search(filter, "-elementInstanceKey", ITEMS_MAX).await?;
+    report_omitted(&elements, "elements");
+    let own = |field: &str, condition| json!({"processInstanceKey": key, field: condition});
+    let waiting = own("messageSubscriptionState", json!({"$in": ["CREATED", "MIGRATED"]}));
+    print_json(&Description {
+        instance,
+        element_instances: elements.items.into_iter().rev().collect(),
+        incidents: open_incidents(client, key).await?,
+        jobs: client.all(own("endTime", not_ended())).await?,
+        user_tasks: client.all(own("state", open_tasks())).await?,
+        message_subscriptions: client.all(waiting).await?,
+        variables: client.variables(key).await?,
+        local_variables: locals(client, key, ITEMS_MAX).await?,
+        explanation,
+    });
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The variables of an instance's elements, by element instance key.
+async fn locals(client: &Client, key: Key, max: usize) -> Result<BTreeMap<Key, Object>, CallError> {
+    let filter = json!({"processInstanceKey": key, "scopeKey": {"$neq": key}});
+    let found = client.search::<Variable>(filter, "name", max).await?;
+    report_omitted(&found, "local variables");
+    let mut scopes = BTreeMap::<Key, Object>::new();
+    for variable in found.items {
+        scopes.entry(variable.scope_key).or_default().0.extend([variable.member()]);
+    }
+    Ok(scopes)
+}
+
+async fn text(
+    client: &Client,
+    instance: &Instance,
+    explained: Option<&Explanation>,
+) -> Result<String, CallError> {
+    let key = instance.process_instance_key;
+    let version = cell(&instance.process_definition_version);
+    let facts = object! {
+        "instance": key,
+        "process": format!("{}, version {version}", instance.process_definition_id),
+        "state": instance.state,
+        "started": instance.start_date,
+        "ended": instance.end_date,
+        "called by": instance.parent_process_instance_key,
+        "business id": instance.business_id,
+        "tenant": instance.tenant_id,
+    };
+    let facts = facts.0.iter().filter(|(_, value)| cell(value) != "-");
+    let mut out: String =
+        facts.map(|(name, fact)| format!("{name:<12} {}\n", cell(fact))).collect();
+    let tree = match explained.and_then(|explained| explained.tree.as_ref()) {
+        Some(tree) => tree,
+        None => &Searcher::new(client).tree(key, &[], wall()).await?,
+    };
+    out += &tree::text(tree, &client.statuses_of(tree).await);
+    let mut scopes = vec![(String::new(), client.variables(key).await?)];
+    for (scope, variables) in locals(client, key, LOCALS_MAX).await? {
+        let node = tree.items.iter().find(|node| node.key == scope);
+        scopes.push((node.map_or_else(|| scope.to_string(), tree::name), variables));
+    }
+    out += &table(scopes.iter().flat_map(|(scope, variables)| {
+        let members = variables.0.iter().map(|(name, value)| (name, json_line(value)));
+        members.map(move |(name, value)| object! {"variable": name, "scope": scope, "value": value})
+    }));
+    let unexplained = "\nOnly the embedded broker explains gateways, messages and variables.\n";
+    Ok(out + &explained.map_or(unexplained.to_owned(), explanation::text))
+}

@@ -1,0 +1,168 @@
+//! `beegate dev`: its arguments, its settings, and what it prints when it is ready. The binary's
+//! `bootstrap` runs it.
+
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::path::PathBuf;
+
+use clap::Args;
+use serde_json::json;
+
+use crate::output::{json_line, printable};
+use beegate_config::{Config, Loaded, Preset};
+
+/// What differs from the defaults of plain `beegate`. The file and the environment override it.
+const DEFAULTS: [(&str, &str); 6] = [
+    // A model that deploys here must deploy in production, so our extensions are off.
+    ("broker.camunda_version", "8.10"),
+    // What every client expects from 8.7 on.
+    ("rest.keys", "string"),
+    ("log.level", "warn"),
+    // It logs an error when a client uses the wrong port or protocol, which the client reports.
+    ("log.modules", "actix_http::h1::dispatcher=off"),
+    // A busy laptop or CI machine should slow requests down, not shed them.
+    ("limits.max_queue_time", "0s"),
+    ("drain.timeout", "2s"),
+];
+
+/// The values of `--camunda`.
+pub(crate) const CAMUNDA_VERSIONS: [&str; 5] = ["8.6", "8.7", "8.8", "8.9", "8.10"];
+
+/// Arguments of `beegate dev`.
+#[derive(Args, Clone, Debug)]
+pub struct DevArguments {
+    /// The address that gRPC, REST and monitoring listen on.
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1")]
+    ip: IpAddr,
+
+    /// Processes and instances to load at startup; short for `--set broker.seed=PATH`.
+    #[arg(long, value_name = "FILE|FOLDER")]
+    pub(crate) seed: Option<String>,
+
+    /// The Camunda release to behave like; short for `--set broker.camunda_version=VERSION`.
+    #[arg(long, value_name = "VERSION", value_parser = CAMUNDA_VERSIONS)]
+    pub(crate) camunda: Option<String>,
+
+    /// The number of partitions; short for `--set broker.partitions=N`. Camunda's container has 1.
+    #[arg(long, value_name = "N")]
+    pub(crate) partitions: Option<u16>,
+
+    /// Deploys the models in this file or folder, and again whenever they change. Can be repeated.
+    #[arg(long, value_name = "FILE|FOLDER")]
+    pub watch: Vec<PathBuf>,
+
+    /// For tests: uses free ports, prints them as one line of JSON, and exits when standard input
+    /// closes.
+    #[arg(long)]
+    pub ephemeral: bool,
+
+    /// Prints the addresses as one line of JSON instead of a banner.
+    #[arg(long)]
+    json: bool,
+}
+
+/// The addresses that a gateway listens on.
+#[derive(Clone, Copy, Debug)]
+pub struct Addresses {
+    /// The gRPC port.
+    pub grpc: SocketAddr,
+    /// The REST port, if it is enabled.
+    pub rest: Option<SocketAddr>,
+    /// The monitoring port.
+    pub monitoring: Option<SocketAddr>,
+    /// The admin port, if it is enabled.
+    pub admin: Option<SocketAddr>,
+}
+
+impl DevArguments {
+    /// The settings. The hosts are fixed, because a `config.toml` for production usually has
+    /// wildcards.
+    pub(crate) fn preset(&self) -> Preset {
+        let mut defaults = DEFAULTS.map(|(key, value)| (key, value.to_owned())).to_vec();
+        // The admin port and the broker have no authentication, so they stay on loopback.
+        let local = if self.ip.is_loopback() { self.ip } else { Ipv4Addr::LOCALHOST.into() };
+        let mut fixed = vec![("broker.enabled", "true".to_owned())];
+        fixed.extend(
+            ["grpc.host", "rest.host", "monitoring.host"].map(|key| (key, self.ip.to_string())),
+        );
+        fixed.extend(["admin.host", "broker.host"].map(|key| (key, local.to_string())));
+        if self.ephemeral {
+            let ports = [
+                "grpc.port",
+                "rest.port",
+                "monitoring.port",
+                "admin.port",
+                "broker.command_port",
+                "broker.internal_port",
+            ];
+            fixed.extend(ports.map(|key| (key, "0".to_owned())));
+            fixed.push(("broker.data", String::new()));
+            // Many run at once, each with little load.
+            defaults.push(("threads.data", "1".to_owned()));
+        }
+        Preset { defaults, fixed, ignores_default_file: self.ephemeral }
+    }
+
+    /// The banner, or the line of JSON.
+    #[must_use]
+    pub fn announcement(&self, config: &Config, addresses: Addresses, version: &str) -> String {
+        let url = |address: Option<SocketAddr>, tls: bool, base_path: &str| {
+            let scheme = if tls { "https" } else { "http" };
+            address.map(|address| format!("{scheme}://{}{base_path}", reachable(address)))
+        };
+        let Config { rest, monitoring, admin, .. } = config;
+        let grpc = reachable(addresses.grpc).to_string();
+        let rest = url(addresses.rest, rest.tls.enabled, rest.base_path.as_ref());
+        let monitoring =
+            url(addresses.monitoring, monitoring.tls.enabled, monitoring.base_path.as_ref());
+        let admin = url(addresses.admin, admin.tls.enabled, "");
+        if self.ephemeral || self.json {
+            let line =
+                json!({"grpc": grpc, "rest": rest, "monitoring": monitoring, "admin": admin});
+            return json_line(&line);
+        }
+        let data = match config.broker.data.as_str() {
+            "" => "in memory (--data FOLDER keeps it)".to_owned(),
+            folder => printable(folder),
+        };
+        let watched: Vec<_> = self.watch.iter().map(|path| path.display().to_string()).collect();
+        let rows = [
+            ("Page", rest.as_ref().map(|rest| format!("{rest}/"))),
+            ("REST", rest.as_ref().map(|rest| format!("{rest}/v2"))),
+            ("gRPC", Some(grpc)),
+            ("Monitoring", monitoring.map(|monitoring| format!("{monitoring}/actuator"))),
+            ("Admin", admin),
+            ("Data", Some(data)),
+            ("Watching", Some(printable(&watched.join(", "))).filter(|list| !list.is_empty())),
+        ];
+        let rows =
+            rows.into_iter().filter_map(|(name, value)| Some(format!("  {name:<11} {}\n", value?)));
+        let rows: String = rows.collect();
+        format!(
+            "beegate dev is ready, with the API of Camunda {version}\n\n{rows}\nPress Ctrl-C to stop."
+        )
+    }
+}
+
+/// Refuses a configuration that connects to a cluster.
+///
+/// # Errors
+/// A message with the source of the contact points.
+pub fn validate(loaded: &Loaded) -> Result<(), String> {
+    const KEY: &str = "cluster.initial_contact_points";
+    match loaded.sources.get(KEY) {
+        Some(source) if !loaded.config.embedded_broker() => Err(format!(
+            "{source}: `{KEY}` names a cluster, but `beegate dev` runs the embedded broker: remove \
+             the key, or pass --set {KEY}="
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// An address at which a listener is reachable from this machine.
+pub(super) fn reachable(listener: SocketAddr) -> SocketAddr {
+    match listener.ip() {
+        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => (Ipv4Addr::LOCALHOST, listener.port()).into(),
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED) => (Ipv6Addr::LOCALHOST, listener.port()).into(),
+        _ => listener,
+    }
+}

@@ -1,0 +1,105 @@
+//! `beegate health`: a readiness check of the local gateway, for containers without a shell or
+//! curl.
+
+use std::io;
+use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Args;
+use http::Request;
+use http::header::ACCEPT;
+
+use super::dev::reachable;
+use crate::client::HttpClient;
+use crate::error::{CallError, execute};
+use crate::output::warn;
+use beegate_config::{Config, parse_duration};
+
+/// Arguments of `beegate health`.
+#[derive(Args, Debug)]
+#[command(
+    after_help = "Exit codes: 0 if the status is 200 (with monitoring.tls: if the port is open), otherwise 1."
+)]
+pub struct HealthArguments {
+    /// The path to request on the monitoring port.
+    #[arg(long, default_value = "/actuator/health/readiness")]
+    path: String,
+
+    /// Timeout for connecting, and again for the response.
+    #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = parse_duration)]
+    timeout: Duration,
+}
+
+/// Requests the path and prints the status unless it is 200.
+#[must_use]
+pub fn run(arguments: &HealthArguments, config: &Config) -> ExitCode {
+    execute(async {
+        warn(match probe(arguments, config).await {
+            Ok(Some(200) | None) => return Ok(ExitCode::SUCCESS),
+            Ok(Some(status)) => format!("{} returned {status}", arguments.path),
+            Err(error) => format!("monitoring port {}: {error}", config.monitoring.port),
+        });
+        Ok(ExitCode::FAILURE)
+    })
+}
+
+/// The response's status, or `None` with TLS.
+async fn probe(arguments: &HealthArguments, config: &Config) -> Result<Option<u16>, CallError> {
+    let address = address(&config.monitoring.host, config.monitoring.port)?;
+    let timeout = arguments.timeout.max(Duration::from_millis(1));
+    if config.monitoring.tls.enabled {
+        // Without the certificate's authority, only the open port can be checked.
+        TcpStream::connect_timeout(&address, timeout)?;
+        return Ok(None);
+    }
+    let url = format!("http://{address}{}{}", config.monitoring.base_path.as_ref(), arguments.path);
+    let request = Request::get(url).header(ACCEPT, "application/json");
+    Ok(Some(HttpClient::trusting(None, timeout)?.send(request, "").await?.status().as_u16()))
+}
+
+/// The address at which a listener on `host` is reachable locally.
+fn address(host: &str, port: u16) -> io::Result<SocketAddr> {
+    let found = (host, port).to_socket_addrs()?.next();
+    found.map(reachable).ok_or_else(|| io::Error::other("the host has no address"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read as _, Write as _};
+    use std::net::TcpListener;
+
+    use super::*;
+
+    fn probed(response: &'static str) -> Result<Option<u16>, CallError> {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let mut config = Config::defaults();
+        config.monitoring.port = listener.local_addr().expect("bound").port();
+        let serve = std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().expect("a client");
+            let mut request = [0; 1024];
+            let read = stream.read(&mut request).expect("a request");
+            stream.write_all(response.as_bytes()).expect("written");
+            String::from_utf8_lossy(&request[..read]).into_owned()
+        });
+        let arguments =
+            HealthArguments { path: "/ready".to_owned(), timeout: Duration::from_secs(10) };
+        let result = tokio::runtime::Runtime::new()?.block_on(probe(&arguments, &config));
+        assert!(serve.join().expect("served").starts_with("GET /ready HTTP/1.1\r\n"));
+        result
+    }
+
+    #[test]
+    fn the_status_is_read_from_the_response() {
+        assert_eq!(probed("HTTP/1.1 200 OK\r\n\r\n{}").expect("a response"), Some(200));
+        assert_eq!(probed("HTTP/1.1 503 Service Unavailable\r\n\r\n").expect("one"), Some(503));
+        assert!(probed("SSH-2.0-x\r\n").is_err());
+    }
+
+    #[test]
+    fn a_wildcard_is_reached_on_loopback() {
+        assert_eq!(address("0.0.0.0", 1).expect("one").to_string(), "127.0.0.1:1");
+        assert_eq!(address("::", 1).expect("one").to_string(), "[::1]:1");
+        assert_eq!(address("127.0.0.2", 1).expect("one").to_string(), "127.0.0.2:1");
+    }
+}

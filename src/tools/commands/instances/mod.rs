@@ -1,0 +1,164 @@
+//! `beegate instances`: its actions, of which this file has `list`, `test-case` and the changes of state.
+
+mod migrate;
+mod modify;
+mod rerun;
+
+use std::process::ExitCode;
+
+use clap::{Args, Subcommand, ValueEnum};
+use http::Method;
+use serde_json::json;
+
+use super::describe;
+use super::listing::{ListOptions, Listing, print_list};
+use crate::client::{Client, GatewayOptions};
+use crate::error::CallError;
+use crate::output::{print, print_json};
+
+use beegate_config::Loader;
+use beegate_operations::{Rest as _, if_served};
+use beegate_rest_model::items::Instance;
+use beegate_rest_model::{Json, Key, Whole, object};
+
+/// Arguments of `beegate instances`.
+pub type InstancesArguments = Listing<ListArguments, Action>;
+
+#[derive(Debug, Subcommand)]
+pub enum Action {
+    /// Shows an instance and those that it has called: elements, waits, incidents and variables.
+    #[command(visible_alias = "get")]
+    Describe(InstanceArguments),
+    /// Sets variables of an instance or of one of its elements.
+    Set(modify::SetArguments),
+    /// Terminates an active element and continues at another, or adds a token.
+    Move(modify::MoveArguments),
+    /// Runs the newest version with the variables that an instance was started with.
+    Rerun(rerun::RerunArguments),
+    /// Moves instances to the newest version of their process, mapping elements by id.
+    Migrate(migrate::MigrateArguments),
+    /// Prints a completed instance as a JSON test case for `beegate test`.
+    TestCase(InstanceArguments),
+    /// Cancels instances, with the processes that they have called.
+    Cancel(KeysArguments),
+    /// Stops instances until they are resumed.
+    Suspend(KeysArguments),
+    /// Continues suspended instances.
+    Resume(KeysArguments),
+}
+
+#[derive(Args, Debug)]
+pub struct InstanceArguments {
+    /// The key of the process instance.
+    key: Key,
+
+    #[command(flatten)]
+    gateway: GatewayOptions,
+}
+
+#[derive(Args, Debug)]
+pub struct ListArguments {
+    /// Only those in this state.
+    #[arg(long, ignore_case = true)]
+    state: Option<State>,
+
+    /// Only those with an incident.
+    #[arg(long)]
+    with_incident: bool,
+
+    #[command(flatten)]
+    list: ListOptions,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum State {
+    Active,
+    Suspended,
+    Completed,
+    #[value(alias = "canceled", alias = "cancelled")]
+    Terminated,
+}
+
+#[derive(Args, Debug)]
+pub struct KeysArguments {
+    /// The keys of the process instances.
+    #[arg(required = true, value_name = "KEY")]
+    keys: Vec<Key>,
+
+    #[command(flatten)]
+    gateway: GatewayOptions,
+}
+
+pub(crate) fn run(arguments: &InstancesArguments, loader: &Loader) -> ExitCode {
+    match arguments.action() {
+        None => {
+            let args = arguments.arguments();
+            args.list.gateway.run(loader, args, list)
+        }
+        Some(Action::Describe(args)) => args.gateway.run(loader, args.key, describe::run),
+        Some(Action::Set(args)) => args.gateway.run(loader, args, modify::set),
+        Some(Action::Move(args)) => args.gateway.run(loader, args, modify::move_token),
+        Some(Action::Rerun(args)) => args.gateway.run(loader, args, rerun::run),
+        Some(Action::Migrate(args)) => {
+            args.gateway.run(loader, (), async |(), client| Ok(migrate::run(args, client).await))
+        }
+        Some(Action::TestCase(args)) => args.gateway.run(loader, args.key, test_case),
+        Some(Action::Cancel(args)) => change_state(args, "cancellation", "canceled", loader),
+        Some(Action::Suspend(args)) => change_state(args, "suspension", "suspended", loader),
+        Some(Action::Resume(args)) => change_state(args, "resumption", "resumed", loader),
+    }
+}
+
+async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, CallError> {
+    let ListArguments { state, with_incident, list } = arguments;
+    let filter = json!({
+        "state": state.map(|state| format!("{state:?}").to_uppercase()),
+        "hasIncident": with_incident.then_some(true),
+        "processDefinitionId": list.process,
+        "tenantId": list.tenant.named(),
+    });
+    let found = client.search(filter, "-startDate", list.limit).await?;
+    Ok(print_list(client, &found, "process instances", |instance: &Whole<Instance>| {
+        object! {
+            "instance": instance.process_instance_key,
+            "process": instance.process_definition_id,
+            "version": instance.process_definition_version,
+            "state": instance.state,
+            "incident": instance.has_incident,
+            "started": instance.start_date,
+            "ended": instance.end_date,
+        }
+    }))
+}
+
+async fn test_case(key: Key, client: &Client) -> Result<ExitCode, CallError> {
+    client.instance(key).await?;
+    let file = if_served(client.get::<Json>(&format!("process-instances/{key}/test-case")).await)?;
+    let missing = || CallError::Failed("only the embedded broker writes test cases".to_owned());
+    print_json(&file.ok_or_else(missing)?);
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Tries every key, even if one fails.
+fn change_state(
+    arguments: &KeysArguments,
+    operation: &str,
+    state: &str,
+    loader: &Loader,
+) -> ExitCode {
+    arguments.gateway.run(loader, (), async |(), client| {
+        let (mut code, mut changed) = (ExitCode::SUCCESS, Vec::new());
+        for key in &arguments.keys {
+            let path = format!("process-instances/{key}/{operation}");
+            match client.command(("active instance", *key), Method::POST, &path, &json!({})).await {
+                Ok(_) if client.json => changed.push(json!({"processInstanceKey": key})),
+                Ok(_) => print(format!("instance {key} is {state}")),
+                Err(error) => code = error.report(),
+            }
+        }
+        if client.json {
+            print_json(&changed);
+        }
+        Ok(code)
+    })
+}

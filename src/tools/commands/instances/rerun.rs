@@ -1,0 +1,53 @@
+//! `beegate instances rerun`: runs the newest version of a process with an instance's variables.
+
+use std::process::ExitCode;
+
+use clap::Args;
+
+use crate::client::{Client, GatewayOptions};
+use crate::commands::{run, variables};
+use crate::error::CallError;
+use crate::output::{print, printable, warn};
+use beegate_operations::{Rest as _, plans};
+use beegate_proto::gateway::CreateProcessInstanceRequest;
+use beegate_rest_model::Key;
+
+/// Arguments of `beegate instances rerun`.
+#[derive(Args, Debug)]
+#[command(after_help = run::EXIT_CODES, mut_arg("timeout", run::as_limit))]
+pub struct RerunArguments {
+    /// The key of the process instance, which is left as it is.
+    key: Key,
+
+    /// Variables to add or replace: a JSON object, or @FILE to read it from a file.
+    #[arg(long, value_name = "JSON", default_value = "{}")]
+    variables: String,
+
+    #[command(flatten)]
+    pub(crate) gateway: GatewayOptions,
+}
+
+pub(crate) async fn run(
+    arguments: &RerunArguments,
+    client: &Client,
+) -> Result<ExitCode, CallError> {
+    let given = variables::object(&arguments.variables)?;
+    let instance = client.instance(arguments.key).await?;
+    let plan = plans::rerun(client, &instance, given).await?;
+    if plan.is_current {
+        warn("a cluster does not record the first values, so the current variables are used");
+    }
+    if !client.json {
+        let names = Vec::from_iter(variables::object(&plan.variables)?.0.into_keys());
+        let names = if names.is_empty() { "no variables".to_owned() } else { names.join(", ") };
+        let process = instance.process_definition_id;
+        print(printable(&format!("process {process}, version {}, with {names}", plan.version)));
+    }
+    let creation = CreateProcessInstanceRequest {
+        process_definition_key: plan.process_definition_key.0,
+        variables: plan.variables,
+        tenant_id: instance.tenant_id,
+        ..CreateProcessInstanceRequest::default()
+    };
+    run::start_and_follow(client, creation, arguments.gateway.timeout).await
+}

@@ -1,0 +1,159 @@
+//! `beegate job-types`: pauses, resumes and throttles job types.
+
+use std::process::ExitCode;
+
+use clap::{ArgGroup, Args, Subcommand};
+use http::Method;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::json;
+
+use crate::client::{AdminClient, AdminOptions};
+use crate::error::CallError;
+use crate::output::workers::{confirmed, rules};
+use crate::output::{cell, print_result, warn};
+use beegate_rest_model::admin::{RuleChange, Rules};
+
+/// Arguments of `beegate job-types`.
+#[derive(Args, Debug)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct JobTypesArguments {
+    #[command(subcommand)]
+    action: Option<Action>,
+
+    #[command(flatten)]
+    admin: AdminOptions,
+}
+
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// Lists the pauses and limits; the default.
+    #[command(visible_alias = "ls")]
+    List(AdminOptions),
+    /// Stops handing out jobs of a type. Workers keep waiting, and jobs keep their retries.
+    Pause {
+        #[command(flatten)]
+        target: Target,
+        #[command(flatten)]
+        terms: Terms,
+    },
+    /// Ends a pause.
+    Resume(Target),
+    /// Limits the jobs per second of a type, its jobs in progress, or both, over all workers.
+    #[command(visible_alias = "throttle", group = ArgGroup::new("limits").required(true).multiple(true))]
+    Limit {
+        #[command(flatten)]
+        target: Target,
+        /// The rate, such as 20 or 0.5.
+        #[arg(value_parser = rate, group = "limits")]
+        jobs_per_second: Option<f64>,
+        /// The number of jobs that workers may have at once.
+        #[arg(long, value_name = "N", group = "limits")]
+        concurrent: Option<u32>,
+        #[command(flatten)]
+        terms: Terms,
+    },
+    /// Removes the limits of a type.
+    Unlimit {
+        #[command(flatten)]
+        target: Target,
+        /// Only the limit on jobs per second.
+        #[arg(long, conflicts_with = "concurrent")]
+        rate: bool,
+        /// Only the limit on jobs in progress.
+        #[arg(long)]
+        concurrent: bool,
+    },
+}
+
+#[derive(Args, Debug)]
+struct Target {
+    /// The job type.
+    #[arg(value_name = "TYPE")]
+    job_type: String,
+
+    /// Only the jobs of this tenant [default: all tenants].
+    #[arg(long, value_name = "ID")]
+    tenant: Option<String>,
+
+    /// The physical tenant [default: default].
+    #[arg(long, value_name = "NAME")]
+    physical_tenant: Option<String>,
+
+    #[command(flatten)]
+    admin: AdminOptions,
+}
+
+#[derive(Args, Debug, Default)]
+struct Terms {
+    /// Ends the rule after this time, such as 15m.
+    #[arg(long = "for", visible_alias = "duration", value_name = "DURATION")]
+    duration: Option<String>,
+
+    /// A note for other operators and the audit log.
+    #[arg(long, value_name = "TEXT")]
+    reason: Option<String>,
+}
+
+fn rate(text: &str) -> Result<f64, &'static str> {
+    text.parse().ok().filter(|rate: &f64| rate.is_finite()).ok_or("expected a number")
+}
+
+impl JobTypesArguments {
+    pub(crate) fn admin(&self) -> &AdminOptions {
+        match &self.action {
+            None => &self.admin,
+            Some(Action::List(admin)) => admin,
+            Some(
+                Action::Pause { target, .. }
+                | Action::Limit { target, .. }
+                | Action::Resume(target)
+                | Action::Unlimit { target, .. },
+            ) => &target.admin,
+        }
+    }
+}
+
+/// Lists or changes rules. Fails if a gateway of the fleet did not confirm a change.
+pub(crate) async fn run(
+    arguments: &JobTypesArguments,
+    client: &AdminClient,
+) -> Result<ExitCode, CallError> {
+    let none = Terms::default();
+    let (method, action, target, terms, mut options) = match &arguments.action {
+        None | Some(Action::List(_)) => {
+            let body = client.request::<Rules>(Method::GET, "/job-types", None).await?;
+            print_result(
+                client.json,
+                &body,
+                rules(&body.rules, "No job type is paused or limited."),
+            );
+            return Ok(ExitCode::SUCCESS);
+        }
+        Some(Action::Pause { target, terms }) => (Method::POST, "pause", target, terms, json!({})),
+        Some(Action::Resume(target)) => (Method::POST, "resume", target, &none, json!({})),
+        Some(Action::Limit { target, jobs_per_second, concurrent, terms }) => {
+            let mut limits = json!({ "jobs_per_second": jobs_per_second });
+            // Older gateways reject an option that they do not know, even if it is null.
+            if let Some(jobs) = concurrent {
+                limits["concurrent"] = json!(jobs);
+            }
+            (Method::PUT, "limit", target, terms, limits)
+        }
+        Some(Action::Unlimit { target, rate, concurrent }) => {
+            let only = rate.then_some("jobs_per_second").or(concurrent.then_some("concurrent"));
+            let options = only.map_or_else(|| json!({}), |limit| json!({ "only": limit }));
+            (Method::DELETE, "limit", target, &none, options)
+        }
+    };
+    options["tenant"] = json!(target.tenant);
+    options["physical_tenant"] = json!(target.physical_tenant);
+    options["duration"] = json!(terms.duration);
+    options["reason"] = json!(terms.reason);
+    let job_type = utf8_percent_encode(&target.job_type, NON_ALPHANUMERIC);
+    let path = format!("/job-types/{job_type}/{action}");
+    let change = client.request::<RuleChange>(method, &path, Some(&options)).await?;
+    let none = format!("{} is neither paused nor limited.", cell(&change.job_type));
+    print_result(client.json, &change, rules(&change.rules, &none));
+    change.warning.iter().for_each(warn);
+    Ok(confirmed(&change.gateways))
+}

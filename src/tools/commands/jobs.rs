@@ -1,0 +1,330 @@
+//! `beegate jobs`: lists open jobs, or activates, completes and fails them like a worker.
+
+use std::io::{self, IsTerminal as _};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::{ArgGroup, Args};
+use serde::Serialize;
+use serde_json::json;
+use tonic::Code;
+
+use super::listing::print_list;
+use super::variables;
+use crate::client::{Client, GatewayOptions, TenantOption, not_ended};
+use crate::error::{CallError, optional};
+use crate::features::did_you_mean;
+use crate::output::{cell, counted, json_line, print, printable, warn};
+use beegate_config::parse_duration;
+use beegate_operations::Rest as _;
+use beegate_operations::waits::is_locked;
+use beegate_proto::gateway::{
+    ActivateJobsRequest, ActivatedJob, CompleteJobRequest, FailJobRequest, ThrowErrorRequest,
+};
+use beegate_rest_model::items::{Found, Incident, Job};
+use beegate_rest_model::tree::Supply;
+use beegate_rest_model::{Json, Key, Whole, object};
+use beegate_runtime::clock::{wall, whole_millis};
+
+/// The default of `--hold`.
+const HOLD: Duration = Duration::from_secs(60);
+/// How many open jobs are read to say why none was activated.
+const EXAMINED_MAX: usize = 1000;
+
+/// Arguments of `beegate jobs`.
+#[derive(Args, Debug)]
+#[command(group(ArgGroup::new("selection").args(["job_type", "key", "instance"]).multiple(true)))]
+#[command(group(ArgGroup::new("action").args(["complete", "fail", "throw"]).requires("selection")))]
+pub struct JobsArguments {
+    /// Activates jobs of this type. Without it, or with `list`, the open jobs are listed.
+    job_type: Option<String>,
+
+    /// Only the job with this key, even if a worker has activated it.
+    #[arg(long, visible_alias = "job", value_name = "KEY")]
+    key: Option<Key>,
+
+    /// Only the jobs of this process instance and of the instances that it has called.
+    #[arg(long, value_name = "KEY")]
+    instance: Option<Key>,
+
+    /// Only lists the open jobs. They stay available to workers.
+    #[arg(long, visible_alias = "list", conflicts_with_all = ["action", "hold"])]
+    peek: bool,
+
+    /// The maximum number of jobs.
+    #[arg(long, visible_alias = "limit", value_name = "NUMBER", default_value_t = 10)]
+    #[arg(value_parser = clap::value_parser!(i32).range(1..))]
+    max: i32,
+
+    /// Completes each job with these variables: a JSON object, or @FILE.
+    #[arg(long, value_name = "JSON")]
+    complete: Option<String>,
+
+    /// Fails each job with this error message and no retries, which raises an incident.
+    #[arg(long, value_name = "MESSAGE")]
+    fail: Option<String>,
+
+    /// Throws a BPMN error with this code for each job.
+    #[arg(long, value_name = "CODE")]
+    throw: Option<String>,
+
+    /// The job timeout: how long other workers cannot activate the jobs [default: 1m].
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, requires = "job_type")]
+    #[arg(conflicts_with_all = ["key", "instance"])]
+    hold: Option<Duration>,
+
+    #[command(flatten)]
+    tenant: TenantOption,
+
+    #[command(flatten)]
+    pub(crate) gateway: GatewayOptions,
+}
+
+/// A job as it is printed. Only an activated one has its variables.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Line {
+    element_id: Option<String>,
+    key: Key,
+    process_instance_key: Key,
+    retries: i32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    variables: Option<Json>,
+}
+
+/// What to do with each job.
+enum Action {
+    Complete { variables: String },
+    Fail { message: String },
+    Throw { code: String },
+}
+
+pub(crate) async fn run(arguments: &JobsArguments, client: &Client) -> Result<ExitCode, CallError> {
+    let JobsArguments { job_type, key, instance, peek, complete, fail, throw, hold, .. } =
+        arguments;
+    let action = match (complete, fail.clone(), throw.clone()) {
+        (Some(given), ..) => Some(Action::Complete { variables: variables::read(given)? }),
+        (_, Some(message), _) => Some(Action::Fail { message }),
+        (_, _, code) => code.map(|code| Action::Throw { code }),
+    };
+    // With any option of a type, `list` is a type.
+    let is_bare = action.is_none() && hold.is_none() && !peek;
+    let job_type = job_type.as_deref().filter(|it| !(is_bare && matches!(*it, "list" | "ls")));
+    match (job_type, &action) {
+        (Some(job_type), _) if !peek && key.is_none() && instance.is_none() => {
+            work(arguments, job_type, action.as_ref(), client).await
+        }
+        (_, Some(action)) => work_on_selected(arguments, action, client).await,
+        (_, None) => {
+            let found = open(arguments, job_type, arguments.max.unsigned_abs() as usize, client);
+            Ok(print_list(client, &found.await?, "open jobs", |job| {
+                object! {
+                    "job": job.job_key,
+                    "type": job.r#type,
+                    "state": job.state,
+                    "retries": job.retries,
+                    "worker": job.worker,
+                    "process": job.process_definition_id,
+                    "instance": job.process_instance_key,
+                    "element": job.element_id,
+                }
+            }))
+        }
+    }
+}
+
+/// The oldest open jobs that the arguments select.
+async fn open(
+    arguments: &JobsArguments,
+    job_type: Option<&str>,
+    limit: usize,
+    client: &Client,
+) -> Result<Found<Whole<Job>>, CallError> {
+    let filter = json!({
+        "type": job_type,
+        "jobKey": arguments.key,
+        "processInstanceKey": client.with_called(arguments.instance).await?,
+        "endTime": not_ended(),
+        "tenantId": arguments.tenant.named(),
+    });
+    client.search(filter, "jobKey", limit).await
+}
+
+/// Acts on jobs without activating them, because an activation cannot select any.
+async fn work_on_selected(
+    arguments: &JobsArguments,
+    action: &Action,
+    client: &Client,
+) -> Result<ExitCode, CallError> {
+    let (job_type, limit) = (arguments.job_type.as_deref(), arguments.max.unsigned_abs() as usize);
+    let found = open(arguments, job_type, limit, client).await?;
+    if found.items.is_empty() {
+        let selection = [
+            job_type.map(|job_type| format!(" of type {job_type}")),
+            arguments.key.map(|key| format!(" with the key {key}")),
+            arguments.instance.map(|key| format!(" in instance {key}")),
+        ];
+        warn(format!("there is no open job{}", String::from_iter(selection.into_iter().flatten())));
+        return Ok(ExitCode::FAILURE);
+    }
+    for item in &found.items {
+        let Job { job_key: key, process_instance_key, retries, .. } = item.known;
+        let element_id = item.element_id.clone();
+        let job = Line { element_id, key, process_instance_key, retries, variables: None };
+        action.apply(&job, &item.r#type, client).await?;
+    }
+    if found.total_items > found.items.len() {
+        warn(format!("these were {limit} of {} jobs; --max takes more", found.total_items));
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Activates jobs of a type. Without an action, it prints each as a line of JSON.
+async fn work(
+    arguments: &JobsArguments,
+    job_type: &str,
+    action: Option<&Action>,
+    client: &Client,
+) -> Result<ExitCode, CallError> {
+    let hold = arguments.hold.unwrap_or(HOLD);
+    let request = ActivateJobsRequest {
+        r#type: job_type.to_owned(),
+        worker: "beegate jobs".to_owned(),
+        timeout: whole_millis(hold),
+        max_jobs_to_activate: arguments.max,
+        // No long polling.
+        request_timeout: -1,
+        tenant_ids: arguments.tenant.named().into_iter().collect(),
+        ..ActivateJobsRequest::default()
+    };
+    let mut gateway = client.gateway().await?;
+    let poll = async {
+        let mut responses = gateway.activate_jobs(request).await?.into_inner();
+        let mut jobs = Vec::new();
+        while let Some(response) = responses.message().await? {
+            jobs.extend(response.jobs);
+        }
+        Ok(tonic::Response::new(jobs))
+    };
+    let jobs = client.call(poll).await?;
+    if jobs.is_empty() {
+        let reason = why_none(arguments, job_type, client).await;
+        let reason = optional(reason, "cannot search for open jobs")
+            .unwrap_or_else(|| format!("no job of type {job_type} is available"));
+        if action.is_some() {
+            warn(reason);
+            return Ok(ExitCode::FAILURE);
+        } else if !client.json {
+            print(printable(&reason));
+        }
+        return Ok(ExitCode::SUCCESS);
+    }
+    let Some(action) = action else {
+        jobs.iter().for_each(|job| print(json_line(&line(job))));
+        warn(format!("workers cannot activate these jobs for {hold:?}; --peek only lists jobs"));
+        return Ok(ExitCode::SUCCESS);
+    };
+    for (index, job) in jobs.iter().enumerate() {
+        let result = action.apply(&line(job), job_type, client).await;
+        if let Err(CallError::Rejected { code: Code::InvalidArgument, .. }) = result {
+            // The jobs go back with their retries, so that the corrected command finds them.
+            for &ActivatedJob { key: job_key, retries, .. } in &jobs[index..] {
+                let request = FailJobRequest { job_key, retries, ..Default::default() };
+                optional(client.call(gateway.fail_job(request)).await, "a job stays locked");
+            }
+        }
+        result?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Says why an activation returned no job.
+async fn why_none(
+    arguments: &JobsArguments,
+    job_type: &str,
+    client: &Client,
+) -> Result<String, CallError> {
+    let jobs = open(arguments, Some(job_type), EXAMINED_MAX, client).await?.items;
+    let Some(oldest) = jobs.first() else {
+        let others = open(arguments, None, EXAMINED_MAX, client).await?.items;
+        let types: Vec<String> = others.iter().map(|job| job.r#type.clone()).collect();
+        return Ok(format!("there is no job of type {job_type}{}", did_you_mean(job_type, &types)));
+    };
+    let statuses = client.job_statuses(&[job_type], &oldest.tenant_id).await;
+    let rule = statuses.iter().find(|rule| matches!(rule.state, Supply::Paused | Supply::Limited));
+    let Job { job_key: key, process_instance_key: instance, .. } = oldest.known;
+    let [worker, deadline] = [&oldest.worker, &oldest.deadline].map(cell);
+    let reason = match rule {
+        Some(rule) => cell(&rule.reason),
+        None if oldest.retries == 0 || oldest.state == "ERROR_THROWN" => {
+            format!("job {key} has an incident; see `beegate incidents --instance {instance}`")
+        }
+        None if is_locked(oldest, wall()) && oldest.state != "FAILED" => format!(
+            "job {key} is locked by the worker '{worker}' until {deadline}; --key {key} selects it anyway"
+        ),
+        None => format!("see `beegate instances describe {instance}` for job {key}"),
+    };
+    Ok(format!(
+        "{} of type {job_type} cannot be activated: {reason}",
+        counted(jobs.len(), "open job")
+    ))
+}
+
+impl Action {
+    /// Sends the command for a job, and prints the result.
+    async fn apply(&self, job: &Line, job_type: &str, client: &Client) -> Result<(), CallError> {
+        let job_key = job.key.0;
+        let mut gateway = client.gateway().await?;
+        let result = match self {
+            Self::Complete { variables } => {
+                let variables = variables.clone();
+                let request = CompleteJobRequest { job_key, variables, ..Default::default() };
+                client.call(gateway.complete_job(request)).await?;
+                "is completed".to_owned()
+            }
+            Self::Fail { message } => {
+                let error_message = message.clone();
+                let request =
+                    FailJobRequest { job_key, retries: 0, error_message, ..Default::default() };
+                client.call(gateway.fail_job(request)).await?;
+                "has failed, which raises an incident".to_owned()
+            }
+            Self::Throw { code } => {
+                let error_code = code.clone();
+                let request = ThrowErrorRequest { job_key, error_code, ..Default::default() };
+                client.call(gateway.throw_error(request)).await?;
+                format!("has thrown {}", printable(code))
+            }
+        };
+        let place = format!("{} in instance {}", cell(&job.element_id), job.process_instance_key);
+        let sentence = printable(&format!("job {job_key} of type {job_type} at {place} {result}"));
+        // Scripts read the JSON without passing `--json`.
+        if client.json || !io::stdout().is_terminal() {
+            print(json_line(job));
+        }
+        if !client.json {
+            warn(sentence);
+        }
+        if matches!(self, Self::Throw { .. }) {
+            let found =
+                client.first::<Incident>(json!({"jobKey": job.key, "state": "ACTIVE"})).await;
+            let unknown = format!("cannot check whether job {job_key} has an incident");
+            if let Some(Some(Incident { incident_key, error_message, .. })) =
+                optional(found, &unknown)
+            {
+                warn(format!("that raised incident {incident_key}: {}", cell(&error_message)));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn line(job: &ActivatedJob) -> Line {
+    Line {
+        element_id: Some(job.element_id.clone()),
+        key: Key(job.key),
+        process_instance_key: Key(job.process_instance_key),
+        retries: job.retries,
+        variables: Some(Json::from_text(&job.variables)),
+    }
+}

@@ -1,0 +1,33 @@
+//! The commands. Each has its arguments and a `run` function.
+
+pub mod broadcast;
+pub mod check;
+pub mod clock;
+pub mod convert;
+pub mod decisions;
+pub mod definitions;
+pub mod deploy;
+pub mod describe;
+pub mod dev;
+pub mod evaluate;
+pub mod events;
+pub mod fleet;
+pub mod health;
+pub mod incidents;
+pub mod instances;
+pub mod job_types;
+pub mod jobs;
+pub mod listing;
+pub mod password;
+pub mod publish;
+pub mod resolve;
+pub mod run;
+pub mod start;
+pub mod status;
+pub mod tasks;
+#[cfg(feature = "broker")]
+pub mod test;
+pub mod timers;
+pub mod variables;
+pub mod verify;
+pub mod workers;

@@ -1,0 +1,206 @@
+//! `beegate run`: deploys models, starts an instance and follows it.
+//!
+//! It polls the embedded broker's tree of the instance, or else the searches, which every cluster from
+//! 8.8 on has.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use clap::{Arg, Args};
+use tonic::Code;
+
+use super::{deploy, describe, variables};
+use crate::client::{Client, GatewayOptions, TenantOption};
+use crate::error::CallError;
+use crate::output::tree::Progress;
+use crate::output::{json_line, print, printable, warn};
+use crate::project::models::{self, Model};
+use beegate_operations::tree::Searcher;
+use beegate_operations::{Rest as _, if_served};
+use beegate_proto::gateway::deployment::Metadata;
+use beegate_proto::gateway::{
+    CreateProcessInstanceRequest, DeployResourceResponse, ProcessMetadata,
+};
+use beegate_rest_model::Key;
+use beegate_rest_model::items::State;
+use beegate_runtime::clock::wall;
+
+/// The pause between two polls.
+const INTERVAL: Duration = Duration::from_millis(250);
+/// How long a cluster may take to distribute a deployment, or to export a new instance.
+const PROPAGATION: Duration = Duration::from_secs(30);
+/// The pause between two polls of a cluster, each of which takes several searches.
+const CLUSTER_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The end of the help of a command that follows an instance.
+pub(crate) const EXIT_CODES: &str = "Exit codes: 0 if it completes, 1 if it is canceled or has an \
+                                     incident, 2 if a call failed or time ran out.";
+
+/// Describes `--timeout` for a command that follows an instance.
+pub(crate) fn as_limit(timeout: Arg) -> Arg {
+    timeout.help("How long to follow the instance [default: until it ends]").help_heading(None)
+}
+
+/// Arguments of `beegate run`.
+#[derive(Args, Debug)]
+#[command(after_help = EXIT_CODES, mut_arg("timeout", as_limit))]
+pub struct RunArguments {
+    /// The process, and other models or folders to deploy with it.
+    #[arg(required = true)]
+    files: Vec<PathBuf>,
+
+    /// The id of the process to start [default: the only one, or the one in the first file].
+    #[arg(long, value_name = "ID")]
+    process: Option<String>,
+
+    /// A JSON object, or @FILE to read it from a file.
+    #[arg(long, value_name = "JSON", default_value = "{}")]
+    variables: String,
+
+    #[command(flatten)]
+    tenant: TenantOption,
+
+    #[command(flatten)]
+    pub(crate) gateway: GatewayOptions,
+}
+
+/// Why following an instance has ended.
+enum Outcome {
+    Completed,
+    Canceled,
+    Incident,
+    TimedOut(Duration),
+}
+
+pub(crate) async fn run(arguments: &RunArguments, client: &Client) -> Result<ExitCode, CallError> {
+    let (variables, tenant_id) = (variables::read(&arguments.variables)?, arguments.tenant.id());
+    let models = models::load(&arguments.files)?;
+    let deployment = deploy::deploy(client, &models, &tenant_id).await?;
+    if !client.json {
+        deploy::report(client, &deployment);
+    }
+    let process_definition_key = choose(arguments, &models, &deployment)?.process_definition_key;
+    let creation = CreateProcessInstanceRequest {
+        process_definition_key,
+        variables,
+        tenant_id,
+        ..CreateProcessInstanceRequest::default()
+    };
+    start_and_follow(client, creation, arguments.gateway.timeout).await
+}
+
+/// Starts an instance, and prints its progress until it ends, has an incident or exceeds the limit.
+pub(crate) async fn start_and_follow(
+    client: &Client,
+    creation: CreateProcessInstanceRequest,
+    limit: Option<Duration>,
+) -> Result<ExitCode, CallError> {
+    let key = Key(start(client, creation).await?);
+    if !client.json {
+        print(format!("instance {key} is started"));
+    }
+    let lost = |error| CallError::Failed(format!("cannot follow instance {key}: {error}"));
+    let outcome = follow(client, key, limit).await.map_err(lost)?;
+    if client.json {
+        describe::run(key, client).await.map_err(lost)?;
+    } else if matches!(outcome, Outcome::Completed) {
+        let variables = client.variables(key).await.map_err(lost)?;
+        print(format!("instance {key} is completed\n{}", json_line(&variables)));
+    }
+    match outcome {
+        Outcome::Completed => return Ok(ExitCode::SUCCESS),
+        Outcome::Canceled => warn(format!("instance {key} is canceled")),
+        Outcome::Incident => warn(format!("instance {key} has an incident; see `beegate resolve`")),
+        Outcome::TimedOut(limit) => {
+            return Err(CallError::Failed(format!(
+                "instance {key} did not complete within {limit:?} (--timeout) and is still running"
+            )));
+        }
+    }
+    Ok(ExitCode::FAILURE)
+}
+
+/// The process to start.
+fn choose<'d>(
+    arguments: &RunArguments,
+    models: &[Model],
+    deployment: &'d DeployResourceResponse,
+) -> Result<&'d ProcessMetadata, CallError> {
+    let processes = deployment.deployments.iter().filter_map(|one| match &one.metadata {
+        Some(Metadata::Process(process)) => Some(process),
+        _ => None,
+    });
+    let processes: Vec<&ProcessMetadata> = processes.collect();
+    let first_file = models.iter().find(|model| Some(&model.path) == arguments.files.first());
+    let is_wanted = |process: &&&ProcessMetadata| match (&arguments.process, first_file) {
+        (Some(id), _) => process.bpmn_process_id == *id,
+        (None, Some(model)) => processes.len() == 1 || process.resource_name == model.name,
+        (None, None) => true,
+    };
+    match processes.iter().filter(is_wanted).collect::<Vec<_>>()[..] {
+        [process] => Ok(process),
+        _ if processes.is_empty() => Err(CallError::Failed("the files have no process".to_owned())),
+        _ => {
+            let ids: Vec<_> = processes.iter().map(|one| printable(&one.bpmn_process_id)).collect();
+            Err(CallError::Failed(format!("pass --process with one of: {}", ids.join(", "))))
+        }
+    }
+}
+
+/// Creates the instance. A cluster's other partitions learn of a deployment with a delay.
+async fn start(client: &Client, creation: CreateProcessInstanceRequest) -> Result<i64, CallError> {
+    let (mut gateway, began) = (client.gateway().await?, Instant::now());
+    loop {
+        match client.call(gateway.create_process_instance(creation.clone())).await {
+            Err(CallError::Rejected { code: Code::NotFound, .. })
+                if began.elapsed() < PROPAGATION =>
+            {
+                tokio::time::sleep(INTERVAL).await;
+            }
+            created => return Ok(created?.process_instance_key),
+        }
+    }
+}
+
+/// Prints an instance's progress.
+async fn follow(client: &Client, key: Key, limit: Option<Duration>) -> Result<Outcome, CallError> {
+    let began = Instant::now();
+    let mut progress = Progress::default();
+    let mut cluster: Option<Searcher<'_, Client>> = None;
+    loop {
+        let tree = match &mut cluster {
+            Some(searcher) => searcher.tree(key, &[], wall()).await.map(Some),
+            None => if_served(client.get(&format!("process-instances/{key}/tree")).await),
+        };
+        match tree {
+            Ok(Some(tree)) => {
+                if !client.json {
+                    progress
+                        .advance(&tree, &client.statuses_of(&tree).await)
+                        .iter()
+                        .for_each(print);
+                }
+                let has_incident = tree.items.iter().any(|node| !node.incidents.is_empty());
+                match tree.items.first().map(|root| (root.state, root.has_incident || has_incident))
+                {
+                    Some((State::Completed, _)) => return Ok(Outcome::Completed),
+                    Some((State::Terminated | State::Canceled, _)) => return Ok(Outcome::Canceled),
+                    Some((_, true)) => return Ok(Outcome::Incident),
+                    _ => {}
+                }
+            }
+            Ok(None) => {
+                cluster = Some(Searcher::new(client));
+                continue;
+            }
+            Err(error)
+                if error.is_not_found() && began.elapsed() < limit.unwrap_or(PROPAGATION) => {}
+            Err(error) => return Err(error),
+        }
+        if let Some(limit) = limit.filter(|limit| began.elapsed() >= *limit) {
+            return Ok(Outcome::TimedOut(limit));
+        }
+        tokio::time::sleep(if cluster.is_some() { CLUSTER_INTERVAL } else { INTERVAL }).await;
+    }
+}

@@ -1,0 +1,132 @@
+//! The broker of a test run: `beegate dev --ephemeral` as a child process, used through its API.
+
+use std::io::{BufRead as _, BufReader};
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use http::Method;
+use jiff::Timestamp;
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::{Value, json};
+
+use crate::client::Client;
+use crate::error::CallError;
+use crate::output::warn;
+use beegate_config::Loader;
+use beegate_operations::Rest as _;
+use beegate_rest_model::explanation::Decision;
+use beegate_rest_model::items::Evaluation;
+
+/// The timeout of a call. It only guards against a broker that hangs.
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// A running broker. Dropping it stops the broker.
+pub(super) struct Broker {
+    pub(super) client: Client,
+    pub(super) addresses: Addresses,
+    _process: Process,
+}
+
+/// The line that the broker prints when it is ready.
+#[derive(Debug, Deserialize)]
+pub(super) struct Addresses {
+    /// `HOST:PORT`.
+    pub(super) grpc: String,
+    /// A URL.
+    pub(super) rest: String,
+    /// A URL.
+    pub(super) monitoring: String,
+}
+
+/// The response of `/actuator/idle`.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Idle {
+    pub(super) idle: bool,
+    pub(super) next_due_milli: Option<i64>,
+}
+
+/// The response of `/actuator/clock`.
+#[derive(Deserialize)]
+struct Clock {
+    instant: Timestamp,
+}
+
+struct Process(Child);
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // This closes its standard input, which stops it.
+        if let Err(error) = self.0.wait() {
+            warn(format!("cannot wait for the broker: {error}"));
+        }
+    }
+}
+
+impl Broker {
+    /// Starts a broker with one partition, like Camunda's container.
+    pub(super) fn start(loader: &Loader) -> Result<Self, CallError> {
+        let mut command = Command::new(std::env::current_exe()?);
+        command.args(["dev", "--ephemeral", "--set", "broker.partitions=1"]);
+        if let Some(file) = &loader.file {
+            command.arg("--config").arg(file);
+        }
+        for (key, value) in &loader.overrides {
+            command.arg("--set").arg(format!("{key}={value}"));
+        }
+        // In a group of its own it outlives Ctrl-C, so that it can still be asked what happened.
+        command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut process = Process(command.spawn()?);
+        let mut line = String::new();
+        if let Some(output) = process.0.stdout.take() {
+            BufReader::new(output).read_line(&mut line)?;
+        }
+        if line.is_empty() {
+            return Err(CallError::Failed("the broker did not start".to_owned()));
+        }
+        let addresses: Addresses = serde_json::from_str(&line)
+            .map_err(|_| CallError::Failed("tests need the broker's REST port".to_owned()))?;
+        let client = Client::without_credentials(&addresses.grpc, &addresses.rest, TIMEOUT)?;
+        Ok(Self { client, addresses, _process: process })
+    }
+
+    /// An evaluation with its inputs and rules.
+    pub(super) async fn evaluation(&self, summary: &Evaluation) -> Result<Decision, CallError> {
+        let key = &summary.decision_evaluation_instance_key;
+        self.client.get(&format!("decision-instances/{key}")).await
+    }
+
+    /// Waits until the engine has nothing left to do at the current time.
+    pub(super) async fn idle(&self) -> Result<Idle, CallError> {
+        self.control(Method::GET, "idle", None).await
+    }
+
+    /// The time on the broker's clock.
+    pub(super) async fn now(&self) -> Result<Timestamp, CallError> {
+        self.control(Method::GET, "clock", None).await.map(|Clock { instant }| instant)
+    }
+
+    /// Stops the clock at this time, in milliseconds since the epoch.
+    pub(super) async fn pin_clock(&self, time: i64) -> Result<(), CallError> {
+        self.control(Method::POST, "clock/pin", Some(&json!({"epochMilli": time})))
+            .await
+            .map(|IgnoredAny| ())
+    }
+
+    /// Deletes all data.
+    pub(super) async fn purge(&self) -> Result<(), CallError> {
+        self.control(Method::POST, "cluster/purge", None).await.map(|IgnoredAny| ())
+    }
+
+    async fn control<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<T, CallError> {
+        let url = format!("{}/actuator/{path}", self.addresses.monitoring);
+        self.client.http().await?.json(method, &url, None, body).await
+    }
+}

@@ -1,0 +1,144 @@
+//! `beegate test -- COMMAND`: runs an existing test suite against the broker.
+
+use std::ffi::OsString;
+use std::io::{self, IsTerminal as _};
+use std::os::unix::process::ExitStatusExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus};
+
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::net::TcpListener;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::Mutex;
+
+use super::broker::{Addresses, Broker};
+use super::coverage::Hits;
+use super::observer::{self, Observer};
+use crate::client::connection_variables;
+use crate::error::CallError;
+use crate::output::{print, warn};
+use crate::project::models;
+
+/// The file from which Camunda Process Test reads its settings, on the class path.
+const PROPERTIES: &str = "camunda-container-runtime.properties";
+
+/// Runs the command, and prints what was left open if it fails. Returns its exit code.
+pub(super) async fn run(broker: &Broker, line: &[OsString]) -> Result<(u8, Hits), CallError> {
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let monitoring = format!("http://{}", listener.local_addr()?);
+    let folder = tempfile::tempdir()?;
+    let mut command = Command::new(&line[0]);
+    command.args(&line[1..]);
+    // They could send the tests, or their credentials, to a real cluster.
+    connection_variables().for_each(|name| _ = command.env_remove(name));
+    command.envs(variables(&broker.addresses, &monitoring));
+    command.env("JAVA_TOOL_OPTIONS", java_options(folder.path(), &broker.addresses, &monitoring)?);
+
+    let observer = Mutex::new(Observer::default());
+    let status = tokio::select! {
+        status = supervise(command) => status?,
+        error = observer::serve(listener, broker, &observer) => return Err(error.into()),
+    };
+    let mut observer = observer.into_inner();
+    observer.look(broker, "At the end").await;
+    if !status.success() {
+        print(observer.open.join("\n"));
+    }
+    let code = status.code().or(status.signal().map(|signal| 128 + signal));
+    Ok((code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1), observer.hits))
+}
+
+/// The variables that Camunda Process Test, its Spring module and the official SDKs read.
+fn variables(addresses: &Addresses, monitoring: &str) -> Vec<(&'static str, String)> {
+    let Addresses { grpc, rest, .. } = addresses;
+    let grpc_url = format!("http://{grpc}");
+    vec![
+        ("CAMUNDA_PROCESSTEST_RUNTIMEMODE", "remote".to_owned()),
+        ("CAMUNDA_PROCESSTEST_REMOTE_CAMUNDAMONITORINGAPIADDRESS", monitoring.to_owned()),
+        ("CAMUNDA_PROCESSTEST_REMOTE_CLIENT_GRPCADDRESS", grpc_url.clone()),
+        ("CAMUNDA_PROCESSTEST_REMOTE_CLIENT_RESTADDRESS", rest.clone()),
+        ("CAMUNDA_CLIENT_GRPCADDRESS", grpc_url.clone()),
+        ("CAMUNDA_CLIENT_RESTADDRESS", rest.clone()),
+        ("CAMUNDA_GRPC_ADDRESS", grpc_url),
+        ("CAMUNDA_REST_ADDRESS", rest.clone()),
+        ("CAMUNDA_AUTH_STRATEGY", "NONE".to_owned()),
+        ("ZEEBE_ADDRESS", grpc.clone()),
+        // The JavaScript SDK accepts no other scheme.
+        ("ZEEBE_GRPC_ADDRESS", format!("grpc://{grpc}")),
+        ("ZEEBE_REST_ADDRESS", rest.clone()),
+        ("ZEEBE_INSECURE_CONNECTION", "true".to_owned()),
+    ]
+}
+
+/// Options that put a properties file in front of every class path. The library's 8.8 reads no
+/// variables, and later releases prefer the file. The project's own settings are kept.
+fn java_options(
+    folder: &Path,
+    addresses: &Addresses,
+    monitoring: &str,
+) -> Result<OsString, CallError> {
+    let own = models::find_by(&[PathBuf::from(".")], |path| path.ends_with(PROPERTIES))?;
+    let own = own.iter().map(|(path, _)| path).find(|path| path.parent().is_some_and(is_resources));
+    let read = |path: &PathBuf| std::fs::read(path).map_err(|error| CallError::file(path, error));
+    let mut properties = without_placeholders(&own.map(read).transpose()?.unwrap_or_default());
+    let Addresses { grpc, rest, .. } = addresses;
+    let remote = format!(
+        "\n\nruntimeMode=remote\nremote.client.mode=selfManaged\nremote.client.auth.method=none\n\
+         remote.client.grpcAddress=http://{grpc}\nremote.client.restAddress={rest}\n\
+         remote.camundaMonitoringApiAddress={monitoring}\n"
+    );
+    properties.extend(remote.bytes());
+    std::fs::write(folder.join(PROPERTIES), properties)?;
+    let mut options = std::env::var_os("JAVA_TOOL_OPTIONS").unwrap_or_default();
+    options.push(format!(" \"-Xbootclasspath/a:{}\"", folder.display()));
+    Ok(options)
+}
+
+/// Leaves out the lines that the build would have filled in, so that their defaults apply.
+fn without_placeholders(properties: &[u8]) -> Vec<u8> {
+    let lines = properties.split_inclusive(|byte| *byte == b'\n');
+    lines.filter(|line| !line.windows(2).any(|pair| pair == b"${")).flatten().copied().collect()
+}
+
+fn is_resources(folder: &Path) -> bool {
+    folder.ends_with("resources")
+}
+
+/// Runs the command to its end, and passes on the signals that ask for that.
+async fn supervise(mut command: Command) -> Result<ExitStatus, CallError> {
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut hangup = signal(SignalKind::hangup())?;
+    let mut exit = signal(SignalKind::child())?;
+    let spawned = command.spawn();
+    let mut child =
+        spawned.map_err(|error| CallError::file(command.get_program().as_ref(), error))?;
+    // A terminal sends Ctrl-C to the command itself, and a second one would abort its cleanup.
+    let mut is_on_terminal = io::stdin().is_terminal();
+    loop {
+        if let Some(status) = child.try_wait()? {
+            return Ok(status);
+        }
+        let received = tokio::select! {
+            _ = exit.recv() => continue,
+            _ = interrupt.recv() => Signal::INT,
+            _ = terminate.recv() => Signal::TERM,
+            _ = hangup.recv() => Signal::HUP,
+        };
+        if received == Signal::INT && std::mem::take(&mut is_on_terminal) {
+            continue;
+        }
+        if let Err(error) = kill_process(Pid::from_child(&child), received) {
+            warn(format!("cannot pass on the signal: {error}"));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_finished_properties_are_kept() {
+        let kept = super::without_placeholders(b"a=1\r\nb=${project.build.directory}/c\nd=$2");
+        assert_eq!(kept, b"a=1\r\nd=$2");
+    }
+}

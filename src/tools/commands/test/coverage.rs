@@ -1,0 +1,209 @@
+//! Coverage: which elements, sequence flows and decision rules of a project the tests reached.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use serde_json::json;
+
+use super::broker::Broker;
+use super::project::ModelFile;
+use crate::error::CallError;
+use crate::output::table;
+use beegate_operations::Rest as _;
+use beegate_operations::outline::{Decision, Process};
+use beegate_rest_model::items::{Element, Evaluation, Instance, Items, State, TakenFlow};
+use beegate_rest_model::object;
+
+/// What was reached, by process id or decision id. It outlives purges.
+#[derive(Debug, Default)]
+pub(super) struct Hits {
+    /// Elements and flows by id.
+    processes: BTreeMap<String, BTreeMap<String, Counts>>,
+    /// The number of matches by rule index.
+    decisions: BTreeMap<String, BTreeMap<usize, u64>>,
+}
+
+/// The instances of an element, with the names of the page's diagram.
+#[derive(Clone, Copy, Debug, Default, Serialize)]
+pub(super) struct Counts {
+    active: u64,
+    completed: u64,
+    canceled: u64,
+}
+
+/// The coverage of a project.
+#[derive(Debug, Serialize)]
+pub(super) struct Coverage<'a> {
+    /// Of all elements, flows and rules together; `None` if there are none.
+    pub(super) percent: Option<f64>,
+    pub(super) models: Vec<Covered<'a>>,
+}
+
+/// The coverage of a process, or of a decision table.
+#[derive(Debug, Serialize)]
+pub(super) struct Covered<'a> {
+    id: &'a str,
+    file: String,
+    percent: f64,
+    #[serde(skip_serializing_if = "Share::is_empty")]
+    elements: Share<&'a str>,
+    #[serde(skip_serializing_if = "Share::is_empty")]
+    flows: Share<&'a str>,
+    #[serde(skip_serializing_if = "Share::is_empty")]
+    rules: Share<usize>,
+    #[serde(skip)]
+    pub(super) xml: &'a str,
+    #[serde(skip)]
+    pub(super) counts: Option<&'a BTreeMap<String, Counts>>,
+}
+
+#[derive(Debug, Default, Serialize)]
+struct Share<T> {
+    covered: Vec<T>,
+    missed: Vec<T>,
+}
+
+impl Hits {
+    /// Adds what the broker has executed since its last purge.
+    pub(super) async fn collect(&mut self, broker: &Broker) -> Result<(), CallError> {
+        for element in broker.client.all::<Element>(json!({})).await? {
+            let process = self.processes.entry(element.process_definition_id).or_default();
+            let counts = process.entry(element.element_id).or_default();
+            match element.state {
+                State::Completed => counts.completed += 1,
+                State::Terminated => counts.canceled += 1,
+                _ => counts.active += 1,
+            }
+        }
+        for instance in broker.client.all::<Instance>(json!({})).await? {
+            let path =
+                format!("process-instances/{}/sequence-flows", instance.process_instance_key);
+            let flows = broker.client.get::<Items<TakenFlow>>(&path).await?.items;
+            let process = self.processes.entry(instance.process_definition_id).or_default();
+            for flow in flows {
+                process.entry(flow.element_id).or_default().completed += 1;
+            }
+        }
+        for summary in broker.client.all::<Evaluation>(json!({})).await? {
+            let evaluation = broker.evaluation(&summary).await?;
+            let rules = self.decisions.entry(evaluation.decision_definition_id).or_default();
+            for rule in evaluation.matched_rules {
+                *rules.entry(rule.rule_index).or_default() += 1;
+            }
+        }
+        Ok(())
+    }
+
+    /// Relates the hits to the models, including those that no test has used.
+    pub(super) fn coverage<'a>(&'a self, files: &'a [ModelFile]) -> Coverage<'a> {
+        let mut models = Vec::new();
+        for file in files {
+            let outline = &file.outline;
+            models.extend(outline.processes.iter().map(|process| self.of_process(file, process)));
+            models
+                .extend(outline.decisions.iter().map(|decision| self.of_decision(file, decision)));
+        }
+        models.retain(|model| model.size().1 > 0);
+        for model in &mut models {
+            model.percent = percent(model.size());
+        }
+        let size = models.iter().map(Covered::size).reduce(|a, b| (a.0 + b.0, a.1 + b.1));
+        Coverage { percent: size.map(percent), models }
+    }
+
+    fn of_process<'a>(&'a self, file: &'a ModelFile, process: &'a Process) -> Covered<'a> {
+        let counts = self.processes.get(&process.id);
+        let is_hit = |id: &String| counts.is_some_and(|counts| counts.contains_key(id));
+        let elements = process.elements.iter().filter(|element| element.ends.is_none());
+        let elements = elements.map(|element| (element.id.as_str(), is_hit(&element.id)));
+        let flows = process.flows().map(|[flow, source, target]| {
+            // The engine reaches the event after such a gateway without taking the flow.
+            let witness = if source.kind == "eventBasedGateway" { target } else { flow };
+            (flow.id.as_str(), is_hit(&witness.id))
+        });
+        Covered {
+            elements: Share::of(elements),
+            flows: Share::of(flows),
+            counts,
+            ..Covered::new(file, &process.id)
+        }
+    }
+
+    fn of_decision<'a>(&self, file: &'a ModelFile, decision: &'a Decision) -> Covered<'a> {
+        let matches = self.decisions.get(&decision.id);
+        let is_hit = |rule| matches.is_some_and(|matches| matches.contains_key(&rule));
+        let rules = Share::of((1..=decision.rules.len()).map(|rule| (rule, is_hit(rule))));
+        Covered { rules, ..Covered::new(file, &decision.id) }
+    }
+}
+
+impl Coverage<'_> {
+    /// A table with a row for each model, and the total.
+    pub(super) fn text(&self) -> String {
+        let Some(percent) = self.percent else { return String::new() };
+        let rows = self.models.iter().map(|model| {
+            object! {
+                "covered": format!("{:>5.1}%", model.percent),
+                "model": model.id,
+                "elements": model.elements.text(),
+                "flows": model.flows.text(),
+                "rules": model.rules.text(),
+                "file": model.file,
+            }
+        });
+        table(rows) + &format!("{percent:>5.1}%   in total\n")
+    }
+}
+
+impl<'a> Covered<'a> {
+    fn new(file: &'a ModelFile, id: &'a str) -> Self {
+        Self {
+            id,
+            file: file.model.file(),
+            percent: 0.0,
+            elements: Share::default(),
+            flows: Share::default(),
+            rules: Share::default(),
+            xml: &file.outline.text,
+            counts: None,
+        }
+    }
+
+    /// The number of covered parts, and of all parts.
+    fn size(&self) -> (usize, usize) {
+        let Self { elements, flows, rules, .. } = self;
+        let covered = elements.covered.len() + flows.covered.len() + rules.covered.len();
+        (covered, elements.len() + flows.len() + rules.len())
+    }
+}
+
+impl<T> Share<T> {
+    fn of(parts: impl Iterator<Item = (T, bool)>) -> Self {
+        let mut share = Self { covered: Vec::new(), missed: Vec::new() };
+        for (part, is_covered) in parts {
+            if is_covered { share.covered.push(part) } else { share.missed.push(part) }
+        }
+        share
+    }
+
+    const fn len(&self) -> usize {
+        self.covered.len() + self.missed.len()
+    }
+
+    const fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    fn text(&self) -> String {
+        if self.is_empty() {
+            "-".to_owned()
+        } else {
+            format!("{}/{}", self.covered.len(), self.len())
+        }
+    }
+}
+
+/// Rounded down to a tenth, so that 100 means everything.
+fn percent((covered, all): (usize, usize)) -> f64 {
+    (covered * 1000 / all) as f64 / 10.0
+}

@@ -1,0 +1,220 @@
+//! Describes the broker's state after a failure: where each instance is, what it waits for, and
+//! why it got there.
+
+use std::collections::BTreeSet;
+
+use jiff::{SignedDuration, Span, SpanRound, Timestamp, Unit};
+use serde_json::{Value, json};
+
+use super::broker::Broker;
+use super::failure::listed;
+use super::project::ModelFile;
+use crate::error::CallError;
+use crate::output::explanation;
+use crate::output::printable;
+use beegate_broker::similar;
+use beegate_operations::Rest as _;
+use beegate_rest_model::explanation::{Explanation, Facts};
+use beegate_rest_model::items::{Evaluation, Incident, Instance, Items, PublishedMessage, State};
+use beegate_rest_model::tree::{Node, WaitKind};
+use beegate_rest_model::{Json, Key};
+
+/// Maximum number of instances, and of lines of each kind.
+const SHOWN_MAX: usize = 10;
+/// Maximum number of elements in a path.
+const PATH_MAX: usize = 20;
+
+/// Which instances to describe.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Extent {
+    /// All, with their gateways and decisions.
+    All,
+    /// Those that are active. Only those with an incident get their gateways and decisions.
+    Open,
+}
+
+/// Describes the instances, including called ones, and the messages that reached none.
+pub(super) async fn describe(broker: &Broker, extent: Extent) -> Result<Vec<String>, CallError> {
+    let filter = json!({"state": (extent == Extent::Open).then_some("ACTIVE")});
+    let mut instances: Vec<Instance> = broker.client.all(filter).await?;
+    let incidents: Vec<Instance> = broker.client.all(json!({"hasIncident": true})).await?;
+    let stuck: BTreeSet<_> =
+        incidents.iter().map(|instance| &instance.process_instance_key).collect();
+    // The limit must not hide the instances that matter.
+    instances.sort_by_key(|instance| {
+        (!stuck.contains(&instance.process_instance_key), instance.state != State::Active)
+    });
+    let (now, mut lines) = (broker.now().await?, Vec::new());
+    for instance in instances.iter().take(SHOWN_MAX) {
+        let Instance { process_instance_key: key, process_definition_id: id, state, .. } = instance;
+        let caller = instances.iter().find(|other| {
+            Some(&other.process_instance_key) == instance.parent_process_instance_key.as_ref()
+        });
+        let called =
+            caller.map(|caller| format!(", called by `{}`,", caller.process_definition_id));
+        lines.push(format!("`{id}`{} is {state}", called.unwrap_or_default()));
+        let Explanation { facts, tree, .. } =
+            broker.client.get(&format!("process-instances/{key}/explanation")).await?;
+        let mut details = position(tree.map(|tree| tree.items).unwrap_or_default(), *key, now);
+        if extent == Extent::All || stuck.contains(key) {
+            details.extend(reasons(&facts));
+        }
+        lines.extend(details.iter().map(|line| format!("  {line}")));
+    }
+    if instances.len() > SHOWN_MAX {
+        lines.push(format!("and {} more instances", instances.len() - SHOWN_MAX));
+    }
+    if extent == Extent::All {
+        lines.extend(decisions_without_instance(broker).await?);
+    }
+    let messages: Vec<PublishedMessage> = broker.client.all(json!({})).await?;
+    lines.extend(limited(messages.into_iter().filter_map(|message| {
+        let (name, key) = (message.message_name, with_key(message.correlation_key.as_deref()));
+        Some(format!("message `{name}`{key} reached no instance: {}", message.explanation?))
+    })));
+    Ok(lines.iter().map(|line| printable(line)).collect())
+}
+
+/// The path of an instance, its incidents and what it waits for.
+fn position(mut nodes: Vec<Node>, key: Key, now: Timestamp) -> Vec<String> {
+    nodes.retain(|node| node.process_instance_key == key);
+    // The keys of one instance order its elements in time.
+    nodes.sort_by_key(|node| node.key);
+    let elements = nodes.get(1..).unwrap_or_default();
+    let shown = &elements[elements.len().saturating_sub(PATH_MAX)..];
+    let path = shown.iter().map(|element| match element.state {
+        State::Completed => element.element_id.clone(),
+        state => format!("{} ({state})", element.element_id),
+    });
+    let omitted: usize = nodes.iter().map(|node| node.omitted_children).sum();
+    let start = match elements.len() - shown.len() + omitted {
+        0 => String::new(),
+        skipped => format!("{skipped} more, "),
+    };
+    let mut lines = vec![format!("path: {start}{}", listed(path, "nothing yet"))];
+    lines.extend(limited(nodes.iter().flat_map(|node| {
+        node.incidents.iter().map(move |incident| {
+            let Incident { error_type, error_message, .. } = &incident.known;
+            format!("incident{}, {error_type}: {}", place(node), error_message.replace('\n', " "))
+        })
+    })));
+    lines.extend(limited(nodes.iter().flat_map(|node| {
+        node.waits.iter().filter_map(move |wait| {
+            let due = match &wait.kind {
+                WaitKind::Incident { .. } => return None,
+                WaitKind::Timer(timer) => timer.due_date.as_ref().and_then(|due| due.parse().ok()),
+                _ => None,
+            };
+            let due = due.map(|due| format!(", due in {}", remaining(now, due)));
+            Some(format!("waits{} for {}{}", place(node), wait.text, due.unwrap_or_default()))
+        })
+    })));
+    lines
+}
+
+/// Names an element, with its item if it is an iteration. The instance itself needs no name.
+fn place(node: &Node) -> String {
+    match node.iteration.as_ref().and_then(|iteration| iteration.item.as_ref()) {
+        _ if node.key == node.process_instance_key => String::new(),
+        Some(item) => format!(" at `{}` of {item}", node.element_id),
+        None => format!(" at `{}`", node.element_id),
+    }
+}
+
+/// The latest gateways and decisions in the explanation of an instance.
+fn reasons(Facts { gateways, decisions, .. }: &Facts) -> Vec<String> {
+    let mut text = String::new();
+    for gateway in gateways.items.iter().rev().take(SHOWN_MAX).rev() {
+        text += &format!("gateway `{}`\n", gateway.element_id);
+        text.extend(gateway.flows.iter().map(explanation::flow));
+    }
+    text.extend(decisions.items.iter().rev().take(SHOWN_MAX).rev().map(explanation::explained));
+    lines_of(&text)
+}
+
+async fn decisions_without_instance(broker: &Broker) -> Result<Vec<String>, CallError> {
+    let evaluations: Vec<Evaluation> = broker.client.all(json!({})).await?;
+    let is_direct =
+        |evaluation: &&Evaluation| evaluation.process_instance_key.filter(Key::is_set).is_none();
+    let mut text = String::new();
+    let keys = evaluations.iter().filter(is_direct).map(|it| &it.decision_evaluation_key);
+    for key in BTreeSet::from_iter(keys).into_iter().take(SHOWN_MAX) {
+        let Items { items } =
+            broker.client.get(&format!("decision-evaluations/{key}/explanation")).await?;
+        text.extend(items.iter().map(explanation::explained));
+    }
+    Ok(lines_of(&text))
+}
+
+/// Points out the names in these steps that no model has. A misspelt mock fails a later step.
+pub(super) fn misspellings(steps: &[Json], models: &[&ModelFile]) -> Vec<String> {
+    let steps: Vec<Value> = steps.iter().flat_map(Json::read).collect();
+    let mut used = BTreeSet::new();
+    steps.iter().for_each(|step| collect_names(step, &mut used));
+    let hint = |(field, name): (&str, &str)| {
+        let names = models.iter().flat_map(|model| &model.outline.names);
+        let known: Vec<&str> =
+            names.filter(|(kind, _)| *kind == field).map(|(_, name)| name.as_str()).collect();
+        // An expression can result in any name.
+        let is_open = known.iter().any(|known| known.starts_with('='));
+        let missing = format!("no model has the {field} `{name}`");
+        match similar(name, known.iter().copied()) {
+            _ if known.contains(&name) => None,
+            Some(other) => Some(format!("{missing}; did you mean `{other}`?")),
+            None => (!is_open).then_some(missing),
+        }
+    };
+    used.into_iter().filter_map(hint).map(|line| printable(&line)).collect()
+}
+
+/// Collects the names that a step refers to, each with its field in the outline of a model.
+fn collect_names<'a>(part: &'a Value, names: &mut BTreeSet<(&'a str, &'a str)>) {
+    part.as_array().into_iter().flatten().for_each(|item| collect_names(item, names));
+    let is_message = part["type"].as_str().is_some_and(|kind| kind.ends_with("_MESSAGE"));
+    for (field, value) in part.as_object().into_iter().flatten() {
+        let field = match field.as_str() {
+            "variables" | "output" | "decisionOutput" => continue,
+            "name" if is_message => "messageName",
+            "taskName" => "elementName",
+            "afterElementId" => "elementId",
+            field @ ("elementId"
+            | "elementName"
+            | "jobType"
+            | "messageName"
+            | "signalName"
+            | "processDefinitionId"
+            | "decisionDefinitionId"
+            | "decisionDefinitionName") => field,
+            _ => {
+                collect_names(value, names);
+                continue;
+            }
+        };
+        names.extend(value.as_str().map(|name| (field, name)));
+    }
+}
+
+fn with_key(key: Option<&str>) -> String {
+    key.filter(|key| !key.is_empty()).map(|key| format!(" with key `{key}`")).unwrap_or_default()
+}
+
+/// The time until `due`, as `INCREASE_TIME` takes it.
+fn remaining(now: Timestamp, due: Timestamp) -> String {
+    let duration: SignedDuration = due.duration_since(now);
+    let days = SpanRound::new().largest(Unit::Day).days_are_24_hours();
+    let span = Span::try_from(duration).and_then(|span| span.round(days));
+    span.map_or_else(|_| duration.to_string(), |span| span.to_string())
+}
+
+fn limited(lines: impl Iterator<Item = String>) -> Vec<String> {
+    let mut lines: Vec<String> = lines.collect();
+    if lines.len() > SHOWN_MAX {
+        let more = format!("and {} more", lines.len() - SHOWN_MAX);
+        lines.splice(SHOWN_MAX.., [more]);
+    }
+    lines
+}
+
+fn lines_of(text: &str) -> Vec<String> {
+    text.lines().filter(|line| !line.is_empty()).map(str::to_owned).collect()
+}

@@ -1,0 +1,198 @@
+//! The gateway under test: its gRPC and REST clients, and the usual cure for each kind of error.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
+use http::{HeaderValue, Method, Request, Response, request};
+use serde_json::Value;
+use tonic::transport::Channel;
+use tonic::{Code, Status};
+
+use super::arguments::VerifyArguments;
+use super::report::{Finding, fail};
+use crate::client::{Client, HttpClient, Metadata, Transport};
+use crate::error::CallError;
+use beegate_proto::gateway::gateway_client::GatewayClient;
+
+const CREDENTIALS: &str = "pass valid credentials with --user, --token-file or --client-id; a token \
+                           needs an issuer and an audience that the gateway accepts";
+const PERMISSIONS: &str = "grant the caller the permission or tenant that the message names, or pass \
+                           --tenant";
+const LOGS: &str = "look for the cause in the logs of the gateway and the brokers";
+
+pub(super) struct Gateway {
+    /// The gRPC address.
+    pub(super) address: String,
+    channel: Channel,
+    http: HttpClient,
+    authorization: Option<HeaderValue>,
+    physical_tenant: Option<HeaderValue>,
+    /// The URL that `/v2` is appended to.
+    pub(super) rest_base: String,
+    timeout: Duration,
+}
+
+impl Gateway {
+    pub(super) async fn connect(
+        arguments: &VerifyArguments,
+        client: &Client,
+        authorization: Option<HeaderValue>,
+    ) -> Result<Self, CallError> {
+        let channel = client.channel().await?;
+        let mut rest_base = match client.rest_url().await {
+            // The gateway rejects the credentials, which the topology check reports.
+            Err(CallError::Rejected { .. }) => String::new(),
+            url => url?,
+        };
+        let tenant = arguments.physical_tenant.as_deref();
+        rest_base.extend(tenant.map(|tenant| format!("/physical-tenants/{tenant}")));
+        let invalid = |_| CallError::Failed("--physical-tenant is not a valid id".to_owned());
+        Ok(Self {
+            address: client.grpc_address().await?.0,
+            channel,
+            http: client.http().await?.clone(),
+            authorization,
+            physical_tenant: tenant.map(str::parse).transpose().map_err(invalid)?,
+            rest_base,
+            timeout: client.timeout,
+        })
+    }
+
+    pub(super) fn has_credentials(&self) -> bool {
+        self.authorization.is_some()
+    }
+
+    pub(super) fn grpc(&self) -> GatewayClient<Transport> {
+        self.grpc_with(self.authorization.clone())
+    }
+
+    pub(super) fn grpc_with(&self, authorization: Option<HeaderValue>) -> GatewayClient<Transport> {
+        let mut metadata = Metadata::new(authorization);
+        if let Some(tenant) = &self.physical_tenant {
+            metadata.0.insert("camunda-physical-tenant", tenant.clone());
+        }
+        GatewayClient::new(Transport::new(self.channel.clone(), metadata))
+    }
+
+    /// Awaits a gRPC call within `--timeout`.
+    pub(super) async fn call<T>(
+        &self,
+        call: impl Future<Output = Result<tonic::Response<T>, Status>>,
+    ) -> Result<T, Status> {
+        let late = |_| Status::deadline_exceeded(format!("no response within {:?}", self.timeout));
+        Ok(tokio::time::timeout(self.timeout, call).await.map_err(late)??.into_inner())
+    }
+
+    /// A REST request without credentials.
+    pub(super) fn anonymous(&self, method: Method, path: &str) -> request::Builder {
+        Request::builder()
+            .method(method)
+            .uri(format!("{}{path}", self.rest_base))
+            .header(USER_AGENT, "beegate-verify")
+            .header(ACCEPT, "application/json, application/problem+json, */*")
+    }
+
+    /// A REST request with the caller's credentials.
+    pub(super) fn request(&self, method: Method, path: &str) -> request::Builder {
+        let request = self.anonymous(method, path);
+        self.authorization
+            .iter()
+            .fold(request, |request, value| request.header(AUTHORIZATION, value))
+    }
+
+    pub(super) async fn send(
+        &self,
+        request: request::Builder,
+        body: impl Into<Bytes>,
+    ) -> Result<Response<Bytes>, Finding> {
+        self.http.send(request, body).await.map_err(|error| {
+            let cure = "pass the URL of the gateway's REST port with --rest-address; for https with \
+                        a private authority, pass --tls and --ca-file";
+            fail(error.to_string(), cure)
+        })
+    }
+
+    pub(super) async fn get(&self, path: &str) -> Result<Response<Bytes>, Finding> {
+        self.send(self.request(Method::GET, path), "").await
+    }
+
+    pub(super) async fn post(
+        &self,
+        path: &str,
+        json: impl Into<Bytes>,
+    ) -> Result<Response<Bytes>, Finding> {
+        self.send(self.request(Method::POST, path).header(CONTENT_TYPE, "application/json"), json)
+            .await
+    }
+}
+
+/// The response's body as JSON; null if it is something else.
+pub(super) fn body(response: &Response<Bytes>) -> Value {
+    serde_json::from_slice(response.body()).unwrap_or_default()
+}
+
+/// The failure for a gRPC error.
+pub(super) fn grpc_failure(rpc: &str, status: &Status) -> Finding {
+    let cure = match status.code() {
+        Code::Unauthenticated => CREDENTIALS,
+        Code::PermissionDenied => PERMISSIONS,
+        Code::ResourceExhausted => {
+            "the cluster is overloaded or a quota is used up: run again later"
+        }
+        Code::Unavailable | Code::DeadlineExceeded => {
+            "check that every partition has a leader and that the gateway reaches the brokers' ports \
+             26501 and 26502; raise --timeout if the cluster is only slow"
+        }
+        Code::InvalidArgument if status.message().contains("tenant") => {
+            "pass one of the caller's tenants with --tenant if multi-tenancy is enabled, and omit it \
+             otherwise"
+        }
+        _ => LOGS,
+    };
+    fail(format!("{rpc} returned {:?}: {}", status.code(), status.message()), cure)
+}
+
+/// The failure for an unexpected REST response.
+pub(super) fn rest_failure(operation: &str, response: &Response<Bytes>) -> Finding {
+    let status = response.status().as_u16();
+    let detail = body(response)["detail"].as_str().map(|detail| format!(": {detail}"));
+    let detail = detail.unwrap_or_default();
+    let cure = match status {
+        401 => CREDENTIALS,
+        403 if detail.contains("rest.reads_from") => {
+            "set rest.reads_from on the gateway to the address of the cluster's REST API"
+        }
+        403 if detail.contains("secondary storage") => "enable secondary storage in the cluster",
+        403 => PERMISSIONS,
+        200..=399 | 404 | 405 => {
+            "check that --rest-address, and rest.reads_from on the gateway, name a REST port with its \
+             base path"
+        }
+        502..=504 => {
+            "check that the addresses in the gateway's rest.reads_from are reachable and that the \
+             cluster's secondary storage is up"
+        }
+        _ => LOGS,
+    };
+    let unexpected = if response.status().is_success() { " with an unexpected body" } else { "" };
+    fail(format!("{operation} returned {status}{unexpected}{detail}"), cure)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_cure_for_a_403_depends_on_its_detail() {
+        let cure = |detail: &str| {
+            let body = Bytes::from(serde_json::json!({ "detail": detail }).to_string());
+            let response = Response::builder().status(403).body(body).expect("a response");
+            rest_failure("POST /v2/users/search", &response).cure.expect("a cure")
+        };
+        let unconfigured = cure("This needs secondary storage, but `rest.reads_from` is empty");
+        assert!(unconfigured.starts_with("set rest.reads_from"), "{unconfigured}");
+        assert!(cure("This endpoint requires secondary storage").starts_with("enable secondary"));
+        assert_eq!(cure("Insufficient permissions"), PERMISSIONS);
+    }
+}

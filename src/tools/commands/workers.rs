@@ -1,0 +1,64 @@
+//! `beegate workers`: the job types of a fleet, their backlog and their workers.
+
+use std::collections::BTreeSet;
+use std::process::ExitCode;
+
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use http::Method;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+
+use crate::client::{AdminClient, AdminOptions};
+use crate::error::CallError;
+use crate::output::workers::{confirmed, text, warn_about};
+use crate::output::{cell, print_result, warn};
+use beegate_rest_model::admin::{Disconnection, Workers};
+
+/// Arguments of `beegate workers`.
+#[derive(Args, Debug)]
+pub struct WorkersArguments {
+    /// Only this job type.
+    #[arg(value_name = "TYPE")]
+    job_type: Option<String>,
+
+    /// Only the workers of this gateway, not those of its fleet.
+    #[arg(long)]
+    local: bool,
+
+    /// Closes the connections on which this worker polls or streams. It may reconnect.
+    #[arg(long, value_name = "worker", value_parser = NonEmptyStringValueParser::new())]
+    disconnect: Option<String>,
+
+    #[command(flatten)]
+    pub(crate) admin: AdminOptions,
+}
+
+/// Prints the job types and their workers.
+pub(crate) async fn run(
+    arguments: &WorkersArguments,
+    client: &AdminClient,
+) -> Result<ExitCode, CallError> {
+    let mut query = form_urlencoded::Serializer::new(String::new());
+    query.append_pair("scope", if arguments.local { "local" } else { "fleet" });
+    query.extend_pairs(arguments.job_type.iter().map(|job_type| ("job_type", job_type)));
+    let query = query.finish();
+    if let Some(worker) = &arguments.disconnect {
+        let path = format!("/workers/{}?{query}", utf8_percent_encode(worker, NON_ALPHANUMERIC));
+        let body = client.request::<Disconnection>(Method::DELETE, &path, None).await?;
+        let (worker, calls) = (cell(&body.worker), body.open_calls);
+        let sentence = format!("Disconnected {worker}. Its open polls and streams: {calls}.");
+        print_result(client.json, &body, sentence);
+        return Ok(confirmed(&body.gateways));
+    }
+    let body = client.request::<Workers>(Method::GET, &format!("/workers?{query}"), None).await?;
+    print_result(client.json, &body, text(&body.job_types));
+    warn_about(&body.gateways, "is missing from this list");
+    if body.truncated {
+        warn("there are more job types or workers than a gateway lists");
+    }
+    let errors = body.job_types.iter().filter_map(|job_type| job_type.backlog.error.as_ref());
+    for error in errors.collect::<BTreeSet<_>>() {
+        warn(format!("open jobs are not counted: {error}"));
+    }
+    Ok(ExitCode::SUCCESS)
+}

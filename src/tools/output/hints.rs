@@ -1,0 +1,103 @@
+//! Argument errors, with hints for unknown arguments.
+
+use std::process::ExitCode;
+
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+
+use super::terminal::{printable, warn};
+use beegate_config::Config;
+
+/// The maximum number of alternative keys that a hint lists.
+const ALTERNATIVES_MAX: usize = 4;
+
+/// Prints the help, the version, or an argument error with a hint.
+#[must_use]
+pub fn usage(error: &clap::Error) -> ExitCode {
+    let arguments = std::env::args_os().map(|one| one.to_string_lossy().into_owned());
+    let arguments: Vec<String> = arguments.collect();
+    // The error quotes arguments, which may be file names that a shell has expanded.
+    if error.use_stderr() && arguments.iter().any(|one| printable(one) != *one) {
+        warn(error.render());
+    } else {
+        // There is nowhere to report a closed terminal.
+        let _closed = error.print();
+    }
+    if let Some(hint) = hint(error, &arguments) {
+        eprintln!("\n  tip: {}", printable(&hint));
+    }
+    u8::try_from(error.exit_code()).map_or(ExitCode::FAILURE, ExitCode::from)
+}
+
+/// Suggests the option that the user probably meant.
+fn hint(error: &clap::Error, arguments: &[String]) -> Option<String> {
+    let (kind, context) = match error.kind() {
+        ErrorKind::UnknownArgument => (ContextKind::InvalidArg, error),
+        ErrorKind::InvalidSubcommand => (ContextKind::InvalidSubcommand, error),
+        _ => return None,
+    };
+    let Some(ContextValue::String(given)) = context.get(kind) else { return None };
+    let Some(name) = given.strip_prefix("--") else {
+        return file_hint(given);
+    };
+    let name = name.replace(['-', '.'], "_");
+    let matches = |key: &String| {
+        key.replace('.', "_") == name || key.rsplit('.').next().is_some_and(|last| last == name)
+    };
+    let mut keys: Vec<String> = Config::keys();
+    keys.retain(matches);
+    // By "port", most people mean the gRPC port.
+    keys.sort_by_key(|key| !key.starts_with("grpc."));
+    let value = value(arguments, given).unwrap_or("VALUE");
+    let first = keys.first()?;
+    let others: Vec<&str> =
+        keys.iter().skip(1).take(ALTERNATIVES_MAX).map(String::as_str).collect();
+    let others = match others.is_empty() {
+        true => String::new(),
+        false => format!(" (or {})", others.join(", ")),
+    };
+    Some(format!("configuration keys are set with --set {first}={value}{others}"))
+}
+
+/// The hint for a configuration file that was passed as a positional argument.
+pub(crate) fn file_hint(name: &str) -> Option<String> {
+    let is_file = [".toml", ".yaml", ".yml"].iter().any(|end| name.ends_with(end));
+    is_file.then(|| format!("pass a configuration file with --config {name}"))
+}
+
+/// The value that follows a flag.
+fn value<'a>(arguments: &'a [String], flag: &str) -> Option<&'a str> {
+    let at = arguments.iter().position(|one| one.split('=').next() == Some(flag))?;
+    match arguments.get(at)?.split_once('=') {
+        Some((_, value)) => Some(value),
+        None => arguments.get(at + 1).map(String::as_str).filter(|next| !next.starts_with('-')),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+
+    use super::*;
+    use crate::cli::Arguments;
+
+    fn hinted(line: &str) -> Option<String> {
+        let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
+        let error = Arguments::try_parse_from(&arguments).expect_err(line);
+        hint(&error, &arguments)
+    }
+
+    #[test]
+    fn unknown_flags_get_a_hint() {
+        let port = hinted("beegate --port 1234").expect("known");
+        assert!(port.contains("--set grpc.port=1234 (or admin.port, cluster.port"), "{port}");
+        for (line, expected) in [
+            ("beegate --rest-port=8081", "--set rest.port=8081"),
+            ("beegate --log.level", "--set log.level=VALUE"),
+            ("beegate gate.toml", "--config gate.toml"),
+        ] {
+            let hint = hinted(line).unwrap_or_default();
+            assert!(hint.contains(expected), "{line}: {hint}");
+        }
+        assert_eq!(hinted("beegate --colour"), None);
+    }
+}

@@ -1,0 +1,159 @@
+//! Terminal output: text, tables and JSON.
+//!
+//! Commands print only through this module. Models, variables and servers supply much of the text,
+//! and none of it may control the terminal.
+
+use std::fmt::{Display, Write as _};
+use std::io::{self, Write as _};
+
+use serde::Serialize;
+use unicode_width::UnicodeWidthStr as _;
+
+use beegate_model::text::controls_terminal;
+use beegate_rest_model::{Json, Object};
+
+/// Prints lines to standard output. Pass values through `printable` if they must stay on one line.
+pub fn print(text: impl Display) {
+    let text = text.to_string();
+    let lines: String = text.lines().flat_map(|line| [printable(line), "\n".to_owned()]).collect();
+    match io::stdout().write_all(lines.as_bytes()) {
+        // A reader such as `head` may leave early, and the command must still finish its work.
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "a script must not take lost output for success"
+        )]
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            warn(format!("standard output: {error}"));
+            std::process::exit(1);
+        }
+        _ => {}
+    }
+}
+
+/// Prints an error or a note to standard error. Further lines are indented, so that they cannot pass
+/// for other messages.
+pub fn warn(message: impl Display) {
+    let message = message.to_string();
+    let lines: Vec<String> = message.trim_end().lines().map(printable).collect();
+    // There is nowhere to report a closed terminal.
+    let _closed = writeln!(io::stderr(), "beegate: {}", lines.join("\n  "));
+}
+
+/// Prints the result of a command: as JSON if that is wanted, or else as a sentence.
+pub(crate) fn print_result(is_json: bool, value: &impl Serialize, sentence: impl Display) {
+    print(if is_json { json(value) } else { sentence.to_string() });
+}
+
+/// Prints a JSON document.
+pub(crate) fn print_json(value: &impl Serialize) {
+    print(json(value));
+}
+
+/// Replaces the characters that would control the terminal, including line breaks.
+pub(crate) fn printable(string: &str) -> String {
+    let replace = |c| match c {
+        '\t' => ' ',
+        c if controls_terminal(c) => '?',
+        c => c,
+    };
+    string.chars().map(replace).collect()
+}
+
+/// Makes JSON or TOML printable without changing its values: both have `\uXXXX` in strings.
+#[must_use]
+pub fn escaped(document: &str) -> String {
+    let mut out = String::with_capacity(document.len());
+    for c in document.chars() {
+        if controls_terminal(c) && !matches!(c, '\n' | '\t') {
+            // Writing to a string cannot fail. All of these are below U+10000.
+            let _ = write!(out, "\\u{:04x}", u32::from(c));
+        } else {
+            out.push(c);
+        }
+    }
+    out
+}
+
+/// Pretty-printed JSON.
+pub(crate) fn json(value: &impl Serialize) -> String {
+    escaped(&format!("{:#}\n", Json::of(value)))
+}
+
+/// JSON on one line.
+pub(crate) fn json_line(value: &impl Serialize) -> String {
+    escaped(&Json::of(value).to_string())
+}
+
+/// A value as printable text on one line; `-` if it is null or empty.
+pub(crate) fn cell(value: &impl Serialize) -> String {
+    match Json::of(value).read::<Option<String>>().map(Option::unwrap_or_default) {
+        Ok(text) if text.is_empty() => "-".to_owned(),
+        Ok(text) => printable(&text.replace('\n', " ")),
+        Err(_) => json_line(value),
+    }
+}
+
+/// Cuts a text off after this many characters.
+pub(crate) fn shortened(mut text: String, characters: usize) -> String {
+    if let Some((end, _)) = text.char_indices().nth(characters) {
+        text.replace_range(end.., "…");
+    }
+    text
+}
+
+/// A number with its noun, such as `1 job` or `2 jobs`.
+pub(crate) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// Joins numbers with commas.
+pub(crate) fn listed(ids: &[i32]) -> String {
+    if ids.is_empty() {
+        return "-".to_owned();
+    }
+    let ids: Vec<String> = ids.iter().map(i32::to_string).collect();
+    ids.join(", ")
+}
+
+/// An empty line and columns as wide as their widest cell, unless there are no rows. The names in
+/// a row are the headers.
+pub(crate) fn table(rows: impl IntoIterator<Item = Object>) -> String {
+    let mut rows = rows.into_iter().peekable();
+    let Some(first) = rows.peek() else { return String::new() };
+    let mut lines = vec![Vec::from_iter(first.0.keys().cloned())];
+    lines.extend(rows.map(|row| row.0.values().map(cell).collect()));
+    let width = |column: usize| lines.iter().map(|line| line[column].width()).max().unwrap_or(0);
+    let widths: Vec<usize> = (0..lines[0].len()).map(width).collect();
+    let mut out = "\n".to_owned();
+    for line in &lines {
+        // `format!` counts characters, and cannot pad to the width of a large variable.
+        let pad =
+            |(cell, width): (&String, usize)| cell.clone() + &" ".repeat(width + 2 - cell.width());
+        out.push_str(
+            line.iter().zip(widths.iter().copied()).map(pad).collect::<String>().trim_end(),
+        );
+        out.push('\n');
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_are_aligned_by_their_width_on_the_screen() {
+        let rows =
+            ["注文", "e\u{301}", ""].map(|name| beegate_rest_model::object! {"a": name, "b": 1});
+        assert_eq!(table(rows), "\na     b\n注文  1\ne\u{301}     1\n-     1\n");
+    }
+
+    #[test]
+    fn json_is_escaped_without_losing_characters() {
+        let value = serde_json::json!({"a\u{9b}": "ü\u{1b}[2J\u{202e}\u{7f}\n"});
+        for text in [json(&value), json_line(&value)] {
+            assert!(!text.contains(['\u{9b}', '\u{1b}', '\u{202e}', '\u{7f}']), "{text:?}");
+            assert_eq!(serde_json::from_str::<serde_json::Value>(&text).expect("JSON"), value);
+        }
+    }
+}

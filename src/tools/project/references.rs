@@ -1,0 +1,38 @@
+//! What model files refer to in other files.
+
+use super::models::Model;
+use crate::features::did_you_mean;
+use beegate_operations::outline::{Outline, Reference};
+
+/// A sentence for each process, decision and form that the models use but do not define. It ignores
+/// files that cannot be parsed, and ids that expressions compute.
+pub(crate) fn missing(models: &[Model]) -> Vec<String> {
+    let outlines: Vec<Outline> = models.iter().map(Model::outline).collect();
+    let defined = outlines.iter().flat_map(|outline| &outline.ids);
+    let mut sentences = Vec::new();
+    for (model, outline) in models.iter().zip(&outlines) {
+        for Reference { kind, id, offset, .. } in &outline.references {
+            let known = defined.clone().filter(|(other, _)| other == kind);
+            let known: Vec<String> = known.map(|(_, id)| id.clone()).collect();
+            if *kind != "resource" && !id.starts_with('=') && !known.contains(id) {
+                let line = outline.text[..*offset].matches('\n').count() + 1;
+                let problem = format!("is not in these files{}", did_you_mean(id, &known));
+                sentences.push(format!("{}:{line}: the {kind} {id} {problem}", model.file()));
+            }
+        }
+    }
+    sentences
+}
+
+/// Whether a `deployment` binding starts or ends in one of the `changed` files.
+pub(crate) fn are_bound(changed: &[Model], all: &[Model]) -> bool {
+    let bindings = |model: &Model| model.outline().references.into_iter().filter(|to| to.is_bound);
+    let defined: Vec<_> = changed.iter().flat_map(|model| model.outline().ids).collect();
+    let is_changed = |to: Reference| {
+        let is_target = |id: &String| *id == to.id || to.id.starts_with('=');
+        defined.iter().any(|(kind, id)| *kind == to.kind && is_target(id))
+            || changed.iter().any(|model| model.name == to.id)
+    };
+    changed.iter().flat_map(bindings).next().is_some()
+        || all.iter().flat_map(bindings).any(is_changed)
+}
