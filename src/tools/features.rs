@@ -7,18 +7,18 @@ use beegate_model::Millis;
 type DryRun = fn(Millis, CamundaVersion, Vec<(String, Vec<u8>)>) -> Result<(), String>;
 
 #[cfg(feature = "broker")]
-pub(super) const DRY_RUN: Option<DryRun> = Some(beegate_broker::dry_run);
+pub(crate) const DRY_RUN: Option<DryRun> = Some(beegate_broker::dry_run);
 #[cfg(not(feature = "broker"))]
-pub(super) const DRY_RUN: Option<DryRun> = None;
+pub(crate) const DRY_RUN: Option<DryRun> = None;
 
 /// The end of an error that suggests the candidate which `name` probably misspells; else empty.
-pub(super) fn did_you_mean(name: &str, candidates: &[String]) -> String {
+pub(crate) fn did_you_mean(name: &str, candidates: &[String]) -> String {
     let similar = beegate_model::text::similar(name, candidates.iter().map(String::as_str));
     similar.map(|other| format!("; did you mean {other}?")).unwrap_or_default()
 }
 
 /// The message for something that needs the embedded broker.
-pub(super) fn needs_broker(what: &str) -> String {
+pub(crate) fn needs_broker(what: &str) -> String {
     format!(
         "{what} needs the embedded broker, and this beegate was built without it (cargo feature \
          `broker`)"

@@ -19,12 +19,14 @@ mod library;
 mod logging;
 mod metrics;
 mod mistakes;
+mod page;
 mod processes;
 mod proxy;
 mod reload;
 mod security;
 mod test_command;
 mod trees;
+mod variables;
 mod verify;
 
 use harness::process;

@@ -23,7 +23,7 @@ fn jobs_says_why_it_did_nothing() {
     let locked = dev.fails("jobs charge --complete {}", 1);
     assert_has(&locked, &format!("job {job} is locked by the worker 'beegate jobs'"));
 
-    let failed = dev.ok(&format!("jobs --key {job} --fail closed"));
+    let failed = dev.fails(&format!("jobs --key {job} --fail closed"), 0);
     assert_has(
         &failed,
         &format!("job {job} of type charge at step in instance {instance} has failed"),
@@ -143,13 +143,19 @@ async fn jobs_warns_of_what_it_could_not_look_up() {
     // A REST API that finds a job, and fails all other requests.
     let rest = mock::serve(|request| {
         let status = if request.url.path() == "/v2/jobs/search" { 200 } else { 500 };
-        Response::new(status).set_body_json(json!({"items": [{"jobKey": "1"}]}))
+        Response::new(status).set_body_json(json!({"items": [{
+            "jobKey": "1", "type": "a", "state": "CREATED", "retries": 1, "tenantId": "t",
+            "processDefinitionKey": 2, "processDefinitionId": "a", "processInstanceKey": 3,
+            "elementInstanceKey": 4,
+        }]}))
     });
     let commands = move || {
         let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
         dev.instance("a", "{}");
         let (job, grpc) = (dev.first("jobs", "jobKey"), dev.address("grpc"));
         let throw = format!("jobs a --throw E --address {grpc} --rest-address {rest}");
+        let publish = throw.replace("jobs a --throw E", "publish m");
+        assert_has(&dev.fails(&publish, 0), "has reached: the gateway returned 500");
         let warning = format!("cannot check whether job {job} has an incident");
         assert_has(&dev.fails(&throw, 0), &warning);
         assert_has(
@@ -158,4 +164,17 @@ async fn jobs_warns_of_what_it_could_not_look_up() {
         );
     };
     tokio::task::spawn_blocking(commands).await.expect("the commands warn");
+}
+
+#[test]
+fn invalid_variables_leave_no_job_locked() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    dev.instance("a", "{}");
+    // The second is JSON, which only the gateway refuses.
+    for invalid in ["{done:true}", r#"{"a":123456789012345678901234567890}"#] {
+        dev.fails(&format!("jobs a --complete {invalid}"), 2);
+    }
+    let job: serde_json::Value =
+        serde_json::from_str(&dev.ok("jobs a --complete {}")).expect("JSON in a pipe");
+    assert_eq!((&job["elementId"], &job["retries"]), (&json!("step"), &json!(3)));
 }

@@ -79,6 +79,8 @@ pub(in crate::http) struct Target {
     pub(in crate::http) access: Access,
     /// Whether the request changes nothing and may therefore be sent twice.
     pub(super) safe: bool,
+    /// Whether the gateway wrote the body and reads the response, whatever the client accepts.
+    pub(super) is_own: bool,
     /// The row of the HTTP metrics.
     pub(in crate::http) index: usize,
     pub(in crate::http) operation: Operation,
@@ -96,6 +98,7 @@ impl Target {
             path: path.to_owned(),
             query: query.map(str::to_owned),
             access: Access::Gateway,
+            is_own: false,
             index: 0,
             operation: Operation::unknown("other"),
             key: None,
@@ -115,6 +118,11 @@ impl Target {
             _ => &normal,
         };
         Ok(Self::internal(request.method().clone(), path, request.uri().query()))
+    }
+
+    /// The same target, for a response that the gateway reads itself.
+    pub(in crate::http) fn own(self) -> Self {
+        Self { is_own: true, ..self }
     }
 }
 
@@ -266,6 +274,7 @@ impl Routes {
             query: None,
             access: if session || is_public { Access::Open } else { access },
             safe,
+            is_own: false,
             index,
             operation: CallKind::Forwarded { changes: !safe }
                 .operation(METHODS[method_index], name),

@@ -22,12 +22,6 @@ pub fn prefix(text: &str, limit: usize) -> &str {
     text.char_indices().nth(limit).map_or(text, |(end, _)| &text[..end])
 }
 
-/// The name of an element on one line, or its id if it has none.
-pub fn label(name: Option<&str>, id: &str) -> String {
-    let words: Vec<&str> = name.unwrap_or_default().split_whitespace().collect();
-    if words.is_empty() { id.to_owned() } else { words.join(" ") }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
