@@ -8,24 +8,24 @@ use std::time::Duration;
 use crate::shared::Shared;
 use crate::ticket::Responded;
 use beegate_error::GatewayError;
-use beegate_model::Key;
+use beegate_model::{Backoff, Key};
 use beegate_routing::workers::Outcome;
 
-/// Bounds of the pause between two attempts. Between them it is as long as the wait so far.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+const PAUSE: Backoff =
+    Backoff { first: Duration::from_millis(10), max: Duration::from_millis(500) };
 
 /// A command for a job. Dropping it without a response, as when its client's deadline passes,
 /// records a failure.
 pub(super) struct PendingResult<'a> {
     shared: &'a Shared,
     intended: Option<(Key, Outcome)>,
+    refusals: u32,
     waited: Duration,
 }
 
 impl<'a> PendingResult<'a> {
     pub fn new(shared: &'a Shared, intended: (Key, Outcome)) -> Self {
-        Self { shared, intended: Some(intended), waited: Duration::ZERO }
+        Self { shared, intended: Some(intended), refusals: 0, waited: Duration::ZERO }
     }
 
     /// Returns the pause before another attempt if the gateway had no room for this one, which
@@ -36,7 +36,8 @@ impl<'a> PendingResult<'a> {
             && dispatch.broker.is_none()
             && self.waited < self.shared.config().cluster.request_timeout
         {
-            let pause = self.waited.clamp(PAUSE_MIN, PAUSE_MAX);
+            self.refusals += 1;
+            let pause = PAUSE.delay(self.refusals);
             self.waited += pause;
             return Some(pause);
         }

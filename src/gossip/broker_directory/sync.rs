@@ -4,16 +4,16 @@
 //! broker that still has ours settles that. Ours is given up only if all have another.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use beegate_model::{BrokerId, Millis};
+use beegate_model::{Backoff, BrokerId, Millis};
 
 /// Interval between requests while all brokers are confirmed. Brokers publish a change to only two
 /// members, so the others have to poll.
 const INTERVAL: Millis = Millis(10_000);
 /// Bounds of the delay between attempts otherwise. A broker rejects requests from a member that it
 /// has not met yet, so the first attempt often fails.
-const RETRY_MIN: Millis = Millis(50);
-const RETRY_MAX: Millis = Millis(1_000);
+const RETRY: Backoff = Backoff { first: Duration::from_millis(50), max: Duration::from_secs(1) };
 
 /// The outcome of a request for the configuration.
 #[derive(Clone, Copy, Debug)]
@@ -50,7 +50,8 @@ pub(super) struct SyncSchedule {
     in_flight: bool,
     /// When the last request ended.
     ended: Millis,
-    retry_delay: Millis,
+    /// Requests since the last new doubt.
+    attempts: u32,
 }
 
 impl SyncSchedule {
@@ -60,7 +61,7 @@ impl SyncSchedule {
         if peer.standing == Standing::Confirmed {
             *peer = Peer { standing: Standing::Unconfirmed, asked: None };
         }
-        self.retry_delay = Millis(0);
+        self.attempts = 0;
     }
 
     pub(super) fn remove(&mut self, broker: BrokerId) {
@@ -77,7 +78,7 @@ impl SyncSchedule {
     pub(super) fn dissent(&mut self, broker: BrokerId) -> bool {
         let Some(peer) = self.peers.get_mut(&broker) else { return false };
         if peer.standing != Standing::Dissenting {
-            self.retry_delay = Millis(0);
+            self.attempts = 0;
         }
         peer.standing = match peer.standing {
             Standing::Confirmed => Standing::Unconfirmed,
@@ -93,7 +94,11 @@ impl SyncSchedule {
 
     /// When the next request is due, unless one is in flight or there is no broker.
     pub(super) fn due(&self) -> Option<Millis> {
-        let delay = if self.unconfirmed().is_empty() { INTERVAL } else { self.retry_delay };
+        let delay = match self.attempts {
+            _ if self.unconfirmed().is_empty() => INTERVAL,
+            0 => Millis(0),
+            attempts => RETRY.delay(attempts).into(),
+        };
         (!self.in_flight && !self.peers.is_empty()).then_some(self.ended + delay)
     }
 
@@ -109,7 +114,7 @@ impl SyncSchedule {
     /// Records the end of a request.
     pub(super) fn end(&mut self, now: Millis) {
         (self.in_flight, self.ended) = (false, now);
-        self.retry_delay = (self.retry_delay + self.retry_delay).clamp(RETRY_MIN, RETRY_MAX);
+        self.attempts = self.attempts.saturating_add(1);
     }
 }
 

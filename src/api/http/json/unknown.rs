@@ -16,7 +16,8 @@ pub(in crate::http) struct UnknownField {
 impl UnknownField {
     /// The field that the client may have meant.
     pub(in crate::http) fn similar(&self) -> Option<String> {
-        beegate_model::text::similar(self.path.rsplit('.').next()?, self.known.iter().copied()).map(str::to_owned)
+        beegate_model::text::similar(self.path.rsplit('.').next()?, self.known.iter().copied())
+            .map(str::to_owned)
     }
 }
 
