@@ -8,6 +8,7 @@ use beegate::tools::check::{self, CheckArguments};
 use beegate::tools::cli::{Arguments, Task};
 use beegate::tools::output::{escaped, print, warn};
 use beegate::{bootstrap, logging, tools};
+use beegate_model::event;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -71,15 +72,19 @@ fn serve(arguments: &Arguments, loaded: Loaded) -> ExitCode {
     }
     let dev = arguments.dev();
     if dev.is_none() && loaded.config.embedded_broker() {
-        log::info!(
-            "event=development_hint hint=\"for development, run `beegate dev`: it listens on \
-             loopback only and suits the newest clients\""
+        event!(
+            Info,
+            "development_hint",
+            hint = quoted(
+                "for development, run `beegate dev`: it listens on loopback \
+                 only and suits the newest clients"
+            )
         );
     }
     match bootstrap::run(&LiveConfig::new(loaded, Some(arguments.loader())), dev) {
         Ok(()) => return ExitCode::SUCCESS,
         Err(error) if dev.is_some() => warn(error),
-        Err(error) => log::error!("event=failed cause=\"{error}\""),
+        Err(error) => event!(Error, "failed", cause = quoted(error)),
     }
     ExitCode::FAILURE
 }

@@ -11,16 +11,17 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
+use parking_lot::Mutex;
 
 use crate::idempotency::Idempotency;
 use crate::jobs::Jobs;
 use crate::jobs::streams;
 use crate::shared::{BrokerEvent, Shared};
 use crate::submitter::Submitter;
-use beegate_model::ClusterView;
+use beegate_model::{ClusterView, event};
 use beegate_net::{Handlers, Message, Responder};
 use beegate_wire::sbe::Message as _;
 use beegate_wire::sbe::stream::PushStreamRequest;
@@ -109,7 +110,7 @@ impl Paths {
             return path.shared.publish(view);
         }
         let Some(start) = self.inner.start.get() else { return };
-        let mut started = self.inner.started.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut started = self.inner.started.lock();
         let other = started.entry(Arc::clone(group)).or_insert_with(|| Other::new(start(group)));
         let other = other.clone();
         drop(started);
@@ -117,7 +118,7 @@ impl Paths {
         if self.inner.retired.load(Relaxed) {
             other.path.jobs.retire();
         }
-        log::info!("event=physical_tenant_found name={group:?}");
+        event!(Info, "physical_tenant_found", name = escaped(group));
         self.change(|found| {
             found.insert(Arc::clone(group), other.clone());
         });
@@ -146,7 +147,7 @@ impl Paths {
         }
         self.change(|found| found.retain(|group, _| keep(group)));
         for (group, other) in gone {
-            log::info!("event=physical_tenant_gone name={group:?}");
+            event!(Info, "physical_tenant_gone", name = escaped(group));
             other.path.jobs.end();
         }
     }
@@ -162,7 +163,7 @@ impl Paths {
     /// See [`Jobs::retire`].
     pub fn retire(&self) {
         self.inner.retired.store(true, Relaxed);
-        let started = self.inner.started.lock().unwrap_or_else(PoisonError::into_inner);
+        let started = self.inner.started.lock();
         started.values().for_each(|other| other.path.jobs.retire());
     }
 

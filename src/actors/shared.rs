@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
+use parking_lot::{Mutex, RwLock};
 
 use crate::admission::budget::Budget;
 use crate::admission::permits::Admission;
@@ -23,6 +24,7 @@ use beegate_gossip::Change;
 use beegate_metrics::{self as metrics, RequestMetrics};
 use beegate_model::{
     BrokerId, ClusterView, CommandKind, DEFAULT_GROUP, Millis, PHYSICAL_TENANT, PartitionId, Reply,
+    event,
 };
 use beegate_request_log::RequestLog;
 use beegate_routing::{QueueTime, RetryPolicy};
@@ -203,15 +205,13 @@ impl Shared {
         self.job_rules().reconfigure(&config);
         let config = Arc::new(config);
         self.inner.common.config.store(Arc::clone(&config));
-        let listeners =
-            self.inner.common.config_listeners.read().unwrap_or_else(PoisonError::into_inner);
+        let listeners = self.inner.common.config_listeners.read();
         listeners.iter().for_each(|listener| listener(&config));
     }
 
     /// Calls `listener` with each new configuration. It must not block, and is never removed.
     pub fn on_config(&self, listener: impl Fn(&Config) + Send + Sync + 'static) {
-        let listeners = self.inner.common.config_listeners.write();
-        listeners.unwrap_or_else(PoisonError::into_inner).push(Box::new(listener));
+        self.inner.common.config_listeners.write().push(Box::new(listener));
     }
 
     /// The clock.
@@ -259,7 +259,7 @@ impl Shared {
     /// The budget of commands in flight to a partition, with a cache for one thread.
     #[must_use]
     pub(super) fn partition_budget(&self, id: PartitionId) -> Budget {
-        let mut budgets = self.inner.budgets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut budgets = self.inner.budgets.lock();
         budgets.entry(id).or_insert_with(|| self.admission().partition_budget()).with_cache()
     }
 
@@ -324,7 +324,7 @@ impl Shared {
     /// Publishes a cluster view and notifies the listeners. Only the topology calls this.
     pub(super) fn publish(&self, view: Arc<ClusterView>) {
         self.inner.view.store(Arc::clone(&view));
-        let listeners = self.inner.view_listeners.read().unwrap_or_else(PoisonError::into_inner);
+        let listeners = self.inner.view_listeners.read();
         listeners.iter().for_each(|listener| listener(&view));
     }
 
@@ -336,19 +336,17 @@ impl Shared {
     /// Calls `listener` with each new view, on the topology's thread. It must not block, and is
     /// never removed.
     pub fn on_view(&self, listener: impl Fn(&Arc<ClusterView>) + Send + Sync + 'static) {
-        let listeners = self.inner.view_listeners.write();
-        listeners.unwrap_or_else(PoisonError::into_inner).push(Box::new(listener));
+        self.inner.view_listeners.write().push(Box::new(listener));
     }
 
     /// Calls `listener` for each broker that joins or leaves, after the corresponding view was
     /// published. The rules of [`Shared::on_view`] apply.
     pub fn on_broker(&self, listener: impl Fn(&BrokerEvent) + Send + Sync + 'static) {
-        let listeners = self.inner.broker_listeners.write();
-        listeners.unwrap_or_else(PoisonError::into_inner).push(Box::new(listener));
+        self.inner.broker_listeners.write().push(Box::new(listener));
     }
 
     pub(super) fn publish_broker_event(&self, event: &BrokerEvent) {
-        let listeners = self.inner.broker_listeners.read().unwrap_or_else(PoisonError::into_inner);
+        let listeners = self.inner.broker_listeners.read();
         listeners.iter().for_each(|listener| listener(event));
     }
 
@@ -378,14 +376,14 @@ impl Shared {
     /// Sets the receiver of jobs that arrive late. Only the first call has an effect.
     pub fn on_late_jobs(&self, hook: LateJobs) {
         if self.inner.late_jobs.set(hook).is_err() {
-            log::error!("event=late_jobs_hook_set_twice");
+            event!(Error, "late_jobs_hook_set_twice");
         }
     }
 
     pub(super) fn late_jobs(&self, partition: PartitionId, reply: Reply, sent: Millis) {
         match self.inner.late_jobs.get() {
             Some(hook) => hook(partition, reply, sent),
-            None => log::warn!("event=late_jobs_dropped partition={partition}"),
+            None => event!(Warn, "late_jobs_dropped", partition),
         }
     }
 }

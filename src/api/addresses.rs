@@ -5,7 +5,9 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// The connection counts of one frontend.
 #[derive(Debug)]
@@ -36,7 +38,7 @@ impl Addresses {
             return Some(Counted(None));
         }
         let address = address.to_canonical();
-        let mut open = self.open();
+        let mut open = self.open.lock();
         let count = open.entry(address).or_insert(0);
         if *count >= self.limit {
             return None;
@@ -44,16 +46,12 @@ impl Addresses {
         *count += 1;
         Some(Counted(Some((Arc::clone(self), address))))
     }
-
-    fn open(&self) -> MutexGuard<'_, BTreeMap<IpAddr, usize>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for Counted {
     fn drop(&mut self) {
         let Some((addresses, address)) = self.0.take() else { return };
-        let mut open = addresses.open();
+        let mut open = addresses.open.lock();
         if let Some(count) = open.get_mut(&address) {
             *count -= 1;
             if *count == 0 {
@@ -77,9 +75,9 @@ mod tests {
         let _other = addresses.enter(other).expect("of another address");
         drop(held);
         assert!(addresses.enter(one).is_some(), "a closed connection frees its slot");
-        assert_eq!(addresses.open().len(), 1);
+        assert_eq!(addresses.open.lock().len(), 1);
         let free = Addresses::new(0);
         let all: Vec<_> = (0..10).map(|_| free.enter(one)).collect();
-        assert!(all.iter().all(Option::is_some) && free.open().is_empty());
+        assert!(all.iter().all(Option::is_some) && free.open.lock().is_empty());
     }
 }

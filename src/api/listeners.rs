@@ -9,6 +9,8 @@ use std::time::Duration;
 use socket2::{Domain, Socket, Type};
 use tokio::net::TcpStream;
 
+use beegate_model::event;
+
 /// The listen backlog.
 const BACKLOG: i32 = 2048;
 /// How long TCP handshakes in progress get to finish before a port closes. Enough for a local
@@ -78,13 +80,13 @@ pub(crate) async fn accept(
 pub(crate) async fn close(listeners: Vec<tokio::net::TcpListener>) -> Vec<(TcpStream, SocketAddr)> {
     #[cfg(target_os = "linux")]
     if let Err(error) = listeners.iter().try_for_each(drop_syns) {
-        log::debug!("event=syn_filter_refused cause=\"{error}\"");
+        event!(Debug, "syn_filter_refused", cause = quoted(error));
     }
     tokio::time::sleep(ROUND_TRIP).await;
     let mut late = Vec::new();
     for listener in listeners {
         if let Err(error) = empty_backlog(listener, &mut late) {
-            log::warn!("event=backlog_not_accepted cause=\"{error}\"");
+            event!(Warn, "backlog_not_accepted", cause = quoted(error));
         }
     }
     late

@@ -20,6 +20,7 @@ use tokio_util::task::TaskTracker;
 
 use super::listeners;
 use beegate_actors::gateway::{Gateway, ServingThread};
+use beegate_model::event;
 
 /// Pause after a failed accept, which usually means that file descriptors ran out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -180,7 +181,7 @@ impl Accept {
         let bound: io::Result<Vec<_>> = bound.into_iter().map(TcpListener::from_std).collect();
         let listeners = match bound {
             Ok(listeners) => listeners,
-            Err(error) => return log::error!("event=http_not_accepted cause=\"{error}\""),
+            Err(error) => return event!(Error, "http_not_accepted", cause = quoted(error)),
         };
         let permits = Arc::new(Semaphore::new(self.port.connections.min(Semaphore::MAX_PERMITS)));
         let end = self.handle.end.clone();
@@ -197,7 +198,7 @@ impl Accept {
             match accepted {
                 Some((Ok((stream, _)), permit)) => self.pass(stream, permit, &service),
                 Some((Err(error), _)) => {
-                    log::warn!("event=http_not_accepted cause=\"{error}\"");
+                    event!(Warn, "http_not_accepted", cause = quoted(error));
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
                 None => break,
@@ -231,7 +232,7 @@ impl Accept {
         // Deregister the socket, so that the serving thread can register it.
         let stream = match stream.into_std() {
             Ok(stream) => stream,
-            Err(error) => return log::warn!("event=http_not_accepted cause=\"{error}\""),
+            Err(error) => return event!(Warn, "http_not_accepted", cause = quoted(error)),
         };
         let thread = self.port.threads.next(&self.gateway);
         if self.workers.len() <= thread.number {
@@ -268,7 +269,7 @@ async fn work<S>(
     open.close();
     while let Some(first) = connections.recv().await {
         let Ok(service) = factory().new_service(()).await else {
-            return log::error!("event=http_service_not_made");
+            return event!(Error, "http_service_not_made");
         };
         let (service, mut next) = (Rc::new(service), Some(first));
         while let Some((stream, thread, permit)) = next {
@@ -294,7 +295,7 @@ async fn work<S>(
 async fn serve(service: Rc<impl Service<TcpStream>>, stream: std::net::TcpStream) {
     let stream = match TcpStream::from_std(stream) {
         Ok(stream) => stream,
-        Err(error) => return log::warn!("event=http_not_accepted cause=\"{error}\""),
+        Err(error) => return event!(Warn, "http_not_accepted", cause = quoted(error)),
     };
     if std::future::poll_fn(|cx| service.poll_ready(cx)).await.is_ok() {
         // The service reports its errors itself.

@@ -10,10 +10,11 @@ use std::collections::HashMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::num::NonZeroU32;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use ring::{hmac, pbkdf2};
 use tokio::sync::watch;
@@ -255,11 +256,11 @@ enum Lookup {
 impl Shared {
     fn cache(&self) -> MutexGuard<'_, Cache> {
         // The state is consistent at every point where a panic can occur.
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cache.lock()
     }
 
     fn waiting(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 
     /// Waits for the next job; `None` after the shutdown.
@@ -272,7 +273,7 @@ impl Shared {
             if let Some(job) = waiting.jobs.pop() {
                 return Some(job);
             }
-            waiting = self.wakeup.wait(waiting).unwrap_or_else(PoisonError::into_inner);
+            self.wakeup.wait(&mut waiting);
         }
     }
 

@@ -2,9 +2,10 @@
 //! and a caller's tenants on request.
 
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use http::Uri;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -13,6 +14,7 @@ use super::client::{Client, FetchError};
 use super::core::jwks::{self, Key};
 use super::core::keys::{KeyCache, Lookup};
 use super::core::tenants;
+use beegate_model::event;
 use beegate_runtime::clock::Clock;
 use beegate_runtime::task;
 
@@ -104,13 +106,9 @@ impl Keys {
         }
     }
 
-    fn cache(&self) -> MutexGuard<'_, KeyCache> {
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Like [`KeyCache::lookup`], and starts the fetch if one is needed.
     pub(super) fn lookup(&self, id: Option<&str>, again: bool) -> Lookup {
-        let found = self.cache().lookup(id, again, self.clock.now());
+        let found = self.cache.lock().lookup(id, again, self.clock.now());
         if matches!(found, Lookup::Fetch) {
             self.wanted.notify_one();
         }
@@ -123,7 +121,7 @@ impl Keys {
     }
 
     fn fetched(&self, keys: Option<Vec<Key>>) {
-        let withdrawn = self.cache().fetched(keys, self.clock.now());
+        let withdrawn = self.cache.lock().fetched(keys, self.clock.now());
         if withdrawn {
             (self.on_withdrawn)();
         }
@@ -138,8 +136,8 @@ impl Fetch {
     async fn run(mut self, provider: Arc<Provider>) {
         let result = provider.keys().await;
         match &result {
-            Ok(keys) => log::debug!("event=identity_keys_fetched count={}", keys.len()),
-            Err(e) => log::warn!("event=identity_keys_not_fetched cause=\"{e}\""),
+            Ok(keys) => event!(Debug, "identity_keys_fetched", count = keys.len()),
+            Err(e) => event!(Warn, "identity_keys_not_fetched", cause = quoted(e)),
         }
         if let Some(keys) = self.0.take() {
             keys.fetched(result.ok());
@@ -182,11 +180,11 @@ async fn run(
     let mut running = JoinSet::new();
     let mut finished = keys.fetches();
     loop {
-        let due = keys.cache().refresh_at().map(|at| keys.clock.until(at));
+        let due = keys.cache.lock().refresh_at().map(|at| keys.clock.until(at));
         let fetch = tokio::select! {
             () = keys.wanted.notified() => true,
             () = tokio::time::sleep(due.unwrap_or_default()), if due.is_some() => {
-                keys.cache().begin(keys.clock.now())
+                keys.cache.lock().begin(keys.clock.now())
             }
             // The next refresh is now due at a different time.
             _ = finished.changed() => false,

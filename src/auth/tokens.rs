@@ -3,13 +3,14 @@
 //! A verified token is cached by its digest until it expires, so only its first call costs a
 //! signature check.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use hashlink::LruCache;
 use http::Uri;
+use parking_lot::{Mutex, MutexGuard};
 use ring::digest;
 use tokio::sync::{mpsc, oneshot};
 
@@ -27,7 +28,7 @@ use super::identity::{Identity, StartError, union};
 use super::provider::{self, KeySource, Keys, Provider, TenantsRequest};
 use super::subject::SharedSubject;
 use beegate_config::{AuthenticationMode, Config, IdentityProvider};
-use beegate_model::Millis;
+use beegate_model::{Millis, event};
 use beegate_runtime::clock::{self, Clock, whole_millis};
 use beegate_tls::Egress;
 
@@ -76,12 +77,8 @@ struct Cached {
 
 impl Cached {
     fn tenants(&self) -> MutexGuard<'_, Tenants> {
-        self.tenants.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tenants.lock()
     }
-}
-
-fn locked(cache: &Mutex<Cache>) -> MutexGuard<'_, Cache> {
-    cache.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Tokens {
@@ -176,7 +173,7 @@ impl Tokens {
 
 /// Needed when a key is withdrawn or the tenant mapping changes.
 fn clear(cache: &Mutex<Cache>) {
-    let mut cache = locked(cache);
+    let mut cache = cache.lock();
     cache.generation += 1;
     cache.tokens.clear();
 }
@@ -213,14 +210,14 @@ impl Tokens {
         let mut digest = Digest::default();
         digest.copy_from_slice(digest::digest(&digest::SHA256, token.as_bytes()).as_ref());
         let (cached, generation) = {
-            let mut cache = locked(&self.cache);
+            let mut cache = self.cache.lock();
             (cache.tokens.get(&digest).cloned(), cache.generation)
         };
         if let Some(cached) = cached {
             if clock::wall() < cached.expires {
                 return Ok(cached);
             }
-            locked(&self.cache).tokens.remove(&digest);
+            self.cache.lock().tokens.remove(&digest);
             return Err(Refusal::Expired);
         }
         let parsed = Token::parse(token)?;
@@ -237,7 +234,7 @@ impl Tokens {
             tenants: Mutex::default(),
             fetching: tokio::sync::Mutex::default(),
         });
-        let mut cache = locked(&self.cache);
+        let mut cache = self.cache.lock();
         // Calls that waited for the keys together share one entry, so only one of them fetches
         // tenants.
         if let Some(first) = cache.tokens.get(&digest) {
@@ -332,7 +329,7 @@ impl Tokens {
         let claim =
             |at| self.warned.compare_exchange(at, now, Ordering::Relaxed, Ordering::Relaxed);
         if now - before >= WARNING_INTERVAL && claim(before).is_ok() {
-            log::warn!("event=tenants_not_learned cause=\"{error}\"");
+            event!(Warn, "tenants_not_learned", cause = quoted(error));
         }
     }
 }

@@ -10,6 +10,7 @@ use beegate_api::admin::{BrokerProblem, EVENTS, Lifecycle, Observation, TestBrok
 use beegate_api::http::DocumentStore;
 use beegate_broker::{self as broker, BrokerError, BrokerHandle};
 use beegate_config::Config;
+use beegate_model::event;
 use beegate_tools::dev::{Addresses, DevArguments};
 
 /// How long the ports stay closed while the gateway looks for the embedded broker.
@@ -169,6 +170,6 @@ async fn wait_for_leaders(gateway: &Gateway, partitions: u16) {
         }
     };
     if tokio::time::timeout(LEADERS_TIMEOUT, known).await.is_err() {
-        log::warn!("event=embedded_broker_not_found timeout_ms={}", LEADERS_TIMEOUT.as_millis());
+        event!(Warn, "embedded_broker_not_found", timeout_ms = LEADERS_TIMEOUT.as_millis());
     }
 }

@@ -110,7 +110,7 @@ pub fn run(live: &LiveConfig, dev: Option<&DevArguments>) -> Result<(), RunError
         (Some(embedded), Err(_)) => embedded.abandon(),
         (None, _) => {}
     }
-    log::info!("event=stopped");
+    event!(Info, "stopped");
     result
 }
 
@@ -126,7 +126,7 @@ async fn serve(
     let (failed, mut failures) = mpsc::unbounded_channel();
     let fatal = Fatal::new(move |cause| {
         if failed.send(cause.to_owned()).is_err() {
-            log::error!("event=fatal_after_stop cause=\"{cause}\"");
+            event!(Error, "fatal_after_stop", cause = quoted(cause));
         }
     });
     let options = match &embedded {
@@ -177,7 +177,7 @@ async fn serve(
     tokio::select! {
         () = frontends.stop(plan, shutdown) => {}
         name = signals.repeated(signals_to_abort) => {
-            log::warn!("event=stopping_now cause=\"second {name}\"");
+            event!(Warn, "stopping_now", cause = quoted(format!("second {name}")));
         }
     }
     reloading.abort();
@@ -195,7 +195,7 @@ fn log_start(took: Duration, addresses: Addresses) {
 /// Notifies the service manager, if there is one (`Type=notify`).
 fn notify_systemd(state: NotifyState<'_>) {
     if let Err(error) = sd_notify::notify(&[state]) {
-        log::warn!("event=service_manager_not_told cause=\"{error}\"");
+        event!(Warn, "service_manager_not_told", cause = quoted(error));
     }
 }
 
@@ -275,7 +275,7 @@ impl Signals {
     async fn repeated(&mut self, count: u32) -> &'static str {
         for _ in 1..count {
             let name = self.next().await;
-            log::info!("event=stopping_already cause={name}");
+            event!(Info, "stopping_already", cause = name);
         }
         self.next().await
     }
@@ -393,7 +393,7 @@ impl Frontends {
     async fn stop(self, plan: ShutdownPlan, actors: Shutdown) {
         let ShutdownPlan { cause, delay, timeout, .. } = plan;
         let millis = |span: Duration| span.as_millis();
-        log::info!("event=announcing cause=\"{cause}\" delay_ms={}", millis(delay));
+        event!(Info, "announcing", cause = quoted(cause), delay_ms = millis(delay));
         self.lifecycle.announce(&cause);
         self.grpc.announce_end();
         self.fleet.leave();
@@ -401,9 +401,9 @@ impl Frontends {
         let started = Instant::now();
         // Before any GOAWAY: workers reconnect at once, and must not reach a port that is closing.
         if tokio::time::timeout(CUT_OFF, self.close_ports()).await.is_err() {
-            log::warn!("event=ports_close_late");
+            event!(Warn, "ports_close_late");
         }
-        log::info!("event=draining cause=\"{cause}\" timeout_ms={}", millis(timeout));
+        event!(Info, "draining", cause = quoted(cause), timeout_ms = millis(timeout));
         self.lifecycle.drain(&cause);
         actors.retire();
         let rest = async {
@@ -415,13 +415,13 @@ impl Frontends {
         // The gRPC frontend aborts its remaining calls after the same timeout.
         let frontends = async { tokio::join!(stopped.cancelled(), rest) };
         if tokio::time::timeout(timeout + CUT_OFF, frontends).await.is_err() {
-            log::warn!("event=requests_cut_off");
+            event!(Warn, "requests_cut_off");
         }
         let left = actors.stop(timeout.saturating_sub(started.elapsed()).max(CUT_OFF)).await;
         if left > 0 {
-            log::warn!("event=commands_cut_off count={left}");
+            event!(Warn, "commands_cut_off", count = left);
         }
-        log::info!("event=drained took_ms={}", millis(started.elapsed()));
+        event!(Info, "drained", took_ms = millis(started.elapsed()));
         if let Some(admin) = &self.admin {
             admin.handle.stop(false).await;
         }

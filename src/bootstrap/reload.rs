@@ -2,8 +2,9 @@
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::signal::unix::Signal;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -13,7 +14,7 @@ use beegate_auth::Authenticator;
 use beegate_config::{LiveConfig, Reloaded};
 use beegate_logging as logging;
 use beegate_metrics::{Exposition, Kind, Source};
-use beegate_model::Millis;
+use beegate_model::{Millis, event};
 use beegate_runtime::clock;
 use beegate_runtime::task;
 
@@ -70,13 +71,9 @@ pub(super) fn start(
 struct Seen(Arc<Mutex<Option<String>>>);
 
 impl Seen {
-    fn lock(&self) -> MutexGuard<'_, Option<String>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// A missing file is probably being replaced.
     fn is_outdated_by(&self, text: Option<&str>) -> bool {
-        text.is_some() && text != self.lock().as_deref()
+        text.is_some() && text != self.0.lock().as_deref()
     }
 
     /// Returns whether the file has changed. Reading may block for a long time on a network file
@@ -85,7 +82,7 @@ impl Seen {
         let live = live.clone();
         let text = tokio::task::spawn_blocking(move || live.file_text()).await.ok().flatten();
         let changed = self.is_outdated_by(text.as_deref());
-        *self.lock() = text;
+        *self.0.lock() = text;
         changed
     }
 }
@@ -134,7 +131,7 @@ fn watch_file(live: LiveConfig, seen: Seen) -> mpsc::Receiver<()> {
         }
     };
     if let Err(error) = std::thread::Builder::new().name("reload".to_owned()).spawn(watch) {
-        log::error!("event=configuration_not_watched cause=\"{error}\"");
+        event!(Error, "configuration_not_watched", cause = quoted(error));
     }
     changes
 }
@@ -158,7 +155,7 @@ async fn reload(
             gateway.reconfigure(config);
         }
         Ok(Reloaded::Unchanged | Reloaded::Refused(_)) => {}
-        Err(error) => log::error!("event=configuration_not_reloaded cause=\"{error}\""),
+        Err(error) => event!(Error, "configuration_not_reloaded", cause = quoted(error)),
     }
 }
 

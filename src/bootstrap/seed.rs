@@ -11,6 +11,7 @@ use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_model::{
     Command, CommandKind, DEFAULT_TENANT, Frontend, Key, PartitionId, RejectionType, Reply, Route,
+    event,
 };
 use beegate_tools::models::{self, Deployed, Model, ModelError};
 use beegate_wire::msgpack::json::{JsonDialect, document_from_json};
@@ -85,7 +86,7 @@ impl Seed {
             ));
         }
         if !config.data.is_empty() && beegate_broker::has_data(Path::new(&config.data)) {
-            log::warn!("event=not_seeded cause=\"{} already has data\"", config.data);
+            event!(Warn, "not_seeded", cause = quoted(format!("{} already has data", config.data)));
             return Ok(None);
         }
         let given = Path::new(&config.seed);
@@ -153,7 +154,7 @@ impl Seed {
                     .map_err(|error| seed_error(&process, error))?;
             }
         }
-        log::info!("event=seeded files={files} instances={instances}");
+        event!(Info, "seeded", files, instances);
         Ok(())
     }
 }

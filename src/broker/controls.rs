@@ -14,7 +14,7 @@ use super::partition::entry::{CLOCK, Entry};
 use super::partition::{Partition, PurgeBarrier};
 use super::time::ClockChange;
 use super::unavailable::Unavailable;
-use beegate_model::Millis;
+use beegate_model::{Millis, event};
 use beegate_wire::configuration::{GOSSIP_SUBJECT, encode};
 
 /// Delay between attempts to record the end of a purge.
@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 pub(crate) async fn initialize(context: &Context) {
     context.publish_cluster_wide();
     if let Err(error) = context.authority.initialize().await {
-        log::error!("event=default_roles_not_created cause=\"{error}\"");
+        event!(Error, "default_roles_not_created", cause = quoted(error));
     }
 }
 
@@ -178,7 +178,7 @@ impl Controls {
 
     async fn end_purging(&self) {
         while let Err(reason) = self.set_purging(false).await {
-            log::error!("event=purge_not_ended cause=\"{reason}\"");
+            event!(Error, "purge_not_ended", cause = quoted(reason));
             tokio::time::sleep(PAUSE).await;
         }
     }
@@ -190,10 +190,10 @@ impl Controls {
         for known in &node.membership.members().others {
             let address = &known.member.address;
             if let Err(error) = node.messenger.send(address, GOSSIP_SUBJECT, payload.clone()) {
-                log::debug!("event=purge_not_told member={address} error=\"{error}\"");
+                event!(Debug, "purge_not_told", member = address, error = quoted(error));
             }
         }
-        log::info!("event=purged change={id}");
+        event!(Info, "purged", change = id);
         id
     }
 }

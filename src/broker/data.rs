@@ -11,15 +11,15 @@
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rusqlite::Connection;
 
 use crate::partition::Leadership;
 use crate::partition::store::{Store, StoreError, failed};
 use beegate_config as config;
-use beegate_model::PartitionId;
+use beegate_model::{PartitionId, event};
 
 const INCOMPLETE: &str = "incomplete";
 /// The file that is locked while the directory is inspected or created.
@@ -114,7 +114,7 @@ impl DataDirectory {
     /// # Errors
     /// The marker cannot be removed.
     pub fn complete(&self) -> Result<(), StoreError> {
-        let lock = self.lock.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let lock = self.lock.lock().take();
         lock.map_or(Ok(()), |_lock| self.set_marker(&self.path.join(INCOMPLETE), false))
     }
 
@@ -133,7 +133,7 @@ impl DataDirectory {
             if is_empty && !self.existed { fs::remove_dir(&self.path) } else { Ok(()) }
         };
         if let Err(error) = discard() {
-            log::warn!("event=data_not_discarded path={} cause=\"{error}\"", self.path.display());
+            event!(Warn, "data_not_discarded", path = self.path.display(), cause = quoted(error));
         }
     }
 

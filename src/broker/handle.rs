@@ -10,7 +10,7 @@ use crate::data::DataDirectory;
 use crate::error::BrokerError;
 use crate::partition::{LeadError, Partition};
 use crate::server::Components;
-use beegate_model::{Millis, PartitionHealth};
+use beegate_model::{Millis, PartitionHealth, event};
 use beegate_wire::address::Address;
 
 /// A running broker. Dropping it stops the broker.
@@ -36,9 +36,7 @@ impl BrokerHandle {
         let node = &components.context.node;
         let command_address = node.command_address.clone();
         let internal_address = node.messenger.endpoint().advertised().clone();
-        log::info!(
-            "event=broker_started command_api={command_address} internal={internal_address}"
-        );
+        event!(Info, "broker_started", command_api = command_address, internal = internal_address);
         Self { command_address, internal_address, components, data, reads, stop, thread }
     }
 
@@ -139,7 +137,7 @@ impl BrokerHandle {
     pub fn stop(mut self) {
         self.stop.cancel();
         if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
-            log::error!("event=broker_panicked");
+            event!(Error, "broker_panicked");
         }
     }
 }

@@ -56,6 +56,7 @@ pub use beegate_feel as feel;
 pub use beegate_xml as xml;
 
 use beegate_config as config;
+use beegate_model::event;
 use beegate_runtime::task;
 
 use data::DataDirectory;
@@ -144,7 +145,7 @@ fn start_with<P: Processor>(
             }
             Err(error) => report(&ready, Err(error)),
         }
-        log::info!("event=broker_stopped");
+        event!(Info, "broker_stopped");
     };
     let thread = std::thread::Builder::new().name("broker".to_owned()).spawn(run)?;
     match started.recv().unwrap_or(Err(BrokerError::Ended)) {
@@ -153,7 +154,7 @@ fn start_with<P: Processor>(
         }
         Err(error) => {
             if thread.join().is_err() {
-                log::error!("event=broker_panicked");
+                event!(Error, "broker_panicked");
             }
             if let Some(data) = data {
                 data.discard_if_new();
@@ -203,6 +204,6 @@ fn check(config: &config::Broker) -> Result<(), BrokerError> {
 
 fn report<T>(ready: &mpsc::SyncSender<T>, result: T) {
     if ready.send(result).is_err() {
-        log::debug!("event=broker_start_abandoned");
+        event!(Debug, "broker_start_abandoned");
     }
 }

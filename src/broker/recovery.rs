@@ -18,7 +18,7 @@ use crate::partition::{
 };
 use crate::search::{self, Database, Retention, Search};
 use beegate_config as config;
-use beegate_model::PartitionId;
+use beegate_model::{PartitionId, event};
 use beegate_runtime::clock::Clock;
 
 /// The name of the search database in the data directory.
@@ -71,7 +71,7 @@ pub fn recover<P: Processor>(
     if let Some(data) = data.filter(|data| data.is_purging()) {
         logs.iter_mut().try_for_each(Recovered::purge)?;
         data.set_purging(false)?;
-        log::warn!("event=purge_completed cause=\"the broker had stopped during a purge\"");
+        event!(Warn, "purge_completed", cause = quoted("the broker had stopped during a purge"));
     }
     let now = Clock::system().now();
     let mut entries = logs.first_mut().map(Recovered::take_entries).unwrap_or_default();
@@ -124,10 +124,14 @@ fn import(file: &Path, is_expected: bool) -> Result<Vec<Entry>, StoreError> {
         });
     }
     if is_expected {
-        log::warn!(
-            "event=originals_lost file={} cause=\"it is missing, and an earlier release kept the \
-             only copy of {CONTENT} there\"",
-            file.display()
+        event!(
+            Warn,
+            "originals_lost",
+            file = file.display(),
+            cause = quoted(format!(
+                "it is missing, and an earlier release kept the only \
+                 copy of {CONTENT} there"
+            ))
         );
     }
     Ok(Vec::new())

@@ -30,7 +30,7 @@ use super::search::rebuild;
 use super::time::Time;
 use beegate_config as config;
 use beegate_gossip::Event;
-use beegate_model::{MemberId, PartitionId};
+use beegate_model::{MemberId, PartitionId, event};
 use beegate_net::membership::swim_config;
 use beegate_net::sockets::UdpSocket;
 use beegate_net::{
@@ -232,7 +232,7 @@ impl<P: Processor> Server<P> {
         // Only now, because request ids are derived from the system's time.
         if let Some(setting) = clock {
             components.context.time.set(&setting);
-            log::info!("event=clock_restored now={}", components.context.time.now().0);
+            event!(Info, "clock_restored", now = components.context.time.now().0);
         }
         let node = &components.context.node;
         let announcement =

@@ -13,6 +13,7 @@ use crate::secret::{MASK, is_secret, printable};
 use crate::sources::encoding;
 use crate::sources::layers::Loaded;
 use crate::sources::loader::Loader;
+use beegate_model::event;
 
 /// The result of a reload.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -191,20 +192,20 @@ impl LiveConfig {
 
 fn log_outcome(outcome: &Reloaded, state: &State, cause: &str) {
     match outcome {
-        Reloaded::Unchanged => log::info!("event=configuration_unchanged cause={cause}"),
+        Reloaded::Unchanged => event!(Info, "configuration_unchanged", cause),
         Reloaded::Changed(keys) => {
-            log::info!("event=configuration_reloaded cause={cause} keys=\"{}\"", keys.join(","));
+            event!(Info, "configuration_reloaded", cause, keys = quoted(keys.join(",")));
         }
         Reloaded::Refused(errors) => {
             let errors = errors.join("; ");
-            log::error!("event=configuration_refused cause={cause} kept=old mistakes=\"{errors}\"");
+            event!(Error, "configuration_refused", cause, kept = "old", mistakes = quoted(errors));
             return;
         }
     }
     if !state.waiting.is_empty() {
         let waiting: Vec<String> =
             state.waiting.iter().map(|(key, why)| format!("{key} ({why})")).collect();
-        log::warn!("event=configuration_needs_restart keys=\"{}\"", waiting.join(", "));
+        event!(Warn, "configuration_needs_restart", keys = quoted(waiting.join(", ")));
     }
 }
 

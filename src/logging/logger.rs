@@ -2,17 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
-use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
 use arc_swap::ArcSwap;
 use log::kv::{Source, Value};
 use log::{Level, LevelFilter, Log, Metadata, Record};
+use parking_lot::Mutex;
 
 use crate::format::{self, SUPPRESSED};
 use crate::levels::{LevelError, Levels, level};
 use crate::limit::RateLimit;
 use beegate_config::{self as config, LogFormat};
+use beegate_model::event;
 use beegate_runtime::clock::{Clock, wall};
 
 static LOGGER: LazyLock<Logger> = LazyLock::new(Logger::new);
@@ -65,7 +67,7 @@ pub fn init(settings: &config::Log, rust_log: Option<&str>) -> Result<(), LogErr
     LOGGER.update(|current| *current = Settings { levels, format: settings.format });
     log::set_logger(&*LOGGER).map_err(|_| LogError::AlreadySet)?;
     if let Some(error) = ignored {
-        log::warn!("event=rust_log_ignored cause=\"{error}\"");
+        event!(Warn, "rust_log_ignored", cause = quoted(error));
     }
     Ok(())
 }
@@ -100,10 +102,6 @@ fn build(levels: &Levels, format: LogFormat) -> env_logger::Logger {
     builder.build()
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Logger {
     fn new() -> Self {
         let (levels, format) = (Levels::new(LevelFilter::Info), LogFormat::Text);
@@ -125,7 +123,7 @@ impl Logger {
     /// The current levels.
     #[must_use]
     pub fn levels(&self) -> Levels {
-        lock(&self.settings).levels.clone()
+        self.settings.lock().levels.clone()
     }
 
     /// Sets one logger's level; with `None` it inherits its level again.
@@ -142,7 +140,7 @@ impl Logger {
         if !matches!(parse_rust_log(rust_log), Ok(Some(_))) {
             match configured(settings) {
                 Ok(levels) => self.update(|current| current.levels = levels),
-                Err(error) => log::error!("event=log_levels_not_changed cause=\"{error}\""),
+                Err(error) => event!(Error, "log_levels_not_changed", cause = quoted(error)),
             }
         }
         self.errors_per_second.store(settings.errors_per_second, Relaxed);
@@ -150,7 +148,7 @@ impl Logger {
 
     /// Changes the settings and swaps in an `env_logger` built from them.
     fn update<T>(&self, change: impl FnOnce(&mut Settings) -> T) -> T {
-        let mut settings = lock(&self.settings);
+        let mut settings = self.settings.lock();
         let result = change(&mut settings);
         let inner = build(&settings.levels, settings.format);
         log::set_max_level(inner.filter());
@@ -167,7 +165,7 @@ impl Logger {
         }
         let site = (record.file_static().unwrap_or_default(), record.line().unwrap_or_default());
         let now = self.clock.now();
-        lock(&self.limits).entry(site).or_insert_with(|| RateLimit::new(now)).admit(max, now)
+        self.limits.lock().entry(site).or_insert_with(|| RateLimit::new(now)).admit(max, now)
     }
 }
 
@@ -194,13 +192,15 @@ impl Log for Logger {
     /// second.
     fn flush(&self) {
         let now = self.clock.now();
-        let overdue: Vec<(CallSite, u64)> = lock(&self.limits)
+        let overdue: Vec<(CallSite, u64)> = self
+            .limits
+            .lock()
             .iter_mut()
             .filter_map(|(site, limit)| Some((*site, limit.overdue(now)?)))
             .collect();
         for ((file, line), count) in overdue {
             // These lines passed the filter, so their count must not be filtered out.
-            let unfiltered = build(&Levels::new(LevelFilter::Warn), lock(&self.settings).format);
+            let unfiltered = build(&Levels::new(LevelFilter::Warn), self.settings.lock().format);
             let at = format!("{file}:{line}");
             let args = format_args!("event=log_lines_suppressed count={count} at={at}");
             let fields = [("count", Value::from(count)), ("at", Value::from_display(&at))];

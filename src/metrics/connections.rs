@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use super::text::{Exposition, Kind, Source};
+use beegate_model::event;
 
 /// Why a connection was refused or closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -124,12 +125,9 @@ impl Connections {
         let (frontend, label) = (self.frontend, reason.label());
         if !reason.is_fault() {
             counter.count.fetch_add(1, Relaxed);
-            log::debug!("event=connection_ended frontend={frontend} reason={label} peer={peer}");
+            event!(Debug, "connection_ended", frontend, reason = label, peer);
         } else if let Some(since) = counter.count_and_log(self.started_at.elapsed()) {
-            log::warn!(
-                "event=connection_ended frontend={frontend} reason={label} peer={peer} \
-                 suppressed={since}"
-            );
+            event!(Warn, "connection_ended", frontend, reason = label, peer, suppressed = since);
         }
     }
 

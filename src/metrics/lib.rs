@@ -5,7 +5,9 @@
 //! (monitoring §4).
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 pub mod connections;
 pub mod grpc;
@@ -49,12 +51,12 @@ impl fmt::Debug for Registry {
 impl Registry {
     /// Adds a source.
     pub fn add(&self, source: Arc<dyn Source>) {
-        self.sources.lock().unwrap_or_else(PoisonError::into_inner).push(source);
+        self.sources.lock().push(source);
     }
 
     /// Adds a source that shares its families with another; its series get this extra label.
     pub fn add_labelled(&self, label: &'static str, value: Arc<str>, source: Arc<dyn Source>) {
-        let mut labelled = self.labelled.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut labelled = self.labelled.lock();
         labelled.push(Labelled { label, value, source });
     }
 
@@ -66,11 +68,11 @@ impl Registry {
 
     /// Writes the metrics of every source.
     pub fn expose(&self, out: &mut Exposition) {
-        let sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let sources = self.sources.lock().clone();
         for source in sources {
             source.expose(out);
         }
-        let labelled = self.labelled.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let labelled = self.labelled.lock().clone();
         for Labelled { label, value, source } in labelled {
             out.labelled(label, &value, |out| source.expose(out));
         }

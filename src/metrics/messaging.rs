@@ -5,9 +5,11 @@
 //! Addresses come from other members, so the number of rows is bounded; the excess shares one row.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 use super::histogram::{Bounds, Distribution, Histogram};
 use super::per_thread::{Local, PerThread};
@@ -143,7 +145,7 @@ impl Traffic {
     /// The row of an address and a topic.
     #[must_use]
     pub fn row(&self, address: &str, topic: &str) -> Row {
-        let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut rows = self.rows.lock();
         let mut key = (address.to_owned(), topic.to_owned());
         if rows.len() >= ROWS_MAX && !rows.contains_key(&key) {
             key = (OTHER.to_owned(), OTHER.to_owned());
@@ -158,7 +160,7 @@ impl Traffic {
     }
 
     fn latency_topic(&self, topic: &str) -> String {
-        let mut topics = self.topics.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut topics = self.topics.lock();
         if topics.len() < TOPICS_MAX {
             topics.insert(topic.to_owned());
         }
@@ -208,7 +210,7 @@ impl Drop for PendingRequest {
 
 impl Source for Traffic {
     fn expose(&self, out: &mut Exposition) {
-        let rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let rows = self.rows.lock().clone();
         let rows = rows.iter().map(|((address, topic), series)| {
             ([("address", address.as_str()), ("topic", topic.as_str())], series)
         });
@@ -351,6 +353,6 @@ mod tests {
         assert_eq!(series, ROWS_MAX + 1);
         let other = format!(r#"{REQUESTS}{{type="MESSAGE",address="other",topic="other"}} 2000"#);
         assert!(text(&traffic).contains(&other));
-        assert!(traffic.topics.lock().expect("not poisoned").len() <= TOPICS_MAX + 1);
+        assert!(traffic.topics.lock().len() <= TOPICS_MAX + 1);
     }
 }

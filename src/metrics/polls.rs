@@ -4,7 +4,9 @@
 //! each, and the rest share one.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::per_thread::{Local, PerThread};
 use super::text::{Exposition, Kind, Source};
@@ -46,8 +48,7 @@ impl WaitingPolls {
 
 impl Types {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, u64>> {
-        // The counts are always consistent, so a poisoned lock is harmless.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

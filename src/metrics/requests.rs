@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::histogram::{Distribution, Histogram};
 use super::per_thread::{Local, PerThread};
@@ -77,7 +79,7 @@ impl RequestMetrics {
     /// This thread's counters for a partition. They are never removed.
     #[must_use]
     pub fn partition(&self, id: PartitionId) -> PartitionRequests {
-        let partition = Arc::clone(self.partitions().entry(id).or_default());
+        let partition = Arc::clone(self.partitions.lock().entry(id).or_default());
         let rows = Arc::clone(
             partition.rows.local_or(|| Rows([const { OnceLock::new() }; CommandKind::ALL.len()])),
         );
@@ -87,12 +89,8 @@ impl RequestMetrics {
     /// A snapshot by partition and request type.
     #[must_use]
     pub fn counts(&self) -> Vec<(PartitionId, Vec<RequestCounts>)> {
-        let partitions = self.partitions().clone();
+        let partitions = self.partitions.lock().clone();
         partitions.into_iter().map(|(id, partition)| (id, partition.counts())).collect()
-    }
-
-    fn partitions(&self) -> MutexGuard<'_, BTreeMap<PartitionId, Arc<Partition>>> {
-        self.partitions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -117,7 +115,7 @@ impl Row {
         RequestCounts {
             request_type: String::new(),
             requests: self.requests.load(Relaxed),
-            failures: self.failures.lock().unwrap_or_else(PoisonError::into_inner).clone(),
+            failures: self.failures.lock().clone(),
             latency: self.latency.distribution(),
         }
     }
@@ -137,7 +135,7 @@ impl PartitionRequests {
             None | Some(GatewayError::Rejected { .. }) => row.latency.observe(latency),
             Some(error) => {
                 let Some(label) = failure_label(error) else { return };
-                let mut failures = row.failures.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut failures = row.failures.lock();
                 *failures.entry(label).or_default() += 1;
             }
         }
@@ -161,7 +159,7 @@ type Visit<'a> = dyn FnMut(&[(&str, &str)], &RequestCounts) + 'a;
 
 impl Source for RequestMetrics {
     fn expose(&self, out: &mut Exposition) {
-        let (counts, partitions) = (self.counts(), self.partitions().clone());
+        let (counts, partitions) = (self.counts(), self.partitions.lock().clone());
         let each = |visit: &mut Visit<'_>| {
             for (id, rows) in &counts {
                 let id = id.to_string();

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// The format's media type, as the JVM gateway writes it.
 pub const MEDIA_TYPE: &str = "text/plain;version=0.0.4;charset=utf-8";
@@ -74,7 +76,7 @@ impl Gauges {
     }
 
     fn write(self, out: &mut String) {
-        let mut first = self.created.first.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut first = self.created.first.lock();
         let unseen = if first.is_empty() { self.created.started } else { self.now };
         for (family, help, series) in self.found {
             // Writing to a string cannot fail.

@@ -4,12 +4,15 @@
 
 use std::fmt;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 use super::connections::LoggedCounter;
 use super::text::{Exposition, Kind};
+use beegate_model::event;
 
 /// Why a handshake failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,10 +71,7 @@ impl Surface {
         if let Some(suppressed) = self.failures.count_and_log(self.started_at.elapsed()) {
             let (surface, reason) = (self.name, refusal.label());
             let peer = peer.map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
-            log::warn!(
-                "event=tls_refused surface={surface} reason={reason} peer={peer} \
-                 cause=\"{cause}\" suppressed={suppressed}"
-            );
+            event!(Warn, "tls_refused", surface, reason, peer, cause = quoted(cause), suppressed);
         }
     }
 }
@@ -95,13 +95,13 @@ impl Surfaces {
             refused: Default::default(),
             failures: LoggedCounter::default(),
         });
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::clone(&surface));
+        self.0.lock().push(Arc::clone(&surface));
         surface
     }
 
     /// Appends the families of all surfaces.
     pub fn expose(&self, out: &mut Exposition) {
-        let surfaces = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let surfaces = self.0.lock().clone();
         const EXPIRY: &str = "beegate_tls_certificate_expiry_timestamp_seconds";
         let help = "Expiry of the current certificate in seconds since the epoch, by surface.";
         out.family(EXPIRY, Kind::Gauge, help);

@@ -4,13 +4,16 @@
 //! (cluster-protocol §0).
 
 use std::fmt::Display;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::resolve::Resolver;
 use beegate_config::Compression;
 use beegate_metrics::messaging::Traffic;
+use beegate_model::event;
 use beegate_runtime::clock::instant;
 use beegate_tls::ClusterTls;
 use beegate_wire::address::Address;
@@ -116,12 +119,11 @@ impl Endpoint {
     /// Logs an error caused by a configuration mismatch with a peer. The warning is rate-limited,
     /// because peers are dialled repeatedly.
     pub(super) fn warn_incompatible(&self, error: &impl Display) {
-        // A single value cannot be left inconsistent, so poisoning is harmless.
-        let mut last = self.inner.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.inner.last_warning.lock();
         let now = instant();
         if last.is_none_or(|last| now.duration_since(last) >= WARNING_INTERVAL) {
             *last = Some(now);
-            log::warn!("event=member_not_understood cause=\"{error}\"");
+            event!(Warn, "member_not_understood", cause = quoted(error));
         }
     }
 

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
+use beegate_model::event;
 use beegate_runtime::task;
 use beegate_wire::address::Address;
 use beegate_wire::frame::{Status, Subject};
@@ -168,7 +169,7 @@ impl Responder {
     fn send(self, status: Status, payload: Bytes) {
         let Self { id, replies, permit } = self;
         if replies.send(Outgoing { id, status, payload, permit }).is_err() {
-            log::debug!("event=reply_without_connection id={id}");
+            event!(Debug, "reply_without_connection", id);
         }
     }
 }

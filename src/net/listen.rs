@@ -6,11 +6,12 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};
@@ -25,6 +26,7 @@ use super::resolve::Resolver;
 use super::sockets::{self, TcpListener, TcpStream};
 use super::stream::Stream;
 use super::transport::Transport;
+use beegate_model::event;
 use beegate_runtime::clock::instant;
 use beegate_runtime::random::select;
 use beegate_wire::address::Address;
@@ -122,9 +124,11 @@ impl Listener {
             });
             match accepted {
                 Ok((_, peer)) if connections.len() >= options.connections => {
-                    log::warn!(
-                        "event=connection_refused peer={peer} reason=\"limit of {} connections\"",
-                        options.connections
+                    event!(
+                        Warn,
+                        "connection_refused",
+                        peer,
+                        reason = quoted(format!("limit of {} connections", options.connections))
                     );
                 }
                 Ok((stream, peer)) => {
@@ -137,7 +141,7 @@ impl Listener {
                     connections.spawn_on(serving, helper.unwrap_or(&Handle::current()));
                 }
                 Err(error) => {
-                    log::warn!("event=accept_failed error=\"{error}\"");
+                    event!(Warn, "accept_failed", error = quoted(error));
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }
@@ -167,11 +171,11 @@ async fn serve_peer(
         Err(_elapsed) => Err(ServeError::NoHandshake),
     };
     match ended {
-        Ok(()) => log::debug!("event=connection_closed peer={peer}"),
+        Ok(()) => event!(Debug, "connection_closed", peer),
         Err(ServeError::Connection(error @ ConnectionError::Compression(_))) => {
             endpoint.warn_incompatible(&format_args!("{peer}: {error}"));
         }
-        Err(error) => log::debug!("event=connection_ended peer={peer} reason=\"{error}\""),
+        Err(error) => event!(Debug, "connection_ended", peer, reason = quoted(error)),
     }
 }
 
@@ -311,14 +315,14 @@ impl Inbound<'_> {
             return;
         };
         let responder = Responder::new(id, self.replies.clone(), permit);
-        log::debug!("event=request connection={} id={id} subject={subject}", self.number);
+        event!(Debug, "request", connection = self.number, id, subject);
         let is_serving = !self.draining.load(Ordering::Relaxed);
         match self.handlers.get(subject.as_str()).filter(|_| is_serving) {
             Some(handler) => {
                 handler.handle(Message { subject, payload, sender: sender.clone() }, responder);
             }
             None => {
-                log::debug!("event=no_handler subject={subject} sender={sender}");
+                event!(Debug, "no_handler", subject, sender);
                 responder.no_handler(&subject);
             }
         }
@@ -351,12 +355,13 @@ impl Inbound<'_> {
                 }
             }
             for reply in &burst {
-                log::debug!(
-                    "event=reply connection={} id={} status={:?} held={}",
-                    self.number,
-                    reply.id,
-                    reply.status,
-                    reply.permit.is_none()
+                event!(
+                    Debug,
+                    "reply",
+                    connection = self.number,
+                    id = reply.id,
+                    status = format!("{:?}", reply.status),
+                    held = reply.permit.is_none()
                 );
                 encode(&mut writer, reply)?;
             }
@@ -368,7 +373,7 @@ impl Inbound<'_> {
     }
 
     fn clock<T>(&self, with: impl FnOnce(&mut KeepAlive) -> T) -> T {
-        with(&mut self.keep_alive.lock().unwrap_or_else(PoisonError::into_inner))
+        with(&mut self.keep_alive.lock())
     }
 }
 

@@ -7,10 +7,11 @@
 //! Commands to partition leaders use separate connections, which their owners dial.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::connection::{Connection, ConnectionError};
@@ -150,7 +151,7 @@ impl Messenger {
     }
 
     fn enqueue(&self, address: &Address, message: Outgoing) -> Result<(), RequestError> {
-        let mut peers = self.inner.peers();
+        let mut peers = self.inner.peers.lock();
         let overloaded = || RequestError::Overloaded { address: address.clone() };
         let message = match peers.get(address) {
             None => message,
@@ -172,12 +173,6 @@ impl Messenger {
         let peer = Peer::new(endpoint.clone(), *options, address.clone(), messages);
         task::spawn(peer.run());
         Ok(())
-    }
-}
-
-impl Pool {
-    fn peers(&self) -> std::sync::MutexGuard<'_, BTreeMap<Address, mpsc::Sender<Outgoing>>> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -22,6 +22,7 @@ use super::listen::sleep_until;
 use super::reply::{RequestError, counted_as, outcome};
 use super::stream::Stream;
 use beegate_metrics::messaging::{Outcome, PendingRequest};
+use beegate_model::event;
 use beegate_runtime::clock::instant;
 use beegate_runtime::random::select;
 use beegate_wire::address::Address;
@@ -150,7 +151,7 @@ impl Peer {
             Ok(()) => return Ended::Idle,
             Err(error) => error,
         };
-        log::debug!("event=peer_connection_ended address={} reason=\"{error}\"", self.address);
+        event!(Debug, "peer_connection_ended", address = self.address, reason = quoted(error));
         let closed =
             RequestError::Closed { address: self.address.clone(), reason: error.to_string() };
         for message in burst {

@@ -7,8 +7,10 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use super::sockets;
 use beegate_metrics::messaging::Lookups;
@@ -52,7 +54,7 @@ impl Resolver {
             return Ok(with_port(&addresses, port));
         }
         let addresses = self.lookup(&address.host).await?;
-        let mut known = self.known();
+        let mut known = self.known.lock();
         if known.len() >= NAMES_MAX {
             known.clear();
         }
@@ -74,19 +76,15 @@ impl Resolver {
 
     /// Evicts a name whose addresses were unreachable, so that it is resolved again.
     pub fn evict(&self, address: &Address) {
-        self.known().remove(&*address.host);
+        self.known.lock().remove(&*address.host);
     }
 
     fn fresh(&self, host: &str) -> Option<Vec<IpAddr>> {
-        let known = self.known();
+        let known = self.known.lock();
         let found = known
             .get(host)
             .filter(|known| instant().saturating_duration_since(known.since) < CACHE_TTL)?;
         Some(found.addresses.clone())
-    }
-
-    fn known(&self) -> std::sync::MutexGuard<'_, HashMap<Box<str>, CacheEntry>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -108,7 +106,7 @@ mod tests {
         assert!(found.iter().all(|found| found.ip().is_loopback() && found.port() == 26502));
 
         let moved = IpAddr::from([192, 0, 2, 7]);
-        resolver.known().get_mut("localhost").unwrap().addresses = vec![moved];
+        resolver.known.lock().get_mut("localhost").unwrap().addresses = vec![moved];
         let found = resolver.resolve(&address).await.unwrap();
         assert_eq!(found, [SocketAddr::new(moved, 26502)], "kept");
 
@@ -122,7 +120,7 @@ mod tests {
         let address = Address::new("localhost", 1);
         resolver.resolve(&address).await.unwrap();
         let old = Instant::now().checked_sub(CACHE_TTL).expect("the uptime exceeds the TTL");
-        resolver.known().get_mut("localhost").unwrap().since = old;
+        resolver.known.lock().get_mut("localhost").unwrap().since = old;
         assert_eq!(resolver.fresh("localhost"), None);
     }
 

@@ -90,7 +90,7 @@ mod system {
         let keep_alive = TcpKeepalive::new().with_time(TCP_KEEP_ALIVE);
         for result in [socket.set_tcp_nodelay(true), socket.set_tcp_keepalive(&keep_alive)] {
             if let Err(error) = result {
-                log::debug!("event=socket_option_refused error=\"{error}\"");
+                beegate_model::event!(Debug, "socket_option_refused", error = quoted(error));
             }
         }
     }

@@ -27,6 +27,7 @@ use spans::Traced;
 
 use beegate_config as config;
 use beegate_metrics::{Exposition, Kind, Source};
+use beegate_model::event;
 use beegate_request_log::RequestLog;
 use beegate_tls::{self as tls, HttpClient, TlsError};
 
@@ -124,7 +125,7 @@ impl Exporter {
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
-            log::error!("event=otlp_thread_panicked");
+            event!(Error, "otlp_thread_panicked");
         }
     }
 }
@@ -213,7 +214,7 @@ impl Worker {
                     self.counts.sent.fetch_add(requests - lost, Relaxed);
                     self.counts.lost.fetch_add(lost, Relaxed);
                     if rejected > 0 {
-                        log::warn!("event=spans_rejected spans={rejected} cause=\"{reason}\"");
+                        event!(Warn, "spans_rejected", spans = rejected, cause = quoted(reason));
                     }
                     return;
                 }
@@ -222,7 +223,7 @@ impl Worker {
                     if expired {
                         break reason;
                     }
-                    log::debug!("event=spans_sent_again attempt={attempt} cause=\"{reason}\"");
+                    event!(Debug, "spans_sent_again", attempt, cause = quoted(reason));
                     self.wait(backoff(attempt, after)).await;
                     attempt += 1;
                 }
@@ -230,7 +231,7 @@ impl Worker {
             }
         };
         self.counts.lost.fetch_add(requests, Relaxed);
-        log::warn!("event=spans_not_sent requests={requests} cause=\"{failure}\"");
+        event!(Warn, "spans_not_sent", requests, cause = quoted(failure));
     }
 
     async fn post(&self, body: Bytes) -> Verdict {

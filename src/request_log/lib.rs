@@ -19,8 +19,8 @@ mod text;
 mod trace;
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, MutexGuard};
 
 pub use call::{
     Call, Detached, During, Headers, about, current, note, principal, tenant, trace_context,
@@ -35,6 +35,7 @@ pub use text::Short;
 pub use trace::{SpanId, Trace, TraceContext, TraceId};
 
 use call::Writer;
+use parking_lot::MutexGuard;
 use sinks::Sinks;
 
 use beegate_config::{Config, Tracing};

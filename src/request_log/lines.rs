@@ -12,6 +12,8 @@ use std::sync::mpsc::{Receiver, Sender, SyncSender, TryRecvError, channel, sync_
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use beegate_model::event;
+
 /// Capacity of the queue, in lines.
 const QUEUE: usize = 16 * 1024;
 
@@ -75,7 +77,7 @@ impl Lines {
         let queued = self.queue.as_ref().is_some_and(|q| q.try_send(Item::Reopen).is_ok());
         if !queued {
             // The queue is full, so the writer is active and its periodic check will notice.
-            log::debug!("event=log_reopen_later");
+            event!(Debug, "log_reopen_later");
         }
     }
 
@@ -84,7 +86,7 @@ impl Lines {
         let (ack, acked) = channel();
         let queued = self.queue.as_ref().is_some_and(|q| q.try_send(Item::Flush(ack)).is_ok());
         if !queued || acked.recv_timeout(FLUSH_TIMEOUT).is_err() {
-            log::warn!("event=log_not_flushed");
+            event!(Warn, "log_not_flushed");
         }
     }
 
@@ -100,7 +102,7 @@ impl Drop for Lines {
         if let Some(thread) = self.thread.take()
             && thread.join().is_err()
         {
-            log::error!("event=log_thread_panicked");
+            event!(Error, "log_thread_panicked");
         }
     }
 }
@@ -133,12 +135,15 @@ impl Output {
         let Self::File { name, path, .. } = self else { return };
         match Self::open(name, path.clone()) {
             Ok(new) => {
-                log::info!("event=log_reopened log={name} file={}", path.display());
+                event!(Info, "log_reopened", log = name, file = path.display());
                 *self = new;
             }
-            Err(error) => log::error!(
-                "event=log_not_reopened log={name} file={} cause=\"{error}\"",
-                path.display()
+            Err(error) => event!(
+                Error,
+                "log_not_reopened",
+                log = name,
+                file = path.display(),
+                cause = quoted(error)
             ),
         }
     }
@@ -196,7 +201,7 @@ fn write(
             next = lines.try_recv();
         };
         if let Err(error) = written {
-            log::error!("event=log_not_written log={name} cause=\"{error}\"");
+            event!(Error, "log_not_written", log = name, cause = quoted(error));
         }
         // A receiver may have timed out in the meantime.
         for ack in waiting {
@@ -204,7 +209,7 @@ fn write(
         }
         let count = lost.swap(0, Relaxed);
         if count > 0 {
-            log::error!("event=log_lines_lost log={name} count={count}");
+            event!(Error, "log_lines_lost", log = name, count);
         }
     }
 }

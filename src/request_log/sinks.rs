@@ -3,9 +3,10 @@
 
 use std::fmt;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use rand::RngExt as _;
 
 use super::entry::Entry;
@@ -17,6 +18,7 @@ use super::slow::SlowCalls;
 use super::tap::Taps;
 use super::trace::{Trace, TraceId};
 use beegate_config::{Config, LogFormat, Tracing};
+use beegate_model::event;
 use beegate_runtime::clock::{Clock, wall};
 use beegate_runtime::random;
 
@@ -95,7 +97,7 @@ impl Sinks {
             },
         };
         if self.logs.set(logs).is_err() {
-            log::error!("event=journal_opened_twice");
+            event!(Error, "journal_opened_twice");
         }
         self.write_audit(None);
         Ok(())
@@ -109,7 +111,7 @@ impl Sinks {
 
     fn write_audit(&self, line: Option<String>) {
         let Some((_, early)) = &self.early_audit else { return };
-        let mut early = early.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut early = early.lock();
         early.extend(line);
         if let Some((lines, _)) = self.logs.get().and_then(|logs| logs.audit.as_ref()) {
             early.drain(..).for_each(|line| lines.push(line));
@@ -128,7 +130,7 @@ impl Sinks {
     pub fn trace(&self, settings: &Tracing, sink: Box<dyn Fn(&Entry) + Send + Sync>) {
         let (share, parent_based) = (settings.sampling, settings.parent_based);
         if self.spans.set(Spans { share, parent_based, sink }).is_err() {
-            log::error!("event=journal_traced_twice");
+            event!(Error, "journal_traced_twice");
         }
     }
 
@@ -154,8 +156,7 @@ impl Sinks {
     }
 
     pub fn slow(&self) -> MutexGuard<'_, SlowCalls> {
-        // The lists are always consistent, so a poisoned lock is harmless.
-        self.slow.lock().unwrap_or_else(PoisonError::into_inner)
+        self.slow.lock()
     }
 
     pub fn ended(&self, entry: &Entry) {

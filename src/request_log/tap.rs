@@ -2,10 +2,11 @@
 //!
 //! Invariant: a slow reader never delays a call. It loses events, and receives their count.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::mpsc::{self, Receiver, Sender};
 
 use super::entry::Entry;
@@ -165,7 +166,7 @@ pub enum Event {
 impl Taps {
     /// Opens a tap; `None` if there are too many.
     pub fn open(self: &Arc<Self>, filter: Filter) -> Option<TapReceiver> {
-        let mut list = self.list();
+        let mut list = self.list.lock();
         if list.len() >= TAPS_MAX {
             return None;
         }
@@ -190,7 +191,7 @@ impl Taps {
 
     /// Sends a call to the taps that it matches.
     pub fn publish(&self, entry: &Entry) {
-        let list = self.list().clone();
+        let list = self.list.lock().clone();
         for tap in list {
             if tap.filter.matches(entry) && tap.sample.selects() {
                 tap.publish(entry);
@@ -199,7 +200,7 @@ impl Taps {
     }
 
     fn close(&self, tap: &Arc<Tap>) {
-        let mut list = self.list();
+        let mut list = self.list.lock();
         list.retain(|other| !Arc::ptr_eq(other, tap));
         self.count(&list);
     }
@@ -207,11 +208,6 @@ impl Taps {
     fn count(&self, list: &[Arc<Tap>]) {
         self.payloads.store(list.iter().any(|tap| tap.filter.payloads), Relaxed);
         self.open.store(list.len(), Relaxed);
-    }
-
-    fn list(&self) -> MutexGuard<'_, Vec<Arc<Tap>>> {
-        // The list is always consistent, so a poisoned lock is harmless.
-        self.list.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -6,6 +6,7 @@ use rustls::{ClientConfig, RootCertStore};
 use super::crypto::provider;
 use super::material;
 use super::watch::{FILE_MAX, TlsError, read};
+use beegate_model::event;
 
 /// Trusts the authorities in `ca_file`, which the setting `key` names, or the system's where that is empty.
 ///
@@ -29,12 +30,12 @@ fn system_roots() -> RootCertStore {
     let mut store = RootCertStore::empty();
     let found = rustls_native_certs::load_native_certs();
     for error in &found.errors {
-        log::warn!("event=system_certificates_not_read cause=\"{error}\"");
+        event!(Warn, "system_certificates_not_read", cause = quoted(error));
     }
     // Some systems ship malformed certificates; the remaining ones are enough.
     let (_, unusable) = store.add_parsable_certificates(found.certs);
     if unusable > 0 {
-        log::debug!("event=system_certificates_unusable count={unusable}");
+        event!(Debug, "system_certificates_unusable", count = unusable);
     }
     store
 }

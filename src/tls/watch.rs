@@ -7,13 +7,15 @@
 use std::fmt;
 use std::fs::File;
 use std::io::Read as _;
-use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
+use std::sync::{Arc, Weak, mpsc};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
+use parking_lot::Mutex;
 use rustls::pki_types::UnixTime;
 
 use super::material::{Material, Part, Problem, date};
+use beegate_model::event;
 
 /// Size limits of files, in bytes. Revocation lists can be large.
 pub(super) const FILE_MAX: u64 = 1 << 20;
@@ -186,7 +188,7 @@ impl<T: Loaded> Reloading<T> {
                 .spawn(move || watch(&watched, &stopped, interval))
                 .map_err(|cause| TlsError::Watch { table, cause })?;
         }
-        reloading.warn(&mut reloading.seen());
+        reloading.warn(&mut reloading.seen.lock());
         Ok(reloading)
     }
 
@@ -202,7 +204,7 @@ impl<T: Loaded> Reloading<T> {
 
     /// Reloads the files if they have changed and are usable.
     pub fn check(&self) {
-        let mut seen = self.seen();
+        let mut seen = self.seen.lock();
         let table = self.files.table;
         let found = self.files.read().and_then(|contents| {
             if contents == seen.loaded {
@@ -216,7 +218,7 @@ impl<T: Loaded> Reloading<T> {
             Ok(Some((contents, next))) => {
                 let Material { subject, not_after, .. } = next.material();
                 let until = date(*not_after);
-                log::info!("event=tls_reloaded table={table} subject=\"{subject}\" until={until}");
+                event!(Info, "tls_reloaded", table, subject = quoted(subject), until);
                 self.current.store(Arc::new(next));
                 *seen = Seen::new(contents);
             }
@@ -226,9 +228,12 @@ impl<T: Loaded> Reloading<T> {
                 let repeated = before.as_ref().is_some_and(|(text, _)| *text == cause);
                 let logged = before.is_some_and(|(_, logged)| logged && repeated);
                 if repeated && !logged {
-                    log::error!(
-                        "event=tls_not_reloaded table={table} kept=\"the previous certificate\" \
-                         cause=\"{cause}\""
+                    event!(
+                        Error,
+                        "tls_not_reloaded",
+                        table,
+                        kept = quoted("the previous certificate"),
+                        cause = quoted(cause)
                     );
                 }
                 seen.refused = Some((cause, repeated));
@@ -243,22 +248,17 @@ impl<T: Loaded> Reloading<T> {
         let (table, Material { subject, not_after, .. }) = (self.files.table, current.material());
         let (reached, until) = (reached(not_after.saturating_sub(now)), date(*not_after));
         if reached == WARN_BEFORE.len() && reached > seen.warned {
-            log::error!("event=tls_expired table={table} subject=\"{subject}\" until={until}");
+            event!(Error, "tls_expired", table, subject = quoted(subject), until);
         } else if reached > seen.warned {
-            log::warn!("event=tls_expires table={table} subject=\"{subject}\" until={until}");
+            event!(Warn, "tls_expires", table, subject = quoted(subject), until);
         }
         seen.warned = reached;
         let old = current.lists_until().filter(|until| *until < now);
         if let Some(until) = old.filter(|_| !seen.logged_outdated) {
             seen.logged_outdated = true;
             let until = date(until);
-            log::warn!("event=tls_revocations_old table={table} next_update={until}");
+            event!(Warn, "tls_revocations_old", table, next_update = until);
         }
-    }
-
-    fn seen(&self) -> std::sync::MutexGuard<'_, Seen> {
-        // The state is consistent at every point where a panic can occur.
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -4,18 +4,19 @@
 //! Invariants: without a configured quota nothing is looked up; a session caches its client's
 //! account, so it needs no lock; commands of [`Class::Completion`] are only counted.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::client::SessionInfo;
 use beegate_config::{self as config, Config};
 use beegate_error::GatewayError;
 use beegate_metrics::{Exposition, Kind, Source as MetricsSource};
-use beegate_model::CommandKind;
+use beegate_model::{CommandKind, event};
 use beegate_routing::Class;
 use beegate_routing::quota::{
     ACCOUNTS_MAX, Account, Accounts, Entered, Exceeded, Measure, QuotaLimits, Source, Use,
@@ -223,14 +224,15 @@ impl Quotas {
             self.suppressed.fetch_add(1, Relaxed);
             return;
         }
-        log::warn!(
-            "event=quota_exceeded of={} name={:?} quota={} limit={} refused={} suppressed={}",
-            of.name(),
-            account.name(),
-            over.measure.name(),
-            over.limit,
-            !dry_run,
-            self.suppressed.swap(0, Relaxed)
+        event!(
+            Warn,
+            "quota_exceeded",
+            of = of.name(),
+            name = escaped(account.name()),
+            quota = over.measure.name(),
+            limit = over.limit,
+            refused = !dry_run,
+            suppressed = self.suppressed.swap(0, Relaxed)
         );
     }
 
@@ -264,10 +266,6 @@ impl Side {
         Self { of, on: AtomicBool::new(false), accounts, over: Default::default() }
     }
 
-    fn accounts(&self) -> MutexGuard<'_, Accounts> {
-        self.accounts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn set(
         &self,
         general: &config::Quota,
@@ -276,11 +274,11 @@ impl Side {
     ) {
         // The configuration was validated before it was applied.
         let named = named.unwrap_or_else(|error| {
-            log::error!("event=quotas_unreadable cause=\"{error}\"");
+            event!(Error, "quotas_unreadable", cause = quoted(error));
             Vec::new()
         });
         let named = named.into_iter().map(|(name, quota)| (name, to_limits(&quota))).collect();
-        let mut accounts = self.accounts();
+        let mut accounts = self.accounts.lock();
         accounts.set_limits(to_limits(general), named);
         self.on.store(applies && accounts.limits_anything(), Relaxed);
     }
@@ -298,7 +296,7 @@ impl Side {
         {
             return Arc::clone(last);
         }
-        let account = self.accounts().of(source, name, now);
+        let account = self.accounts.lock().of(source, name, now);
         // The shared overflow account is not cached: a dedicated one may become available.
         if account.source() != Source::Shared {
             cache.store(Some(Arc::clone(&account)));
@@ -314,7 +312,7 @@ impl Side {
 
     fn snapshot(&self) -> Value {
         let (general, count, all): (_, _, Vec<_>) = {
-            let accounts = self.accounts();
+            let accounts = self.accounts.lock();
             (accounts.limits(), accounts.count(), accounts.iter().cloned().collect())
         };
         let mut all: Vec<_> = all.iter().map(|account| (account, account.stats())).collect();
@@ -375,7 +373,7 @@ impl MetricsSource for Quotas {
         const NAMES: &str = "beegate_quota_names";
         out.family(NAMES, Kind::Gauge, "Clients and tenants whose use is counted.");
         for (of, side) in sides {
-            out.sample(NAMES, &[("of", of.name())], side.accounts().count());
+            out.sample(NAMES, &[("of", of.name())], side.accounts.lock().count());
         }
     }
 }

@@ -4,7 +4,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
 
 use beegate_metrics::{Exposition, Kind, Source};
 use beegate_model::{DEFAULT_GROUP, Millis, PHYSICAL_TENANT};
@@ -58,7 +60,7 @@ impl Pauses {
 
     /// The partition's current pause, which begins now if there is none.
     pub fn join(&self, awaited: Awaited, now: Millis) -> Arc<Pause> {
-        let mut partitions = self.partitions();
+        let mut partitions = self.partitions.lock();
         let partition = partitions.entry(awaited).or_default();
         partition.current.upgrade().unwrap_or_else(|| {
             let pause = Arc::new(Pause {
@@ -74,10 +76,6 @@ impl Pauses {
             partition.current = Arc::downgrade(&pause);
             pause
         })
-    }
-
-    fn partitions(&self) -> MutexGuard<'_, BTreeMap<Awaited, Partition>> {
-        self.partitions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -123,6 +121,8 @@ impl Drop for Pause {
         };
         log::log!(
             level,
+            partition:% = self.awaited, physical_tenant:% = self.group, paused_ms = length, held,
+            expired, rejected;
             "event=partition_resumed partition={}{group} paused_ms={length} held={held} \
              expired={expired} rejected={rejected}",
             self.awaited
@@ -145,7 +145,7 @@ impl Drop for Waiting {
 
 impl Source for Pauses {
     fn expose(&self, out: &mut Exposition) {
-        let partitions = self.partitions();
+        let partitions = self.partitions.lock();
         let mut family = |name, kind, help, value: fn(&Totals) -> f64| {
             out.family(name, kind, help);
             for (awaited, partition) in &*partitions {

@@ -26,7 +26,7 @@ use crate::runtime::policy::FLEET;
 use crate::runtime::supervise;
 use crate::shared::Shared;
 use beegate_fleet::{Announcement, Fleet, Load, PROPERTY, Pace, Peer, Secret, seal_context};
-use beegate_model::{MemberId, Millis};
+use beegate_model::{MemberId, Millis, event};
 use beegate_net::membership::Membership;
 use beegate_runtime::clock::{wall, whole_millis};
 use board::FleetState;
@@ -209,7 +209,7 @@ impl FleetParts {
                 self.board.announced.fetch_add(1, Relaxed);
             }
             // The configuration is validated, so only an unusual host name can cause this.
-            Err(error) => log::error!("event=fleet_not_announced cause=\"{error}\""),
+            Err(error) => event!(Error, "fleet_not_announced", cause = quoted(error)),
         }
     }
 }
@@ -218,28 +218,34 @@ fn log_changes(old: &beegate_fleet::FleetView, new: &beegate_fleet::FleetView) {
     for member in new.members.iter().filter(|member| !member.own) {
         let Announcement { member_id: id, rack, grpc, draining, .. } = &member.announcement;
         match old.member(id) {
-            None => log::info!("event=fleet_member_joined id={id} rack={rack} grpc={grpc}"),
+            None => event!(Info, "fleet_member_joined", id, rack, grpc),
             Some(before) if before.is_usable() != member.is_usable() => {
                 let suspect = member.suspect;
-                log::info!("event=fleet_member id={id} draining={draining} suspect={suspect}");
+                event!(Info, "fleet_member", id, draining, suspect);
             }
             Some(_) => {}
         }
     }
     for gone in old.members.iter().filter(|one| new.member(&one.announcement.member_id).is_none()) {
-        log::info!("event=fleet_member_left id={}", gone.announcement.member_id);
+        event!(Info, "fleet_member_left", id = gone.announcement.member_id);
     }
     for peer in new.unauthenticated.iter().filter(|one| !old.unauthenticated.contains(one)) {
         let beegate_fleet::UnauthenticatedPeer { member_id: id, gossip_id, grpc, reason } = peer;
-        log::warn!(
-            "event=fleet_stranger id={id} gossip_id={} grpc={grpc} cause=\"{reason}\"",
-            gossip_id.as_str()
+        event!(
+            Warn,
+            "fleet_stranger",
+            id,
+            gossip_id = gossip_id.as_str(),
+            grpc,
+            cause = quoted(reason)
         );
     }
     if new.ignored.duplicate > old.ignored.duplicate {
-        log::warn!(
-            "event=fleet_name_taken_twice count={} hint=\"give each gateway its own fleet.member_id\"",
-            new.ignored.duplicate
+        event!(
+            Warn,
+            "fleet_name_taken_twice",
+            count = new.ignored.duplicate,
+            hint = quoted("give each gateway its own fleet.member_id")
         );
     }
 }

@@ -24,7 +24,7 @@ use crate::topology::{self, Joined, MemberOptions, StartError};
 use crate::workers::handle::Workers;
 use beegate_config::{self as config, Config};
 use beegate_metrics as metrics;
-use beegate_model::ClusterView;
+use beegate_model::{ClusterView, event};
 use beegate_net::{Endpoint, Handlers, Membership, Messenger, MessengerOptions};
 
 /// How often a stopping gateway checks what is still in flight.
@@ -258,7 +258,7 @@ impl Shutdown {
         if !spawner.has_threads() {
             spawner.stop();
         } else if let Err(error) = tokio::task::spawn_blocking(move || spawner.stop()).await {
-            log::error!("event=actors_not_stopped cause=\"{error}\"");
+            event!(Error, "actors_not_stopped", cause = quoted(error));
         }
         left
     }

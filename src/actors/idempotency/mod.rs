@@ -39,7 +39,7 @@ use crate::submitter::Submitter;
 use crate::ticket::{CommandResult, ReplyTo};
 use beegate_config as config;
 use beegate_error::GatewayError;
-use beegate_model::{Command, Millis};
+use beegate_model::{Command, Millis, event};
 use beegate_net::{Handlers, Message, Messenger, Responder};
 use beegate_routing::idempotency::{Attempts, Bounds, Decision, Fingerprint, IdempotencyKey};
 use beegate_runtime::task;
@@ -173,7 +173,7 @@ impl Idempotency {
         let verified = self.peers.auth.check(message);
         if let Err(why) = &verified {
             let (subject, sender) = (message.subject.as_str(), &message.sender);
-            log::warn!("event=stranger_refused subject={subject} sender={sender} cause=\"{why}\"");
+            event!(Warn, "stranger_refused", subject, sender, cause = quoted(why));
         }
         verified.is_ok()
     }

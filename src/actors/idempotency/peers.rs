@@ -18,7 +18,7 @@ use crate::shared::Shared;
 use crate::ticket::CommandResult;
 use beegate_error::GatewayError;
 use beegate_fleet::{FleetView, owners};
-use beegate_model::{CommandKind, Millis};
+use beegate_model::{CommandKind, Millis, event};
 use beegate_net::{Messenger, RequestError};
 use beegate_routing::idempotency::IdempotencyKey;
 use beegate_wire::Address;
@@ -114,7 +114,7 @@ impl Peers {
                 Some(Err(GatewayError::ConnectionClosed { detail: error.to_string() }))
             }
             Err(error) => {
-                log::debug!("event=idempotency_keeper_unreachable cause=\"{error}\"");
+                event!(Debug, "idempotency_keeper_unreachable", cause = quoted(error));
                 None
             }
         }

@@ -12,7 +12,7 @@ use crate::jobs::lock::JobLock;
 use crate::submitter::Submitter;
 use crate::ticket::ReplyTo;
 use beegate_metrics::{Exposition, Kind, Local, Source};
-use beegate_model::{Command, CommandKind, Key, Millis, PartitionId, Reply, Route};
+use beegate_model::{Command, CommandKind, Key, Millis, PartitionId, Reply, Route, event};
 use beegate_wire::record::{AuthInfo, JobBatchRecord, JobRecord, Record};
 
 /// The error message if the client is gone (command-api §4.1).
@@ -158,7 +158,7 @@ impl JobReturner {
             shared.workers().returned(key);
             let report = move |response| {
                 if let Err(error) = response {
-                    log::warn!("event=job_not_given_back key={key} cause=\"{error}\"");
+                    event!(Warn, "job_not_given_back", key, cause = quoted(error));
                 }
             };
             let time_left = Duration::from_millis(time_left.0.unsigned_abs());
@@ -178,7 +178,7 @@ impl JobReturner {
                 self.jobs(ReturnReason::Late, returns, NOT_SENT);
             }
             Err(error) => {
-                log::warn!("event=late_jobs_unreadable partition={partition} cause=\"{error}\"");
+                event!(Warn, "late_jobs_unreadable", partition, cause = quoted(error));
             }
         }
     }

@@ -6,8 +6,10 @@
 //! an actor panics.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
+
+use parking_lot::Mutex;
 
 use super::delivery::JobDelivery;
 use beegate_error::GatewayError;
@@ -43,14 +45,10 @@ struct Inner {
 }
 
 impl DeliveryQueue {
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Changes the queue and wakes the frontend. Deliveries run callbacks when they are dropped, so
     /// `change` returns them and they are dropped outside the lock.
     fn update<T>(&self, change: impl FnOnce(&mut Inner) -> T) -> T {
-        let mut inner = self.lock();
+        let mut inner = self.0.lock();
         let (result, receiver) = (change(&mut inner), inner.receiver.take());
         drop(inner);
         receiver.into_iter().for_each(Waker::wake);
@@ -81,7 +79,7 @@ impl DeliveryQueue {
     }
 
     fn poll_any(&self, cx: &Context<'_>) -> Poll<Option<Result<JobDelivery, GatewayError>>> {
-        let mut inner = self.lock();
+        let mut inner = self.0.lock();
         let next = inner.pop();
         if next.is_none() && !inner.finished && !inner.cancelled {
             inner.receiver = Some(cx.waker().clone());
@@ -92,7 +90,7 @@ impl DeliveryQueue {
 
     /// Takes the next delivery or the error, if one is ready.
     pub fn try_next(&self) -> Option<Result<JobDelivery, GatewayError>> {
-        std::iter::from_fn(|| self.lock().pop()).find(|next| !is_stale(next))
+        std::iter::from_fn(|| self.0.lock().pop()).find(|next| !is_stale(next))
     }
 
     /// Ends the call and returns its queued jobs to the brokers. The first reason counts.
@@ -106,17 +104,17 @@ impl DeliveryQueue {
     }
 
     pub fn is_cancelled(&self) -> bool {
-        self.lock().cancelled
+        self.0.lock().cancelled
     }
 
     /// Why the session ended the call, if it did.
     pub fn end_reason(&self) -> Option<EndReason> {
-        self.lock().reason.clone()
+        self.0.lock().reason.clone()
     }
 
     /// Whether the job actor is done with the call.
     pub fn is_finished(&self) -> bool {
-        self.lock().finished
+        self.0.lock().finished
     }
 
     /// Ends the call after the queued deliveries.

@@ -20,7 +20,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::mux::{BURST_BYTES, Mux};
 use crate::runtime::cell::ActorCell;
 use crate::runtime::supervise::guarded;
-use beegate_model::Millis;
+use beegate_model::{Millis, event};
 use beegate_net::keep_alive::{Due, HEARTBEAT_TIMEOUT};
 use beegate_net::{
     Connection, ConnectionError, FramedReader, FramedWriter, HEARTBEAT_SUBJECT, KeepAlive, Stream,
@@ -209,12 +209,12 @@ impl State {
             Frame::Reply { id, status, payload } => {
                 match self.mux((id.cast_unsigned() >> SEQUENCE_BITS) as usize) {
                     Some(mux) => mux.complete(id, status, &payload, now),
-                    None => log::debug!("event=reply_without_partition id={id}"),
+                    None => event!(Debug, "reply_without_partition", id),
                 }
             }
             Frame::Request { subject, .. } => {
                 // Peers send requests over their own connections (cluster-protocol §1.4).
-                log::debug!("event=request_on_own_connection subject={subject}");
+                event!(Debug, "request_on_own_connection", subject);
             }
         }
     }

@@ -12,6 +12,7 @@ use super::{ConnectionLost, LeaderConnection, STEADY, State};
 use crate::runtime::policy::RECONNECT;
 use crate::runtime::supervise::with_jitter;
 use beegate_error::GatewayError;
+use beegate_model::event;
 use beegate_net::DialError;
 use beegate_routing::Fault;
 use beegate_runtime::clock::instant;
@@ -37,7 +38,7 @@ impl LeaderConnection {
         match result {
             Ok(channel) => {
                 let Target { partition, address, .. } = &target;
-                log::info!("event=leader_connected partition={partition} address={address}");
+                event!(Info, "leader_connected", partition, address);
                 self.partition.gauges.connects.fetch_add(1, Relaxed);
                 let (mailbox, generation) = (self.mailbox.clone(), self.generation);
                 let lost = move |cause| mailbox.send(ConnectionLost { generation, cause });
@@ -74,10 +75,12 @@ impl LeaderConnection {
         self.failures = self.failures.saturating_add(1);
         let pause = with_jitter(RECONNECT.delay(self.failures));
         if self.failures == 1 {
-            log::warn!(
-                "event=leader_unreachable partition={} address={} cause=\"{error}\"",
-                self.partition.id,
-                target.address
+            event!(
+                Warn,
+                "leader_unreachable",
+                partition = self.partition.id,
+                address = target.address,
+                cause = quoted(error)
             );
         }
         self.partition.gauges.losses.fetch_add(1, Relaxed);

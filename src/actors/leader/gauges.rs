@@ -1,7 +1,9 @@
 //! The published statistics of a leader connection.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::status::{Concurrency, ConnectionStatus, LeaderStatus};
 use crate::runtime::cell::Observe;
@@ -42,7 +44,7 @@ impl Gauges {
     }
 
     pub fn connection(&self) -> MutexGuard<'_, Option<ConnectionStatus>> {
-        self.connection.lock().unwrap_or_else(PoisonError::into_inner)
+        self.connection.lock()
     }
 
     /// Whether another hint about a lost leader may be sent to the topology.

@@ -11,7 +11,7 @@ use crate::shared::Shared;
 use crate::ticket::{CommandResult, Ticket};
 use beegate_error::GatewayError;
 use beegate_metrics::requests::PartitionRequests;
-use beegate_model::{CommandKind, ErrorCode, Millis, PartitionId};
+use beegate_model::{CommandKind, ErrorCode, Millis, PartitionId, event};
 use beegate_routing::{Fault, Next};
 use beegate_runtime::clock::instant;
 
@@ -104,9 +104,9 @@ impl Partition {
         let partition = self.id;
         match self.gauges.breaker.ejected() {
             Some((fault, _)) => {
-                log::warn!("event=partition_ejected partition={partition} cause={}", fault.name());
+                event!(Warn, "partition_ejected", partition, cause = fault.name());
             }
-            None => log::info!("event=partition_restored partition={partition}"),
+            None => event!(Info, "partition_restored", partition),
         }
     }
 }

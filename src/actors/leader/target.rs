@@ -1,6 +1,6 @@
 //! The leader of a partition, as a leader connection sees it.
 
-use beegate_model::{BrokerId, ClusterView, MemberState, PartitionId, Release};
+use beegate_model::{BrokerId, ClusterView, MemberState, PartitionId, Release, event};
 use beegate_wire::Address;
 
 /// A partition's leader according to the cluster view.
@@ -32,9 +32,7 @@ impl Target {
                 release: broker.release(),
             }),
             Err(error) => {
-                log::warn!(
-                    "event=leader_address_unreadable partition={partition} cause=\"{error}\""
-                );
+                event!(Warn, "leader_address_unreadable", partition, cause = quoted(error));
                 None
             }
         }

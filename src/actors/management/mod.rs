@@ -31,10 +31,10 @@ use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::runtime::policy::MANAGEMENT;
 use crate::runtime::supervise;
 use crate::shared::Shared;
-use beegate_model::Release;
 use beegate_model::management::{
     ConfigurationRequest, ExportingMode, ManagementOperation, ManagementOutcome,
 };
+use beegate_model::{Release, event};
 use beegate_net::Messenger;
 use beegate_routing::management::{
     BrokerResponse, Destination, ManagementError, Target, exporting_coordinator, fold, locate,
@@ -220,11 +220,13 @@ impl ManagementParts {
         let requests = targets.into_iter().map(|target| async move {
             let response = self.request(operation, &target, deadline).await;
             if let Err(cause) = &response {
-                log::warn!(
-                    "event=management_request_failed operation={} asked_by={asked_by} \
-                     target=\"{target}\" cause={:?}",
-                    operation.name(),
-                    cause.to_string(),
+                event!(
+                    Warn,
+                    "management_request_failed",
+                    operation = operation.name(),
+                    asked_by,
+                    target = quoted(target),
+                    cause = escaped(cause.to_string())
                 );
             }
             (target, response)
@@ -330,10 +332,11 @@ fn log_end(
     let level = if operation.changes() { log::Level::Info } else { log::Level::Debug };
     log::log!(
         level,
+        operation = operation.name(), asked_by, took_ms, outcome:%;
         "event=management_operation operation={} parameters={:?} asked_by={asked_by} \
          took_ms={took_ms} outcome={outcome}",
         operation.name(),
         // Escaped, so that quotes in client input cannot forge fields of the line.
-        format!("{operation:?}"),
+        format!("{operation:?}")
     );
 }

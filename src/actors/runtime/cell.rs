@@ -8,9 +8,10 @@ use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, PoisonError, RwLock, Weak};
+use std::sync::{Arc, Weak};
 
 use arc_swap::ArcSwapOption;
+use parking_lot::RwLock;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -318,21 +319,21 @@ impl Registry {
     ) -> Arc<ActorCell> {
         let labels = labels.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect();
         let cell = Arc::new(ActorCell::new(self.clock, kind, labels, observed));
-        let mut cells = self.cells.write().unwrap_or_else(PoisonError::into_inner);
+        let mut cells = self.cells.write();
         cells.insert(cell.name.clone(), Arc::clone(&cell));
         cell
     }
 
     /// Removes an actor that has stopped.
     pub fn remove(&self, cell: &ActorCell) {
-        let mut cells = self.cells.write().unwrap_or_else(PoisonError::into_inner);
+        let mut cells = self.cells.write();
         cells.remove(cell.name());
     }
 
     /// All actors' cells, by name.
     #[must_use]
     pub fn cells(&self) -> Vec<Arc<ActorCell>> {
-        let cells = self.cells.read().unwrap_or_else(PoisonError::into_inner);
+        let cells = self.cells.read();
         cells.values().cloned().collect()
     }
 

@@ -13,15 +13,17 @@ use std::future::Future;
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::io;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
 use actix_rt::{Arbiter, ArbiterHandle, System};
+use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use crate::runtime::counter::Counted;
+use beegate_model::event;
 use beegate_runtime::task;
 
 /// Data arbiters per cluster arbiter. With four, pushed jobs saturated the cluster arbiters long
@@ -250,9 +252,9 @@ impl Spawner {
     pub fn stop(&self) {
         let Some(threads) = &self.inner.threads else { return self.inner.end_here() };
         threads.system.stop();
-        let thread = threads.first.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let thread = threads.first.lock().take();
         if thread.is_some_and(|thread| thread.join().is_err()) {
-            log::error!("event=actors_thread_panicked");
+            event!(Error, "actors_thread_panicked");
         }
     }
 
@@ -306,12 +308,12 @@ fn run_system(data: usize, report: &mpsc::SyncSender<io::Result<Started>>) {
         return;
     }
     if let Err(error) = runner.run() {
-        log::error!("event=actors_system_failed cause=\"{error}\"");
+        event!(Error, "actors_system_failed", cause = quoted(error));
     }
     for arbiter in arbiters {
         arbiter.stop();
         if arbiter.join().is_err() {
-            log::error!("event=arbiter_panicked");
+            event!(Error, "arbiter_panicked");
         }
     }
 }

@@ -24,8 +24,8 @@ use tokio::time::Sleep;
 use crate::runtime::cell::{ActorCell, Registry};
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::spawner::Executor;
-use beegate_model::ActorState;
 pub use beegate_model::Backoff;
+use beegate_model::{ActorState, event};
 use beegate_runtime::clock::instant;
 use beegate_runtime::random;
 
@@ -95,9 +95,11 @@ where
 {
     let (mailbox, begin) = prepare(executor.clone(), cell, supervision, make);
     if !executor.run(begin) {
-        log::warn!(
-            "event=actor_not_started actor={} cause=\"arbiter ended\"",
-            mailbox.cell().name()
+        event!(
+            Warn,
+            "actor_not_started",
+            actor = mailbox.cell().name(),
+            cause = quoted("arbiter ended")
         );
         mailbox.cell().set_state(ActorState::Stopped);
     }
@@ -142,7 +144,7 @@ where
                 executor.keep(Supervisor::new(context, cell, supervision));
             }
             Err(message) => {
-                log::error!("event=actor_not_made actor={} panic=\"{message}\"", cell.name());
+                event!(Error, "actor_not_made", actor = cell.name(), panic = quoted(message));
                 cell.panicked(message);
                 cell.set_state(ActorState::Failed);
             }
@@ -208,7 +210,7 @@ where
                     self.cell.name(),
                     within.as_secs()
                 );
-                log::error!("event=actor_escalated actor={} cause=\"{message}\"", self.cell.name());
+                event!(Error, "actor_escalated", actor = self.cell.name(), cause = quoted(message));
                 let ended = self.end(ActorState::Failed);
                 (self.supervision.fatal.0)(&message);
                 return ended;
@@ -226,7 +228,7 @@ where
         let failures = u32::try_from(self.failures.len()).unwrap_or(u32::MAX);
         let pause = with_jitter(backoff.delay(failures));
         self.cell.set_state(ActorState::BackingOff);
-        log::warn!("event=actor_restarts actor={} in_ms={}", self.cell.name(), pause.as_millis());
+        event!(Warn, "actor_restarts", actor = self.cell.name(), in_ms = pause.as_millis());
         self.backoff_timer = Some(Box::pin(tokio::time::sleep(pause)));
         Poll::Pending
     }
@@ -313,14 +315,21 @@ pub fn install_panic_hook() {
         let previous = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
             let actor = CURRENT.with(|current| {
-                current.try_borrow().ok().and_then(|cell| cell.as_ref().map(|c| c.name().to_owned()))
+                current
+                    .try_borrow()
+                    .ok()
+                    .and_then(|cell| cell.as_ref().map(|c| c.name().to_owned()))
             });
             let Some(actor) = actor else { return previous(info) };
             let location = info.location().map(ToString::to_string).unwrap_or_default();
             let backtrace = std::backtrace::Backtrace::capture();
-            log::error!(
-                "event=actor_panicked actor={actor} at={location} text=\"{}\" backtrace=\"{backtrace}\"",
-                panic_message(info.payload()),
+            event!(
+                Error,
+                "actor_panicked",
+                actor,
+                at = location,
+                text = quoted(panic_message(info.payload())),
+                backtrace = quoted(backtrace)
             );
         }));
     });

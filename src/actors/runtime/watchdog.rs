@@ -8,6 +8,7 @@ use std::io;
 use std::time::Duration;
 
 use crate::runtime::cell::{Registry, STALL_TIME};
+use beegate_model::event;
 
 /// The interval between checks while an actor has work, and while none has.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -47,10 +48,10 @@ fn check(registry: &Registry, stalled: &mut BTreeSet<String>) -> bool {
     let now: BTreeSet<String> =
         cells.iter().filter(|cell| cell.stalled()).map(|cell| cell.name().to_owned()).collect();
     for name in now.difference(stalled) {
-        log::error!("event=actor_stalled actor={name}");
+        event!(Error, "actor_stalled", actor = name);
     }
     for name in stalled.difference(&now) {
-        log::warn!("event=actor_runs_again actor={name}");
+        event!(Warn, "actor_runs_again", actor = name);
     }
     *stalled = now;
     cells.iter().any(|cell| cell.has_work())

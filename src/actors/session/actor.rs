@@ -26,7 +26,7 @@ use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::runtime::supervise::{self, Policy};
 use crate::shared::Shared;
 use beegate_metrics::connections::{Connections, Reason};
-use beegate_model::{ActivateJobs, Frontend, Millis, StreamJobs};
+use beegate_model::{ActivateJobs, Frontend, Millis, StreamJobs, event};
 use beegate_runtime::clock::{wall, whole_millis};
 
 /// The kind of this actor.
@@ -237,7 +237,7 @@ impl Session {
             }
             Action::Close => self.close(context),
             Action::Expire(id) => {
-                log::debug!("event=grpc_stream_ended cause=\"the token has expired\"");
+                event!(Debug, "grpc_stream_ended", cause = quoted("the token has expired"));
                 let message = "The token of this stream has expired".to_owned();
                 self.end_call(id, Some(EndReason::Unauthenticated(message)), context);
             }

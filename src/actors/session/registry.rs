@@ -1,9 +1,11 @@
 //! The table of open sessions, for those who address them from outside their connection.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use super::actor::{Message, Session};
 use super::job_call::WorkerSelector;
@@ -21,32 +23,28 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    fn lock(&self) -> MutexGuard<'_, Table> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn next_id(&self) -> u64 {
         self.last_id.fetch_add(1, Relaxed) + 1
     }
 
     pub(super) fn insert(&self, mailbox: Mailbox<Session>, state: Arc<SessionState>) {
-        self.lock().insert(state.id, (mailbox, state));
+        self.open.lock().insert(state.id, (mailbox, state));
     }
 
     pub(super) fn remove(&self, id: u64) {
-        self.lock().remove(&id);
+        self.open.lock().remove(&id);
     }
 
     /// Sends a message to a session. Returns `false` if there is none with this id.
     pub fn send(&self, id: u64, message: Message) -> bool {
-        let mailbox = self.lock().get(&id).map(|(mailbox, _)| mailbox.clone());
+        let mailbox = self.open.lock().get(&id).map(|(mailbox, _)| mailbox.clone());
         mailbox.map(|mailbox| mailbox.send(message)).is_some()
     }
 
     /// Ends the sessions in which this worker has a poll or job stream.
     pub(crate) fn terminate_worker(&self, worker: WorkerSelector) {
         let worker = Arc::new(worker);
-        for (mailbox, _) in self.lock().values() {
+        for (mailbox, _) in self.open.lock().values() {
             mailbox.send(Message::TerminateWorker(Arc::clone(&worker)));
         }
     }
@@ -56,7 +54,7 @@ impl Sessions {
     /// Connections with the fewest calls go first, and among those the longest idle. Connections
     /// younger than `min_age` stay, because another gateway may just have shed them.
     pub(super) fn shed(&self, count: usize, min_age: Duration) -> usize {
-        let open = self.lock();
+        let open = self.open.lock();
         let mut candidates: Vec<_> = open
             .values()
             .filter(|(_, state)| state.info.frontend == Frontend::Grpc)

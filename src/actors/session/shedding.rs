@@ -6,7 +6,7 @@ use super::registry::Sessions;
 use crate::fleet::FleetHandle;
 use beegate_config::Config;
 use beegate_fleet::Shedding;
-use beegate_model::Millis;
+use beegate_model::{Millis, event};
 use beegate_runtime::clock::whole_millis;
 
 /// How often the balance is checked. [`Shedding`] decides when to shed, and how many.
@@ -26,7 +26,7 @@ pub(crate) async fn balance(sessions: &Sessions, handle: &FleetHandle, config: &
         let count = shedding.decide(handle.now(), &handle.view(), connections);
         if count > 0 {
             let shed = sessions.shed(count, fleet.shedding_min_age);
-            log::info!("event=fleet_balance connections={connections} surplus={count} told={shed}");
+            event!(Info, "fleet_balance", connections, surplus = count, told = shed);
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::runtime::policy::TOPOLOGY;
 use crate::runtime::supervise;
 use crate::shared::{BrokerEvent, Shared};
 use beegate_gossip::{self as gossip, BrokerDirectory, Change, Event};
-use beegate_model::{ClusterView, DEFAULT_GROUP, MemberState, Millis, Release};
+use beegate_model::{ClusterView, DEFAULT_GROUP, MemberState, Millis, Release, event};
 use beegate_net::Messenger;
 use beegate_net::membership::{Members, Membership};
 use beegate_wire::events::JOBS_AVAILABLE;
@@ -132,7 +132,12 @@ impl Topology {
     fn learn(&mut self, event: &Event) -> Vec<Change> {
         let now = self.now();
         self.directory.apply(now, event).unwrap_or_else(|error| {
-            log::warn!("event=broker_info_unreadable cause=\"{error}\" in=\"{event:?}\"");
+            event!(
+                Warn,
+                "broker_info_unreadable",
+                cause = quoted(error),
+                in = quoted(format!("{event:?}"))
+            );
             Vec::new()
         })
     }
@@ -148,7 +153,7 @@ impl Topology {
         }
         for change in changes {
             let Some(event) = BrokerEvent::of(change) else { continue };
-            log::info!("event=broker_seen change=\"{change:?}\"");
+            event!(Info, "broker_seen", change = quoted(format!("{change:?}")));
             self.parts.shared.publish_broker_event(&event);
         }
         self.learn_groups(event);
@@ -166,19 +171,24 @@ impl Topology {
 
     fn log_changes(&mut self, view: &ClusterView) {
         if view.replaced_at > self.parts.shared.view().replaced_at {
-            log::info!(
-                "event=cluster_replaced cluster_id={:?} partitions={}",
-                view.cluster_id.as_deref().unwrap_or_default(),
-                view.partitions_count
+            event!(
+                Info,
+                "cluster_replaced",
+                cluster_id = format!("{:?}", view.cluster_id.as_deref().unwrap_or_default()),
+                partitions = view.partitions_count
             );
         }
         if let Some(broker) = view.newer_broker().filter(|_| !self.warned_of_release) {
             self.warned_of_release = true;
-            log::warn!(
-                "event=newer_broker version={:?} supported={} hint=\"upgrade beegate; until then, \
-                 new fields take effect only over REST and with rest.reads_from\"",
-                broker.version,
-                Release::SUPPORTED
+            event!(
+                Warn,
+                "newer_broker",
+                version = format!("{:?}", broker.version),
+                supported = Release::SUPPORTED,
+                hint = quoted(
+                    "upgrade beegate; until then, new fields take effect only \
+                     over REST and with rest.reads_from"
+                )
             );
         }
     }
@@ -236,10 +246,15 @@ impl Topology {
             Evidence::Lost(cause) => {
                 let doubted = directory.leader_lost(now, partition, broker, term);
                 if doubted {
-                    log::info!(
-                        "event=leader_doubted partition={partition} broker={broker} term={term} \
-                         address={address} group={} cause=\"{cause}\"",
-                        hint.group
+                    event!(
+                        Info,
+                        "leader_doubted",
+                        partition,
+                        broker,
+                        term,
+                        address,
+                        group = hint.group,
+                        cause = quoted(cause)
                     );
                 }
                 doubted
@@ -262,22 +277,29 @@ impl Topology {
 fn log_event(event: &Event) {
     match event {
         Event::MemberAdded(member) => {
-            log::info!("event=member_added id={} address={}", member.id, member.address);
+            event!(Info, "member_added", id = member.id, address = member.address);
         }
         Event::MemberRemoved(member) => {
-            log::info!("event=member_removed id={} address={}", member.id, member.address);
+            event!(Info, "member_removed", id = member.id, address = member.address);
         }
         Event::ReachabilityChanged(member) => {
             // Busy members are often suspected. One that stays suspect is removed within seconds.
-            log::debug!("event=member_reachability id={} state={:?}", member.id, member.state)
+            event!(
+                Debug,
+                "member_reachability",
+                id = member.id,
+                state = format!("{:?}", member.state)
+            )
         }
         Event::MetadataChanged(member) => {
-            log::debug!("event=member_changed id={}", member.id);
+            event!(Debug, "member_changed", id = member.id);
         }
-        Event::IdentityConflict(member) => log::error!(
-            "event=member_id_conflict id={} address={} hint=\"set cluster.member_id\"",
-            member.id,
-            member.address
+        Event::IdentityConflict(member) => event!(
+            Error,
+            "member_id_conflict",
+            id = member.id,
+            address = member.address,
+            hint = quoted("set cluster.member_id")
         ),
     }
 }

@@ -12,7 +12,7 @@ use rand::seq::IteratorRandom as _;
 use super::actor::Topology;
 use crate::runtime::mailbox::Mail;
 use beegate_gossip::SyncReply;
-use beegate_model::BrokerId;
+use beegate_model::{BrokerId, event};
 use beegate_net::{Message, RequestError, Responder};
 use beegate_runtime::{random, task};
 use beegate_wire::Address;
@@ -75,7 +75,7 @@ impl Topology {
         for to in others.sample(&mut random::rng(), FANOUT) {
             let payload = change.payload.clone();
             if let Err(error) = self.parts.messenger.send(&to, GOSSIP_SUBJECT, payload) {
-                log::debug!("event=configuration_not_relayed to={to} cause=\"{error}\"");
+                event!(Debug, "configuration_not_relayed", to, cause = quoted(error));
             }
         }
     }
@@ -84,9 +84,9 @@ impl Topology {
 /// Logs a configuration that could not be used, or only for the default partition group.
 fn log_refusal(from: &Address, payload: &[u8], result: &Result<(), ConfigurationError>) {
     if let Err(error) = result {
-        log::warn!("event=configuration_refused from={from} cause=\"{error}\"");
+        event!(Warn, "configuration_refused", from, cause = quoted(error));
     } else if let Err(error) = decode_groups(payload) {
-        log::warn!("event=group_configuration_refused cause=\"{error}\"");
+        event!(Warn, "group_configuration_refused", cause = quoted(error));
     }
 }
 
@@ -116,7 +116,7 @@ impl Handler<Mail<SyncResponse>> for Topology {
             Ok(payload) => SyncReply::Payload(payload),
             Err(RequestError::NoHandler { .. }) => SyncReply::Unsupported,
             Err(error) => {
-                log::debug!("event=configuration_request_failed to={from} cause=\"{error}\"");
+                event!(Debug, "configuration_request_failed", to = from, cause = quoted(error));
                 SyncReply::Failed
             }
         };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::actor::Topology;
 use crate::shared::BrokerEvent;
 use beegate_gossip::{BrokerDirectory, Event};
-use beegate_model::{ClusterView, DEFAULT_GROUP, Release};
+use beegate_model::{ClusterView, DEFAULT_GROUP, Release, event};
 use beegate_wire::events::{JOBS_AVAILABLE, TOPICS_PROPERTY, topics_to_property};
 
 impl Topology {
@@ -19,7 +19,12 @@ impl Topology {
         self.subscribe();
         for (group, changes) in changed {
             let changes = changes.unwrap_or_else(|error| {
-                log::warn!("event=broker_info_unreadable group={group:?} cause=\"{error}\"");
+                event!(
+                    Warn,
+                    "broker_info_unreadable",
+                    group = escaped(group),
+                    cause = quoted(error)
+                );
                 Vec::new()
             });
             for event in changes.into_iter().filter_map(BrokerEvent::of) {

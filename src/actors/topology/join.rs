@@ -15,7 +15,7 @@ use super::actor::{Gossip, Refresh, Topology};
 use super::configuration::Configuration;
 use crate::runtime::mailbox::Mailbox;
 use beegate_config::{self as config, Config};
-use beegate_model::MemberId;
+use beegate_model::{MemberId, event};
 use beegate_net::membership::swim_config;
 use beegate_net::membership::{self, Candidate, Membership, MembershipOptions};
 use beegate_net::sockets::UdpSocket;
@@ -145,7 +145,7 @@ pub async fn join(config: &Config, options: MemberOptions) -> Result<Joined, Sta
     let advertised_port =
         if options.advertised_port == 0 { bound.port() } else { options.advertised_port };
     let advertised = Address::new(advertised_host(&options, bound.ip()).await, advertised_port);
-    log::info!("event=cluster_member_listens at={bound} advertised={advertised}");
+    event!(Info, "cluster_member_listens", at = bound, advertised);
     let limits = EndpointOptions {
         connect_timeout: config.cluster.connect_timeout,
         frame_bytes_max: config.limits.frame_size,
@@ -183,7 +183,7 @@ pub fn serve(
     let swim = swim_config(&config.cluster.membership, config.limits.members);
     let id = member_id(&config.cluster.member_id);
     let points: Vec<_> = options.contact_points.iter().map(Address::to_string).collect();
-    log::info!("event=cluster_member_joins id={id} contact_points={}", points.join(","));
+    event!(Info, "cluster_member_joins", id, contact_points = points.join(","));
     let options = MembershipOptions {
         id,
         version: VERSION,
@@ -197,8 +197,8 @@ pub fn serve(
     let driving = candidate.run(options, messenger, udp, sender);
     task::spawn(async move {
         select! {
-            () = driving => log::error!("event=membership_ended"),
-            () = stop.cancelled() => log::info!("event=cluster_member_leaves"),
+            () = driving => event!(Error, "membership_ended"),
+            () = stop.cancelled() => event!(Info, "cluster_member_leaves"),
         }
     });
     task::spawn_local(async move {
@@ -257,7 +257,7 @@ async fn advertised_host(options: &MemberOptions, bound: IpAddr) -> String {
             return ip.to_string();
         }
     }
-    log::warn!("event=no_route_out hint=\"set cluster.advertised_host\"");
+    event!(Warn, "no_route_out", hint = quoted("set cluster.advertised_host"));
     "127.0.0.1".to_owned()
 }
 

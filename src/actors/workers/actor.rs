@@ -11,7 +11,7 @@ use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::runtime::policy::WORKERS;
 use crate::runtime::supervise;
 use crate::shared::Shared;
-use beegate_model::Millis;
+use beegate_model::{Millis, event};
 use beegate_routing::job_timing::{COLLECT_AFTER, COLLECT_SOON};
 use beegate_routing::workers::Urgency;
 use beegate_runtime::task;
@@ -105,7 +105,7 @@ impl WorkersActor {
             let (Some(member), peers) = (member, self.peers.clone()) else { continue };
             task::spawn_local(async move {
                 if let Err(error) = peers.exchange(&member, request).await {
-                    log::debug!("event=job_rules_not_exchanged id={name} cause=\"{error}\"");
+                    event!(Debug, "job_rules_not_exchanged", id = name, cause = quoted(error));
                 }
             });
         }

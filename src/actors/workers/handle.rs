@@ -19,7 +19,7 @@ use crate::session::registry::Sessions;
 use crate::shared::Shared;
 use beegate_config::JobRule;
 use beegate_fleet::{FleetMember, UnauthenticatedPeer};
-use beegate_model::Millis;
+use beegate_model::{Millis, event};
 use beegate_net::{Handlers, Messenger};
 use beegate_routing::job_rules::{Conflict, Rule, Source};
 use beegate_routing::workers::{JobTypeName, Report};
@@ -136,7 +136,7 @@ impl Workers {
     /// gateways, so their number adds no load there. A missing gateway makes the report `truncated`.
     pub async fn report_for_clients(&self, wanted: impl Fn(&JobTypeName) -> bool) -> Report {
         let missing = |cause: &dyn Display| {
-            log::debug!("event=worker_report_missing cause={:?}", cause.to_string());
+            event!(Debug, "worker_report_missing", cause = escaped(cause.to_string()));
             Report { truncated: true, ..Report::default() }
         };
         let peers = self.peers.clone();

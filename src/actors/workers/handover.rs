@@ -8,7 +8,7 @@ use futures::future::join_all;
 use super::peers::Peers;
 use crate::shared::Shared;
 use beegate_fleet::FleetMember;
-use beegate_model::Key;
+use beegate_model::{Key, event};
 use beegate_routing::job_timing::HANDOVER_OVERLAP;
 use beegate_routing::workers::{JobResult, LimitedJob, Outcome};
 
@@ -40,7 +40,7 @@ pub(super) async fn hand_over(shared: &Shared, peers: &Peers) {
         let id = &member.announcement.member_id;
         let update = rules.read(|rules| rules.update_for(id, clock.now()));
         if let Err(error) = peers.exchange(member, update).await {
-            log::warn!("event=slots_not_released id={id} cause=\"{error}\"");
+            event!(Warn, "slots_not_released", id, cause = quoted(error));
         }
     };
     join_all(members.iter().map(announce)).await;
@@ -51,7 +51,7 @@ async fn is_adopted(peers: &Peers, members: &[FleetMember], jobs: &[LimitedJob])
     let Some(successor) = successor else { return false };
     peers.offer_jobs(successor, jobs).await.unwrap_or_else(|error| {
         let id = &successor.announcement.member_id;
-        log::warn!("event=jobs_not_handed_over id={id} cause=\"{error}\"");
+        event!(Warn, "jobs_not_handed_over", id, cause = quoted(error));
         false
     })
 }

@@ -18,7 +18,7 @@ use crate::session::job_call::WorkerSelector;
 use crate::session::registry::Sessions;
 use crate::shared::Shared;
 use beegate_fleet::FleetMember;
-use beegate_model::Millis;
+use beegate_model::{Millis, event};
 use beegate_net::{Handlers, Message, Messenger, RequestError, Responder};
 use beegate_routing::job_rules::{Exchange, Scope};
 use beegate_routing::job_timing::PEER_TIMEOUT;
@@ -157,7 +157,11 @@ impl Peers {
     pub(super) fn disconnect_own(&self, worker: WorkerSelector) {
         let WorkerSelector { name, job_type } = &worker;
         let of_type = job_type.as_ref().map(|job_type| format!(" job_type={job_type:?}"));
-        log::info!("event=worker_disconnected worker={name:?}{}", of_type.unwrap_or_default());
+        log::info!(
+            worker:% = name;
+            "event=worker_disconnected worker={name:?}{}",
+            of_type.unwrap_or_default()
+        );
         let job_type = job_type.clone().map(|job_type| ("job_type", job_type));
         let fields = [("worker", name.clone())].into_iter().chain(job_type).collect();
         self.shared.request_log().audit("worker_disconnected", fields);
@@ -237,7 +241,7 @@ impl Peers {
         let send = async |member: &FleetMember, (subject, message): (&str, Bytes)| {
             if let Err(error) = self.request::<()>(member, subject, message).await {
                 let id = &member.announcement.member_id;
-                log::debug!("event=job_results_not_forwarded id={id} cause=\"{error}\"");
+                event!(Debug, "job_results_not_forwarded", id, cause = quoted(error));
             }
         };
         let messages = || results.clone().into_iter().chain(polls.clone());

@@ -5,10 +5,11 @@
 
 use std::fmt;
 use std::sync::atomic::{AtomicI64, AtomicU8, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::trace;
 use crate::jobs::delivery::ActivatedJob;
@@ -62,7 +63,7 @@ impl fmt::Debug for Recorder {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock()
 }
 
 /// What a command does to its job if it succeeds.

@@ -1,10 +1,12 @@
 //! The job rules of this gateway, shared by the admin port, the other gateways and the job actors.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use beegate_config::{Config, JobRule};
-use beegate_model::{DEFAULT_GROUP, Millis};
+use beegate_model::{DEFAULT_GROUP, Millis, event};
 use beegate_request_log::{RequestLog, iso_time, plain_text};
 use beegate_routing::job_rules::{Gate, JobRules, Rule, RuleChange, RuleKind, Scope, Source};
 use beegate_runtime::clock::{self, Clock};
@@ -73,21 +75,17 @@ impl Rules {
                     stated.into_iter().flat_map(|entry| rules_of(entry, Source::Configuration));
                 rules.configure(configured.collect());
             }),
-            Err(error) => log::error!("event=job_rules_not_configured cause={error:?}"),
+            Err(error) => event!(Error, "job_rules_not_configured", cause = escaped(error)),
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn read<T>(&self, read: impl FnOnce(&JobRules) -> T) -> T {
-        read(&self.lock().rules)
+        read(&self.state.lock().rules)
     }
 
     /// Changes the rules. When this returns, the new gates are in the job actors' mailboxes.
     pub(super) fn update<T>(&self, change: impl FnOnce(&mut JobRules, Millis) -> T) -> T {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let wall = clock::wall();
         let now = self.clock.now();
         state.rules.set_wall_clock(wall, now);
@@ -103,7 +101,7 @@ impl Rules {
 
     /// The current gate of a physical tenant.
     pub(crate) fn gate(&self, group: &str) -> Arc<Gate> {
-        Arc::new(self.lock().rules.gate(group))
+        Arc::new(self.state.lock().rules.gate(group))
     }
 
     /// Calls `listener` with the current gate of a physical tenant and with each new one. It must
@@ -113,7 +111,7 @@ impl Rules {
         group: &Arc<str>,
         listener: impl Fn(GateChanged) + Send + Sync + 'static,
     ) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         listener(GateChanged(Arc::new(state.rules.gate(group))));
         state.listeners.push((Arc::clone(group), Box::new(listener)));
     }

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 
-use beegate_model::{Command, CommandKind};
+use beegate_model::{Command, CommandKind, event};
 use beegate_request_log::{TraceContext, trace_context};
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::{Kind, Reader};
@@ -38,7 +38,7 @@ pub(crate) fn store(variable: &str, command: &mut Command) {
     let Some(context) = starts_work.then(trace_context).flatten() else { return };
     match with_context(&command.value, variable, context) {
         Ok(record) => command.value = record,
-        Err(error) => log::warn!("event=trace_context_not_stored cause=\"{error}\""),
+        Err(error) => event!(Warn, "trace_context_not_stored", cause = quoted(error)),
     }
 }
 

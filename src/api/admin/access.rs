@@ -11,6 +11,7 @@ use super::responses::problem;
 use super::tap;
 use crate::cross_origin::CrossOrigin;
 use beegate_config as config;
+use beegate_model::event;
 
 /// Security headers of every response.
 const HEADERS: [(header::HeaderName, &str); 4] = [
@@ -58,7 +59,7 @@ impl Access {
         if !is_page && !self.is_authorized(request) {
             let peer = request.peer_addr().map_or_else(|| "unknown".to_owned(), |p| p.to_string());
             if request.headers().contains_key(header::AUTHORIZATION) {
-                log::warn!("event=admin_token_refused peer={peer}");
+                event!(Warn, "admin_token_refused", peer);
             }
             let detail = "send admin.token as Authorization: Bearer".to_owned();
             let mut response = problem(path, StatusCode::UNAUTHORIZED, "Unauthorized", detail);

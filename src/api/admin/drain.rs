@@ -9,6 +9,7 @@ use crate::lifecycle::Lifecycle;
 use beegate_actors::gateway::Gateway;
 use beegate_config::Drain;
 use beegate_metrics::{Exposition, Kind};
+use beegate_model::event;
 
 /// The response of `/drain`.
 #[derive(Debug, Serialize)]
@@ -51,7 +52,7 @@ pub(super) fn start(
     }
     let peer = request.peer_addr().map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
     if lifecycle.request_shutdown(&format!("{peer} on the admin port")) {
-        log::info!("event=drain_asked by={peer}");
+        event!(Info, "drain_asked", by = peer);
     }
     HttpResponse::Accepted().json(state())
 }

@@ -1,9 +1,10 @@
 //! `/history`: request rate, errors and broker latency of the last minutes, for the page's charts.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -79,7 +80,7 @@ impl History {
             loop {
                 tokio::time::sleep(INTERVAL).await;
                 let totals = Totals::of(&sampled);
-                let mut points = points.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut points = points.lock();
                 if points.len() == POINTS_MAX {
                     points.pop_front();
                 }
@@ -91,7 +92,7 @@ impl History {
     }
 
     pub(super) fn snapshot(&self, now: Millis) -> Value {
-        let points = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let points = self.0.lock();
         json!({ "now": now, "interval_ms": Millis::from(INTERVAL), "points": *points })
     }
 }

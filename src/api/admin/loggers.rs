@@ -14,6 +14,7 @@ use super::responses::{ACTUATOR, path};
 use crate::http::Miss;
 use beegate_logging::{Levels, level, logger};
 use beegate_metrics::{Exposition, Kind};
+use beegate_model::event;
 
 #[derive(Deserialize)]
 struct Change {
@@ -79,7 +80,7 @@ async fn change(request: &HttpRequest, payload: Payload, name: &str) -> Result<(
     logger().set_level(name, wanted).map_err(|error| Refused::bad(error.to_string()))?;
     let peer = request.peer_addr().map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
     let label = wanted.map_or("none", |level| level.as_str());
-    log::info!("event=log_level_set logger={name:?} level={label} asked_by={peer}");
+    event!(Info, "log_level_set", logger = escaped(name), level = label, asked_by = peer);
     Ok(())
 }
 

@@ -5,12 +5,13 @@
 //! `/joined` requires that only once.
 
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use actix_web::http::{Method, StatusCode};
 use actix_web::web::{self, Data};
 use actix_web::{HttpRequest, HttpResponse};
+use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::json;
 
@@ -182,7 +183,7 @@ async fn loggers(
 impl Monitoring {
     fn observe(&self) {
         let view = self.gateway.view();
-        let mut health = self.health.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut health = self.health.lock();
         health.observe(self.gateway.now(), &view);
     }
 
@@ -246,7 +247,7 @@ impl Monitoring {
                 false => Vec::new(),
             },
         };
-        let health = self.health.lock().unwrap_or_else(PoisonError::into_inner);
+        let health = self.health.lock();
         Some(match check(&health, &facts) {
             Some((status, body)) => actuator(request, status, body),
             None => HttpResponse::NotFound().finish(),
@@ -276,7 +277,7 @@ impl Monitoring {
         backlog::expose(&self.backlog, workers, &mut out);
         drain::expose(&self.lifecycle, &mut out);
         super::loggers::expose(&mut out);
-        let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut usage = self.usage.lock();
         process::expose(&mut out, self.started.elapsed().as_secs_f64(), &mut usage);
         HttpResponse::Ok().content_type(text::MEDIA_TYPE).body(out.finish())
     }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::responses::problem;
 use beegate_actors::gateway::{Gateway, SessionStatus};
-use beegate_model::{ActorSnapshot, Frontend};
+use beegate_model::{ActorSnapshot, Frontend, event};
 use beegate_request_log::{Client, Headers, Operation, Status};
 
 /// How many sessions are listed; there may be thousands.
@@ -83,7 +83,7 @@ fn terminate(request: &HttpRequest, gateway: &Gateway, id: u64) -> HttpResponse 
     let entry = gateway.request_log().begin(&client, Frontend::Rest, TERMINATE, headers);
     let response = if gateway.terminate_session(id) {
         let peer = peer.map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
-        log::info!("event=session_terminated session={id} by={peer}");
+        event!(Info, "session_terminated", session = id, by = peer);
         HttpResponse::Accepted().finish()
     } else {
         let detail = format!("there is no session with the id {id}");

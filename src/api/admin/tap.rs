@@ -11,6 +11,7 @@ use futures::stream::{self, BoxStream, StreamExt as _};
 
 use super::responses::problem;
 use beegate_actors::gateway::Gateway;
+use beegate_model::event;
 use beegate_request_log::{Event, Filter, TapReceiver};
 
 /// The path of the tap.
@@ -58,7 +59,7 @@ pub(super) fn tap(request: &HttpRequest, gateway: &Gateway, allow_payloads: bool
         return problem(path, StatusCode::SERVICE_UNAVAILABLE, "Service Unavailable", detail);
     };
     let peer = request.peer_addr().map_or_else(|| "unknown".to_owned(), |peer| peer.to_string());
-    log::info!("event=tap_opened asked_by={peer} payloads={payloads}");
+    event!(Info, "tap_opened", asked_by = peer, payloads);
     let accepts = request.headers().get(header::ACCEPT).and_then(|value| value.to_str().ok());
     let as_events = accepts.is_some_and(|accepts| accepts.contains("text/event-stream"));
     let media_type = if as_events { "text/event-stream" } else { "application/x-ndjson" };

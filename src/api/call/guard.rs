@@ -53,7 +53,10 @@ impl Guard {
                 Frontend::Grpc => "grpc",
                 Frontend::Rest => "rest",
             };
-            log::debug!("event={frontend}_unauthenticated cause=\"{refusal}\"");
+            log::debug!(
+                cause:% = refusal;
+                "event={frontend}_unauthenticated cause=\"{refusal}\""
+            );
         })?;
         Ok(Arc::new(match access {
             Access::Anonymous(lease) => {

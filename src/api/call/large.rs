@@ -13,7 +13,7 @@ use tokio::task::{JoinError, spawn_blocking};
 
 use beegate_actors::gateway::ActivatedJob;
 use beegate_error::GatewayError;
-use beegate_model::{Reply, ValueType};
+use beegate_model::{Reply, ValueType, event};
 use beegate_request_log::{Detached, note};
 
 /// The size in bytes above which a request or a response is large.
@@ -71,7 +71,7 @@ pub(crate) async fn offload<T: Send + 'static>(
     translate: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, GatewayError> {
     let slot = SLOTS.acquire().await.map_err(|_| GatewayError::ShuttingDown)?;
-    log::debug!("event=translation_offloaded");
+    event!(Debug, "translation_offloaded");
     let call = Detached::current();
     let task = spawn_blocking(move || {
         let _slot = slot;

@@ -33,7 +33,7 @@ use beegate_actors::gateway::{Gateway, JobDeliveries, Purpose, RequestBytes, Ses
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
 use beegate_metrics::grpc::GrpcMetrics;
-use beegate_model::Frontend;
+use beegate_model::{Frontend, event};
 use beegate_proto::gateway as pb;
 use beegate_request_log::{Operation, note};
 
@@ -297,7 +297,7 @@ fn unless_panicked<T>(
 ) -> impl Future<Output = Result<T, Stop>> {
     AssertUnwindSafe(work).catch_unwind().map(|outcome| {
         outcome.unwrap_or_else(|_panic| {
-            log::error!("event=grpc_call_panicked");
+            event!(Error, "grpc_call_panicked");
             let text = "Unexpected error occurred during the request processing: panic";
             Err(Status::internal(text).into())
         })

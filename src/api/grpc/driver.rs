@@ -25,6 +25,7 @@ use crate::limits::flood::FloodWatch;
 use crate::limits::frame_guard::FrameGuard;
 use beegate_actors::gateway::{Activity, ConnectionControl};
 use beegate_metrics::connections::{Connections, Reason};
+use beegate_model::event;
 use beegate_runtime::task;
 
 /// HTTP/2 windows of a stream and of a connection, in bytes (gateway-behaviour §1).
@@ -97,11 +98,11 @@ pub async fn serve(drive: Drive, calls: Rc<Connection>) {
                 if is_abuse(&e) {
                     ended.ended(Reason::Http2Abuse, peer);
                 }
-                log::debug!("event=grpc_connection_ended peer={peer} cause=\"{e}\"");
+                event!(Debug, "grpc_connection_ended", peer, cause = quoted(e));
             }
         }
         () = ping_timeout(pings, &socket) => {
-            log::debug!("event=grpc_connection_ended peer={peer} cause=\"no pong\"");
+            event!(Debug, "grpc_connection_ended", peer, cause = quoted("no pong"));
         }
         () = control.run(shutdown.cancelled(), go_away) => {}
         () = abort.cancelled() => {}

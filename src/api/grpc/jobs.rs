@@ -22,7 +22,7 @@ use crate::call;
 use beegate_actors::gateway::{ActivatedJob, EndReason, JobDeliveries, JobDelivery, Returned};
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
-use beegate_model::Millis;
+use beegate_model::{Millis, event};
 use beegate_wire::record::JobRecord;
 
 /// Ready deliveries are sent together, up to this many bytes.
@@ -239,7 +239,7 @@ impl Encoder {
                 }
                 Ok(variables) => too_large(job, bytes, variables, self.limit),
                 Err(e) => {
-                    log::warn!("event=pushed_job_not_written key={key} cause=\"{e}\"");
+                    event!(Warn, "pushed_job_not_written", key, cause = quoted(e));
                     format!("Failed to send activated jobs to client, failed with: {e}")
                 }
             };
@@ -254,9 +254,17 @@ impl Encoder {
 fn too_large(job: &ActivatedJob, bytes: usize, variables: usize, limit: usize) -> String {
     let JobRecord { job_type: r#type, bpmn_process_id, element_id, .. } = &job.record;
     let (key, instance) = (job.key, job.record.process_instance_key);
-    log::warn!(
-        "event=job_too_large_for_a_message key={key} type={type} process={bpmn_process_id} \
-         element={element_id} instance={instance} bytes={bytes} variables={variables} max={limit}"
+    event!(
+        Warn,
+        "job_too_large_for_a_message",
+        key,
+        type = r#type,
+        process = bpmn_process_id,
+        element = element_id,
+        instance,
+        bytes,
+        variables,
+        max = limit
     );
     format!(
         "Job {key} of type '{type}' at element '{element_id}' of process '{bpmn_process_id}' \

@@ -6,10 +6,11 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
@@ -18,7 +19,7 @@ use super::rpcs::Input;
 use crate::call::{Caller, Guard};
 use beegate_actors::gateway::{Gateway, JobDeliveries, SessionHandle};
 use beegate_config::Compatibility;
-use beegate_model::DEFAULT_GROUP;
+use beegate_model::{DEFAULT_GROUP, event};
 
 /// How long a stream waits for a token. An idle worker of the Node SDK calls every 30 s.
 const TOKEN_WAIT: Duration = Duration::from_secs(120);
@@ -46,19 +47,15 @@ type Tokens = watch::Receiver<Vec<u8>>;
 pub struct Renewals(Mutex<HashMap<Owner, watch::Sender<Vec<u8>>>>);
 
 impl Renewals {
-    fn lock(&self) -> MutexGuard<'_, HashMap<Owner, watch::Sender<Vec<u8>>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn subscribe(&self, owner: Owner) -> Tokens {
-        let mut owners = self.lock();
+        let mut owners = self.0.lock();
         owners.retain(|_, tokens| !tokens.is_closed());
         owners.entry(owner).or_default().subscribe()
     }
 
     /// Passes the header of an authenticated call to its owner's streams.
     pub fn offer(&self, owner: &Owner, authorization: &[u8]) {
-        if let Some(tokens) = self.lock().get(owner).filter(|tokens| !tokens.is_closed()) {
+        if let Some(tokens) = self.0.lock().get(owner).filter(|tokens| !tokens.is_closed()) {
             tokens.send_modify(|latest| authorization.clone_into(latest));
         }
     }
@@ -104,7 +101,11 @@ impl Renewal {
             match self.guard.caller(Some(&header), self.session.client(), tenant).await {
                 Ok(caller) => return Some(caller),
                 Err(refusal) => {
-                    log::debug!("event=stream_not_renewed cause={:?}", refusal.grpc_message())
+                    event!(
+                        Debug,
+                        "stream_not_renewed",
+                        cause = format!("{:?}", refusal.grpc_message())
+                    )
                 }
             }
         }

@@ -4,9 +4,10 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::pin;
 use std::rc::Rc;
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
@@ -32,7 +33,7 @@ use beegate_actors::gateway::{ConnectionLimits, Gateway, SessionInfo};
 use beegate_auth::Authenticator;
 use beegate_config::{self as config, Config};
 use beegate_metrics::connections::{Connections, Reason};
-use beegate_model::{Frontend, Principal};
+use beegate_model::{Frontend, Principal, event};
 use beegate_runtime::task;
 use beegate_tls::TlsError;
 
@@ -106,7 +107,7 @@ impl GrpcServer {
     /// Blocks until it has stopped.
     pub fn join(self) {
         // Nothing is ever sent.
-        let _ended = self.end.lock().unwrap_or_else(PoisonError::into_inner).recv();
+        let _ended = self.end.lock().recv();
     }
 }
 
@@ -168,13 +169,13 @@ pub fn serve_guarded(
         let _done = done;
         match bound.into_iter().map(TcpListener::from_std).collect::<io::Result<_>>() {
             Ok(listeners) => acceptor.run(listeners, serving, grace).await,
-            Err(e) => log::error!("event=grpc_not_accepted cause=\"{e}\""),
+            Err(e) => event!(Error, "grpc_not_accepted", cause = quoted(e)),
         }
     });
     if !started {
         return Err(ServeError::Stopped);
     }
-    log::info!("event=grpc_listens at={local} tls={tls}");
+    event!(Info, "grpc_listens", at = local, tls);
     Ok(GrpcServer { address: local, end: Mutex::new(end), closed, stopped, serving: announced })
 }
 
@@ -259,7 +260,7 @@ impl Acceptor {
             match accepted {
                 Ok((stream, peer)) => self.admit(stream, peer),
                 Err(e) => {
-                    log::warn!("event=grpc_not_accepted cause=\"{e}\"");
+                    event!(Warn, "grpc_not_accepted", cause = quoted(e));
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }
@@ -273,7 +274,7 @@ impl Acceptor {
         self.closed.cancel();
         self.tasks.close();
         if tokio::time::timeout(grace, self.tasks.wait()).await.is_err() {
-            log::warn!("event=grpc_calls_cut_off connections={}", self.tasks.len());
+            event!(Warn, "grpc_calls_cut_off", connections = self.tasks.len());
             self.abort.cancel();
             self.tasks.wait().await;
         }
@@ -285,12 +286,12 @@ impl Acceptor {
             return;
         };
         if let Err(e) = stream.set_nodelay(true) {
-            log::debug!("event=grpc_nodelay_refused peer={peer} cause=\"{e}\"");
+            event!(Debug, "grpc_nodelay_refused", peer, cause = quoted(e));
         }
         // The socket must be registered with the runtime of the thread that serves it.
         let stream = match stream.into_std() {
             Ok(stream) => stream,
-            Err(e) => return log::warn!("event=grpc_not_accepted cause=\"{e}\""),
+            Err(e) => return event!(Warn, "grpc_not_accepted", cause = quoted(e)),
         };
         let thread = self.common.gateway.thread_for_client(self.config.threads.grpc);
         let (acceptor, executor) = (Arc::clone(self), thread.executor.clone());
@@ -299,7 +300,7 @@ impl Acceptor {
         executor.spawn(move || async move {
             match TcpStream::from_std(stream) {
                 Ok(stream) => acceptor.serve(stream, peer, thread.number).await,
-                Err(e) => log::warn!("event=grpc_not_accepted cause=\"{e}\""),
+                Err(e) => event!(Warn, "grpc_not_accepted", cause = quoted(e)),
             }
             drop((permit, thread, tracked));
         });
@@ -341,7 +342,7 @@ impl Acceptor {
         let session = match self.common.gateway.open_session_on(thread, info) {
             Ok(session) => session,
             Err(e) => {
-                log::debug!("event=grpc_refused peer={peer} cause=\"{e}\"");
+                event!(Debug, "grpc_refused", peer, cause = quoted(e));
                 self.ended.ended(Reason::Full, peer);
                 return;
             }

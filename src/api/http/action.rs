@@ -35,7 +35,7 @@ use beegate_actors::gateway::{Gateway, JobDelivery, SessionHandle};
 use beegate_auth::Lease;
 use beegate_config::KeyForm;
 use beegate_error::GatewayError;
-use beegate_model::{self as model, Command, CommandKind, Key, Reply, Route};
+use beegate_model::{self as model, Command, CommandKind, Key, Reply, Route, event};
 use beegate_wire::DecodeError;
 
 static IDEMPOTENCY_KEYS: [HeaderName; 2] = {
@@ -385,7 +385,7 @@ impl Call<'_> {
                 }
                 // Jobs that have already arrived are more useful to the client than the error.
                 Err(error) if deliveries.is_empty() => return Err(error.into()),
-                Err(error) => log::debug!("event=poll_ended_early error={error:?}"),
+                Err(error) => event!(Debug, "poll_ended_early", error = format!("{error:?}")),
             }
         }
         drop(poll_stream);

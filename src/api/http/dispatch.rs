@@ -41,7 +41,7 @@ use crate::physical_tenant;
 use beegate_actors::gateway::{Gateway, Purpose};
 use beegate_auth::Refusal;
 use beegate_error::GatewayError;
-use beegate_model::{self as model, Key};
+use beegate_model::{self as model, Key, event};
 use beegate_request_log::{
     self as request_log, Call as LoggedCall, Client, Headers, Operation, note,
 };
@@ -281,7 +281,7 @@ async fn serve(
     note(|note| note.operation = operation);
     let running = frontend.metrics.begin(index);
     let mut response = AssertUnwindSafe(handler).catch_unwind().await.unwrap_or_else(|_| {
-        log::error!("event=rest_handler_panicked path={path:?}");
+        event!(Error, "rest_handler_panicked", path = escaped(path));
         frontend.metrics.panicked();
         let detail = "The request's handler panicked; the gateway keeps running";
         Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "INTERNAL", detail).response(path)

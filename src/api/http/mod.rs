@@ -60,6 +60,7 @@ use crate::server::{Port, Server, ServiceContext, Threads};
 use beegate_actors::gateway::Gateway;
 use beegate_auth::Authenticator;
 use beegate_config::Config;
+use beegate_model::event;
 
 /// actix-http computes deadlines from a clock that is up to half a second behind, and never notices
 /// one that had already passed when it was set, so a client with an incomplete head could stay
@@ -196,7 +197,7 @@ fn sweep(documents: &Arc<documents::store::Store>, gateway: &Gateway) {
             tokio::time::sleep(SWEEP_INTERVAL).await;
             let Some(documents) = documents.upgrade() else { return };
             if let Err(error) = documents.sweep().await {
-                log::warn!("event=document_sweep_failed error={error}");
+                event!(Warn, "document_sweep_failed", error);
             }
         }
     });

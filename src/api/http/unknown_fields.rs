@@ -1,12 +1,13 @@
 //! What becomes of a command with fields that the gateway does not know.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use super::json::UnknownField;
 use super::problem::Problem;
 use beegate_config::Config;
-use beegate_model::CommandKind;
+use beegate_model::{CommandKind, event};
 
 /// How many different fields are logged. Clients choose the names.
 const LOGGED_MAX: usize = 256;
@@ -76,12 +77,15 @@ impl UnknownFields {
 
     fn log_once(&self, field: &UnknownField, kind: CommandKind, treatment: Treatment) {
         let path = &field.path;
-        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logged = self.logged.lock();
         if logged.len() < LOGGED_MAX && logged.insert(format!("{kind:?} {path}")) {
-            log::warn!(
-                "event=unknown_field command={kind:?} field={path:?} similar={:?} \
-                 treatment={treatment:?}",
-                field.similar().unwrap_or_default()
+            event!(
+                Warn,
+                "unknown_field",
+                command = format!("{kind:?}"),
+                field = format!("{path:?}"),
+                similar = format!("{:?}", field.similar().unwrap_or_default()),
+                treatment = format!("{treatment:?}")
             );
         }
     }

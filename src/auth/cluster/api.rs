@@ -9,6 +9,7 @@ use crate::client::{Client, FetchError, Header};
 use crate::core::Refusal;
 use crate::core::current_user::CurrentUser;
 use beegate_config::Config;
+use beegate_model::event;
 use beegate_tls::{Egress, TlsError};
 
 /// A permission on the cluster's resource type `DOCUMENT`.
@@ -149,7 +150,7 @@ impl Api {
                     return decision;
                 }
                 Err(error) => {
-                    log::warn!("event=credential_check_failed address={address} cause=\"{error}\"");
+                    event!(Warn, "credential_check_failed", address, cause = quoted(error));
                 }
             }
         }

@@ -10,6 +10,7 @@ use tokio::task::JoinSet;
 
 use super::api::Api;
 use beegate_config::AuthenticationMode;
+use beegate_model::event;
 
 /// Not `/v2/authentication/me`: an unprotected cluster has no current user and responds with 401
 /// there, too.
@@ -75,8 +76,8 @@ pub(super) async fn run(
         let found = probe(&api).await;
         if state.send_if_modified(|state| state.replace(found) != Some(found)) {
             match found.warning(mode) {
-                Some(hint) => log::warn!("event=cluster_security state={found} hint=\"{hint}\""),
-                None => log::info!("event=cluster_security state={found}"),
+                Some(hint) => event!(Warn, "cluster_security", state = found, hint = quoted(hint)),
+                None => event!(Info, "cluster_security", state = found),
             }
         }
         if found == Protection::Secured {
@@ -97,7 +98,12 @@ async fn probe(api: &Api) -> Protection {
                 Ok(401 | 403) => Protection::Secured,
                 Ok(200) => Protection::Open,
                 other => {
-                    log::debug!("event=security_probe_inconclusive url={url} result=\"{other:?}\"");
+                    event!(
+                        Debug,
+                        "security_probe_inconclusive",
+                        url,
+                        result = quoted(format!("{other:?}"))
+                    );
                     Protection::Unknown
                 }
             }

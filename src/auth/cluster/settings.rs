@@ -8,6 +8,7 @@ use http::StatusCode;
 use super::api::Api;
 use crate::client::Header;
 use crate::core::current_user::GroupSource;
+use beegate_model::event;
 
 /// Both kinds of cluster refuse this tenant, with different messages, before any broker sees it.
 const INVALID_TENANT: &str =
@@ -46,7 +47,7 @@ impl Settings {
             let response = api.client.post(&url, credentials.clone(), body).await;
             response
                 .inspect_err(|error| {
-                    log::warn!("event=setting_check_failed url={url} cause=\"{error}\"")
+                    event!(Warn, "setting_check_failed", url, cause = quoted(error))
                 })
                 .ok()
         };
@@ -60,11 +61,12 @@ impl Settings {
         };
         if current != self {
             let Self { tenant_checks, groups } = current;
-            log::info!(
-                "event=cluster_settings physical_tenant={} multi_tenancy={} groups={}",
-                physical_tenant.unwrap_or(beegate_model::DEFAULT_GROUP),
-                tenant_checks.map_or("unknown", TenantChecks::name),
-                groups.map_or("unknown", GroupSource::name),
+            event!(
+                Info,
+                "cluster_settings",
+                physical_tenant = physical_tenant.unwrap_or(beegate_model::DEFAULT_GROUP),
+                multi_tenancy = tenant_checks.map_or("unknown", TenantChecks::name),
+                groups = groups.map_or("unknown", GroupSource::name)
             );
         }
         current

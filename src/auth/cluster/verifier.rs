@@ -7,12 +7,13 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use hashlink::LruCache;
 use http::header::{AUTHORIZATION, HeaderName};
+use parking_lot::Mutex;
 use ring::hmac;
 use ring::rand::SystemRandom;
 use tokio::runtime::Handle;
@@ -191,7 +192,7 @@ impl Cluster {
         let (digest, now) = (self.digest(request), self.clock.now());
         let refused = |refusal| Decision { result: Err(refusal), stale_at: now };
         let mut pending = {
-            let mut state = self.state();
+            let mut state = self.state.lock();
             let accepted = state.accepted.get(&digest).cloned();
             let cached = accepted.or_else(|| state.refused.get(&digest).cloned());
             if let Some(decision) = cached.filter(|decision| now < decision.stale_at) {
@@ -224,10 +225,6 @@ impl Cluster {
             task.await.unwrap_or(Err(Refusal::ClusterUnavailable))
         };
         tokio::time::timeout(self.timeout, check).await.unwrap_or(Err(Refusal::ClusterUnavailable))
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn digest(&self, request: &Request) -> Digest {
@@ -276,7 +273,7 @@ impl Cluster {
                 Err(_) => self.ttl.min(REFUSAL_TTL),
             };
             let decision = Decision { result, stale_at: started + ttl };
-            let mut state = self.state();
+            let mut state = self.state.lock();
             state.accepted.remove(&digest);
             match decision.result {
                 Ok(_) => state.accepted.insert(digest, decision.clone()),
@@ -290,7 +287,7 @@ impl Cluster {
 
     /// Skips checks that no call waits for any more. `None` retires the worker.
     fn next_check(&self, lane: Lane) -> Option<(Digest, Arc<Request>)> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         while let Some((digest, request)) = state.lanes[lane as usize].queue.pop() {
             if state.pending.get(&digest).is_some_and(|pending| !pending.is_closed()) {
                 return Some((digest, request));
@@ -308,7 +305,7 @@ impl Cluster {
             return Settings::EMBEDDED;
         }
         let now = self.clock.now();
-        let cached = self.state().settings.get(&request.physical_tenant).copied();
+        let cached = self.state.lock().settings.get(&request.physical_tenant).copied();
         let known = match cached {
             Some((settings, stale_at)) if now < stale_at => return settings,
             Some((settings, _)) => settings,
@@ -316,7 +313,10 @@ impl Cluster {
         };
         let physical_tenant = request.physical_tenant.as_deref();
         let settings = known.refreshed(&self.api, &request.header(), physical_tenant).await;
-        self.state().settings.insert(request.physical_tenant.clone(), (settings, now + self.ttl));
+        self.state
+            .lock()
+            .settings
+            .insert(request.physical_tenant.clone(), (settings, now + self.ttl));
         settings
     }
 

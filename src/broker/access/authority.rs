@@ -1,8 +1,9 @@
 //! The broker's one source of callers' rights.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 
 use super::policy::Memberships;
@@ -48,7 +49,7 @@ impl Logins {
 
     /// Brings the users up to date.
     fn refresh(&self, directory: &Directory) {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         if known.0 == directory.users_revision() {
             return;
         }

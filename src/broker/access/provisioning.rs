@@ -13,6 +13,7 @@ use crate::metadata::{
     Metadata, User,
 };
 use beegate_config::Broker;
+use beegate_model::event;
 
 fn membership(owner: Entity, member: Entity) -> Item {
     Item::Membership(Membership { owner, member })
@@ -95,8 +96,11 @@ async fn create(metadata: &Arc<Metadata>, item: Item) -> Result<(), DirectoryErr
     match metadata.change(Change::Create(item)).await {
         Ok(_) | Err(DirectoryError::AlreadyExists) => Ok(()),
         Err(DirectoryError::NotFound) => {
-            log::warn!(
-                "event=membership_not_created item={address:?} cause=\"its tenant was deleted\""
+            event!(
+                Warn,
+                "membership_not_created",
+                item = format!("{address:?}"),
+                cause = quoted("its tenant was deleted")
             );
             Ok(())
         }

@@ -15,7 +15,7 @@ use super::node::Node;
 use crate::partition::{Leader, Leadership, Partition};
 
 use crate::reply::unknown_sender;
-use beegate_model::PartitionId;
+use beegate_model::{PartitionId, event};
 use beegate_net::{Handlers, Message, Responder};
 use beegate_runtime::random;
 use beegate_wire::configuration::{
@@ -97,7 +97,7 @@ fn build(
     }
     for id in partitions {
         let Leader { node: broker, term } = leadership.leader(id).unwrap_or_else(|error| {
-            log::error!("event=leader_unknown partition={id} cause=\"{error}\"");
+            event!(Error, "leader_unknown", partition = id, cause = quoted(error));
             Leader { node: leadership.primary(id), term: 1 }
         });
         // Each hand-over is a new version of the configuration.
@@ -130,7 +130,7 @@ pub fn register(handlers: &mut Handlers, node: &Arc<Node>) {
 }
 
 fn refuse(message: Message, responder: Responder) {
-    log::info!("event=configuration_change_refused subject={}", message.subject);
+    event!(Info, "configuration_change_refused", subject = message.subject);
     let error = Error {
         error_code: RequestErrorCode::OperationNotAllowed.into(),
         error_message: "the embedded broker's cluster has a fixed configuration".to_owned(),

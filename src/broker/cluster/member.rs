@@ -11,7 +11,7 @@ use super::configuration;
 use super::node::Node;
 use crate::jobs::Jobs;
 use beegate_gossip::Event;
-use beegate_model::Backoff;
+use beegate_model::{Backoff, event};
 use beegate_net::{Members, RequestError};
 use beegate_runtime::random::{self, select};
 use beegate_runtime::task;
@@ -51,22 +51,29 @@ pub async fn follow(node: Arc<Node>, jobs: Arc<Jobs>, mut events: mpsc::Receiver
 fn react(node: &Arc<Node>, jobs: &Jobs, event: Event) {
     match event {
         Event::MemberAdded(member) => {
-            log::info!("event=member_added id={} address={}", member.id, member.address);
+            event!(Info, "member_added", id = member.id, address = member.address);
             task::spawn(recreate_streams(Arc::clone(node), member.clone()));
             task::spawn(sync_configuration(Arc::clone(node), member));
         }
         Event::MemberRemoved(member) => {
-            log::info!("event=member_removed id={} address={}", member.id, member.address);
+            event!(Info, "member_removed", id = member.id, address = member.address);
             jobs.remove_member(&member.id);
         }
         Event::ReachabilityChanged(member) => {
-            log::debug!("event=member_reachability id={} state={:?}", member.id, member.state);
+            event!(
+                Debug,
+                "member_reachability",
+                id = member.id,
+                state = format!("{:?}", member.state)
+            );
         }
         Event::MetadataChanged(_) => {}
-        Event::IdentityConflict(member) => log::error!(
-            "event=member_id_conflict id={} address={} hint=\"set broker.node_id\"",
-            member.id,
-            member.address
+        Event::IdentityConflict(member) => event!(
+            Error,
+            "member_id_conflict",
+            id = member.id,
+            address = member.address,
+            hint = quoted("set broker.node_id")
         ),
     }
     jobs.refresh_subscribers();
@@ -83,7 +90,7 @@ async fn recreate_streams(node: Arc<Node>, member: Member) {
         match response {
             Ok(_) | Err(RequestError::NoHandler { .. } | RequestError::Remote(_)) => return,
             Err(error) => {
-                log::debug!("event=stream_recreate_failed member={} error=\"{error}\"", member.id)
+                event!(Debug, "stream_recreate_failed", member = member.id, error = quoted(error))
             }
         }
         tokio::time::sleep(RECREATE_BACKOFF.delay(failures)).await;
@@ -107,6 +114,6 @@ async fn sync_configuration(node: Arc<Node>, member: Member) {
     // The response holds the member's configuration. It is ignored, because this broker's is
     // authoritative.
     if let Err(error) = response {
-        log::debug!("event=configuration_not_told member={} error=\"{error}\"", member.id);
+        event!(Debug, "configuration_not_told", member = member.id, error = quoted(error));
     }
 }

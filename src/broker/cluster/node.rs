@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicI64;
 
 use super::announcement::broker_info;
 use crate::partition::{Leadership, Partitions};
-use beegate_model::{BrokerId, MemberId, PartitionId};
+use beegate_model::{BrokerId, MemberId, PartitionId, event};
 use beegate_net::{Membership, Messenger};
 use beegate_wire::address::Address;
 use beegate_wire::broker_info::{BrokerInfo, PROPERTY};
@@ -44,7 +44,7 @@ impl Node {
     pub fn announce(&self) {
         match self.announcement() {
             Ok(value) => self.membership.set_property(PROPERTY, Some(value)),
-            Err(error) => log::error!("event=announcement_failed error=\"{error}\""),
+            Err(error) => event!(Error, "announcement_failed", error = quoted(error)),
         }
     }
 

@@ -11,7 +11,7 @@ use crate::jobs::Jobs;
 use crate::reply::unknown_sender;
 use beegate_config as config;
 use beegate_engine::PartitionMessage;
-use beegate_model::{BrokerId, MemberId, PartitionId};
+use beegate_model::{BrokerId, MemberId, PartitionId, event};
 use beegate_net::HAND_OVER;
 use beegate_net::{Handlers, Message, Responder};
 use beegate_wire::address::Address;
@@ -40,25 +40,25 @@ pub fn deliver(node: &Node, from: PartitionId, to: PartitionId, message: Partiti
     match node.partitions.get(to) {
         Some(partition) if partition.term().is_some() => partition.deliver(from, message),
         Some(_) => send(node, from, to, message),
-        None => log::error!("event=message_to_unknown_partition from={from} to={to}"),
+        None => event!(Error, "message_to_unknown_partition", from, to),
     }
 }
 
 fn send(node: &Node, from: PartitionId, to: PartitionId, message: PartitionMessage) {
     let Some(address) = node.address_of_leader(to) else {
-        log::debug!("event=partition_message_without_leader from={from} to={to}");
+        event!(Debug, "partition_message_without_leader", from, to);
         return;
     };
     let message = match message.to_bytes() {
         Ok(message) => message,
-        Err(error) => return log::error!("event=partition_message_not_written error=\"{error}\""),
+        Err(error) => return event!(Error, "partition_message_not_written", error = quoted(error)),
     };
     let mut payload = BytesMut::with_capacity(4 + message.len());
     payload.put_u16(to.0);
     payload.put_u16(from.0);
     payload.extend_from_slice(&message);
     if let Err(error) = node.messenger.send(&address, MESSAGE, payload.freeze()) {
-        log::debug!("event=partition_message_not_sent from={from} to={to} error=\"{error}\"");
+        event!(Debug, "partition_message_not_sent", from, to, error = quoted(error));
     }
 }
 
@@ -72,8 +72,12 @@ pub async fn notify_leader(node: Arc<Node>, partition: PartitionId, leader: Brok
             let payload = Bytes::from(partition.to_string());
             match node.messenger.request(&address, LEAD, payload, TIMEOUT).await {
                 Ok(_) => return,
-                Err(error) => log::debug!(
-                    "event=leader_not_told partition={partition} broker={leader} error=\"{error}\""
+                Err(error) => event!(
+                    Debug,
+                    "leader_not_told",
+                    partition,
+                    broker = leader,
+                    error = quoted(error)
                 ),
             }
         }
@@ -86,9 +90,11 @@ pub fn register(handlers: &mut Handlers, node: &Arc<Node>, jobs: Arc<Jobs>) {
     let shared = Arc::clone(node);
     handlers.on(MESSAGE, move |message: Message, _: Responder| {
         if let Err(reason) = receive(&shared, &message) {
-            log::warn!(
-                "event=partition_message_refused sender={} cause=\"{reason}\"",
-                message.sender
+            event!(
+                Warn,
+                "partition_message_refused",
+                sender = message.sender,
+                cause = quoted(reason)
             );
         }
     });

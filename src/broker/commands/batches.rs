@@ -16,6 +16,7 @@ use beegate_engine::{CommandInput, Response};
 use beegate_model::intent::batch_operation_lifecycle_management as intents;
 use beegate_model::{
     BrokerCaller, CommandKind, ErrorCode, Key, PartitionId, RejectionType, Release, ValueType,
+    event,
 };
 use beegate_net::{RequestError, Responder};
 use beegate_wire::DecodeError;
@@ -44,7 +45,7 @@ enum ItemError {
 pub async fn run(context: Arc<Context>) {
     let Some(search) = &context.search else { return };
     if let Err(reason) = search.delete_obsolete().await {
-        log::warn!("event=obsolete_entries_kept cause=\"{reason}\"");
+        event!(Warn, "obsolete_entries_kept", cause = quoted(reason));
     }
     loop {
         match search.next_items(CONCURRENCY).await {
@@ -73,7 +74,7 @@ async fn execute(context: &Context, search: &Search, items: Vec<Item>) {
 }
 
 async fn pause(reason: impl std::fmt::Display) {
-    log::debug!("event=batch_operations_wait cause=\"{reason}\"");
+    event!(Debug, "batch_operations_wait", cause = quoted(reason));
     tokio::time::sleep(PAUSE).await;
 }
 
@@ -173,7 +174,7 @@ async fn send(
     };
     let payload = context.execute(partition, &command).await;
     let payload = payload.map_err(|error| {
-        log::debug!("event=batch_item_not_sent key={key} cause=\"{error}\"");
+        event!(Debug, "batch_item_not_sent", key, cause = quoted(error));
         match error {
             RequestError::NoHandler { .. } => failed(&error),
             _ => ItemError::Busy,

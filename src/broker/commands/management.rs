@@ -13,7 +13,7 @@ use crate::cluster::Node;
 use crate::export::ExportingMode;
 use crate::partition::Partition;
 use crate::reply;
-use beegate_model::{AdminRequestType, ErrorCode};
+use beegate_model::{AdminRequestType, ErrorCode, event};
 use beegate_net::{Handler, Message, Responder};
 use beegate_wire::sbe::admin::{AdminRequest, AdminResponse};
 use beegate_wire::sbe::backup::BackupRequest;
@@ -106,14 +106,14 @@ impl Management {
         if primary != leadership.node()
             && let Err(problem) = self.node.hand_over(id, primary)
         {
-            log::info!("event=partition_kept partition={id} cause=\"{problem}\"");
+            event!(Info, "partition_kept", partition = id, cause = quoted(problem));
         }
         Bytes::new()
     }
 
     fn set_exporting(&self, mode: u8) -> Bytes {
         self.exporting.set(mode);
-        log::info!("event=exporting_mode_set mode={}", self.exporting.name());
+        event!(Info, "exporting_mode_set", mode = self.exporting.name());
         Bytes::new()
     }
 

@@ -29,7 +29,7 @@ use crate::limits::Limits;
 use crate::partition::Replay;
 use beegate_config::SecretUrl;
 use beegate_engine::Record;
-use beegate_model::PartitionId;
+use beegate_model::{PartitionId, event};
 use beegate_runtime::clock::Clock;
 pub use mode::ExportingMode;
 use progress::Progress;
@@ -127,9 +127,15 @@ impl Exporters {
         for Exporter { name, stored, .. } in &self.0 {
             let exported = stored.as_ref().and_then(|(_, positions)| positions.get(partition));
             if exported.unwrap_or(&0) < compacted {
-                log::warn!(
-                    "event=export_gap to={name} partition={partition} cause=\"the log no longer \
-                     has the events up to position {compacted}\""
+                event!(
+                    Warn,
+                    "export_gap",
+                    to = name,
+                    partition,
+                    cause = quoted(format!(
+                        "the log no longer has the events up to \
+                         position {compacted}"
+                    ))
                 );
             }
         }
@@ -185,7 +191,7 @@ impl Exporter {
     fn send(&self, queued: Queued) {
         let queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
         if queue.as_ref().is_none_or(|queue| queue.send(queued).is_err()) {
-            log::debug!("event=exporter_ended");
+            event!(Debug, "exporter_ended");
         }
     }
 }
@@ -196,7 +202,7 @@ impl Drop for Exporter {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner).take();
         let thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take();
         if thread.is_some_and(|thread| thread.join().is_err()) {
-            log::error!("event=exporter_panicked");
+            event!(Error, "exporter_panicked");
         }
     }
 }

@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::json;
 use crate::time::since_2024;
 use beegate_engine::Record;
-use beegate_model::{Millis, PartitionId};
+use beegate_model::{Millis, PartitionId, event};
 
 /// The format version. Increase it when older releases cannot read the file, and keep reading the
 /// old format. Version 1 had no number: it was a list of the name and each partition's last
@@ -105,7 +105,7 @@ impl Progress {
                 }
                 Err(problem) if file.exists() => {
                     let file = file.display();
-                    log::warn!("event=exporter_begins_anew file={file} cause=\"{problem}\"");
+                    event!(Warn, "exporter_begins_anew", file, cause = quoted(problem));
                 }
                 Ok(_) | Err(_) => {}
             }

@@ -10,6 +10,7 @@ use http_body_util::Full;
 use super::opensearch;
 use super::progress::Exported;
 use beegate_config::SecretUrl;
+use beegate_model::event;
 use beegate_tls::{self as tls, HttpClient};
 
 /// The timeout of a request.
@@ -73,7 +74,7 @@ impl Server {
             self.prepared.clear();
         }
         for cause in taken? {
-            log::warn!("event=record_refused to={} cause=\"{cause}\"", self.url.origin());
+            event!(Warn, "record_refused", to = self.url.origin(), cause = quoted(cause));
         }
         Ok(count)
     }

@@ -3,9 +3,10 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
 use super::mode::ExportingMode;
@@ -14,7 +15,7 @@ use super::target::Target;
 use crate::backlog::{self, Backlog};
 use beegate_config::SecretUrl;
 use beegate_engine::Record;
-use beegate_model::PartitionId;
+use beegate_model::{PartitionId, event};
 
 /// Delay between attempts.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -54,7 +55,7 @@ pub struct Shared {
 impl Shared {
     /// Why delivery fails at the moment, if it does.
     pub fn failure(&self) -> MutexGuard<'_, Option<String>> {
-        self.failure.lock().unwrap_or_else(PoisonError::into_inner)
+        self.failure.lock()
     }
 }
 
@@ -114,7 +115,7 @@ impl Worker {
                 return progress;
             }
             if self.shared.failure().replace("the exporter panicked".to_owned()).is_none() {
-                log::error!("event=exporter_panicked to={}", self.name.origin());
+                event!(Error, "exporter_panicked", to = self.name.origin());
             }
             if self.shared.closing.load(Ordering::Relaxed) {
                 return None;
@@ -123,7 +124,7 @@ impl Worker {
             match Target::open(self.name.expose()) {
                 Ok(target) => self.target = target,
                 Err(cause) => {
-                    log::warn!("event=export_failed to={} cause=\"{cause}\"", self.name.origin())
+                    event!(Warn, "export_failed", to = self.name.origin(), cause = quoted(cause))
                 }
             }
         }
@@ -163,15 +164,17 @@ impl Worker {
                     Ok(taken) => {
                         records = &records[taken..];
                         if self.shared.failure().take().is_some() {
-                            log::info!("event=export_goes_on to={}", self.name.origin());
+                            event!(Info, "export_goes_on", to = self.name.origin());
                         }
                         continue;
                     }
                     Err(cause) => {
                         if self.shared.failure().replace(cause.clone()).is_none() {
-                            log::warn!(
-                                "event=export_failed to={} cause=\"{cause}\"",
-                                self.name.origin()
+                            event!(
+                                Warn,
+                                "export_failed",
+                                to = self.name.origin(),
+                                cause = quoted(cause)
                             );
                         }
                     }
@@ -196,7 +199,7 @@ impl Worker {
             }
         }
         let warn = |error| {
-            log::warn!("event=exporter_forgets to={} cause=\"{error}\"", self.name.origin())
+            event!(Warn, "exporter_forgets", to = self.name.origin(), cause = quoted(error))
         };
         saved.map_err(warn).is_ok()
     }

@@ -1,11 +1,12 @@
 //! Delivery of jobs to gateways: stream registrations, pushes and the notification that jobs are
 //! available (cluster-protocol §7, §8).
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
+use parking_lot::Mutex;
 use rand::seq::SliceRandom;
 use tokio::sync::{Semaphore, watch};
 
@@ -16,7 +17,7 @@ use crate::metadata::Directory;
 use crate::partition::Partitions;
 use crate::reply::{self, unknown_sender};
 use beegate_engine::{JobStream, StreamId};
-use beegate_model::{Key, MemberId, MemberState, PartitionId};
+use beegate_model::{Key, MemberId, MemberState, PartitionId, event};
 use beegate_net::{Membership, Message, Messenger, Responder};
 use beegate_runtime::task;
 use beegate_wire::DecodeError;
@@ -87,19 +88,19 @@ impl Jobs {
     /// Number of registrations.
     #[must_use]
     pub fn registrations(&self) -> usize {
-        self.streams().registrations()
+        self.streams.lock().registrations()
     }
 
     /// All job streams, in the JSON of a JVM broker.
     #[must_use]
     pub fn describe_streams(&self) -> Vec<serde_json::Value> {
-        self.streams().describe()
+        self.streams.lock().describe()
     }
 
     /// All job streams, as the engines see them.
     #[must_use]
     pub fn list_streams(&self) -> Vec<JobStream> {
-        self.streams().list(|caller| self.authority.access(caller))
+        self.streams.lock().list(|caller| self.authority.access(caller))
     }
 
     /// Applies each change of the directory to the streams, whose permissions may depend on it.
@@ -115,7 +116,7 @@ impl Jobs {
             return responder.error(unknown_sender(message));
         };
         let result = match AddStreamRequest::decode(&message.payload) {
-            Ok(request) => self.streams().add(&member, &request),
+            Ok(request) => self.streams.lock().add(&member, &request),
             Err(error) => return responder.error(error.to_string()),
         };
         self.respond(result, responder, reply::encode(&AddStreamResponse));
@@ -127,7 +128,7 @@ impl Jobs {
             return responder.error(unknown_sender(message));
         };
         let result = match RemoveStreamRequest::decode(&message.payload) {
-            Ok(request) => self.streams().remove(&member, request.id),
+            Ok(request) => self.streams.lock().remove(&member, request.id),
             Err(error) => return responder.error(error.to_string()),
         };
         self.respond(result, responder, reply::encode(&RemoveStreamResponse));
@@ -144,7 +145,7 @@ impl Jobs {
 
     /// Removes all streams of a member.
     pub fn remove_member(&self, member: &MemberId) {
-        let change = self.streams().remove_all(member);
+        let change = self.streams.lock().remove_all(member);
         self.update_partitions(change);
     }
 
@@ -200,7 +201,7 @@ impl Jobs {
         let payload = Bytes::from(encode_jobs_available(job_type));
         for address in subscribers.iter() {
             if let Err(error) = self.messenger.send(address, JOBS_AVAILABLE, payload.clone()) {
-                log::debug!("event=jobs_available_not_sent to={address} error=\"{error}\"");
+                event!(Debug, "jobs_available_not_sent", to = address, error = quoted(error));
             }
         }
     }
@@ -218,10 +219,10 @@ impl Jobs {
         let weight = 1 + job.variables.as_msgpack().len() / PUSH_BYTES;
         let weight = u32::try_from(weight).unwrap_or(u32::MAX);
         let Ok(permit) = Arc::clone(&self.pushes).try_acquire_many_owned(weight) else {
-            log::debug!("event=job_push_refused key={key} reason=\"too many pushes in flight\"");
+            event!(Debug, "job_push_refused", key, reason = quoted("too many pushes in flight"));
             return partition.push_failed(key);
         };
-        let mut consumers = self.streams().consumers(stream);
+        let mut consumers = self.streams.lock().consumers(stream);
         consumers.shuffle(&mut beegate_runtime::random::rng());
         let jobs = Arc::clone(self);
         task::spawn(async move {
@@ -229,10 +230,13 @@ impl Jobs {
             for consumer in consumers {
                 match jobs.push_to(&consumer, &payload).await {
                     Ok(()) => return,
-                    Err(error) => log::debug!(
-                        "event=job_push_failed key={key} member={} stream={} error=\"{error}\"",
-                        consumer.member,
-                        consumer.id
+                    Err(error) => event!(
+                        Debug,
+                        "job_push_failed",
+                        key,
+                        member = consumer.member,
+                        stream = consumer.id,
+                        error = quoted(error)
                     ),
                 }
             }
@@ -262,9 +266,5 @@ impl Jobs {
         }
         PushStreamResponse::decode(&response)?;
         Ok(())
-    }
-
-    fn streams(&self) -> std::sync::MutexGuard<'_, Streams> {
-        self.streams.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

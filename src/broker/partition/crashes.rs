@@ -14,10 +14,12 @@ use std::hash::Hash as _;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use beegate_engine::{Supervisor, Work};
-use beegate_model::PartitionId;
+use beegate_model::{PartitionId, event};
 
 /// The checksum that stands for no work.
 const NONE: u32 = 0;
@@ -56,7 +58,7 @@ impl Survived {
     /// Reports that its events are in the log.
     pub fn written(self) {
         let Self(guard, crashes) = self;
-        let mut state = guard.state();
+        let mut state = guard.state.lock();
         state.crashes.extend(crashes);
         state.crashes.retain(|_, count| *count > 0);
         guard.save(&mut state, write_all);
@@ -77,29 +79,25 @@ impl CrashGuard {
             }
         }
         let guard = Self { partition, path, state: Mutex::new(state) };
-        if !guard.state().crashes.is_empty() {
-            guard.save(&mut guard.state(), write_all);
+        if !guard.state.lock().crashes.is_empty() {
+            guard.save(&mut guard.state.lock(), write_all);
         }
         guard
     }
 
     /// Takes the work since the last call that has crashed before.
     pub fn take_survived(self: &Arc<Self>) -> Option<Survived> {
-        let survived = std::mem::take(&mut self.state().survived);
+        let survived = std::mem::take(&mut self.state.lock().survived);
         (!survived.is_empty()).then(|| Survived(Arc::clone(self), survived))
     }
 
     /// Runs an input that is stored. If `handle` does not return, its work stays in the file.
     pub fn watch(&self, handle: impl FnOnce()) {
-        self.state().is_watching = true;
+        self.state.lock().is_watching = true;
         handle();
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.is_watching = false;
         self.record(&mut state, NONE);
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn record(&self, state: &mut State, running: u32) {
@@ -116,9 +114,11 @@ impl CrashGuard {
             Err(_) if state.has_failed => {}
             Err(error) => {
                 state.has_failed = true;
-                log::warn!(
-                    "event=crashes_not_recorded file={} cause=\"{error}\"",
-                    self.path.display()
+                event!(
+                    Warn,
+                    "crashes_not_recorded",
+                    file = self.path.display(),
+                    cause = quoted(error)
                 );
             }
         }
@@ -135,7 +135,7 @@ fn write_all(file: &File, state: &State) -> io::Result<()> {
 
 impl Supervisor for CrashGuard {
     fn admits(&self, work: &Work) -> bool {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if !state.is_watching {
             return true;
         }
@@ -156,10 +156,12 @@ impl Supervisor for CrashGuard {
             Work::StartTimer(_) => "it is dropped; deploy a new version to start it again",
             Work::Signal(_) => "this partition drops it",
         };
-        log::error!(
-            "event=work_set_aside partition={} cause={:?} hint=\"{outcome}\"",
-            self.partition,
-            format!("{work} crashed the partition twice")
+        event!(
+            Error,
+            "work_set_aside",
+            partition = self.partition,
+            cause = escaped(format!("{work} crashed the partition twice")),
+            hint = quoted(outcome)
         );
         // A timer may start further such instances. An instance that is resumed gets another try.
         if !matches!(work, Work::NewInstance { .. }) {
@@ -300,7 +302,7 @@ mod tests {
             let guard = Arc::new(CrashGuard::open(ONE, file.path().to_owned()));
             assert!(run(&guard, &[1], |_| false));
             guard.take_survived().into_iter().for_each(Survived::written);
-            assert!(guard.state().crashes.is_empty());
+            assert!(guard.state.lock().crashes.is_empty());
             assert!(!run(&guard, &[1], |_| true));
         }
     }

@@ -1,8 +1,9 @@
 //! The handle of a partition: admits inputs to its queue and exposes its status.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering, fence};
-use std::sync::{Arc, Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::entry::Entry;
@@ -13,7 +14,9 @@ use crate::limits::Limits;
 use crate::reply;
 use beegate_engine::{ClusterWide, CommandInput, EngineStats, JobStream, PartitionMessage};
 use beegate_model::intent::{deployment, job, process_instance};
-use beegate_model::{BrokerId, ErrorCode, Key, Millis, PartitionHealth, PartitionId, ValueType};
+use beegate_model::{
+    BrokerId, ErrorCode, Key, Millis, PartitionHealth, PartitionId, ValueType, event,
+};
 use beegate_net::Responder;
 
 /// A received command that has no request id yet.
@@ -88,9 +91,9 @@ impl PartitionStats {
     pub(super) fn update(&mut self, partition: PartitionId, engine: EngineStats) {
         match (&self.engine.full, &engine.full) {
             (None, Some(cause)) => {
-                log::warn!("event=partition_full partition={partition} cause=\"{cause}\"");
+                event!(Warn, "partition_full", partition, cause = quoted(cause));
             }
-            (Some(_), None) => log::info!("event=partition_has_room partition={partition}"),
+            (Some(_), None) => event!(Info, "partition_has_room", partition),
             _ => {}
         }
         self.engine = engine;
@@ -224,7 +227,7 @@ impl Partition {
     /// Queues a message from another partition, or drops it if the queue is full.
     pub fn deliver(&self, from: PartitionId, message: PartitionMessage) {
         if self.shared.queued_messages.load(Ordering::Relaxed) >= self.limits.queued_messages {
-            log::warn!("event=partition_message_dropped partition={} from={from}", self.id);
+            event!(Warn, "partition_message_dropped", partition = self.id, from);
             return;
         }
         self.shared.queued_messages.fetch_add(1, Ordering::Relaxed);
@@ -278,18 +281,18 @@ impl Partition {
 
     fn send(&self, work: Request) {
         if self.work.send(work).is_err() {
-            log::debug!("event=partition_stopped partition={}", self.id);
+            event!(Debug, "partition_stopped", partition = self.id);
         }
     }
 }
 
 impl Shared {
-    pub(super) fn write_failure(&self) -> std::sync::MutexGuard<'_, Option<String>> {
-        self.write_failure.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn write_failure(&self) -> parking_lot::MutexGuard<'_, Option<String>> {
+        self.write_failure.lock()
     }
 
-    pub(super) fn stats(&self) -> std::sync::MutexGuard<'_, PartitionStats> {
-        self.stats.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn stats(&self) -> parking_lot::MutexGuard<'_, PartitionStats> {
+        self.stats.lock()
     }
 }
 

@@ -4,14 +4,15 @@
 //! partition refuses commands meanwhile.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::store::{Store, StoreError, StoredState, Write};
-use beegate_model::PartitionId;
+use beegate_model::{PartitionId, event};
 
 /// Delay between write attempts.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -64,7 +65,7 @@ impl LogWriter {
     /// Queues a batch.
     pub fn write(&self, batch: Batch) {
         if self.batches.as_ref().is_none_or(|batches| batches.send(batch).is_err()) {
-            log::error!("event=journal_ended");
+            event!(Error, "journal_ended");
         }
     }
 
@@ -102,14 +103,14 @@ impl Drop for LogWriter {
         self.shared.closing.store(true, Ordering::Relaxed);
         self.batches = None;
         if self.writer.take().is_some_and(|writer| writer.join().is_err()) {
-            log::error!("event=journal_panicked");
+            event!(Error, "journal_panicked");
         }
     }
 }
 
 impl Shared {
-    fn failure(&self) -> std::sync::MutexGuard<'_, Option<String>> {
-        self.failure.lock().unwrap_or_else(PoisonError::into_inner)
+    fn failure(&self) -> parking_lot::MutexGuard<'_, Option<String>> {
+        self.failure.lock()
     }
 }
 
@@ -125,7 +126,7 @@ impl Writer {
         while let Ok(first) = queue.recv() {
             let batches: Vec<Batch> = std::iter::once(first).chain(queue.try_iter()).collect();
             if !self.write(&batches) {
-                log::error!("event=journal_not_written partition={}", self.partition);
+                event!(Error, "journal_not_written", partition = self.partition);
                 return;
             }
             let is_long = self.store.is_longer_than(self.log_bytes);
@@ -142,7 +143,7 @@ impl Writer {
             let error = match self.store.write(writes) {
                 Ok(()) => {
                     if self.shared.failure().take().is_some() {
-                        log::info!("event=journal_recovered partition={}", self.partition);
+                        event!(Info, "journal_recovered", partition = self.partition);
                     }
                     return true;
                 }
@@ -150,7 +151,7 @@ impl Writer {
             };
             if self.shared.failure().replace(error.clone()).is_none() {
                 let partition = self.partition;
-                log::error!("event=journal_refused partition={partition} cause=\"{error}\"");
+                event!(Error, "journal_refused", partition, cause = quoted(error));
             }
             if self.shared.closing.load(Ordering::Relaxed) {
                 attempts += 1;

@@ -20,7 +20,7 @@ use rusqlite::{Connection, ErrorCode, Row, TransactionBehavior, params};
 
 use super::entry::{CLOCK, Entry};
 use beegate_engine::CodecError;
-use beegate_model::PartitionId;
+use beegate_model::{PartitionId, event};
 
 /// The format version. Increase it when older releases cannot read the file, and keep reading the
 /// old format in [`Store::open`]. Format 3 has the tables of 2, but may refer to variables by number.
@@ -211,12 +211,13 @@ impl Store {
             history_bytes: stored.history.iter().map(Vec::len).sum(),
             snapshot_bytes: stored.snapshot.len(),
         };
-        log::info!(
-            "event=partition_read partition={partition} snapshot_bytes={} history_bytes={} \
-             stopped_properly={}",
-            store.snapshot_bytes,
-            store.history_bytes,
-            !has_wal
+        event!(
+            Info,
+            "partition_read",
+            partition,
+            snapshot_bytes = store.snapshot_bytes,
+            history_bytes = store.history_bytes,
+            stopped_properly = !has_wal
         );
         Ok((store, stored))
     }
@@ -248,7 +249,7 @@ impl Store {
         upgrade().map_err(|error| failed(&self.path, error))?;
         self.format = FORMAT;
         let (file, entries) = (self.path.display(), entries.len());
-        log::info!("event=partition_upgraded file={file} format={FORMAT} entries={entries}");
+        event!(Info, "partition_upgraded", file, format = FORMAT, entries);
         Ok(())
     }
 
@@ -332,7 +333,7 @@ impl Drop for Store {
             && let Err(error) =
                 self.database.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)
         {
-            log::error!("event=journal_not_closed cause=\"{error}\"");
+            event!(Error, "journal_not_closed", cause = quoted(error));
         }
     }
 }

@@ -26,7 +26,7 @@ use beegate_engine::{Input, JobStream, Output, Record, RequestId, Response};
 use crate::limits::Limits;
 use crate::reply;
 use crate::time::Time;
-use beegate_model::{BrokerId, ErrorCode, Millis, PartitionId};
+use beegate_model::{BrokerId, ErrorCode, Millis, PartitionId, event};
 use beegate_net::Responder;
 
 /// Maximum number of inputs between two yields to other tasks.
@@ -210,9 +210,9 @@ impl<P: Processor> PartitionTask<P> {
         }
         match &refusal {
             Some(cause) => {
-                log::warn!("event=partition_refuses partition={} cause=\"{cause}\"", self.id);
+                event!(Warn, "partition_refuses", partition = self.id, cause = quoted(cause));
             }
-            None => log::info!("event=partition_accepts partition={}", self.id),
+            None => event!(Info, "partition_accepts", partition = self.id),
         }
         *self.shared.write_failure() = failure;
         self.shared.stats().refusal.clone_from(&refusal);
@@ -299,7 +299,7 @@ impl<P: Processor> PartitionTask<P> {
         let recovered = Recovered::read(self.id, engine, &self.env.leadership);
         match recovered.and_then(|recovered| recovered.map(start).transpose()) {
             Ok(Some(leader)) => {
-                log::info!("event=partition_led partition={} term={}", self.id, leader.term);
+                event!(Info, "partition_led", partition = self.id, term = leader.term);
                 self.shared.term.store(leader.term, Ordering::Relaxed);
                 self.leader = Some(leader);
                 self.handle(Input::StreamsChanged { streams });
@@ -316,16 +316,16 @@ impl<P: Processor> PartitionTask<P> {
             return;
         }
         if let Some(cause) = self.log().and_then(LogWriter::failure) {
-            log::error!("event=partition_not_handed_over partition={} cause=\"{cause}\"", self.id);
+            event!(Error, "partition_not_handed_over", partition = self.id, cause = quoted(cause));
             return;
         }
         self.write();
         self.flush();
         if let Err(error) = self.env.leadership.hand_over(self.id, to) {
-            log::error!("event=partition_not_handed_over partition={} cause=\"{error}\"", self.id);
+            event!(Error, "partition_not_handed_over", partition = self.id, cause = quoted(error));
             return;
         }
-        log::info!("event=partition_handed_over partition={} to={to}", self.id);
+        event!(Info, "partition_handed_over", partition = self.id, to);
         (self.leader, self.compaction) = (None, Compaction::default());
         self.shared.term.store(0, Ordering::Relaxed);
         // These commands were executed, but their results will occur on the new leader.
@@ -507,16 +507,14 @@ impl<P: Processor> PartitionTask<P> {
         match self.requests.remove(&request.0) {
             Some(responder) => responder.reply(reply::response(self.id, response)),
             None if request.0 < self.first_request => {}
-            None => log::error!(
-                "event=answer_without_request partition={} request={}",
-                self.id,
-                request.0
-            ),
+            None => {
+                event!(Error, "answer_without_request", partition = self.id, request = request.0)
+            }
         }
     }
 
     fn fail(&mut self, failure: &str) {
-        log::error!("event=partition_died partition={} cause=\"{failure}\"", self.id);
+        event!(Error, "partition_died", partition = self.id, cause = quoted(failure));
         self.outputs.clear();
         self.unwritten.clear();
         (self.leader, self.compaction) = (None, Compaction::default());

@@ -8,7 +8,7 @@ use crate::search::query::{Failure, Invalid};
 use crate::search::writer::describe;
 use crate::unavailable::Unavailable;
 use beegate_engine::Access;
-use beegate_model::{Millis, Subject};
+use beegate_model::{Millis, Subject, event};
 
 /// Maximum size of a request body.
 pub const BODY_BYTES: usize = 4 << 20;
@@ -95,9 +95,9 @@ impl ApiError {
             Self::Conflict(detail) => (409, "INVALID_STATE", detail),
             Self::Database(error) => {
                 if error.sqlite_error_code() == Some(ErrorCode::OperationInterrupted) {
-                    log::info!("event=search_interrupted path={path:?}");
+                    event!(Info, "search_interrupted", path = escaped(path));
                 } else {
-                    log::error!("event=search_failed path={path:?} cause=\"{error}\"");
+                    event!(Error, "search_failed", path = escaped(path), cause = quoted(error));
                 }
                 let detail = format!("The search database cannot be read: {}", describe(&error));
                 (500, "INTERNAL", detail)

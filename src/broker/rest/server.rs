@@ -24,7 +24,7 @@ use super::table::ROUTES;
 use crate::commands::Context;
 use crate::search::Search;
 use beegate_auth::caller_header;
-use beegate_model::{BrokerCaller, Tenants};
+use beegate_model::{BrokerCaller, Tenants, event};
 use beegate_runtime::{random, task};
 
 /// What all connections share.
@@ -49,7 +49,7 @@ pub async fn serve(search: Arc<Search>, context: Arc<Context>) -> io::Result<Str
             let stream = match listener.accept().await {
                 Ok((stream, _)) => TokioIo::new(stream),
                 Err(error) => {
-                    log::warn!("event=search_not_accepted cause=\"{error}\"");
+                    event!(Warn, "search_not_accepted", cause = quoted(error));
                     tokio::time::sleep(std::time::Duration::from_millis(100)).await;
                     continue;
                 }

@@ -18,7 +18,7 @@ use tokio::sync::RwLock;
 use super::readers::CONNECTIONS;
 use super::schema::{self, FORMAT};
 use crate::partition::store::{StoreError, check_pages};
-use beegate_model::PartitionId;
+use beegate_model::{PartitionId, event};
 use beegate_runtime::random;
 
 /// How long one attempt of the writer waits for another program's lock.
@@ -46,7 +46,7 @@ impl Database {
     pub fn open(path: &Path) -> Result<Self, StoreError> {
         match Self::connect(path, "NORMAL") {
             Err(StoreError::Database { source, .. }) if is_damage(&source) => {
-                log::warn!("event=search_damaged file={} cause=\"{source}\"", path.display());
+                event!(Warn, "search_damaged", file = path.display(), cause = quoted(source));
                 Self::replace(path)
             }
             database => Ok(Self { path: Some(path.to_owned()), ..database? }),
@@ -74,9 +74,14 @@ impl Database {
             Self::connect(&dir.path().join("search.db"), "OFF").map_err(|error| error.to_string())
         });
         in_file.or_else(|cause| {
-            log::warn!(
-                "event=search_in_memory cause=\"{cause}\" hint=\"searches and indexing wait for \
-                 each other; set TMPDIR to a writable directory\""
+            event!(
+                Warn,
+                "search_in_memory",
+                cause = quoted(cause),
+                hint = quoted(
+                    "searches and indexing wait for each other; set TMPDIR to a \
+                     writable directory"
+                )
             );
             let name: u64 = random::rng().random();
             let database =

@@ -12,7 +12,7 @@ use super::writer::describe;
 use crate::partition::entry::Entry;
 use crate::unavailable::Unavailable;
 use beegate_engine::Access;
-use beegate_model::{Key, Millis};
+use beegate_model::{Key, Millis, event};
 
 impl Search {
     /// Stores a batch operation, which then runs.
@@ -125,6 +125,6 @@ impl Search {
 }
 
 fn unreadable(error: rusqlite::Error) -> Unavailable {
-    log::error!("event=search_failed cause=\"{error}\"");
+    event!(Error, "search_failed", cause = quoted(error));
     Unavailable::Search(format!("the search database cannot be read: {}", describe(&error)))
 }

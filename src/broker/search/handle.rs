@@ -17,7 +17,7 @@ use crate::partition::entry::Entry;
 use crate::partition::store::StoreError;
 use crate::unavailable::Unavailable;
 use beegate_engine::Record;
-use beegate_model::PartitionId;
+use beegate_model::{PartitionId, event};
 
 /// The handle of the search database.
 #[derive(Debug)]
@@ -162,7 +162,7 @@ impl Search {
 
     pub(super) fn send(&self, task: Task) {
         if self.queue.send(task).is_err() {
-            log::debug!("event=search_ended");
+            event!(Debug, "search_ended");
         }
         self.wake_writer();
     }
@@ -188,10 +188,12 @@ fn catch_up(database: &Database, replays: Vec<Replay>) -> Result<Vec<Write>, Sto
     if let Some(path) = &database.path {
         let is_unknown = |replay: &Replay| indexed(replay).is_none() && !replay.records.is_empty();
         if has_gap || replays.iter().any(is_unknown) {
-            log::warn!(
-                "event=search_rebuilt file={} cause=\"it is missing, damaged or too old\" \
-                 hint=\"history from before the last snapshot of each partition is lost\"",
-                path.display()
+            event!(
+                Warn,
+                "search_rebuilt",
+                file = path.display(),
+                cause = quoted("it is missing, damaged or too old"),
+                hint = quoted("history from before the last snapshot of each partition is lost")
             );
         }
         let failed = |source| StoreError::Database { path: path.clone(), source };
@@ -225,7 +227,7 @@ impl Drop for Search {
         self.searches.close();
         self.send(Task::Stop);
         if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
-            log::error!("event=search_panicked");
+            event!(Error, "search_panicked");
         }
     }
 }

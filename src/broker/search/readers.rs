@@ -4,11 +4,14 @@
 //! when the client leaves, and when the broker stops.
 
 use std::cell::RefCell;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rusqlite::Connection;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedSemaphorePermit, RwLock, Semaphore, SemaphorePermit};
 use tokio_util::sync::CancellationToken;
+
+use beegate_model::event;
 
 /// The connections that are reserved for lookups, so that costly searches cannot delay those.
 pub const FOR_LOOKUPS: usize = 2;
@@ -44,10 +47,6 @@ pub struct Reader {
     _turn: Option<OwnedRwLockReadGuard<()>>,
 }
 
-fn lock(idle: &Mutex<Vec<Connection>>) -> MutexGuard<'_, Vec<Connection>> {
-    idle.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Readers {
     /// Creates a pool. With `turns`, a connection is used only while that lock is held.
     pub fn new(connections: Vec<Connection>, turns: Option<Arc<RwLock<()>>>) -> Self {
@@ -63,7 +62,7 @@ impl Readers {
             Some(turns) => Some(Arc::clone(turns).read_owned().await),
             None => None,
         };
-        let database = Some(lock(&self.idle).pop()?);
+        let database = Some(self.idle.lock().pop()?);
         Some(Reader { database, idle: Arc::clone(&self.idle), _permit: permit, _turn: turn })
     }
 
@@ -71,19 +70,19 @@ impl Readers {
     /// is dropped, and fail unless [`Self::refill`] was called before.
     pub async fn drain(&self) -> Option<SemaphorePermit<'_>> {
         let permit = self.permits.acquire_many(self.size).await.ok()?;
-        lock(&self.idle).clear();
+        self.idle.lock().clear();
         Some(permit)
     }
 
     /// Replaces the connections that [`Self::drain`] closed.
     pub fn refill(&self, connections: Vec<Connection>) {
-        *lock(&self.idle) = connections;
+        *self.idle.lock() = connections;
     }
 
     /// Closes the idle connections.
     pub fn close(&self) {
         self.permits.close();
-        lock(&self.idle).clear();
+        self.idle.lock().clear();
     }
 }
 
@@ -128,8 +127,8 @@ impl Drop for Reader {
             if database.is_autocommit() { Ok(()) } else { database.execute_batch("ROLLBACK") }
         });
         if let Err(error) = reset {
-            log::error!("event=search_not_rolled_back cause=\"{error}\"");
+            event!(Error, "search_not_rolled_back", cause = quoted(error));
         }
-        lock(&self.idle).push(database);
+        self.idle.lock().push(database);
     }
 }

@@ -10,6 +10,7 @@ use super::handle::{Search, all_entries};
 use super::readers::FOR_LOOKUPS;
 use super::writer::{Task, Write};
 use crate::partition::{Engines, Partitions, Processor, replay_all};
+use beegate_model::event;
 use beegate_runtime::clock::Clock;
 
 /// Delay after a failed attempt.
@@ -21,12 +22,14 @@ pub async fn run<P: Processor>(search: Arc<Search>, partitions: Partitions, engi
     let mut damage = search.shared.is_damaged.subscribe();
     while damage.wait_for(|is_damaged| *is_damaged).await.is_ok() {
         match rebuild(&search, &partitions, &engines).await {
-            Ok(()) => log::warn!(
-                "event=search_rebuilt cause=\"it was damaged\" hint=\"history from before the last \
-                 snapshot of each partition is lost\""
+            Ok(()) => event!(
+                Warn,
+                "search_rebuilt",
+                cause = quoted("it was damaged"),
+                hint = quoted("history from before the last snapshot of each partition is lost")
             ),
             Err(cause) => {
-                log::error!("event=search_not_rebuilt cause={cause:?}");
+                event!(Error, "search_not_rebuilt", cause = escaped(cause));
                 tokio::time::sleep(PAUSE).await;
             }
         }

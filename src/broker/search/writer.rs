@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
+use parking_lot::{Mutex, MutexGuard};
 use rusqlite::{Connection, ErrorCode, params};
 use tokio::sync::{RwLock, oneshot, watch};
 
@@ -18,7 +19,7 @@ use super::{mirror, records, retention};
 use crate::backlog::Backlog;
 use crate::partition::entry::Entry;
 use beegate_engine::Record;
-use beegate_model::{Key, PartitionId};
+use beegate_model::{Key, PartitionId, event};
 
 /// The number of records after which a commit takes no more.
 const BATCH: usize = 10_000;
@@ -104,14 +105,14 @@ impl Shared {
     pub fn notice_damage(&self, error: &rusqlite::Error) -> bool {
         let Some(path) = self.path.as_ref().filter(|_| is_damage(error)) else { return false };
         if !self.is_damaged.send_replace(true) {
-            log::error!("event=search_damaged file={} cause=\"{error}\"", path.display());
+            event!(Error, "search_damaged", file = path.display(), cause = quoted(error));
         }
         true
     }
 
     /// Why commits fail at the moment, if they do.
     pub fn failure(&self) -> MutexGuard<'_, Option<String>> {
-        self.failure.lock().unwrap_or_else(PoisonError::into_inner)
+        self.failure.lock()
     }
 }
 
@@ -268,7 +269,7 @@ impl Writer {
 
     fn succeeded(&mut self) {
         if self.shared.failure().take().is_some() {
-            log::info!("event=search_recovered");
+            event!(Info, "search_recovered");
         }
         // Callers may have gone away.
         self.commits.drain(..).for_each(|done| done.send(Ok(())).unwrap_or_default());
@@ -279,7 +280,7 @@ impl Writer {
         let wal = self.shared.path.as_ref().map(|path| path.with_extension("db-wal"));
         match wal.iter().try_for_each(|wal| File::open(wal)?.sync_all()) {
             Ok(()) => self.syncs.drain(..).for_each(|done| done.send(()).unwrap_or_default()),
-            Err(error) => log::error!("event=search_not_flushed cause=\"{error}\""),
+            Err(error) => event!(Error, "search_not_flushed", cause = quoted(error)),
         }
     }
 
@@ -288,7 +289,7 @@ impl Writer {
         if !self.database.is_autocommit()
             && let Err(error) = self.database.execute_batch("ROLLBACK")
         {
-            log::error!("event=search_not_rolled_back cause=\"{error}\"");
+            event!(Error, "search_not_rolled_back", cause = quoted(error));
         }
         if self.shared.notice_damage(error) {
             return self.refuse(DAMAGED);
@@ -296,7 +297,7 @@ impl Writer {
         let cause = describe(error);
         if self.shared.failure().replace(cause.clone()).is_none() {
             let records = self.shared.backlog.records();
-            log::error!("event=search_not_written records={records} cause=\"{error}\"");
+            event!(Error, "search_not_written", records, cause = quoted(error));
         }
         self.refuse(&format!("the search database cannot be written: {cause}"));
     }
@@ -409,7 +410,7 @@ impl Mode {
         }
         for item in items.chunks(1) {
             if let Some(cause) = cause_of_refusal(|| write(item))? {
-                log::error!("event=search_record_skipped cause=\"{cause}\"");
+                event!(Error, "search_record_skipped", cause = quoted(cause));
             }
         }
         Ok(())

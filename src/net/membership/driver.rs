@@ -18,7 +18,7 @@ use crate::reply::RequestError;
 use crate::sockets::UdpSocket;
 use beegate_gossip::SwimIdentity;
 use beegate_gossip::{Event, Input, Output, ReplyToken, RequestToken, Swim, SwimConfig};
-use beegate_model::Millis;
+use beegate_model::{Millis, event};
 use beegate_runtime::clock::Clock;
 use beegate_runtime::random::select;
 use beegate_runtime::task;
@@ -135,7 +135,7 @@ impl Driver {
                         None => continue,
                     },
                     Err(error) => {
-                        log::debug!("event=udp_receive_failed error=\"{error}\"");
+                        event!(Debug, "udp_receive_failed", error = quoted(error));
                         tokio::time::sleep(UDP_PAUSE).await;
                         continue;
                     }
@@ -239,7 +239,7 @@ impl Outbound {
                     .map_err(|error| RequestError::Remote(format!("unreadable response: {error}")))
             });
             let response = response.inspect_err(|error| {
-                log::debug!("event=membership_request_failed to={to} error=\"{error}\"");
+                event!(Debug, "membership_request_failed", to, error = quoted(error));
             });
             // Fails only when the driver is gone.
             let _stopped = responses.send((token, to, response)).await;
@@ -266,7 +266,7 @@ impl Outbound {
         let udp = Arc::clone(&self.udp);
         async move {
             if let Err(error) = send(&endpoint, &udp, &to, &bytes).await {
-                log::debug!("event=gossip_not_sent to={to} error=\"{error}\"");
+                event!(Debug, "gossip_not_sent", to, error = quoted(error));
             }
         }
     }
@@ -298,13 +298,17 @@ pub(super) async fn send(
 
 fn read(bytes: &[u8], preamble: i32) -> Option<Vec<Member>> {
     let datagram = Datagram::decode(bytes, preamble)
-        .inspect_err(|error| log::debug!("event=datagram_ignored reason=\"{error}\""))
+        .inspect_err(|error| event!(Debug, "datagram_ignored", reason = quoted(error)))
         .ok()?;
     if datagram.subject != GOSSIP_SUBJECT {
-        log::debug!("event=datagram_ignored reason=\"unknown subject {}\"", datagram.subject);
+        event!(
+            Debug,
+            "datagram_ignored",
+            reason = quoted(format!("unknown subject {}", datagram.subject))
+        );
         return None;
     }
     decode_gossip(&datagram.payload)
-        .inspect_err(|error| log::debug!("event=datagram_ignored reason=\"{error}\""))
+        .inspect_err(|error| event!(Debug, "datagram_ignored", reason = quoted(error)))
         .ok()
 }

@@ -28,7 +28,7 @@ use super::messaging::Messenger;
 use super::sockets::UdpSocket;
 use beegate_config as config;
 use beegate_gossip::{Event, Limits, SwimConfig, SwimIdentity};
-use beegate_model::{MemberId, Millis};
+use beegate_model::{MemberId, Millis, event};
 use beegate_runtime::clock::whole_millis;
 use beegate_wire::address::Address;
 use beegate_wire::swim::{GOSSIP_SUBJECT, Properties, RequestKind, Version, decode_gossip};
@@ -97,7 +97,7 @@ impl Candidate {
         handlers.on(&subject, move |message: Message, _: Responder| {
             let updates = decode_gossip(&message.payload);
             if !updates.is_ok_and(|updates| gossip.try_send(Inbound::Gossip(updates)).is_ok()) {
-                log::debug!("event=gossip_dropped from={}", message.sender);
+                event!(Debug, "gossip_dropped", from = message.sender);
             }
         });
         for kind in [RequestKind::Probe, RequestKind::Sync, RequestKind::ProbeFor] {
@@ -107,7 +107,7 @@ impl Candidate {
                     Err(error) => responder.error(error.to_string()),
                     Ok(request) => {
                         if requests.try_send(Inbound::Request(request, responder)).is_err() {
-                            log::warn!("event=membership_request_dropped from={}", message.sender);
+                            event!(Warn, "membership_request_dropped", from = message.sender);
                         }
                     }
                 }
@@ -169,13 +169,13 @@ impl Membership {
         let (done, announced) = oneshot::channel();
         self.change(Control::Leave(done));
         if tokio::time::timeout(LEAVE_LIMIT, announced).await.is_err() {
-            log::debug!("event=membership_left_silently");
+            event!(Debug, "membership_left_silently");
         }
     }
 
     fn change(&self, control: Control) {
         if self.control.send(control).is_err() {
-            log::debug!("event=membership_stopped");
+            event!(Debug, "membership_stopped");
         }
     }
 }

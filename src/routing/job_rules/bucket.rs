@@ -1,6 +1,6 @@
 //! One gateway's part of a fleet-wide token bucket. A token is the right to activate one job.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
 
 use beegate_model::Millis;
 
@@ -58,12 +58,8 @@ impl Bucket {
         Self(Mutex::new(State { rate, gateways, tokens, usage, updated, demanded, rests_until }))
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn at(&self, now: Millis) -> MutexGuard<'_, State> {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         state.advance(now);
         state
     }
@@ -89,12 +85,12 @@ impl Bucket {
 
     /// Removes the tokens for a request.
     pub(super) fn take(&self, jobs: i32) {
-        self.lock().tokens -= f64::from(jobs);
+        self.0.lock().tokens -= f64::from(jobs);
     }
 
     /// Returns the tokens that a request did not use.
     pub(super) fn settle(&self, taken: i32, used: i32, rest_until: Option<Millis>) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         state.rests_until = rest_until.map_or(state.rests_until, |at| at.max(state.rests_until));
         state.tokens += f64::from(taken - used);
         state.usage += f64::from(used);

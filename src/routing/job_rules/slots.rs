@@ -1,6 +1,8 @@
 //! One gateway's part of a limit on jobs in progress. A slot is the right to hold one job.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::job_timing::SLOT_LEASE;
 use beegate_model::Millis;
@@ -41,7 +43,7 @@ impl State {
 
 impl Pool {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// The number of jobs that may be activated now, or else when to ask again.

@@ -1,8 +1,8 @@
 //! The workers that poll for themselves, at any gateway of the fleet.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::report::LIMITS;
@@ -54,19 +54,20 @@ struct Poller {
 pub struct Pollers(Mutex<Table<Poller>>);
 
 impl Pollers {
-    fn lock(&self) -> MutexGuard<'_, Table<Poller>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The worker's latest poll, unless it began before `since`.
     #[must_use]
     pub fn latest(&self, poller: PollerId, since: Millis) -> Option<PollSize> {
-        self.lock().0.get(&poller.0).filter(|row| row.last_seen >= since).map(|row| row.value.size)
+        self.0
+            .lock()
+            .0
+            .get(&poller.0)
+            .filter(|row| row.last_seen >= since)
+            .map(|row| row.value.size)
     }
 
     /// Records a poll. Returns whether the fleet is due to be reminded of this worker.
     pub fn record(&self, poller: PollerId, size: PollSize, now: Millis) -> bool {
-        let mut table = self.lock();
+        let mut table = self.0.lock();
         if table.0.len() >= 2 * LIMITS.workers {
             table.trim(Millis(i64::MIN), LIMITS.workers);
         }

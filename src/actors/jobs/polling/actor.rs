@@ -25,7 +25,7 @@ use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_metrics::polls::{WaitingPolls, Waits};
 use beegate_model::{
-    ActivateJobs, BrokerId, Command, CommandKind, Key, Millis, PartitionId, Route,
+    ActivateJobs, BrokerId, Command, CommandKind, Key, Millis, PartitionId, Route, event,
 };
 use beegate_routing::long_poll::{
     ActivationId, LongPolls, NewPoll, Output, PartitionResponse, PollId, QueueKey, Settings, Share,
@@ -365,9 +365,7 @@ impl JobActivation {
                 }
             }
             Err(error) => {
-                log::debug!(
-                    "event=partition_did_not_activate partition={partition} cause=\"{error}\""
-                );
+                event!(Debug, "partition_did_not_activate", partition, cause = quoted(error));
                 let exhausted = is_exhausted(&error);
                 self.polls.responded(
                     activation,

@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::actor::{Effects, Ended, JobStreamActor, Peer, Readiness};
 use super::messages::{ADD, REMOVE, REMOVE_ALL, encoded};
-use beegate_model::{BrokerId, MemberId, Millis};
+use beegate_model::{BrokerId, MemberId, Millis, event};
 use beegate_net::RequestError;
 use beegate_routing::versions;
 use beegate_runtime::task;
@@ -82,7 +82,7 @@ impl JobStreamActor {
                 self.streams.broker_joined(member, &mut out);
             }
             Some(Err(error)) => {
-                log::warn!("event=broker_without_streams broker={broker} cause=\"{error}\"");
+                event!(Warn, "broker_without_streams", broker, cause = quoted(error));
             }
             None => {}
         }
@@ -137,7 +137,7 @@ impl JobStreamActor {
         let Some(peer) = self.brokers.get(&broker) else { return };
         let metadata = match metadata.for_release(&shape.authorization, peer.release) {
             Ok(metadata) => with_properties(&metadata, &shape.extra_properties).expect("a record"),
-            Err(error) => return log::error!("event=stream_not_told cause=\"{error}\""),
+            Err(error) => return event!(Error, "stream_not_told", cause = quoted(error)),
         };
         let request = AddStreamRequest {
             id: stream,
@@ -150,7 +150,7 @@ impl JobStreamActor {
                 Err(_) => false,
             };
             if !success {
-                log::debug!("event=stream_not_added stream={stream} broker={broker}");
+                event!(Debug, "stream_not_added", stream, broker);
             }
             Ended::Added(stream, broker, success)
         });
@@ -198,9 +198,7 @@ impl JobStreamActor {
         for (broker, Peer { address, release }) in &self.brokers {
             let subject = &versions::subject(group, subject, *release);
             if let Err(error) = self.parts.messenger.send(address, subject, payload.clone()) {
-                log::debug!(
-                    "event=broker_not_told subject={subject} broker={broker} cause=\"{error}\""
-                );
+                event!(Debug, "broker_not_told", subject, broker, cause = quoted(error));
             }
         }
     }

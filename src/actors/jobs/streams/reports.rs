@@ -4,7 +4,9 @@
 //! TCP's window updates, they are announced only when they have freed half of the client's buffer.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use beegate_routing::job_streams::{Buffer, Report};
 use beegate_routing::workers::Observer;
@@ -30,7 +32,7 @@ impl Reports {
 
     /// A job has left the buffer. If it was not delivered, the client may be gone.
     pub fn settled(&self, bytes: usize, is_delivered: bool) {
-        let mut pending = self.lock();
+        let mut pending = self.pending.lock();
         pending.report.freed.jobs += 1;
         pending.report.freed.bytes += bytes;
         let Buffer { jobs, bytes } = pending.report.freed;
@@ -40,7 +42,7 @@ impl Reports {
     }
 
     pub fn take(&self) -> Report {
-        std::mem::take(&mut *self.lock()).report
+        std::mem::take(&mut *self.pending.lock()).report
     }
 
     fn announce(&self, mut pending: MutexGuard<'_, Pending>) {
@@ -49,15 +51,11 @@ impl Reports {
             (self.notify)();
         }
     }
-
-    fn lock(&self) -> MutexGuard<'_, Pending> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Observer for Reports {
     fn ended(&self) {
-        let mut pending = self.lock();
+        let mut pending = self.pending.lock();
         pending.report.ended += 1;
         self.announce(pending);
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::actor::JobStreamActor;
 use super::published::{LISTED_MAX, ListedStream, StreamsStatus};
-use beegate_model::Millis;
+use beegate_model::{Millis, event};
 use beegate_routing::job_streams::StreamInfo;
 
 /// A [`Warning`] is logged when its cause has lasted this long, and again after each [`REMINDER`].
@@ -25,14 +25,19 @@ impl Warning {
     fn log(self, stream: &StreamInfo<'_>) {
         let StreamInfo { id, params, clients, .. } = stream;
         match self {
-            Self::WithoutBrokers => log::warn!(
-                "event=job_stream_without_brokers stream={id} type={} clients={clients}",
-                params.job_type,
+            Self::WithoutBrokers => event!(
+                Warn,
+                "job_stream_without_brokers",
+                stream = id,
+                type = params.job_type,
+                clients
             ),
-            Self::BacklogBlocked(_) => log::warn!(
-                "event=job_stream_backlog_blocked type={:?} worker={:?} limit=limits.polled_jobs",
-                params.job_type,
-                params.worker,
+            Self::BacklogBlocked(_) => event!(
+                Warn,
+                "job_stream_backlog_blocked",
+                type = format!("{:?}", params.job_type),
+                worker = format!("{:?}", params.worker),
+                limit = "limits.polled_jobs"
             ),
         }
     }

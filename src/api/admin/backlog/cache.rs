@@ -1,16 +1,17 @@
 //! Starts surveys when they are due, and serves counts from the latest ones.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
+use parking_lot::Mutex;
 
 use super::search::Search;
 use super::survey::{self, Survey, TYPES_MAX};
 use beegate_actors::gateway::JobTypeName;
 use beegate_config::Config;
-use beegate_model::Millis;
+use beegate_model::{Millis, event};
 use beegate_rest_model::admin::Count;
 use beegate_runtime::clock::Clock;
 
@@ -65,10 +66,6 @@ impl Surveys {
 
 type Cache = Mutex<BTreeMap<String, Surveys>>;
 
-fn lock(cache: &Cache) -> MutexGuard<'_, BTreeMap<String, Surveys>> {
-    cache.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// The counts that one port serves.
 #[derive(Debug)]
 pub(crate) struct Backlog {
@@ -105,7 +102,7 @@ impl Backlog {
         search: &Arc<Search>,
         physical_tenant: &str,
     ) -> Arc<tokio::sync::Mutex<()>> {
-        let mut cache = lock(&self.cache);
+        let mut cache = self.cache.lock();
         let surveys = cache.entry(physical_tenant.to_owned()).or_default();
         let is_due = surveys.attempted_at.is_none_or(|at| self.clock.now() >= at + self.interval);
         if is_due && let Ok(running) = Arc::clone(&surveys.running).try_lock_owned() {
@@ -126,7 +123,7 @@ impl Backlog {
         if let Err(reason) = self.search {
             return Count::unknown(reason);
         }
-        match lock(&self.cache).get(&name.physical_tenant) {
+        match self.cache.lock().get(&name.physical_tenant) {
             Some(surveys) => {
                 surveys.count(&name.job_type, self.interval + STALE_AFTER, self.clock.now())
             }
@@ -136,7 +133,7 @@ impl Backlog {
 
     /// Makes later surveys count this type, however many others have open jobs.
     pub(crate) fn prefer(&self, name: &JobTypeName) {
-        let mut cache = lock(&self.cache);
+        let mut cache = self.cache.lock();
         let Some(Surveys { latest: Some((survey, _)), requested, .. }) =
             cache.get_mut(&name.physical_tenant)
         else {
@@ -151,13 +148,13 @@ impl Backlog {
     /// Each physical tenant that was asked for, with whether its last survey succeeded.
     pub(super) fn outcomes(&self) -> Vec<(String, bool)> {
         let succeeded = |surveys: &Surveys| surveys.latest.is_some() && surveys.error.is_none();
-        lock(&self.cache).iter().map(|(name, surveys)| (name.clone(), succeeded(surveys))).collect()
+        self.cache.lock().iter().map(|(name, surveys)| (name.clone(), succeeded(surveys))).collect()
     }
 
     /// The types that had open jobs in the latest surveys.
     pub(crate) fn types(&self) -> Vec<JobTypeName> {
         let mut names = Vec::new();
-        for (physical_tenant, surveys) in lock(&self.cache).iter() {
+        for (physical_tenant, surveys) in self.cache.lock().iter() {
             names.extend(surveys.types().map(|job_type| JobTypeName {
                 job_type: job_type.clone(),
                 physical_tenant: physical_tenant.clone(),
@@ -168,14 +165,14 @@ impl Backlog {
 }
 
 fn record(cache: &Cache, physical_tenant: String, result: Result<Survey, String>, now: Millis) {
-    let mut cache = lock(cache);
+    let mut cache = cache.lock();
     let surveys = cache.entry(physical_tenant).or_default();
     surveys.attempted_at = Some(now);
     match result {
         Ok(survey) => (surveys.latest, surveys.error) = (Some((survey, now)), None),
         Err(cause) => {
             if surveys.error.is_none() {
-                log::warn!("event=backlog_not_counted cause={cause:?}");
+                event!(Warn, "backlog_not_counted", cause = escaped(cause));
             }
             surveys.error = Some(cause);
         }

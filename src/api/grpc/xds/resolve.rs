@@ -14,6 +14,7 @@ use tokio::sync::watch;
 
 use super::targets::{Endpoint, Target, wanted};
 use beegate_fleet::FleetView;
+use beegate_model::event;
 
 /// How often names are resolved again.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
@@ -54,8 +55,11 @@ impl Names {
         if let Some(address) = found.first() {
             self.0.insert(name, *address);
         } else if old.is_none() {
-            log::warn!(
-                "event=xds_gateway_left_out host={name} cause=\"the name does not resolve on this gateway\""
+            event!(
+                Warn,
+                "xds_gateway_left_out",
+                host = name,
+                cause = quoted("the name does not resolve on this gateway")
             );
         }
     }
@@ -111,7 +115,7 @@ fn publish_endpoints(publish: &watch::Sender<Known>, endpoints: Vec<Endpoint>) {
     publish.send_if_modified(|known| {
         let changed = known.as_deref() != Some(endpoints.as_slice());
         if changed {
-            log::debug!("event=xds_endpoints count={}", endpoints.len());
+            event!(Debug, "xds_endpoints", count = endpoints.len());
             *known = Some(endpoints.into());
         }
         changed
@@ -127,12 +131,15 @@ async fn lookup(name: String) -> (String, Vec<IpAddr>) {
     let found = match tokio::time::timeout(LOOKUP_TIMEOUT, resolving).await {
         Ok(Ok(found)) => found,
         Ok(Err(error)) => {
-            log::debug!("event=xds_not_resolved host={name} cause=\"{error}\"");
+            event!(Debug, "xds_not_resolved", host = name, cause = quoted(error));
             Vec::new()
         }
         Err(_) => {
-            log::debug!(
-                "event=xds_not_resolved host={name} cause=\"no response in {LOOKUP_TIMEOUT:?}\""
+            event!(
+                Debug,
+                "xds_not_resolved",
+                host = name,
+                cause = quoted(format!("no response in {LOOKUP_TIMEOUT:?}"))
             );
             Vec::new()
         }

@@ -21,6 +21,7 @@ use beegate_config::{Compatibility, Config};
 use beegate_error::GatewayError;
 use beegate_fleet::FleetView;
 use beegate_metrics::xds::{OpenStream, XdsMetrics};
+use beegate_model::event;
 use beegate_proto::xds::envoy::service::discovery::v3::aggregated_discovery_service_server as server;
 use beegate_proto::xds::envoy::service::discovery::v3::{
     DeltaDiscoveryRequest, DeltaDiscoveryResponse, DiscoveryRequest, DiscoveryResponse,
@@ -68,7 +69,7 @@ impl Xds {
         let views = gateway.fleet().changes();
         let following = follow(views.clone(), fleet.internal_load_balancing, publish);
         gateway.first_thread().spawn(move || following);
-        log::info!("event=xds_serves name={}", fleet.xds_name);
+        event!(Info, "xds_serves", name = fleet.xds_name);
         Some(Self(Arc::new(Inner {
             fleet: fleet.xds_name.clone(),
             anonymous: fleet.xds_anonymous,
@@ -207,12 +208,13 @@ impl ClientStream {
         let outcome = outcome.map_err(|refused| Status::invalid_argument(refused.to_string()))?;
         if let Some(nack) = outcome.nack {
             self.inner.metrics.refused(nack.kind as usize);
-            log::warn!(
-                "event=xds_refused_by_client type={} version={} node={:?} cause={:?}",
-                nack.kind.label(),
-                nack.version,
-                self.subscriber.node(),
-                nack.reason
+            event!(
+                Warn,
+                "xds_refused_by_client",
+                type = nack.kind.label(),
+                version = nack.version,
+                node = escaped(self.subscriber.node()),
+                cause = escaped(nack.reason)
             );
         }
         self.pending.extend(outcome.response);

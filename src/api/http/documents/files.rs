@@ -20,7 +20,7 @@ use tokio::task::spawn_blocking;
 use super::document::{Content, Document, DocumentInfo, DocumentKey, StoreError, hex};
 use super::metadata::Metadata;
 use super::space::Swept;
-use beegate_model::{DEFAULT_TENANT, Millis};
+use beegate_model::{DEFAULT_TENANT, Millis, event};
 
 const CONTENT: &str = "content";
 const METADATA: &str = "metadata.json";
@@ -116,7 +116,7 @@ impl Drop for Temporary {
 fn remove(folder: &Path) {
     match std::fs::remove_dir_all(folder) {
         Err(error) if error.kind() != ErrorKind::NotFound => {
-            log::warn!("event=document_folder_left folder={folder:?} error={error}");
+            event!(Warn, "document_folder_left", folder = escaped(folder.display()), error);
         }
         _ => {}
     }
@@ -153,7 +153,12 @@ impl Files {
         for folder in entries.map(|entry| entry.path()).filter(|path| path.join(METADATA).exists())
         {
             if let Err(error) = restrict(&folder) {
-                log::warn!("event=document_open_to_others folder={folder:?} cause=\"{error}\"");
+                event!(
+                    Warn,
+                    "document_open_to_others",
+                    folder = escaped(folder.display()),
+                    cause = quoted(error)
+                );
             }
         }
     }
@@ -327,7 +332,7 @@ impl Files {
                 }
                 Err(StoreError::NotFound) => {}
                 Err(error) => {
-                    log::warn!("event=document_unreadable folder={folder:?} error={error}");
+                    event!(Warn, "document_unreadable", folder = escaped(folder.display()), error);
                 }
             }
         }

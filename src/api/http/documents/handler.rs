@@ -30,6 +30,7 @@ use crate::call::Caller;
 use beegate_actors::gateway::Purpose;
 use beegate_auth::DocumentPermission;
 use beegate_config::KeyForm;
+use beegate_model::event;
 
 use super::store::Store;
 use super::tenants;
@@ -400,7 +401,7 @@ fn problem_of(error: StoreError) -> Problem {
         StoreError::Full(_) => (StatusCode::INSUFFICIENT_STORAGE, "Insufficient Storage", text),
         StoreError::None => (StatusCode::NOT_IMPLEMENTED, "Not Implemented", text),
         StoreError::Io(_) => {
-            log::error!("event=document_store_failed error={text:?}");
+            event!(Error, "document_store_failed", error = escaped(text));
             (StatusCode::INTERNAL_SERVER_ERROR, "INTERNAL", text)
         }
     };

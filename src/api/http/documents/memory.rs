@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use super::document::{Content, Document, DocumentInfo, DocumentKey, StoreError};
 use super::space::Reservation;
@@ -29,10 +29,6 @@ impl Stored {
 }
 
 impl Memory {
-    fn documents(&self) -> MutexGuard<'_, HashMap<DocumentKey, Stored>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn insert(
         &self,
         info: DocumentInfo,
@@ -40,7 +36,7 @@ impl Memory {
         reserved: Reservation,
         now: Millis,
     ) -> Result<(), StoreError> {
-        match self.documents().entry(info.key.clone()) {
+        match self.0.lock().entry(info.key.clone()) {
             Entry::Occupied(old) if !old.get().expired(now) => return Err(StoreError::Exists),
             entry => drop(entry.insert_entry(Stored { info, content, _reserved: reserved })),
         }
@@ -48,7 +44,7 @@ impl Memory {
     }
 
     pub(super) fn read(&self, key: &DocumentKey, now: Millis) -> Result<Document, StoreError> {
-        let documents = self.documents();
+        let documents = self.0.lock();
         let found = documents.get(key).filter(|document| !document.expired(now));
         let found = found.ok_or(StoreError::NotFound)?;
         let content = Content::Memory(found.content.clone());
@@ -56,17 +52,17 @@ impl Memory {
     }
 
     pub(super) fn delete(&self, key: &DocumentKey, now: Millis) -> Result<(), StoreError> {
-        let removed = self.documents().remove(key).filter(|document| !document.expired(now));
+        let removed = self.0.lock().remove(key).filter(|document| !document.expired(now));
         removed.map(drop).ok_or(StoreError::NotFound)
     }
 
     pub(super) fn clear(&self) {
-        self.documents().clear();
+        self.0.lock().clear();
     }
 
     /// Drops expired documents and returns the next expiry.
     pub(super) fn sweep(&self, now: Millis) -> Option<Millis> {
-        let mut documents = self.documents();
+        let mut documents = self.0.lock();
         documents.retain(|_, document| !document.expired(now));
         documents.values().filter_map(|document| document.info.metadata.expires()).min()
     }

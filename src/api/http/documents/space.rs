@@ -1,7 +1,9 @@
 //! Accounts for the space that documents use. Memory and disk together stay within
 //! `documents.max_total_size`.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::document::StoreError;
 use beegate_model::Millis;
@@ -37,31 +39,27 @@ impl Space {
         Self { limit, used: Mutex::default() }
     }
 
-    fn used(&self) -> MutexGuard<'_, Used> {
-        self.used.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn swept(&self, found: Swept) {
-        self.used().on_disk = found.reserved;
+        self.used.lock().on_disk = found.reserved;
         self.expires(found.expiry);
     }
 
     /// Records a document's expiry.
     pub(super) fn expires(&self, at: Option<Millis>) {
-        let mut used = self.used();
+        let mut used = self.used.lock();
         used.expiry = [used.expiry, at].into_iter().flatten().min();
     }
 
     pub(super) fn clear_expiry(&self) {
-        self.used().expiry = None;
+        self.used.lock().expiry = None;
     }
 
     pub(super) fn has_expired(&self, now: Millis) -> bool {
-        self.used().expiry.is_some_and(|at| at <= now)
+        self.used.lock().expiry.is_some_and(|at| at <= now)
     }
 
     pub(super) fn free_on_disk(&self, bytes: u64) {
-        let mut used = self.used();
+        let mut used = self.used.lock();
         used.on_disk = used.on_disk.saturating_sub(bytes);
     }
 }
@@ -80,7 +78,7 @@ impl Reservation {
     }
 
     pub(super) fn grow(&mut self, bytes: u64) -> Result<(), StoreError> {
-        let mut used = self.space.used();
+        let mut used = self.space.used.lock();
         if used.taken.saturating_add(used.on_disk).saturating_add(bytes) > self.space.limit {
             return Err(StoreError::Full(self.space.limit));
         }
@@ -96,7 +94,7 @@ impl Reservation {
     /// Moves the bytes to the disk's account, where they stay until the document is deleted.
     pub(super) fn keep_on_disk(mut self) {
         let bytes = std::mem::take(&mut self.bytes);
-        let mut used = self.space.used();
+        let mut used = self.space.used.lock();
         used.taken -= bytes;
         used.on_disk += bytes;
     }
@@ -104,6 +102,6 @@ impl Reservation {
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.space.used().taken -= self.bytes;
+        self.space.used.lock().taken -= self.bytes;
     }
 }

@@ -2,11 +2,12 @@
 
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use futures::Stream;
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
 /// Sends the chunks and then `None`. Dropping it earlier aborts the body, so that the peer cannot
@@ -27,7 +28,7 @@ impl Stream for Chunks {
     type Item = io::Result<Bytes>;
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let mut receiver = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut receiver = self.0.lock();
         receiver.poll_recv(cx).map(|received| match received {
             Some(chunk) => chunk.map(Ok),
             None => Some(Err(io::ErrorKind::UnexpectedEof.into())),

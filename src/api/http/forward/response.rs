@@ -23,6 +23,7 @@ use super::request::PublicAddress;
 use super::route::Routes;
 use super::upstreams::{Upstream, causes, is_unavailable};
 use crate::lifecycle::Lifecycle;
+use beegate_model::event;
 
 /// How long an event stream may be silent before the client gets a comment line. Writing is the
 /// only way to notice a client that has gone, and it keeps load balancers from closing the stream.
@@ -152,7 +153,7 @@ impl<P: 'static> Relay<P> {
                 Ok(()) if available && !events => self.upstream.succeeded(),
                 Ok(()) => {}
                 // Proxies cut event streams off as a matter of course.
-                Err(cut) if events => log::debug!("event=read_cut_off cause={cut:?}"),
+                Err(cut) if events => event!(Debug, "read_cut_off", cause = format!("{cut:?}")),
                 Err(Cut::Upstream(cause)) => self.upstream.failed(cause),
                 // It may have given up on an upstream that hangs.
                 Err(Cut::Client) => self.upstream.probe_in_background(),

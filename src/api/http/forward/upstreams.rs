@@ -3,8 +3,8 @@
 //! An upstream that fails leaves the rotation. After a back-off it is probed in the background. If it
 //! responds, it gets one trial request, and returns to the rotation when that succeeds.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 
@@ -17,11 +17,12 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::{Client, ResponseFuture};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
+use parking_lot::Mutex;
 use thread_local::ThreadLocal;
 
 use super::connector::Connector;
 use beegate_config::Rest;
-use beegate_model::Backoff;
+use beegate_model::{Backoff, event};
 use beegate_runtime::clock::instant;
 
 /// How long connecting may take before the next upstream is tried.
@@ -97,7 +98,7 @@ impl Upstreams {
         let now = instant();
         let mut ranked = Vec::with_capacity(self.all.len());
         for upstream in &self.all {
-            let rank = upstream.health().rank(now);
+            let rank = upstream.health.lock().rank(now);
             if rank == Rank::ProbeDue {
                 upstream.probe_in_background();
             }
@@ -117,7 +118,8 @@ impl Upstreams {
         if let Some((_, required)) = cached.filter(|(at, _)| instant() < *at + PROTECTION_TTL) {
             return required;
         }
-        let mut probed: Vec<_> = self.all.iter().filter(|one| one.health().failures == 0).collect();
+        let mut probed: Vec<_> =
+            self.all.iter().filter(|one| one.health.lock().failures == 0).collect();
         if probed.is_empty() {
             probed.extend(&self.all);
         }
@@ -144,15 +146,15 @@ impl Upstream {
 
     /// Records that a client's request got a complete response.
     pub(super) fn succeeded(&self) {
-        if std::mem::take(&mut *self.health()).failures > 0 {
-            log::info!("event=reads_address_recovered address={}", self.name);
+        if std::mem::take(&mut *self.health.lock()).failures > 0 {
+            event!(Info, "reads_address_recovered", address = self.name);
         }
     }
 
     /// Takes the upstream out of the rotation.
     pub(super) fn failed(&self, cause: impl fmt::Display) {
-        if self.health().fail(instant()) {
-            log::warn!("event=reads_address_failed address={} cause=\"{cause}\"", self.name);
+        if self.health.lock().fail(instant()) {
+            event!(Warn, "reads_address_failed", address = self.name, cause = quoted(cause));
         }
     }
 
@@ -186,7 +188,7 @@ impl Upstream {
         };
         let cause = match tokio::time::timeout(self.probe_timeout, exchange).await {
             Ok(Ok(status)) if !is_unavailable(status) => {
-                self.health().probe_succeeded(instant());
+                self.health.lock().probe_succeeded(instant());
                 return Some(status);
             }
             Ok(Ok(status)) => format!("status {}", status.as_u16()),
@@ -195,10 +197,6 @@ impl Upstream {
         };
         self.failed(cause);
         None
-    }
-
-    fn health(&self) -> MutexGuard<'_, Health> {
-        self.health.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

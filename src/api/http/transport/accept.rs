@@ -39,7 +39,7 @@ use beegate_actors::gateway::{
 use beegate_config::{Abuse, Config};
 use beegate_error::GatewayError;
 use beegate_metrics::connections::{Connections, Reason};
-use beegate_model::{Frontend, Principal};
+use beegate_model::{Frontend, Principal, event};
 use beegate_runtime::task;
 use beegate_tls as tls;
 
@@ -157,7 +157,7 @@ impl ConnectionContext {
         let counted = self.addresses.enter(client.ip());
         let session = self.session(info, thread, permit.as_ref(), counted.as_ref());
         let session = session.map_err(|(reason, error)| {
-            log::debug!("event=rest_session_refused peer={client} error={error:?}");
+            event!(Debug, "rest_session_refused", peer = client, error = format!("{error:?}"));
             self.ended.ended(reason, client);
             error
         });
@@ -283,7 +283,7 @@ where
     // An error means that the client has gone.
     let Ok(peer) = stream.peer_addr() else { return };
     if let Err(error) = stream.set_nodelay(true) {
-        log::debug!("event=rest_nodelay_refused peer={peer} cause=\"{error}\"");
+        event!(Debug, "rest_nodelay_refused", peer, cause = quoted(error));
     }
     // A connection without a permit gets the error as its first response.
     let permit = Arc::clone(&context.permits).try_acquire_owned().ok();
@@ -316,7 +316,7 @@ where
                 if let Some(reason) = fault(&error) {
                     context.ended.ended(reason, client);
                 }
-                log::debug!("event=rest_connection_ended peer={client} cause=\"{error}\"");
+                event!(Debug, "rest_connection_ended", peer = client, cause = quoted(error));
             }
         }
         () = session => {}
