@@ -2,7 +2,7 @@
 
 pub(super) mod cursor;
 pub(super) mod read;
-mod unknown;
+pub(super) mod unknown;
 mod write;
 
 pub(super) use cursor::Unreadable;

@@ -38,7 +38,7 @@ macro_rules! request {
         #[derive(Debug)]
         struct $name<$life> {
             $($field: Option<$ty>,)*
-            unknown: $crate::http::json::Unknown,
+            unknown: $crate::http::json::unknown::Unknown,
             body: std::marker::PhantomData<&$life str>,
         }
 
@@ -77,7 +77,11 @@ macro_rules! request {
                 Ok(request)
             }
 
-            fn move_unknown(&mut self, parent: &mut $crate::http::json::Unknown, prefix: &str) {
+            fn move_unknown(
+                &mut self,
+                parent: &mut $crate::http::json::unknown::Unknown,
+                prefix: &str,
+            ) {
                 parent.take_from(&mut self.unknown, prefix);
             }
         }
