@@ -83,8 +83,8 @@ impl UnknownFields {
                 Warn,
                 "unknown_field",
                 command = format!("{kind:?}"),
-                field = format!("{path:?}"),
-                similar = format!("{:?}", field.similar().unwrap_or_default()),
+                field = escaped(&path),
+                similar = escaped(field.similar().unwrap_or_default()),
                 treatment = format!("{treatment:?}")
             );
         }

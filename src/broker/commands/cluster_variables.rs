@@ -9,7 +9,7 @@ use crate::metadata::{Change, ClusterVariable, DirectoryError, Item};
 use crate::reply;
 use beegate_engine::{ClusterWide, Response};
 use beegate_model::intent::cluster_variable as intents;
-use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
+use beegate_model::{ErrorCode, Key, PartitionId, ValueType};
 use beegate_net::Responder;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::msgpack_to_json;

@@ -14,14 +14,14 @@ use super::observations::{
     Activation, Calls, JOBS_MAX, JobResult, Observations, Outcome, Worker, shortened,
 };
 use super::pollers::{PollSize, PollerId, Pollers};
-use super::report::{
-    Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Mode, Report,
-    WorkerReport, is_without_worker,
-};
 use super::table::Table;
 use crate::job_rules::{JobRules, Scope};
 use crate::job_timing::RESULT_FORWARDING;
 use beegate_model::{Key, Millis};
+use beegate_rest_model::workers::{
+    Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Mode, Report,
+    WorkerReport, is_without_worker,
+};
 
 /// Maximum number of workers with their own metric series.
 pub const SERIES_MAX: usize = 200;

@@ -10,19 +10,18 @@
 mod ledger;
 mod observations;
 mod pollers;
-mod report;
 mod table;
 #[cfg(test)]
 mod tests;
 mod watch;
 
+pub use beegate_rest_model::workers::{
+    Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Limits, Mode, Report,
+    WorkerReport,
+};
 pub use ledger::{Ledger, LimitedJob, SERIES_MAX, Series, TracedJob};
 pub use observations::{
     ClientRef, JobResult, NAME_MAX, NewJob, Observations, Outcome, Presence, Urgency, WorkerRef,
 };
 pub use pollers::{PollSize, PollerId, Pollers};
-pub use report::{
-    Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Limits, Mode, Report,
-    WorkerReport,
-};
 pub use watch::{Observer, Watch};

@@ -10,10 +10,10 @@ use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use serde::{Deserialize, Serialize};
 
 use super::pollers::{PollSize, PollerId};
-use super::report::{Client, JobCounts, JobTypeName, Mode};
 use super::table::id;
 use super::watch::Watch;
 use beegate_model::{Frontend, Key, Millis};
+use beegate_rest_model::workers::{Client, JobCounts, JobTypeName, Mode};
 
 /// Names are cut off after this many bytes.
 pub const NAME_MAX: usize = 256;

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::report::LIMITS;
 use super::table::{Table, id};
 use crate::job_timing::POLLER_REMINDER;
 use beegate_model::{ActivateJobs, DEFAULT_TENANT, Millis};
+use beegate_rest_model::workers::LIMITS;
 
 /// What a worker's polls and its stream have in common. They may use different connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

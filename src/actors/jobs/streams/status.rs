@@ -35,8 +35,8 @@ impl Warning {
             Self::BacklogBlocked(_) => event!(
                 Warn,
                 "job_stream_backlog_blocked",
-                type = format!("{:?}", params.job_type),
-                worker = format!("{:?}", params.worker),
+                type = escaped(&params.job_type),
+                worker = escaped(&params.worker),
                 limit = "limits.polled_jobs"
             ),
         }

@@ -6,7 +6,7 @@ use crate::execution::incident;
 use crate::execution::transaction::Transaction;
 use crate::state::{Address, Event, Phase, State, Step, Timer};
 use beegate_model::{CommandKind, ErrorCode, Key, Millis};
-use beegate_wire::record::{MessageCorrelationRecord, Record as _, SignalRecord};
+use beegate_wire::record::{BusinessIdRecord, MessageCorrelationRecord, Record as _, SignalRecord};
 
 /// How long a repeating timer pauses at the limit.
 const PAUSE: Millis = Millis(60_000);
@@ -54,13 +54,17 @@ fn is_awaited(tx: &Transaction<'_>, kind: CommandKind, command: &CommandInput) -
     match kind {
         // The records of both commands have the address in the same properties.
         CommandKind::PublishMessage | CommandKind::CorrelateMessage => {
+            let Ok(receiver) = BusinessIdRecord::from_bytes(&command.value) else { return false };
             MessageCorrelationRecord::from_bytes(&command.value).is_ok_and(|message| {
                 let address = Address {
                     tenant: message.tenant_id.into(),
                     name: message.name.into(),
                     correlation_key: message.correlation_key.into(),
                 };
-                tx.state.messages.free(&address).any(|receiver| may_grow || receiver.interrupting)
+                tx.state
+                    .messages
+                    .free(&address, &receiver.business_id)
+                    .any(|subscription| may_grow || subscription.interrupting)
             })
         }
         CommandKind::BroadcastSignal => {
