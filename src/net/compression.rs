@@ -52,6 +52,9 @@ impl Compressor {
         let output = match self {
             Self::Gzip(encoder) => {
                 encoder.write_all(plain)?;
+                // If a large block has just ended, the first flush only drains that block, and
+                // miniz_oxide keeps the input that follows it.
+                encoder.flush()?;
                 encoder.flush()?;
                 encoder.get_mut()
             }
@@ -138,6 +141,22 @@ mod tests {
                 let steps = steps(compression, &stream.concat(), piece).unwrap();
                 assert!(steps.iter().all(|step| step.len() <= 1_032 * GZIP_STEP));
                 assert!(steps.concat() == messages.concat(), "{compression:?}, {piece}");
+            }
+        }
+    }
+
+    /// Deflate ends a block after about 58 KB of such data.
+    #[test]
+    fn a_message_that_hardly_compresses_arrives_without_the_next_one() {
+        let next = |state: &u32| Some(state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223));
+        let states = std::iter::successors(Some(1_u32), next).take(70_000);
+        let noise: Vec<u8> = states.map(|state| state.to_be_bytes()[0] % 85).collect();
+        for compression in [Compression::Gzip, Compression::Snappy] {
+            for size in (30_000..=noise.len()).step_by(1_000) {
+                let plain = &noise[..size];
+                let stream = Compressor::new(compression).unwrap().compress(plain).unwrap();
+                let steps = steps(compression, &stream, usize::MAX).unwrap();
+                assert!(steps.concat() == plain, "{compression:?}, {size}");
             }
         }
     }
