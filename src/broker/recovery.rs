@@ -84,7 +84,8 @@ pub fn recover<P: Processor>(
     // The size limit applies to the temporary database only.
     let bytes = if data.is_some() { usize::MAX } else { config.finished_size };
     let retention = Retention { finished: config.finished_instances as usize, bytes };
-    let search = database.map(|database| {
+    let search = database.map(|mut database| {
+        database.release = crate::version::release(config.camunda_version);
         Search::start(database, retention, Arc::clone(&metadata), (replays, entries)).map(Arc::new)
     });
     let search = search.transpose()?;

@@ -1,8 +1,8 @@
 //! `--camunda` and `broker.camunda_version`.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::dev_process::{Dev, Folder, model, script};
+use crate::dev_process::{Dev, Folder, model, script, service};
 use crate::process::{beegate, run};
 
 /// A model that needs 8.8.
@@ -10,6 +10,11 @@ fn with_task_listener() -> String {
     let listeners = r#"<zeebe:userTask/><zeebe:taskListeners>
         <zeebe:taskListener eventType="creating" type="l"/></zeebe:taskListeners>"#;
     model("listens", "userTask", listeners)
+}
+
+async fn post(url: String, body: Value) -> Value {
+    let response = reqwest::Client::new().post(url).json(&body).send().await;
+    response.expect("a response").json().await.expect("JSON")
 }
 
 async fn announced(dev: &Dev) -> Value {
@@ -70,9 +75,34 @@ async fn a_chosen_release_treats_unknown_fields_as_camunda_does() {
     ] {
         let dev = Dev::start(arguments);
         let url = format!("{}/v2/messages/publication", dev.address("rest"));
-        let body = serde_json::json!({"name": "m", "timeToLife": 5});
+        let body = json!({"name": "m", "timeToLife": 5});
         let response = reqwest::Client::new().post(url).json(&body).send().await;
         assert_eq!(response.expect("a response").status(), status, "{arguments:?}");
+    }
+}
+
+/// `JobStateEnum` of the Python SDK has both states in 10.0.1, and neither in 9.0.1.
+#[tokio::test]
+async fn the_job_search_shows_only_the_states_of_the_chosen_release() {
+    let folder = Folder::new();
+    folder.write("work.bpmn", &service("work"));
+    for (release, states) in
+        [("8.9", ["CREATED", "CREATED"]), ("8.10", ["TIMEOUT_UPDATED", "PRIORITY_UPDATED"])]
+    {
+        let dev = Dev::start(&["--camunda", release, "--seed", folder.path()]);
+        dev.instance("work", "{}");
+        let jobs = format!("{}/v2/jobs", dev.address("rest"));
+        let poll = json!({"type": "work", "timeout": 600_000, "maxJobsToActivate": 1});
+        let activated = post(format!("{jobs}/activation"), poll).await;
+        let key = activated["jobs"][0]["jobKey"].as_str().expect("a job");
+        for (field, state) in ["timeout", "priority"].into_iter().zip(states) {
+            let update = reqwest::Client::new().patch(format!("{jobs}/{key}"));
+            let response = update.json(&json!({"changeset": {field: 900_000}})).send().await;
+            let is_known = field == "timeout" || release == "8.10";
+            assert_eq!(response.expect("a response").status().is_success(), is_known, "{field}");
+            let found = post(format!("{jobs}/search"), json!({})).await;
+            assert_eq!(found["items"][0]["state"], state, "{release}, {field}");
+        }
     }
 }
 

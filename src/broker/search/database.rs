@@ -18,7 +18,7 @@ use tokio::sync::RwLock;
 use super::readers::CONNECTIONS;
 use super::schema::{self, FORMAT};
 use crate::partition::store::{StoreError, check_pages};
-use beegate_model::{PartitionId, event};
+use beegate_model::{PartitionId, Release, event};
 use beegate_runtime::random;
 
 /// How long one attempt of the writer waits for another program's lock.
@@ -36,6 +36,8 @@ pub struct Database {
     pub(super) turns: Option<Arc<RwLock<()>>>,
     /// The position up to which each partition is indexed.
     pub positions: BTreeMap<PartitionId, u64>,
+    /// The release whose job states it shows; `None` is the newest.
+    pub release: Option<Release>,
 }
 
 impl Database {
@@ -100,7 +102,8 @@ impl Database {
         })?;
         writer.busy_timeout(WRITE_LOCK_TIMEOUT).map_err(failed)?;
         let readers = (0..CONNECTIONS).map(|_| reader(path)).collect::<Result<_, _>>();
-        Ok(Self { path: None, writer, readers: readers.map_err(failed)?, turns: None, positions })
+        let readers = readers.map_err(failed)?;
+        Ok(Self { path: None, writer, readers, turns: None, positions, release: None })
     }
 }
 

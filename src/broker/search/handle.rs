@@ -50,11 +50,11 @@ impl Search {
     ) -> Result<Self, StoreError> {
         let obsolete = mirror::obsolete(&entries, replays.iter().flat_map(|it| &it.records));
         let writes = catch_up(&database, replays)?;
-        let Database { path, writer, mut readers, turns, .. } = database;
+        let Database { path, writer, mut readers, turns, release, .. } = database;
         let searches = Readers::new(readers.split_off(FOR_LOOKUPS), turns.clone());
         let lookups = Readers::new(readers, turns.clone());
         let (queue, work) = mpsc::channel();
-        let shared = Arc::new(Shared::new(path.clone()));
+        let shared = Arc::new(Shared::new(path.clone(), release));
         let writer = Writer::new(writer, Arc::clone(&shared), retention);
         let thread = std::thread::Builder::new()
             .name("search".to_owned())

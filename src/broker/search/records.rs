@@ -20,7 +20,7 @@ use beegate_engine::{
     TriggerStep, derived_key,
 };
 use beegate_feel::{Value, parse_due_date};
-use beegate_model::{Key, Millis, PartitionId};
+use beegate_model::{Key, Millis, PartitionId, Release};
 use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord};
 
 type Written = rusqlite::Result<()>;
@@ -62,15 +62,19 @@ pub fn ends_element_in(record: &Record) -> Option<Key> {
 /// Maximum number of records whose rows are merged in memory.
 const MERGED: usize = 20_000;
 
-/// Indexes records, each with its partition.
-pub fn write(database: &Connection, records: &[(PartitionId, &Record)]) -> Written {
+/// Indexes records, each with its partition. A chosen release limits the states of jobs to its own.
+pub fn write(
+    database: &Connection,
+    records: &[(PartitionId, &Record)],
+    release: Option<Release>,
+) -> Written {
     let (mut items, mut values) = (PendingItems::default(), KnownValues::default());
     for records in records.chunks(MERGED) {
         // For process instances, elements and jobs, which only a deletion reads here.
         let mut rows = PendingRows::default();
         for (partition, record) in records {
             items.take(database, record)?;
-            write_one(database, (&mut rows, &mut values), *partition, record)?;
+            write_one(database, (&mut rows, &mut values), *partition, record, release)?;
         }
         rows.write(database)?;
     }
@@ -82,6 +86,7 @@ fn write_one(
     (rows, values): (&mut PendingRows, &mut KnownValues),
     partition: PartitionId,
     record: &Record,
+    release: Option<Release>,
 ) -> Written {
     let at = record.at;
     match &record.change {
@@ -135,7 +140,7 @@ fn write_one(
             gateways::write(database, at, element_ref, choices)
         }
         Change::MessageRejected(message) => messages::rejected(database, at, message),
-        Change::Job { job, step, .. } => job_changed(database, rows, at, job, *step),
+        Change::Job { job, step, .. } => job_changed(database, rows, at, job, *step, release),
         Change::Trigger(step) => {
             timers::write(database, step)?;
             messages::write(database, at, step)?;
@@ -251,13 +256,16 @@ fn job_changed(
     at: Millis,
     job: &Job,
     step: JobStep,
+    release: Option<Release>,
 ) -> Written {
+    let is_before_8_10 = release.is_some_and(|release| release < Release::V8_10);
     let it = job.to_record(Document::empty());
     let state = match step {
         JobStep::Created => Some("CREATED"),
         JobStep::TimedOut => Some("TIMED_OUT"),
         JobStep::Activated | JobStep::Recurred | JobStep::Caught => None,
         JobStep::RetriesUpdated => Some("RETRIES_UPDATED"),
+        JobStep::TimeoutUpdated | JobStep::PriorityUpdated if is_before_8_10 => None,
         JobStep::TimeoutUpdated => Some("TIMEOUT_UPDATED"),
         JobStep::PriorityUpdated => Some("PRIORITY_UPDATED"),
         JobStep::Migrated => Some("MIGRATED"),

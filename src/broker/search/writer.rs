@@ -19,7 +19,7 @@ use super::{mirror, records, retention};
 use crate::backlog::Backlog;
 use crate::partition::entry::Entry;
 use beegate_engine::Record;
-use beegate_model::{Key, PartitionId, event};
+use beegate_model::{Key, PartitionId, Release, event};
 
 /// The number of records after which a commit takes no more.
 const BATCH: usize = 10_000;
@@ -91,14 +91,16 @@ pub struct Shared {
     failure: Mutex<Option<String>>,
     /// The file in the data directory. Only that can be rebuilt.
     pub path: Option<PathBuf>,
+    /// The release that the broker follows, if one is chosen.
+    release: Option<Release>,
     /// Whether the file waits to be rebuilt.
     pub is_damaged: watch::Sender<bool>,
 }
 
 impl Shared {
     /// The state of a database in this file, or of a temporary one.
-    pub fn new(path: Option<PathBuf>) -> Self {
-        Self { path, ..Self::default() }
+    pub fn new(path: Option<PathBuf>, release: Option<Release>) -> Self {
+        Self { path, release, ..Self::default() }
     }
 
     /// Asks for a rebuild if an error shows that the file is damaged. Returns whether it does.
@@ -250,11 +252,11 @@ impl Writer {
     /// Commits the first `count` pending changes.
     fn commit(&mut self, count: usize) -> rusqlite::Result<()> {
         self.database.execute_batch("BEGIN IMMEDIATE")?;
-        let batch = &self.pending[..count];
-        if cause_of_refusal(|| apply(&self.database, batch, Mode::Together))?.is_some() {
+        let (batch, release) = (&self.pending[..count], self.shared.release);
+        if cause_of_refusal(|| apply(&self.database, batch, release, Mode::Together))?.is_some() {
             // Updates that were applied twice would repeat in the history of their variables.
             self.database.execute_batch("ROLLBACK; BEGIN IMMEDIATE")?;
-            apply(&self.database, batch, Mode::OneByOne)?;
+            apply(&self.database, batch, release, Mode::OneByOne)?;
         }
         write_positions(&self.database, batch)?;
         for record in batch.iter().flat_map(Write::records) {
@@ -345,8 +347,13 @@ pub fn describe(error: &rusqlite::Error) -> String {
 }
 
 /// Applies changes in order. Consecutive records are indexed together, whatever their partitions.
-fn apply(database: &Connection, batch: &[Write], mode: Mode) -> rusqlite::Result<()> {
-    let index = |all: &[_]| mode.write(all, |some| records::write(database, some));
+fn apply(
+    database: &Connection,
+    batch: &[Write],
+    release: Option<Release>,
+    mode: Mode,
+) -> rusqlite::Result<()> {
+    let index = |all: &[_]| mode.write(all, |some| records::write(database, some, release));
     let put = |entries: &[Entry]| entries.iter().try_for_each(|one| mirror::write(database, one));
     let mut run: Vec<(PartitionId, &Record)> = Vec::new();
     for write in batch {

@@ -40,7 +40,7 @@ impl Index {
 
     pub fn write(&self, records: &[Record]) {
         let records = Vec::from_iter(records.iter().map(|it| (PartitionId(1), it)));
-        records::write(&self.0, &records).unwrap();
+        records::write(&self.0, &records, None).unwrap();
     }
 
     /// The items of a collection that match an SQL condition, as the API returns them.

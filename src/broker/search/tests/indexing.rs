@@ -132,7 +132,7 @@ fn the_history_of_a_long_output_collection_does_not_depend_on_the_batches() {
         let database = empty();
         records
             .chunks(size)
-            .for_each(|some| crate::search::records::write(&database, some).unwrap());
+            .for_each(|some| crate::search::records::write(&database, some, None).unwrap());
         let count = "SELECT count(*) FROM \"earlier-values\"";
         database.query_row(count, [], |row| row.get::<_, i64>(0)).unwrap()
     };
