@@ -67,11 +67,12 @@ impl UnknownFields {
         // Camunda's schema allows any attribute there.
         let is_allowed =
             command.kind == CommandKind::UpdateUserTask && field.path.starts_with("changeset.");
-        match forwards {
-            true if needs_gateway => Treatment::Rejected,
-            true => Treatment::Forwarded,
-            false if self.rejects && !is_allowed => Treatment::Rejected,
-            false => Treatment::Ignored,
+        if forwards && !needs_gateway {
+            Treatment::Forwarded
+        } else if self.rejects && !is_allowed {
+            Treatment::Rejected
+        } else {
+            Treatment::Ignored
         }
     }
 

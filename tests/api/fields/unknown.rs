@@ -78,7 +78,8 @@ async fn a_newer_cluster_gets_the_commands_that_only_it_may_understand() {
         assert_eq!(forwarded.contains(&sent), is_forwarded, "{body}");
     }
     let once = Request::new("POST", create).header("idempotency-key", "k");
-    assert_eq!(once.json(&reserved.to_string()).send(cluster.frontends.rest).await.status, 400);
+    assert_eq!(once.json(&reserved.to_string()).send(cluster.frontends.rest).await.status, 200);
+    assert_eq!(cluster.take_commands().len(), 1, "the cluster would ignore the key");
     assert_eq!(cluster.rest("PUT", "/v2/roles/%2e%2e", json!({"new": 1})).await.status, 400);
 }
 
