@@ -29,10 +29,12 @@ pub(super) async fn hand_over(shared: &Shared, peers: &Peers) {
     }
     // A result may have passed the successor just before it knew the job.
     let clock = shared.clock();
-    tokio::time::sleep(clock.until(clock.now() + HANDOVER_OVERLAP)).await;
+    let adopted_at = clock.now();
+    tokio::time::sleep(clock.until(adopted_at + HANDOVER_OVERLAP)).await;
     let running: BTreeSet<Key> = limited_jobs().iter().map(|job| job.key).collect();
     let ended = jobs.iter().map(|job| job.key).filter(|key| !running.contains(key));
-    let result = |key| JobResult { key, outcome: Outcome::Gone, at: clock.now(), micros: 0 };
+    // Unlike other outcomes, this one cannot end a later activation of the same job.
+    let result = |key| JobResult { key, outcome: Outcome::Returned, at: adopted_at, micros: 0 };
     peers.forward(ended.map(result).collect(), Vec::new()).await;
 
     rules.update(|rules, _| rules.handed_over());

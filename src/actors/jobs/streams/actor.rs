@@ -15,7 +15,7 @@ use super::job::{Polled, Pushed, Reported, StreamJob};
 use super::messages::REMOVE_ALL;
 use super::published::Published;
 use super::reports::Reports;
-use super::status::Warning;
+use super::warning::Warning;
 use crate::jobs::job_return::JobReturner;
 use crate::jobs::polling::{self, Reconfigured};
 use crate::jobs::queue::{CallerLeft, JobCaller};

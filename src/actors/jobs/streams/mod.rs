@@ -18,6 +18,7 @@ mod published;
 mod reports;
 mod shards;
 mod status;
+mod warning;
 
 pub use actor::{JobStreamActor, KIND, Open, PUSH, Recreate};
 pub use ids::is_of_group;

@@ -4,44 +4,14 @@ use std::sync::Arc;
 
 use super::actor::JobStreamActor;
 use super::published::{LISTED_MAX, ListedStream, StreamsStatus};
-use beegate_model::{Millis, event};
-use beegate_routing::job_streams::StreamInfo;
+use super::warning::Warning;
+use beegate_model::Millis;
 
 /// A [`Warning`] is logged when its cause has lasted this long, and again after each [`REMINDER`].
 const WARN_AFTER: Millis = Millis(10_000);
 const REMINDER: Millis = Millis(60_000);
 /// The minimum interval between two publications of the status.
 const PUBLISH_INTERVAL: Millis = Millis(100);
-
-/// Why a stream may not get the jobs that it could.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Warning {
-    WithoutBrokers,
-    /// It has had no poll since this time.
-    BacklogBlocked(Millis),
-}
-
-impl Warning {
-    fn log(self, stream: &StreamInfo<'_>) {
-        let StreamInfo { id, params, clients, .. } = stream;
-        match self {
-            Self::WithoutBrokers => event!(
-                Warn,
-                "job_stream_without_brokers",
-                stream = id,
-                type = params.job_type,
-                clients
-            ),
-            Self::BacklogBlocked(_) => event!(
-                Warn,
-                "job_stream_backlog_blocked",
-                type = escaped(&params.job_type),
-                worker = escaped(&params.worker),
-                limit = "limits.polled_jobs"
-            ),
-        }
-    }
-}
 
 impl JobStreamActor {
     /// Publishes the status if it has changed and the interval has passed.
