@@ -112,7 +112,9 @@ impl Fixture {
             let mut left = Vec::new();
             for engine in self.engines() {
                 for (name, value) in engine.as_object().expect("counts") {
-                    let nothing = value == 0 || value.as_array().is_some_and(Vec::is_empty);
+                    let nothing = value == 0
+                        || value.is_null()
+                        || value.as_array().is_some_and(Vec::is_empty);
                     if !nothing && !RETAINED.contains(&name.as_str()) {
                         left.push(format!("{name}={value}"));
                     }

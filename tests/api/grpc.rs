@@ -145,7 +145,7 @@ fn without_newer_fields(value: &mut Value) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_recorded_call_gets_its_recorded_response() {
-    let stage = stage(|_| ()).await;
+    let stage = stage(|config| config.cluster.leader_wait = Duration::ZERO).await;
     let file = beegate::api::grpc::proto::FILE_DESCRIPTOR_SET;
     let pool = DescriptorPool::decode(file).unwrap();
     let service = pool.get_service_by_name("gateway_protocol.Gateway").unwrap();
@@ -179,6 +179,11 @@ async fn every_recorded_call_gets_its_recorded_response() {
             }
             ("OK", Err(status)) => panic!("{name}: {status}"),
             (_, Ok(_)) => panic!("{name}: must fail"),
+            // The JVM gateway reports INTERNAL, although the command was not executed.
+            (_, Err(status)) if name.starts_with("grpc/paused-") => {
+                assert_eq!(status.code(), tonic::Code::Unavailable, "{name}");
+                assert!(status.message().contains("Processing paused"), "{name}: {status}");
+            }
             (_, Err(status)) => {
                 assert_eq!(i64::from(status.code() as i32), expected["code"], "{name}");
                 assert_eq!(status.message(), expected["message"], "{name}");

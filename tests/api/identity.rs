@@ -37,6 +37,7 @@ const FOR_TOKEN: &str = "/api/tenants/for-token";
 /// The frontends of a gateway with the embedded broker.
 #[derive(Clone)]
 struct Fixture {
+    grpc: SocketAddr,
     rest: SocketAddr,
     channel: Channel,
     authenticator: Authenticator,
@@ -62,7 +63,11 @@ fn with_fixture<F: Future<Output = ()>>(
         let frontends = Frontends::guarded(&config, &gateway, authenticator.clone());
         let authenticator = authenticator.expect("authentication is on");
         let (rest, channel) = (frontends.rest, frontends.channel().await);
-        test(Fixture { rest, channel, authenticator, config, gateway }, provider).await;
+        test(
+            Fixture { grpc: frontends.grpc, rest, channel, authenticator, config, gateway },
+            provider,
+        )
+        .await;
         frontends.close().await;
         shutdown.stop(Duration::ZERO).await;
     });

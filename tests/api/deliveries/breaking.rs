@@ -156,7 +156,11 @@ async fn a_job_whose_message_is_cut_off_is_returned_with_its_retries() {
 /// A stream that was not read while its jobs timed out and went to another worker.
 async fn overtaken_stream(fixture: &Fixture) -> Streaming<pb::ActivatedJob> {
     const JOBS: usize = 10;
-    let request = pb::StreamActivatedJobsRequest { timeout: 1_000, ..open("t") };
+    let request = pb::StreamActivatedJobsRequest {
+        timeout: 1_000,
+        worker: "only-streams".into(),
+        ..open("t")
+    };
     let stream = narrow(fixture).await.stream_activated_jobs(request).await.expect("opens");
     registered(fixture, 1).await;
     create(fixture, JOBS, SIZE).await;

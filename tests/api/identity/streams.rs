@@ -90,3 +90,39 @@ fn with_exact_compatibility_a_stream_outlives_its_token() {
         assert!(end.is_none(), "{end:?}");
     });
 }
+
+#[test]
+fn a_stream_of_the_node_sdk_continues_only_with_its_callers_token_and_rights() {
+    with_fixture(
+        false,
+        |config, provider| provider.oidc(config),
+        |fixture, provider| async move {
+            let endpoint = Channel::from_shared(format!("http://{}", fixture.grpc)).expect("a URL");
+            let endpoint = endpoint.user_agent("grpc-node-js/1.14.0").expect("a header");
+            let fixture =
+                Fixture { channel: endpoint.connect().await.expect("connects"), ..fixture };
+            let token = short(&provider, 5);
+            let without_the_tenant = |name| {
+                let mut claims = claims(name);
+                claims["iss"] = json!(format!("{}/realm", provider.url));
+                claims["tenants"] = json!(["t2"]);
+                signer().token(&claims)
+            };
+            let mut stream = std::pin::pin!(fixture.stream(&token, TEST_TIMEOUT));
+            let a_stranger_calls = async {
+                while fixture.topology(&token).await.is_ok() {
+                    tokio::time::sleep(Duration::from_millis(100)).await;
+                }
+                fixture.topology(&without_the_tenant("stranger")).await.expect("valid");
+                tokio::time::sleep(Duration::from_millis(500)).await;
+            };
+            tokio::select! {
+                end = &mut stream => panic!("it did not wait for its caller: {end:?}"),
+                () = a_stranger_calls => {}
+            }
+            fixture.topology(&without_the_tenant("worker")).await.expect("valid");
+            let refused = stream.await.expect("an end").expect_err("an error");
+            assert!(refused.message().contains("tenant is not authorized"), "{refused}");
+        },
+    );
+}
