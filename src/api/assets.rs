@@ -110,12 +110,13 @@ pub(crate) fn check(page: &Page, size_max: usize) {
             assert!(!body.contains(foreign), "{name} has {foreign}");
         }
     }
+    let is_route = |name: &str| name.starts_with("../v2") || name.starts_with("page/");
     let named = files.iter().flat_map(|file| {
         let folder = &file.name[..file.name.find('/').map_or(0, |slash| slash + 1)];
         file.body.split(['"', '\'']).filter_map(move |word| {
             match word.trim_start_matches('/').split_once('/')? {
                 (".", name) => Some(format!("{folder}{name}")),
-                (".." | "page", name) if !name.starts_with("../v2") => Some(name.to_owned()),
+                (".." | "page", name) if !is_route(name) => Some(name.to_owned()),
                 _ => None,
             }
         })
