@@ -55,9 +55,13 @@ async fn every_rest_field_reaches_the_cluster_or_is_refused_by_name() {
             names(&[NEVER, SINCE_8_10, SINCE_8_9, &of_8_9])
         }),
     ] {
-        // No official field may count as unknown.
-        let cluster =
-            Cluster::start(version, |config| config.rest.reject_unknown_fields = true).await;
+        let cluster = Cluster::start(version, |config| {
+            // No official field may count as unknown.
+            config.rest.reject_unknown_fields = true;
+            // The probe of mode `auto` would be taken for a forwarded request for the topology.
+            config.authentication.mode = beegate::config::AuthenticationMode::None;
+        })
+        .await;
         let report = walk::rest(&cluster).await;
         assert_eq!(report.dropped, [""; 0], "{version}");
         assert_eq!(report.refused, refused, "{version}");

@@ -179,8 +179,12 @@ async fn every_recorded_call_gets_its_recorded_response() {
             }
             ("OK", Err(status)) => panic!("{name}: {status}"),
             (_, Ok(_)) => panic!("{name}: must fail"),
+            // It tries the other partitions, for which the next recordings are backpressure.
+            (_, Err(status)) if name == "grpc/paused-create" => {
+                assert_eq!(status.code(), tonic::Code::ResourceExhausted, "{name}");
+            }
             // The JVM gateway reports INTERNAL, although the command was not executed.
-            (_, Err(status)) if name.starts_with("grpc/paused-") => {
+            (_, Err(status)) if name == "grpc/paused-publish" => {
                 assert_eq!(status.code(), tonic::Code::Unavailable, "{name}");
                 assert!(status.message().contains("Processing paused"), "{name}: {status}");
             }

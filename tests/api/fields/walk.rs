@@ -56,7 +56,7 @@ pub async fn grpc(cluster: &Cluster) -> Report {
         let message = DynamicMessage::deserialize(method.input(), body).unwrap().encode_to_vec();
         let path = format!("/gateway_protocol.Gateway/{name}").parse().unwrap();
         client.ready().await.unwrap();
-        // A stream whose poll finds a backlog is not registered.
+        // The stream's poll must find no endless backlog.
         cluster.received.lock().unwrap().idle = name == "StreamActivatedJobs";
         let responses = async {
             let request = tonic::Request::new(message.into());
