@@ -33,7 +33,7 @@ pub struct ClusterView {
     /// The internal addresses of brokers that may belong to a cluster with another configuration.
     #[serde(skip)]
     pub unconfirmed_brokers: Vec<String>,
-    /// When the cluster was last found to be purged, restored or installed anew.
+    /// When the cluster was last found to be purged, restored or reinstalled.
     #[serde(skip)]
     pub replaced_at: Option<Millis>,
     /// The brokers in the cluster configuration, sorted by id as strings; empty until known.

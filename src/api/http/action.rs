@@ -363,13 +363,13 @@ impl Call<'_> {
         let may_wait = half_close.is_supported(self.request.version());
         while capacity > 0 {
             // The jobs at hand must not run out of time while a slow partition is awaited.
-            let patience = deliveries.first().map(JobDelivery::time_left).map(|left| left / 2);
-            let patience = OptionFuture::from(patience.map(tokio::time::sleep));
+            let cutoff = deliveries.first().map(JobDelivery::time_left).map(|left| left / 2);
+            let cutoff = OptionFuture::from(cutoff.map(tokio::time::sleep));
             let delivery = tokio::select! {
                 biased;
                 () = half_close.eof(), if !may_wait => break,
                 delivery = poll_stream.next() => delivery,
-                Some(()) = patience => break,
+                Some(()) = cutoff => break,
             };
             let Some(delivery) = delivery else { break };
             match delivery {

@@ -64,7 +64,7 @@ impl Configuration {
         !ours.is_empty() && !theirs.is_empty() && ours != theirs
     }
 
-    /// Whether the cluster was purged, restored or installed anew since it had `earlier`.
+    /// Whether the cluster was purged, restored or reinstalled since it had `earlier`.
     pub(super) fn starts_over(&self, earlier: &Self) -> bool {
         self.is_of_other_cluster(earlier)
             || self.topology.incarnation > earlier.topology.incarnation
