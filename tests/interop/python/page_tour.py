@@ -174,7 +174,7 @@ def end_session(page: Page) -> None:
         check(page.text("session-state") == "" and not stream.done(), "ending needs a confirmation")
         press_end("accept")
         eventually("the page reports the end", lambda: "was ended" in page.text("session-state"))
-        check(stream.code() == grpc.StatusCode.UNAVAILABLE, "its job stream ends", stream.details())
+        check(stream.code() == grpc.StatusCode.OK, "its job stream ends", stream.details())
         eventually("its row disappears", lambda: "to-be-ended" not in page.text("session-rows"))
         check(HOSTILE in page.text("session-rows"), "other sessions stay")
 

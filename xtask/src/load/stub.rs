@@ -131,7 +131,15 @@ impl Stub {
         let known = self.streams.wait_for(|streams| streams.contains_key(job_type.as_bytes()));
         let (gateway, push) =
             tokio::time::timeout(TEST_TIMEOUT, known).await??[job_type.as_bytes()].clone();
-        let response = self.messenger.request(&gateway, "stream-push", push, TEST_TIMEOUT).await?;
+        let request =
+            || self.messenger.request(&gateway, "stream-push", push.clone(), TEST_TIMEOUT);
+        let mut response = request().await?;
+        // All jobs have one deadline, as with a pinned clock. The gateway refuses them as late
+        // until that has lasted for a second.
+        if response != encoded(&PushStreamResponse) {
+            tokio::time::sleep(std::time::Duration::from_millis(1_100)).await;
+            response = request().await?;
+        }
         anyhow::ensure!(
             response == encoded(&PushStreamResponse),
             "a push is refused: {response:?}"
