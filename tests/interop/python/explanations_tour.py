@@ -232,13 +232,24 @@ def explains(page: Page) -> None:
 
 
 def never_misleads(page: Page) -> None:
-    blocked = start_loan({}, startInstructions=[{"elementId": "offer"}])
+    model = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+        xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="test">
+      <process id="blocked" name="Blocked Loan" isExecutable="true">
+        <extensionElements><zeebe:executionListeners>
+          <zeebe:executionListener eventType="start" type="=missing" />
+        </zeebe:executionListeners></extensionElements>
+        <startEvent id="start" />
+      </process>
+    </definitions>"""
+    page.browser.run(DROP, [["blocked.bpmn", model]])
+    has(page, "a process with a broken listener is deployed", "notice", "blocked (version 1)")
+    blocked = start_loan({}, processDefinitionId="blocked")
     go(page, f"#instances/{blocked}")
     has(
         page,
         "an incident of the process is what it waits for",
         "waits-rows",
-        "Loan Request",
+        "Blocked Loan",
         "its incident to be resolved",
     )
     check("Cancel…" in page.browser.run(VISIBLE_BUTTONS), "a running instance can be canceled")
