@@ -8,6 +8,7 @@
 
 #[path = "../../src/broker/search"]
 mod search {
+    pub mod agents;
     pub mod columns;
     pub mod constants;
     pub mod directory_tables;
@@ -21,6 +22,7 @@ mod search {
     pub mod paging;
     pub mod phrases;
     pub mod query;
+    pub mod row;
     pub mod tables;
     pub mod values;
 }
