@@ -98,7 +98,7 @@ async fn tunnel(
     tunnel.oneshot(target).await.map_err(|error| format!("proxy {}: {error}", proxy.uri()).into())
 }
 
-/// A socket that tells hyper whether its requests need absolute URLs.
+/// A socket that reports to hyper whether its requests need absolute URLs.
 pub(crate) struct Stream {
     socket: TokioIo<TcpStream>,
     ends_at_proxy: bool,

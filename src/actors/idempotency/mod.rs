@@ -348,7 +348,7 @@ impl Creations {
         self.parts.shared.clock().now()
     }
 
-    /// Forgets all outcomes after a purge or restore, because their instances may be gone.
+    /// Discards all outcomes after a purge or restore, because their instances may be gone.
     fn follow_cluster(&mut self) {
         let replaced_at = self.parts.shared.view().replaced_at;
         if replaced_at > self.replaced_at {

@@ -183,7 +183,7 @@ pub fn apply_action(
         (_, state @ ("ACTIVE" | "SUSPENDED")) => {
             return Ok(Err(ActionError::InvalidState(state.to_owned())));
         }
-        // Camunda's engine forgets an operation when it ends.
+        // Camunda's engine deletes an operation when it ends.
         _ => return Ok(Err(ActionError::NotFound)),
     };
     let mut entries = vec![with_state(operation, becomes, ends)];

@@ -46,7 +46,7 @@ impl<J> JobStreams<J> {
         if !matches!(stream.poll, Poll::NotBefore(at) if at <= now) {
             return;
         }
-        // Never forgotten, because a worker does not poll while its jobs run, however long.
+        // Never cleared, because a worker does not poll while its jobs run, however long.
         let latest = self.pollers.latest(stream.poller, stream.polls_count_since);
         stream.own_polls = latest.or(stream.own_polls);
         let limit = stream.poll_limit(self.polled_jobs);

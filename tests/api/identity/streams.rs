@@ -109,16 +109,16 @@ fn a_stream_of_the_node_sdk_continues_only_with_its_callers_token_and_rights() {
                 signer().token(&claims)
             };
             let mut stream = std::pin::pin!(fixture.stream(&token, TEST_TIMEOUT));
-            let a_stranger_calls = async {
+            let another_user_calls = async {
                 while fixture.topology(&token).await.is_ok() {
                     tokio::time::sleep(Duration::from_millis(100)).await;
                 }
-                fixture.topology(&without_the_tenant("stranger")).await.expect("valid");
+                fixture.topology(&without_the_tenant("other-user")).await.expect("valid");
                 tokio::time::sleep(Duration::from_millis(500)).await;
             };
             tokio::select! {
                 end = &mut stream => panic!("it did not wait for its caller: {end:?}"),
-                () = a_stranger_calls => {}
+                () = another_user_calls => {}
             }
             fixture.topology(&without_the_tenant("worker")).await.expect("valid");
             let refused = stream.await.expect("an end").expect_err("an error");

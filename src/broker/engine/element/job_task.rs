@@ -17,7 +17,7 @@ use beegate_wire::msgpack::Writer;
 
 /// The header that lists the resources of a job.
 const LINKED_RESOURCES: &str = "linkedResources";
-/// The header that tells a worker to report to an agent instance.
+/// The header that instructs a worker to report to an agent instance.
 const AGENT_DEFINITION: &str = "io.camunda.zeebe:agentDefinitionKey";
 
 /// Builds the job of a task, without a key.
