@@ -174,7 +174,7 @@ impl Topology {
             event!(
                 Info,
                 "cluster_replaced",
-                cluster_id = format!("{:?}", view.cluster_id.as_deref().unwrap_or_default()),
+                cluster_id = escaped(view.cluster_id.as_deref().unwrap_or_default()),
                 partitions = view.partitions_count
             );
         }
@@ -183,7 +183,7 @@ impl Topology {
             event!(
                 Warn,
                 "newer_broker",
-                version = format!("{:?}", broker.version),
+                version = escaped(broker.version),
                 supported = Release::SUPPORTED,
                 hint = quoted(
                     "upgrade beegate; until then, new fields take effect only \

@@ -62,10 +62,6 @@ impl fmt::Debug for Recorder {
     }
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock()
-}
-
 /// What a command does to its job if it succeeds.
 pub(crate) fn intended_outcome(command: &Command) -> Option<(Key, Outcome)> {
     let outcome = match command.kind {
@@ -132,7 +128,7 @@ impl Recorder {
     }
 
     pub(super) fn record<T>(&self, record: impl FnOnce(&mut Observations) -> T) -> T {
-        let mut observations = lock(self.threads.local());
+        let mut observations = self.threads.local().lock();
         let recorded = record(&mut observations);
         let urgency = observations.request_collection(self.urgent_collections.load(Relaxed) > 0);
         drop(observations);
@@ -272,11 +268,11 @@ impl Recorder {
     }
 
     fn update(&self, sweeps: bool) -> (MutexGuard<'_, Ledger>, Millis) {
-        let mut ledger = lock(&self.ledger);
+        let mut ledger = self.ledger.lock();
         let now = self.clock.now();
         let mut observed: Vec<_> =
-            self.threads.iter().map(|thread| lock(thread).take_results()).collect();
-        observed.extend(self.threads.iter().map(|thread| lock(thread).take_rest()));
+            self.threads.iter().map(|thread| thread.lock().take_results()).collect();
+        observed.extend(self.threads.iter().map(|thread| thread.lock().take_rest()));
         for job in ledger.collect(observed, now) {
             self.trace_result(job);
         }

@@ -101,11 +101,7 @@ impl Renewal {
             match self.guard.caller(Some(&header), self.session.client(), tenant).await {
                 Ok(caller) => return Some(caller),
                 Err(refusal) => {
-                    event!(
-                        Debug,
-                        "stream_not_renewed",
-                        cause = format!("{:?}", refusal.grpc_message())
-                    )
+                    event!(Debug, "stream_not_renewed", cause = escaped(refusal.grpc_message()))
                 }
             }
         }
