@@ -24,11 +24,11 @@ impl<J> Stream<J> {
         let wants_pushes = self.wants_pushes();
         for (broker, _) in brokers.iter().filter(|(_, ready)| **ready) {
             match self.brokers.get(broker) {
-                None | Some(Registration::RemoveAt(_)) if wants_pushes => {
+                None | Some(Registration::RemoveAt(_) | Registration::Unknown) if wants_pushes => {
                     self.brokers.insert(broker.clone(), Registration::Adding);
                     out.push(Effect::Add { stream, broker: broker.clone() });
                 }
-                Some(Registration::Confirmed(_) | Registration::AddAt(_)) if !wants_pushes => {
+                Some(Registration::Confirmed(_) | Registration::AddAt(_) | Registration::Unknown) if !wants_pushes => {
                     self.brokers.insert(broker.clone(), Registration::Removing);
                     out.push(Effect::Remove { stream, broker: broker.clone() });
                 }
@@ -50,43 +50,46 @@ impl<J> JobStreams<J> {
     /// A broker joined that has no streams of an earlier gateway.
     pub fn clean_broker_joined(&mut self, broker: &MemberId, out: &mut Vec<Effect<J>>) {
         self.brokers.insert(broker.clone(), true);
-        self.add_all(broker, out);
+        self.synchronize(broker, out);
     }
 
     /// The broker removed the old streams, or does not support that request.
     pub fn cleaned(&mut self, broker: &MemberId, out: &mut Vec<Effect<J>>) {
         let Some(ready) = self.brokers.get_mut(broker) else { return };
         if !std::mem::replace(ready, true) {
-            self.add_all(broker, out);
+            self.synchronize(broker, out);
         }
     }
 
     /// The broker restarted and requests all streams again.
     pub fn recreate(&mut self, broker: &MemberId, out: &mut Vec<Effect<J>>) {
         if self.brokers.get(broker) == Some(&true) {
-            self.drop_registrations(broker);
-            self.add_all(broker, out);
+            self.synchronize(broker, out);
         }
     }
 
-    fn add_all(&mut self, broker: &MemberId, out: &mut Vec<Effect<J>>) {
-        for (id, stream) in self.streams.iter_mut().filter(|(_, stream)| stream.wants_pushes()) {
-            stream.brokers.insert(broker.clone(), Registration::Adding);
-            out.push(Effect::Add { stream: *id, broker: broker.clone() });
+    /// Adds the streams that the broker should have, and removes those that it may still have.
+    fn synchronize(&mut self, broker: &MemberId, out: &mut Vec<Effect<J>>) {
+        self.invalidate_registrations(broker);
+        let ready = BTreeMap::from([(broker.clone(), true)]);
+        for (id, stream) in &mut self.streams {
+            stream.update_registrations(*id, &ready, out);
         }
     }
 
-    /// A broker left the cluster.
+    /// A broker left the cluster. It may return with its streams: it was only unreachable, or it
+    /// had restarted and requested them before gossip reported the restart.
     pub fn broker_left(&mut self, broker: &MemberId) {
         self.brokers.remove(broker);
-        self.drop_registrations(broker);
+        self.invalidate_registrations(broker);
     }
 
-    fn drop_registrations(&mut self, broker: &MemberId) {
+    fn invalidate_registrations(&mut self, broker: &MemberId) {
         for stream in self.streams.values_mut() {
-            stream.brokers.remove(broker);
+            if let Some(registration) = stream.brokers.get_mut(broker) {
+                *registration = Registration::Unknown;
+            }
         }
-        self.streams.retain(|_, stream| stream.has_clients() || !stream.brokers.is_empty());
     }
 
     /// The outcome of an add.

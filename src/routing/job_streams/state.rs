@@ -173,6 +173,8 @@ pub(super) enum Registration {
     Removing,
     /// A remove failed; the retry is due at this time.
     RemoveAt(Millis),
+    /// The broker left, and may still have the stream when it returns.
+    Unknown,
 }
 
 /// Limits on the jobs sent to a client that its connection has not taken yet. A single job may

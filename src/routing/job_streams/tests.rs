@@ -264,6 +264,39 @@ fn streams_are_registered_with_new_and_restarted_brokers() {
 }
 
 #[test]
+fn a_stream_that_closed_while_its_broker_was_away_is_removed_at_its_return() {
+    let mut rig = Rig::new();
+    let client = rig.join(true);
+    rig.streams.broker_left(&broker("0"));
+    rig.streams.close(client, &mut rig.out);
+    assert_eq!(rig.effects(), []);
+    rig.streams.clean_broker_joined(&broker("0"), &mut rig.out);
+    assert_eq!(rig.effects(), [remove(1, "0")]);
+    rig.removed(1);
+    assert!(rig.streams.streams.is_empty());
+}
+
+#[test]
+fn a_stream_that_got_a_rule_while_its_broker_was_away_is_removed_at_its_return() {
+    let mut rig = Rig::new();
+    rig.join(true);
+    rig.streams.broker_left(&broker("0"));
+    rig.streams.configure(POLLED_JOBS, |_| Coverage::AllTenants, rig.now, &mut rig.out);
+    rig.effects();
+    rig.streams.clean_broker_joined(&broker("0"), &mut rig.out);
+    assert_eq!(rig.effects(), [remove(1, "0")]);
+}
+
+#[test]
+fn a_request_to_recreate_streams_does_not_cancel_a_removal() {
+    let mut rig = Rig::new();
+    let client = rig.open("w", 1);
+    rig.streams.close(client, &mut rig.out);
+    rig.streams.recreate(&broker("0"), &mut rig.out);
+    assert_eq!(rig.effects(), [add(1, "0"), remove(1, "0")]);
+}
+
+#[test]
 fn clients_take_turns_whatever_their_results() {
     let mut rig = Rig::new();
     let (a, b) = (rig.join(true), rig.join(true));
