@@ -17,7 +17,7 @@ const RESERVED: [&str; 7] =
     ["time", "level", "severity", "logger", "event", "message", "suppressed"];
 /// Fields whose names end like this are JSON numbers, and all others are strings. Log stores reject
 /// a member whose type varies between lines.
-const NUMBERS: [&str; 3] = ["_ms", "bytes", "count"];
+const NUMBERS: [&str; 4] = ["_ms", "_us", "bytes", "count"];
 
 /// Formats a record, including the trailing newline.
 pub(crate) fn line(format: LogFormat, now: Millis, record: &Record<'_>) -> String {

@@ -28,7 +28,7 @@ pub use call::{
 pub use entry::{About, Client, Entry, Note, Operation, Status};
 pub use jobs::JobSpan;
 pub use payload::Payload;
-pub use render::{Value, iso_time, json_string, plain_text};
+pub use render::{Value, iso_time, json_string, log_event, plain_text};
 pub use slow::SlowCalls;
 pub use tap::{Event, Filter, Outcome, TapReceiver};
 pub use text::Short;

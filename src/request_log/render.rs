@@ -1,6 +1,7 @@
 //! Renders entries as text and as JSON. Both formats have the same fields.
 
 use std::fmt::Write as _;
+use std::panic::Location;
 
 use super::entry::Entry;
 use beegate_model::text::controls_terminal;
@@ -56,6 +57,32 @@ pub fn plain_text(out: &mut String, text: &str) {
     } else {
         json_string(out, text);
     }
+}
+
+/// Like [`beegate_model::event`], for fields that are only known at run time.
+#[track_caller]
+pub fn log_event(level: log::Level, target: &str, event: &str, fields: &[(&str, String)]) {
+    if !log::log_enabled!(target: target, level) {
+        return;
+    }
+    let mut message = format!("event={event}");
+    for (name, value) in fields {
+        message.extend([" ", name, "="]);
+        plain_text(&mut message, value);
+    }
+    let fields: Vec<_> = fields.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    // The rate limit applies per call site.
+    let site = Location::caller();
+    log::logger().log(
+        &log::Record::builder()
+            .level(level)
+            .target(target)
+            .file_static(Some(site.file()))
+            .line(Some(site.line()))
+            .args(format_args!("{message}"))
+            .key_values(&fields.as_slice())
+            .build(),
+    );
 }
 
 /// Renders fields that belong to no call as a line of the named log.

@@ -12,7 +12,7 @@ use rand::RngExt as _;
 use super::entry::Entry;
 use super::jobs::JobSpan;
 use super::lines::Lines;
-use super::render::{event_line, iso_time};
+use super::render::{Value, event_line, iso_time, log_event};
 use super::sample::Sample;
 use super::slow::SlowCalls;
 use super::tap::Taps;
@@ -192,9 +192,16 @@ impl Sinks {
     fn record_slow(&self, entry: &Entry) {
         self.slow().add(entry.clone(), wall());
         if self.slow_is_logged {
-            let mut line = String::with_capacity(256);
-            entry.text(&mut line);
-            log::warn!(target: "beegate::slow", "event=slow_request {line}");
+            let mut fields = Vec::new();
+            entry.for_each_field(|name, value| {
+                let text = match value {
+                    Value::String(text) => text.to_owned(),
+                    Value::Number(number) => number.to_string(),
+                    Value::Key(key) => key.to_string(),
+                };
+                fields.push((name, text));
+            });
+            log_event(log::Level::Warn, "beegate::slow", "slow_request", &fields);
         }
     }
 }

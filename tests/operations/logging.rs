@@ -117,3 +117,14 @@ async fn json_lines_account_for_every_suppressed_warning() {
     }
     assert!(written + suppressed == REQUESTS && suppressed > 0, "{written} + {suppressed}");
 }
+
+#[tokio::test]
+async fn the_fields_of_a_changed_rule_are_json_members() {
+    let mut log = Logged::start(&[("ZEEBE_LOG_APPENDER", "Stackdriver")]);
+    let url = admin_url(&log.find("event=started ").await) + "/job-types/a%20b/pause";
+    let response = reqwest::Client::new().post(url).json(&json!({})).send().await;
+    assert_eq!(response.expect("responds").status(), 200);
+    let line = log.find(r#"event=job_rule_started rule=pause job_type=\"a b\""#).await;
+    let line: Value = serde_json::from_str(&line).expect("a line of JSON");
+    assert_eq!([&line["rule"], &line["job_type"]], ["pause", "a b"]);
+}

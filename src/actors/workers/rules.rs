@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use beegate_config::{Config, JobRule};
 use beegate_model::{DEFAULT_GROUP, Millis, event};
-use beegate_request_log::{RequestLog, iso_time, plain_text};
+use beegate_request_log::{RequestLog, iso_time, log_event};
 use beegate_routing::job_rules::{Gate, JobRules, Rule, RuleChange, RuleKind, Scope, Source};
 use beegate_runtime::clock::{self, Clock};
 
@@ -144,12 +144,7 @@ impl Rules {
         ];
         let fields: Vec<_> =
             fields.into_iter().filter_map(|(name, it)| Some((name, it?))).collect();
-        let mut line = String::new();
-        for (name, value) in &fields {
-            line.extend([" ", name, "="]);
-            plain_text(&mut line, value);
-        }
-        log::info!("event={event}{line}");
+        log_event(log::Level::Info, module_path!(), event, &fields);
         self.request_log.audit(event, fields);
     }
 }
