@@ -155,12 +155,13 @@ impl FleetActor {
         if !shared.config().fleet.cluster_id.is_empty() {
             return INTERVAL;
         }
-        // Without a fleet the load is only displayed, not announced.
-        let shows_load =
-            self.announced.as_ref().is_some_and(|announced| announced.load != Load::default());
+        // Without a fleet the load is only displayed, not announced. The first announcement waits
+        // for our own member, whose arrival does not change the view.
+        let may_change =
+            self.announced.as_ref().is_none_or(|announced| announced.load != Load::default());
         // Set first, so that a client that connects now either sees the flag or is counted.
         board.idle.swap(true, AcqRel);
-        if !shows_load && shared.admission().sessions() == 0 {
+        if !may_change && shared.admission().sessions() == 0 {
             return IDLE_INTERVAL;
         }
         board.idle.store(false, Relaxed);
