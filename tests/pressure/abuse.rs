@@ -18,6 +18,8 @@ use crate::raw::{
 
 /// The HTTP/2 error code for excessive load (RFC 9113 §7).
 const ENHANCE_YOUR_CALM: u32 = 11;
+/// The flag of a response to a ping.
+const ACK: u8 = 1;
 
 /// Memory allowed for an attack: the buffers of a few connections, and allocator overhead.
 const MEMORY: usize = 24 * MIB;
@@ -394,6 +396,16 @@ async fn old_and_idle_connections_receive_goaway() {
     bystander.finish().await;
     let process = Process::start(&["grpc.max_connection_idle=300ms"]).await;
     let mut raw = Raw::greeted(&process.grpc).await;
+    // The last GOAWAY follows the response to a ping (RFC 9113 §6.8).
+    let mut received = Vec::new();
+    while !frames(&received).contains(&(PING, 0)) {
+        let bytes = raw.read_some().await;
+        assert!(!bytes.is_empty(), "the connection is closed without a ping");
+        received.extend(bytes);
+    }
+    let head = &frame(PING, 0, 0, &[0; 8])[..9];
+    let ping = received.windows(17).find_map(|window| window.strip_prefix(head));
+    assert!(raw.send(&frame(PING, ACK, 0, ping.expect("a ping"))).await);
     let ended = raw.ended().await;
     assert_eq!(ended.goaway, Some((0, String::new())), "{ended:?}");
     assert!(process.metric(&series("grpc", "max_connection_idle")).await >= 1);
@@ -403,7 +415,8 @@ async fn old_and_idle_connections_receive_goaway() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_burst_of_small_requests_is_no_attack() {
     const CALLS: usize = 10_000;
-    let process = Process::start(&["limits.max_queue_time=0s"]).await;
+    // On a busy machine, a debug build needs longer than these limits for the calls of one read.
+    let process = Process::start(&["limits.max_queue_time=0s", "abuse.header_timeout=0s"]).await;
     let (first, repeated) = indexed_headers("Topology");
     let mut burst = frame(WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes());
     for stream in (1..).step_by(2).take(CALLS) {

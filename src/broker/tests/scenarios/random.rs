@@ -175,5 +175,10 @@ fn invariants_hold_on_random_models() {
     let first = setting("SIM_SEED");
     let count = setting("SIM_SEEDS").unwrap_or(if first.is_some() { 1 } else { 250 });
     let first = first.unwrap_or(0);
-    (first..first + count).for_each(run);
+    let threads = std::thread::available_parallelism().map_or(1, usize::from);
+    std::thread::scope(|scope| {
+        for offset in 0..threads {
+            scope.spawn(move || (first..first + count).skip(offset).step_by(threads).for_each(run));
+        }
+    });
 }
