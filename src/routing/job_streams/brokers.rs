@@ -28,7 +28,9 @@ impl<J> Stream<J> {
                     self.brokers.insert(broker.clone(), Registration::Adding);
                     out.push(Effect::Add { stream, broker: broker.clone() });
                 }
-                Some(Registration::Confirmed(_) | Registration::AddAt(_) | Registration::Unknown) if !wants_pushes => {
+                Some(
+                    Registration::Confirmed(_) | Registration::AddAt(_) | Registration::Unknown,
+                ) if !wants_pushes => {
                     self.brokers.insert(broker.clone(), Registration::Removing);
                     out.push(Effect::Remove { stream, broker: broker.clone() });
                 }

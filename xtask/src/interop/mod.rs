@@ -76,10 +76,15 @@ fn embedded() -> Result<()> {
     libraries.run(&target)?;
     process_test::check(&binary, &gateway, &events)?;
     newest::check(&libraries, &binary)?;
-    tours.schema(&target)?;
-    traces::check(&tours, &binary)?;
-    job_streams::check(&tours, &binary)?;
-    recorded::run(&tours, &binary)?;
+    // The first keeps one core busy; the others have their own gateways, and mostly wait.
+    let schema = || tours.schema(&target);
+    let others = || {
+        traces::check(&tours, &binary)?;
+        job_streams::check(&tours, &binary)?;
+        recorded::run(&tours, &binary)
+    };
+    let suites: [&(dyn Fn() -> Result<()> + Sync); 2] = [&schema, &others];
+    xtask::concurrently(suites, |suite| suite())?;
     let took = gateway.stop()?;
     println!("stopped within {:.1} s of SIGTERM", took.as_secs_f64());
     Ok(())
