@@ -151,6 +151,11 @@ impl Backlog {
         self.cache.lock().iter().map(|(name, surveys)| (name.clone(), succeeded(surveys))).collect()
     }
 
+    /// Why the last count failed, if it did.
+    pub(crate) fn failure(&self) -> Option<String> {
+        self.cache.lock().values().find_map(|surveys| surveys.error.clone())
+    }
+
     /// The types that had open jobs in the latest surveys.
     pub(crate) fn types(&self) -> Vec<JobTypeName> {
         let mut names = Vec::new();
