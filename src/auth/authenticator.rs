@@ -184,6 +184,30 @@ impl Authenticator {
         }
     }
 
+    /// Why it has never been able to check credentials. A later outage does not count.
+    #[must_use]
+    pub fn obstacle(&self) -> Option<String> {
+        match &self.shared.method {
+            Method::Tokens(tokens) if !tokens.keys.were_fetched() => {
+                Some(self.provider_error().unwrap_or_else(|| Refusal::NoKeys.to_string()))
+            }
+            Method::Cluster(cluster) | Method::Auto(cluster)
+                if self.is_enforcing() && !self.shared.stored_users =>
+            {
+                cluster.obstacle().map(str::to_owned)
+            }
+            Method::Unverifiable => Some(Refusal::Unverifiable.to_string()),
+            _ => None,
+        }
+    }
+
+    /// Why the latest fetch of the identity provider's keys failed.
+    #[must_use]
+    pub fn provider_error(&self) -> Option<String> {
+        let Method::Tokens(tokens) = &self.shared.method else { return None };
+        tokens.keys.error.lock().clone()
+    }
+
     /// What the latest probe of the cluster's REST API found; `None` if there has been none.
     #[must_use]
     pub fn protection(&self) -> Option<Protection> {

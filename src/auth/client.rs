@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue};
-use http::{Method, Request, StatusCode, Uri};
+use http::{Method, Request, StatusCode};
 use http_body_util::{BodyExt as _, Full, Limited};
 
 use beegate_tls::{self as tls, Egress, HttpClient, TlsError};
@@ -14,6 +14,8 @@ use beegate_tls::{self as tls, Egress, HttpClient, TlsError};
 /// Maximum size of a response body, in bytes.
 const BODY_MAX: usize = 1 << 20;
 const JSON: &str = "application/json";
+/// Kubernetes serves its keys only as the second type (RFC 7517).
+const ACCEPTED: &str = "application/json, application/jwk-set+json";
 
 /// A request that produced no usable response.
 #[derive(Debug, thiserror::Error)]
@@ -66,10 +68,10 @@ impl Client {
     }
 
     /// Sends a GET request, optionally with a bearer token, and returns the body of a 200.
-    pub(super) async fn get(&self, uri: &Uri, bearer: Option<&str>) -> Result<Bytes, FetchError> {
+    pub(super) async fn get(&self, uri: &str, bearer: Option<&str>) -> Result<Bytes, FetchError> {
         let authorization = bearer.map(|token| format!("Bearer {token}"));
         let authorization = authorization.as_ref().map(|value| (AUTHORIZATION, value.as_bytes()));
-        match self.send(Method::GET, &uri.to_string(), authorization).await? {
+        match self.send(Method::GET, uri, authorization).await? {
             (StatusCode::OK, body) => Ok(body),
             (status, _) => Err(FetchError::Status(status.as_u16())),
         }
@@ -122,7 +124,7 @@ fn request(
     credentials: Option<Header<'_>>,
     json: Option<&'static str>,
 ) -> Result<Request<Full<Bytes>>, http::Error> {
-    let mut request = Request::builder().method(method).uri(uri).header(ACCEPT, JSON);
+    let mut request = Request::builder().method(method).uri(uri).header(ACCEPT, ACCEPTED);
     if let Some((name, value)) = credentials {
         let mut value = HeaderValue::from_bytes(value)?;
         value.set_sensitive(true);

@@ -1,10 +1,10 @@
 //! Talks to the identity provider on a dedicated thread. Fetches keys when they are due or missing,
 //! and a caller's tenants on request.
 
+use std::fmt::Display;
 use std::io;
 use std::sync::Arc;
 
-use http::Uri;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
@@ -14,6 +14,7 @@ use super::client::{Client, FetchError};
 use super::core::jwks::{self, Key};
 use super::core::keys::{KeyCache, Lookup};
 use super::core::tenants;
+use beegate_config::SecretUrl;
 use beegate_model::event;
 use beegate_runtime::clock::Clock;
 use beegate_runtime::task;
@@ -25,9 +26,9 @@ const WAITING_MAX: usize = 1024;
 /// The location of the keys.
 pub(super) enum KeySource {
     /// The URL of a key set.
-    Document(Uri),
-    /// The URL of an OpenID discovery document, and the issuer that it must name.
-    Discovery(Uri, Option<String>),
+    Document(String),
+    /// The URL below which the OpenID discovery document is, and the issuer that it must name.
+    Discovery(String, Option<String>),
 }
 
 /// The provider's endpoints.
@@ -35,7 +36,7 @@ pub(super) struct Provider {
     pub(super) client: Client,
     pub(super) key_source: KeySource,
     /// Identity's `/api/tenants/for-token`.
-    pub(super) tenants_url: Option<Uri>,
+    pub(super) tenants_url: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -45,28 +46,39 @@ struct Discovery {
 }
 
 impl Provider {
-    async fn keys(&self) -> Result<Vec<Key>, FetchError> {
-        let discovered;
-        let url = match &self.key_source {
-            KeySource::Document(url) => url,
-            KeySource::Discovery(url, issuer) => {
-                discovered = self.discover(url, issuer.as_deref()).await?;
-                &discovered
-            }
+    async fn keys(&self) -> Result<Vec<Key>, String> {
+        let (base, required) = match &self.key_source {
+            KeySource::Document(url) => return self.fetch(url, jwks::keys).await,
+            KeySource::Discovery(base, issuer) => (base, issuer),
         };
-        let document = self.client.get(url, None).await?;
-        jwks::keys(&document).map_err(|e| FetchError::Unusable(e.to_string()))
+        let url = format!("{base}/.well-known/openid-configuration");
+        let Discovery { issuer, jwks_uri } =
+            self.fetch(&url, |document| serde_json::from_slice(document)).await?;
+        let issuer = issuer.unwrap_or_default();
+        if let Some(required) = required.as_ref().filter(|required| **required != issuer) {
+            let (url, required) = (SecretUrl::from(url), SecretUrl::from(required));
+            return Err(format!("{url} names the issuer '{issuer}', not '{required}'"));
+        }
+        // The document has the provider's public address, which the gateway may not reach.
+        let path = jwks_uri.strip_prefix(&format!("{}/", issuer.trim_end_matches('/')));
+        let backend = path.map_or_else(|| jwks_uri.clone(), |path| format!("{base}/{path}"));
+        match self.fetch(&backend, jwks::keys).await {
+            Err(cause) if backend != jwks_uri => {
+                self.fetch(&jwks_uri, jwks::keys).await.map_err(|next| format!("{cause}; {next}"))
+            }
+            result => result,
+        }
     }
 
-    async fn discover(&self, url: &Uri, issuer: Option<&str>) -> Result<Uri, FetchError> {
-        let unusable = |what: String| FetchError::Unusable(format!("discovery document: {what}"));
-        let document = self.client.get(url, None).await?;
-        let document: Discovery =
-            serde_json::from_slice(&document).map_err(|e| unusable(e.to_string()))?;
-        if issuer.is_some() && document.issuer.as_deref() != issuer {
-            return Err(unusable(format!("its issuer is {:?}", document.issuer)));
-        }
-        document.jwks_uri.parse().map_err(|_| unusable("jwks_uri is not a URI".to_owned()))
+    /// Gets and parses a document. The error names the URL, without its credentials.
+    async fn fetch<T, E: Display>(
+        &self,
+        url: &str,
+        parse: fn(&[u8]) -> Result<T, E>,
+    ) -> Result<T, String> {
+        let failed = |cause: &dyn Display| format!("{}: {cause}", SecretUrl::from(url));
+        let document = self.client.get(url, None).await.map_err(|error| failed(&error))?;
+        parse(&document).map_err(|error| failed(&error))
     }
 
     async fn tenants(&self, token: &str) -> Result<Arc<[String]>, FetchError> {
@@ -82,6 +94,8 @@ impl Provider {
 /// The key cache, shared between the thread and the frontends.
 pub(super) struct Keys {
     cache: Mutex<KeyCache>,
+    /// Why the latest fetch failed.
+    pub(super) error: Mutex<Option<String>>,
     clock: Clock,
     /// Notified when a call needs the keys to be fetched.
     wanted: Notify,
@@ -99,6 +113,7 @@ impl Keys {
     ) -> Self {
         Self {
             cache: Mutex::new(cache),
+            error: Mutex::default(),
             clock,
             wanted: Notify::new(),
             fetches: watch::Sender::new(0),
@@ -113,6 +128,10 @@ impl Keys {
             self.wanted.notify_one();
         }
         found
+    }
+
+    pub(super) fn were_fetched(&self) -> bool {
+        self.cache.lock().was_filled()
     }
 
     /// Subscribes to the completion of fetches.
@@ -140,6 +159,7 @@ impl Fetch {
             Err(e) => event!(Warn, "identity_keys_not_fetched", cause = quoted(e)),
         }
         if let Some(keys) = self.0.take() {
+            *keys.error.lock() = result.as_ref().err().cloned();
             keys.fetched(result.ok());
         }
     }

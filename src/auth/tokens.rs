@@ -40,7 +40,7 @@ const LOOKUPS: usize = 3;
 /// Verifies tokens.
 pub(super) struct Tokens {
     rules: Rules,
-    keys: Arc<Keys>,
+    pub(super) keys: Arc<Keys>,
     cache: Arc<Mutex<Cache>>,
     multi_tenancy: bool,
     /// Whether tenants are fetched from Identity.
@@ -193,15 +193,18 @@ fn key_source(config: &Config, oidc: bool) -> Result<KeySource, StartError> {
         backend => ("issuer_backend_url", backend),
     };
     let issuer = oidc.then(|| settings.issuer.clone());
-    Ok(KeySource::Discovery(address(key, base, "/.well-known/openid-configuration")?, issuer))
+    Ok(KeySource::Discovery(address(key, base, "")?, issuer))
 }
 
-fn address(key: &'static str, base: &str, path: &str) -> Result<Uri, StartError> {
+fn address(key: &'static str, base: &str, path: &str) -> Result<String, StartError> {
     let url = format!("{}{path}", base.trim_end_matches('/'));
     let parsed = url.parse::<Uri>().ok();
     let usable =
         |uri: &Uri| matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some();
-    parsed.filter(usable).ok_or_else(|| StartError::Address { key, value: base.into() })
+    parsed
+        .filter(usable)
+        .map(|_| url)
+        .ok_or_else(|| StartError::Address { key, value: base.into() })
 }
 
 impl Tokens {

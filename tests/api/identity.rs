@@ -306,7 +306,12 @@ fn keys_of_an_untrusted_provider_are_not_fetched() {
             let refused = fixture.get("/v2/topology", &signer().token(&claims)).await;
             assert_eq!(
                 (refused.status, refused.json()["detail"].clone()),
-                (401, json!("JWKS error"))
+                (
+                    503,
+                    json!(
+                        "Cannot verify credentials: the identity provider's keys are unavailable"
+                    )
+                )
             );
             assert_eq!(provider.requests("/keys"), 0);
         },

@@ -55,6 +55,35 @@ async fn the_log_and_the_admin_port_warn_unless_a_mode_is_chosen() {
     assert_eq!(status(&chosen).await["warning"], Value::Null);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn mode_cluster_joins_only_beside_an_api_that_checks_credentials() {
+    // The path in `rest.reads_from`, the responses to `/v2/status` and to all else, and the result.
+    for (path, status, others, expected) in [
+        ("", 204, 401, "joined"),
+        ("/behind-a-proxy", 403, 403, "joined"),
+        ("/typo", 204, 401, "the cluster has none"),
+        ("", 204, 200, "unprotected"),
+        ("", 404, 404, "no API was found"),
+    ] {
+        let url = harness::mock::serve(move |request| {
+            harness::mock::Response::new(if request.url.path() == "/v2/status" {
+                status
+            } else {
+                others
+            })
+        });
+        let mut config = beegate::config::Config::defaults();
+        config.authentication.mode = beegate::config::AuthenticationMode::Cluster;
+        config.authentication.timeout = std::time::Duration::from_secs(60);
+        config.rest.reads_from = vec![url + path];
+        let started = beegate::auth::Authenticator::start(&config);
+        let authenticator = started.expect("starts").expect("a mode is set");
+        harness::eventually("it has probed", || authenticator.protection().is_some()).await;
+        let result = || authenticator.obstacle().unwrap_or("joined".to_owned());
+        harness::eventually(expected, || result().contains(expected)).await;
+    }
+}
+
 /// Marks every secret in the tests below.
 const SECRET: &str = "marked-s3cret-0123456789";
 

@@ -1,5 +1,6 @@
 //! Requests to the cluster's REST API, with failover between the addresses of `rest.reads_from`.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use bytes::Bytes;
@@ -53,6 +54,8 @@ pub(super) struct Api {
     pub(super) client: Client,
     /// Base URLs without a trailing slash.
     pub(super) addresses: Vec<String>,
+    /// Whether every address has a path that the cluster lacks. Set once the API is found secured.
+    pub(super) has_wrong_path: OnceLock<bool>,
     /// Index of the address that responded last. It is tried first.
     preferred: AtomicUsize,
 }
@@ -70,6 +73,7 @@ impl Api {
                 Egress::Direct,
             )?,
             addresses: rest.reads_from.iter().map(base).collect(),
+            has_wrong_path: OnceLock::new(),
             preferred: AtomicUsize::new(0),
         })
     }

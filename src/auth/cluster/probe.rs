@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::api::Api;
-use beegate_config::AuthenticationMode;
+use beegate_config::{AuthenticationMode, SecretUrl};
 use beegate_model::event;
 
 /// Not `/v2/authentication/me`: an unprotected cluster has no current user and responds with 401
@@ -81,10 +81,31 @@ pub(super) async fn run(
             }
         }
         if found == Protection::Secured {
+            let is_wrong = has_wrong_path(&api).await;
+            api.has_wrong_path.get_or_init(|| is_wrong);
             return;
         }
         tokio::time::sleep(INTERVAL).await;
     }
+}
+
+/// A secured API also refuses paths that it does not have. Its status is public, which reveals the
+/// mistake. A proxy may protect the status too, so only a response at the root counts as proof.
+async fn has_wrong_path(api: &Api) -> bool {
+    let status = async |base: String| {
+        let response = api.client.send(Method::GET, &format!("{base}/v2/status"), None).await;
+        response.map(|(status, _)| status.as_u16())
+    };
+    for address in &api.addresses {
+        let root = SecretUrl::from(address).origin();
+        if root == *address
+            || !matches!(status(address.clone()).await, Ok(401 | 403))
+            || !matches!(status(root).await, Ok(204))
+        {
+            return false;
+        }
+    }
+    true
 }
 
 /// Probes all addresses concurrently. One that demands credentials is enough.

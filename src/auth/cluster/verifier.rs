@@ -176,6 +176,18 @@ impl Cluster {
         *self.protection.borrow()
     }
 
+    /// Why the probes have not found an API that verifies credentials.
+    pub(crate) fn obstacle(&self) -> Option<&'static str> {
+        match self.api.has_wrong_path.get() {
+            Some(false) => None,
+            Some(true) => Some("rest.reads_from has a context path, but the cluster has none"),
+            None if self.protection() == Some(Protection::Open) => {
+                Some("the API at rest.reads_from is unprotected")
+            }
+            None => Some("no API was found at rest.reads_from; check its address and context path"),
+        }
+    }
+
     /// Whether the cluster is known to be secured. Waits for the first probe, so that a secured
     /// cluster is not open while beegate starts.
     pub(crate) async fn is_secured(&self) -> bool {

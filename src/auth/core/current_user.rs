@@ -36,9 +36,12 @@ impl GroupSource {
 #[derive(Debug, Deserialize)]
 pub struct CurrentUser {
     /// Null or absent for a client, whose id is not part of the response.
-    username: Option<String>,
+    pub username: Option<String>,
     tenants: Option<Vec<Tenant>>,
-    groups: Option<Vec<String>>,
+    /// The ids of its groups.
+    pub groups: Option<Vec<String>>,
+    /// The ids of its roles.
+    pub roles: Option<Vec<String>>,
 }
 
 #[derive(Debug, Deserialize)]

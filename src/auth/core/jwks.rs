@@ -3,7 +3,9 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use p521::ecdsa::signature::Verifier as _;
-use ring::signature::{self as ring_signature, RsaPublicKeyComponents, UnparsedPublicKey};
+use ring::signature::{
+    self as ring_signature, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm,
+};
 use serde::Deserialize;
 
 use super::algorithm::Algorithm;
@@ -42,6 +44,7 @@ enum Material {
         modulus: Vec<u8>,
         exponent: Vec<u8>,
     },
+    Ed25519(Vec<u8>),
     /// Points in uncompressed form.
     P256(Vec<u8>),
     P384(Vec<u8>),
@@ -67,8 +70,12 @@ impl Jwk {
     }
 
     fn bytes(&self, name: &str) -> Option<Vec<u8>> {
-        let string = self.string(name)?.trim_end_matches('=');
-        let bytes = BASE64_URL_SAFE_NO_PAD.decode(string).ok()?;
+        BASE64_URL_SAFE_NO_PAD.decode(self.string(name)?.trim_end_matches('=')).ok()
+    }
+
+    /// A big-endian number without its leading zeros.
+    fn number(&self, name: &str) -> Option<Vec<u8>> {
+        let bytes = self.bytes(name)?;
         let leading = bytes.iter().take_while(|byte| **byte == 0).count();
         bytes.get(leading..).map(<[u8]>::to_vec)
     }
@@ -77,7 +84,7 @@ impl Jwk {
     fn point(&self, size: usize) -> Option<Vec<u8>> {
         let mut point = vec![4];
         for name in ["x", "y"] {
-            let coordinate = self.bytes(name)?;
+            let coordinate = self.number(name)?;
             let padding = size.checked_sub(coordinate.len())?;
             point.resize(point.len() + padding, 0);
             point.extend_from_slice(&coordinate);
@@ -99,9 +106,10 @@ impl Jwk {
         };
         let material = match (self.kty.as_ref()?.as_str()?, self.string("crv")) {
             ("RSA", _) => {
-                let modulus = self.bytes("n").filter(|n| MODULUS.contains(&n.len()))?;
-                Material::Rsa { modulus, exponent: self.bytes("e")? }
+                let modulus = self.number("n").filter(|n| MODULUS.contains(&n.len()))?;
+                Material::Rsa { modulus, exponent: self.number("e")? }
             }
+            ("OKP", Some("Ed25519")) => Material::Ed25519(self.bytes("x")?),
             ("EC", Some("P-256")) => Material::P256(self.point(32)?),
             ("EC", Some("P-384")) => Material::P384(self.point(48)?),
             ("EC", Some("P-521")) => Material::P521(self.point(66)?),
@@ -142,28 +150,15 @@ impl Key {
         if self.algorithm.is_some_and(|only| only != algorithm) {
             return Err(Refusal::Algorithm);
         }
-        let point = |parameters, point: &Vec<u8>| {
+        let point = |parameters: &'static dyn VerificationAlgorithm, point: &Vec<u8>| {
             UnparsedPublicKey::new(parameters, point).verify(message, signature).is_ok()
         };
         let valid = match (&self.material, algorithm) {
-            (Material::Rsa { modulus, exponent }, Algorithm::Rs256) => rsa(
-                &ring_signature::RSA_PKCS1_2048_8192_SHA256,
-                (modulus, exponent),
-                message,
-                signature,
-            ),
-            (Material::Rsa { modulus, exponent }, Algorithm::Rs384) => rsa(
-                &ring_signature::RSA_PKCS1_2048_8192_SHA384,
-                (modulus, exponent),
-                message,
-                signature,
-            ),
-            (Material::Rsa { modulus, exponent }, Algorithm::Rs512) => rsa(
-                &ring_signature::RSA_PKCS1_2048_8192_SHA512,
-                (modulus, exponent),
-                message,
-                signature,
-            ),
+            (Material::Rsa { modulus, exponent }, _) => {
+                let key = RsaPublicKeyComponents { n: modulus, e: exponent };
+                key.verify(rsa_parameters(algorithm)?, message, signature).is_ok()
+            }
+            (Material::Ed25519(key), Algorithm::EdDsa) => point(&ring_signature::ED25519, key),
             (Material::P256(key), Algorithm::Es256) => {
                 point(&ring_signature::ECDSA_P256_SHA256_FIXED, key)
             }
@@ -177,13 +172,16 @@ impl Key {
     }
 }
 
-fn rsa(
-    parameters: &'static ring_signature::RsaParameters,
-    (n, e): (&[u8], &[u8]),
-    message: &[u8],
-    signature: &[u8],
-) -> bool {
-    RsaPublicKeyComponents { n, e }.verify(parameters, message, signature).is_ok()
+fn rsa_parameters(algorithm: Algorithm) -> Result<&'static ring_signature::RsaParameters, Refusal> {
+    Ok(match algorithm {
+        Algorithm::Rs256 => &ring_signature::RSA_PKCS1_2048_8192_SHA256,
+        Algorithm::Rs384 => &ring_signature::RSA_PKCS1_2048_8192_SHA384,
+        Algorithm::Rs512 => &ring_signature::RSA_PKCS1_2048_8192_SHA512,
+        Algorithm::Ps256 => &ring_signature::RSA_PSS_2048_8192_SHA256,
+        Algorithm::Ps384 => &ring_signature::RSA_PSS_2048_8192_SHA384,
+        Algorithm::Ps512 => &ring_signature::RSA_PSS_2048_8192_SHA512,
+        _ => return Err(Refusal::Algorithm),
+    })
 }
 
 /// ring does not support this curve.

@@ -93,8 +93,8 @@ fn strings(value: &Value) -> Option<Vec<&str>> {
 pub struct Claims(Value);
 
 impl Claims {
-    /// Reads the claims of a token without checking its signature. The caller must have proof that
-    /// the token is genuine.
+    /// Reads the claims of a token without checking its signature. They may be trusted only with
+    /// other proof that the token is genuine.
     ///
     /// # Errors
     /// [`Refusal::Malformed`] if it is not a JWT.
@@ -153,11 +153,10 @@ impl Claims {
     }
 
     /// A timestamp, truncated to whole seconds.
-    pub(super) fn time(
-        &self,
-        name: &str,
-        problem: &'static str,
-    ) -> Result<Option<Millis>, Refusal> {
+    ///
+    /// # Errors
+    /// [`Refusal::Claims`] with `problem` if it is not a number.
+    pub fn time(&self, name: &str, problem: &'static str) -> Result<Option<Millis>, Refusal> {
         let Some(value) = self.0.get(name) else { return Ok(None) };
         #[allow(clippy::cast_possible_truncation, reason = "saturates")]
         let truncate = |seconds: f64| seconds.floor() as i64;

@@ -103,6 +103,12 @@ impl KeyCache {
         Lookup::Unknown
     }
 
+    /// Whether any fetch has succeeded.
+    #[must_use]
+    pub fn was_filled(&self) -> bool {
+        self.confirmed.is_some()
+    }
+
     /// When the background refresh is due; `None` while a fetch is in progress.
     #[must_use]
     pub fn refresh_at(&self) -> Option<Millis> {

@@ -116,7 +116,7 @@ impl Refusal {
     /// then UNAVAILABLE or 503 instead of UNAUTHENTICATED or 401.
     #[must_use]
     pub fn is_unavailable(self) -> bool {
-        matches!(self.reason(), "busy" | "unavailable")
+        matches!(self.reason(), "busy" | "no-keys" | "unavailable")
     }
 
     /// The message of the gRPC status.
@@ -132,7 +132,6 @@ impl Refusal {
             Self::Malformed(_)
             | Self::Algorithm
             | Self::UnknownKey
-            | Self::NoKeys
             | Self::Signature
             | Self::Expired
             | Self::Claims(_) => "Failed to parse bearer token, see cause for details",
@@ -146,8 +145,12 @@ impl Refusal {
         match self {
             Self::Missing | Self::NoCredentials => "Access Denied",
             Self::Malformed(_) => "error decoding jwt",
-            Self::UnknownKey | Self::NoKeys => "JWKS error",
-            Self::Algorithm | Self::Signature => "the token signature is invalid",
+            Self::UnknownKey => "JWKS error",
+            Self::NoKeys => {
+                "Cannot verify credentials: the identity provider's keys are unavailable"
+            }
+            Self::Algorithm => "the token's signature algorithm is not accepted",
+            Self::Signature => "the token signature is invalid",
             Self::Expired => "the token has expired",
             Self::Claims(_) => "the provided claims are invalid",
             Self::Tenants => {

@@ -81,6 +81,23 @@ fn each_accepted_algorithm_is_verified_with_its_key_only() {
 }
 
 #[test]
+fn an_ed25519_key_keeps_its_leading_zero() {
+    use ring::signature::{Ed25519KeyPair, KeyPair as _};
+    let pair = |seed: u32| Ed25519KeyPair::from_seed_unchecked(&seed.to_be_bytes().repeat(8)).ok();
+    let pair = (0..100_000)
+        .filter_map(pair)
+        .find(|pair| pair.public_key().as_ref()[0] == 0)
+        .expect("a key");
+    let jwk = json!({"kty": "OKP", "crv": "Ed25519", "x": encoded(pair.public_key())});
+    let key = jwks::keys(json!({"keys": [jwk]}).to_string().as_bytes()).expect("keys").remove(0);
+    for (algorithm, expected) in [("EdDSA", Ok(())), ("PS256", Err(Refusal::Algorithm))] {
+        let sign = |signed: &[u8]| pair.sign(signed).as_ref().to_vec();
+        let token = token(&json!({"alg": algorithm}), &claims(), sign);
+        assert_eq!(verify(&token, &key, &rules()).map(drop), expected);
+    }
+}
+
+#[test]
 fn unsigned_tokens_and_shared_secrets_are_refused() {
     let key = key(&rsa());
     let public = rsa().jwk()["n"].as_str().expect("a modulus").to_owned();

@@ -22,14 +22,15 @@ fn forged(provider: &Provider) -> Vec<(&'static str, String, &'static str)> {
     let hs256 =
         |secret: &[u8]| tokens::token(&header("HS256"), &valid, |signed| mac(secret, signed));
     let (signature, claim) = ("the token signature is invalid", "the provided claims are invalid");
+    let algorithm = "the token's signature algorithm is not accepted";
     let other = Signer::rsa("k1", RSA_2, "RS256");
     let mut with_key = header("RS256");
     with_key["jwk"] = other.jwk();
     vec![
-        ("HS256 with the modulus", hs256(modulus.as_bytes()), signature),
-        ("HS256 with the published key", hs256(jwk.to_string().as_bytes()), signature),
-        ("none", tokens::token(&header("none"), &valid, |_| Vec::new()), signature),
-        ("nOnE", tokens::token(&header("nOnE"), &valid, |_| Vec::new()), signature),
+        ("HS256 with the modulus", hs256(modulus.as_bytes()), algorithm),
+        ("HS256 with the published key", hs256(jwk.to_string().as_bytes()), algorithm),
+        ("none", tokens::token(&header("none"), &valid, |_| Vec::new()), algorithm),
+        ("nOnE", tokens::token(&header("nOnE"), &valid, |_| Vec::new()), algorithm),
         (
             "RS256 without signature",
             tokens::token(&header("RS256"), &valid, |_| Vec::new()),
