@@ -9,6 +9,8 @@ use std::time::Instant;
 
 use tokio::sync::watch;
 
+use beegate_auth::Authenticator;
+
 /// The phases of the lifecycle, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
@@ -62,17 +64,30 @@ struct Inner {
     life: watch::Sender<Life>,
     /// Checked on every request, where reading `life` would take a lock.
     leaving: AtomicBool,
+    authenticator: Option<Authenticator>,
 }
 
 impl Default for Lifecycle {
     fn default() -> Self {
-        let phase = Phase::Starting;
-        let life = Life { phase, since: Instant::now(), cause: None, requested_by: None };
-        Self(Arc::new(Inner { life: watch::Sender::new(life), leaving: AtomicBool::new(false) }))
+        Self::new(None)
     }
 }
 
 impl Lifecycle {
+    /// The lifecycle of a gateway that has not joined until `authenticator` works.
+    #[must_use]
+    pub fn new(authenticator: Option<Authenticator>) -> Self {
+        let phase = Phase::Starting;
+        let life = Life { phase, since: Instant::now(), cause: None, requested_by: None };
+        let leaving = AtomicBool::new(false);
+        Self(Arc::new(Inner { life: watch::Sender::new(life), leaving, authenticator }))
+    }
+
+    /// Why the gateway has never been able to check credentials.
+    pub(crate) fn authentication_obstacle(&self) -> Option<String> {
+        self.0.authenticator.as_ref()?.obstacle()
+    }
+
     /// Marks all frontends as listening. Has no effect once the shutdown has begun.
     pub fn started(&self) {
         self.move_to(Phase::Started, None);

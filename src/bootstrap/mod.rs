@@ -318,8 +318,8 @@ impl Frontends {
         gateway: &Gateway,
         embedded: Option<&Embedded>,
     ) -> Result<Self, RunError> {
-        let lifecycle = Lifecycle::default();
         let authenticator = Authenticator::start(config)?;
+        let lifecycle = Lifecycle::new(authenticator.clone());
         gateway.metrics().add(Arc::new(reload::ReloadMetrics(live.clone())));
         gateway.metrics().add(Arc::new(AuthMetrics::new(authenticator.clone())));
         let serve_rest = || {

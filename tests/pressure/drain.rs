@@ -104,6 +104,8 @@ async fn a_drain_completes_every_kind_of_call() {
     // No longer ready, but still serving.
     assert!(!leaving.ready().await);
     assert_eq!(health(&leaving).await, 2, "NOT_SERVING");
+    let status = reqwest::get(format!("{}/v2/status", leaving.rest)).await.expect("served");
+    assert_eq!(status.status(), 503);
     client.topology(pb::TopologyRequest {}).await.expect("served");
     let created = client.create_process_instance(creation("work", String::new())).await;
     created.expect("served");

@@ -100,6 +100,8 @@ pub(super) struct Facts<'a> {
     pub(super) unreachable: Vec<String>,
     /// Whether the fleet's job rules are known.
     pub(super) has_job_rules: bool,
+    /// Why credentials could never be checked.
+    pub(super) authentication_obstacle: Option<String>,
 }
 
 /// The state of the delayed indicators, and the liveness thresholds.
@@ -281,13 +283,15 @@ impl Health {
 
     /// Like [`Health::ready`] until that was up once. After that the brokers do not matter: their
     /// outage would take all gateways out of service, although these can hold commands and explain
-    /// failures.
+    /// failures. Likewise, it must have been able to check credentials once.
     pub(super) fn joined(&self, facts: &Facts<'_>) -> Report {
-        if self.has_joined && facts.has_job_rules {
-            self.report(&READINESS, facts)
-        } else {
-            self.ready(facts)
+        if !self.has_joined || !facts.has_job_rules {
+            return self.ready(facts);
         }
+        let report = self.report(&READINESS, facts);
+        let Some(cause) = &facts.authentication_obstacle else { return report };
+        let reason = Some(format!("credentials cannot be checked: {cause}"));
+        Report { status: Status::Down, because: reason.clone(), reason, ..report }
     }
 
     /// Whether a command sent now can reach a partition.
@@ -360,6 +364,7 @@ mod tests {
             memory_free,
             unreachable: Vec::new(),
             has_job_rules: true,
+            authentication_obstacle: None,
         }
     }
 
@@ -402,6 +407,9 @@ mod tests {
         assert_eq!(statuses, [Status::Down, Status::Down, Status::Down, Status::Up, Status::Up]);
         let without_rules = Facts { has_job_rules: false, ..facts(&healthy, 0) };
         assert_eq!(health.joined(&without_rules).status, Status::Down);
+        let refusing =
+            Facts { authentication_obstacle: Some("no keys".into()), ..facts(&healthy, 0) };
+        assert_eq!(health.joined(&refusing).status, Status::Down);
         let stopping = Facts { phase: Phase::Announcing, ..facts(&healthy, 0) };
         assert_eq!(health.joined(&stopping).status, Status::OutOfService);
     }

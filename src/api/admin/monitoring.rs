@@ -241,6 +241,7 @@ impl Monitoring {
             phase: self.lifecycle.phase(),
             view: &view,
             memory_free,
+            authentication_obstacle: self.lifecycle.authentication_obstacle(),
             has_job_rules: self.gateway.workers().has_rules(),
             unreachable: match view.brokers.is_empty() {
                 true => self.gateway.unreachable_contact_points(),

@@ -256,7 +256,8 @@ impl Call<'_> {
             Action::Status => {
                 let healthy = v2::topology::any_healthy_leader(&self.gateway().view());
                 let mut response = HttpResponse::NoContent();
-                if !healthy {
+                // Balancers use it as the health check of the REST port.
+                if !healthy || self.frontend.lifecycle.is_leaving() {
                     response.status(StatusCode::SERVICE_UNAVAILABLE);
                 }
                 Ok(response.finish())

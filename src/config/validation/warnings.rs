@@ -1,5 +1,6 @@
 //! Warnings about settings that are valid but probably unintended.
 
+use crate::DocumentStore;
 use crate::config::Config;
 use crate::host::is_loopback;
 use crate::sections::authentication::AuthenticationMode;
@@ -36,6 +37,18 @@ impl Config {
             cautions.push(
                 "fleet.internal_load_balancing is off, but fleet.advertised_listener does not name \
                  the balancer: discovery gives clients this gateway's address, so they bypass it"
+                    .to_owned(),
+            );
+        }
+        let in_memory = match self.documents.store {
+            DocumentStore::Auto => self.rest.reads_from.is_empty() && !self.embedded_broker(),
+            store => store == DocumentStore::InMemory,
+        };
+        if in_memory && self.rest.enabled && !fleet.cluster_id.is_empty() {
+            cautions.push(
+                "each gateway of this fleet keeps documents in its own memory, so the others respond \
+                 with 404: set documents.store to auto with rest.reads_from, to file with a shared \
+                 directory, or to none"
                     .to_owned(),
             );
         }
@@ -165,6 +178,26 @@ mod tests {
         config.grpc.host = "0.0.0.0".to_owned();
         config.authentication.mode = AuthenticationMode::Basic;
         assert_eq!(config.open_to_the_network(), None);
+    }
+
+    #[test]
+    fn a_fleet_that_does_not_share_documents_causes_a_warning() {
+        let forwards = "rest.reads_from = ['http://cluster:8080']";
+        for (id, settings, warns) in [
+            ("orders", "", true),
+            ("orders", &format!("{forwards}\ndocuments.store = 'in-memory'"), true),
+            ("orders", forwards, false),
+            ("orders", "documents = { store = 'file', directory = 'shared' }", false),
+            ("orders", "documents.store = 'none'", false),
+            ("orders", "rest.enabled = false", false),
+            ("", "", false),
+        ] {
+            let cluster = "cluster.initial_contact_points = ['broker:26502']";
+            let text = format!("{cluster}\nfleet.cluster_id = '{id}'\n{settings}");
+            let file = Some(("gate.toml".to_owned(), text));
+            let warnings = Layers { file, ..Layers::default() }.load().expect("valid").warnings;
+            assert_eq!(warnings.concat().contains("keeps documents"), warns, "{id} {settings}");
+        }
     }
 
     #[test]

@@ -111,7 +111,8 @@ def broker(pod, config):
     """An embedded broker of the cluster that the pod looks for."""
     name = re.search(r"(?m)^name = \"(.*)\" # .*; BEEGATE_CLUSTER_NAME$", config)
     settings = [f"cluster.name={name[1]}", f"broker.host={pods.NODE}"]
-    if pod.of_kind("Pod"):
+    if pod.ours:
+        # In mode cluster, a pod is ready only beside an API that checks credentials.
         settings.append("broker.authorizations=true")
     command = [pod.image["root"] + pod.image["entry"][0]]
     for setting in settings:

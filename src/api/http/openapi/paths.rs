@@ -111,7 +111,7 @@ fn responses(endpoint: &Endpoint, description: &Description) -> Json {
     let alternative = match endpoint.action {
         Action::CommandOf89 { .. } => Some(("204", json!({"description": "Done."}))),
         Action::Status => {
-            Some(("503", json!({"description": "No partition has a healthy leader."})))
+            Some(("503", json!({"description": "No healthy leader, or the gateway is stopping."})))
         }
         Action::Documents(DocumentAction::CreateBatch) => {
             let content = &success["content"];
