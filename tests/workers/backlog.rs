@@ -2,8 +2,9 @@
 
 use std::sync::{Arc, Mutex};
 
+use beegate::api::grpc::proto as pb;
 use harness::mock::{self, Request, Response};
-use harness::process::{Process, complete, take};
+use harness::process::{Process, complete, creation, take};
 use serde_json::{Value, json};
 
 use crate::support::{DEPLOYED, change, create, get, send, until};
@@ -119,10 +120,15 @@ impl Cluster {
         self.searches += 1;
         let query: Value = serde_json::from_slice(body).unwrap();
         let (filter, limit) = (&query["filter"], query["page"]["limit"].as_u64().unwrap());
+        assert!(
+            filter["isSuspended"].is_null() && query["sort"][0]["field"] == "jobKey",
+            "{query}"
+        );
         let time = |year| format!("{year}-01-01T00:00:00.000Z");
         let excluded = filter["type"]["$notIn"].as_array().cloned().unwrap_or_default();
         let matching = self.jobs.iter().filter(|(job_type, year)| {
-            filter["type"].as_str().is_none_or(|wanted| wanted == job_type)
+            filter["retries"]["$gt"] == 0
+                && filter["type"].as_str().is_none_or(|wanted| wanted == job_type)
                 && !excluded.iter().any(|name| name == job_type)
                 && filter["creationTime"]["$lt"]
                     .as_str()
@@ -204,15 +210,77 @@ async fn searches_and_series_are_bounded_and_need_credentials() {
     let (cluster, gateway) = many().start(&["anonymous=true", "interval=1h"]).await;
     until(&gateway, "/job-types/t000", |body| body["open"] == 1).await;
     let searches = cluster.lock().unwrap().searches;
-    let body = get(&gateway, "/job-types/t249").await;
-    assert!(body["open"].is_null() && body["error"].as_str().unwrap().contains("more than 200"));
-    assert_eq!(cluster.lock().unwrap().searches, searches);
-
-    let (_cluster, gateway) = many().start(&["anonymous=true", "interval=50ms"]).await;
+    until(&gateway, "/job-types/t249", |body| body["open"] == 1).await;
+    assert_eq!(cluster.lock().unwrap().searches, searches + 2, "the survey had left it out");
+    // Beyond 200 names, requests share the survey of all types.
+    for number in 0..200 {
+        monitored(&gateway, &format!("invented-{number}")).await;
+    }
     let mut retry = harness::Retry::default();
-    while monitored(&gateway, "t249").await.1["open"] != 1 {
-        retry.pause("the requested type is not counted").await;
+    while !monitored(&gateway, "t248").await.1.to_string().contains("more than 200") {
+        retry.pause("the requested names are not bounded").await;
     }
     let metrics = gateway.get(&gateway.monitoring, "/metrics").await;
     assert_eq!(metrics.matches("\nbeegate_job_type_open_jobs{").count(), 200);
+}
+
+/// Waits until an autoscaler reads this count.
+async fn reaches(gateway: &Process, job_type: &str, open: usize) {
+    let mut retry = harness::Retry::default();
+    while monitored(gateway, job_type).await.1["open"] != open {
+        retry.pause(&format!("{job_type} does not have {open} open jobs")).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_autoscaler_costs_two_searches_per_interval() {
+    let jobs = (0..2_400).map(|number| (format!("t{}", number / 60), 2020)).collect();
+    let cluster = Cluster { jobs, ..Cluster::default() };
+    let (cluster, gateway) = cluster.start(&["anonymous=true", "interval=1h"]).await;
+    for (job_type, open, searches) in [("t39", 60, 2), ("t39", 60, 2), ("other", 0, 4)] {
+        reaches(&gateway, job_type, open).await;
+        assert_eq!(cluster.lock().unwrap().searches, searches, "{job_type}");
+    }
+}
+
+const NO_RETRIES: &str = r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+ xmlns:z="http://camunda.org/schema/zeebe/1.0" targetNamespace="t"><process id="once" isExecutable="true">
+ <startEvent id="s"/><sequenceFlow id="f" sourceRef="s" targetRef="t"/><serviceTask id="t">
+ <extensionElements><z:taskDefinition type="once" retries="=retries"/></extensionElements>
+ </serviceTask></process></definitions>"#;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn jobs_without_retries_count_until_they_fail_or_are_suspended() {
+    let gateway = Process::embedded(FAST).await;
+    let mut client = gateway.client().await;
+    let resources = vec![pb::Resource { name: "once.bpmn".to_owned(), content: NO_RETRIES.into() }];
+    client
+        .deploy_resource(pb::DeployResourceRequest { resources, ..Default::default() })
+        .await
+        .unwrap();
+    let start = async |retries: u8| {
+        let mut retry = harness::Retry::default();
+        loop {
+            let request = creation("once", json!({ "retries": retries }).to_string());
+            match client.clone().create_process_instance(request).await {
+                Ok(created) => return created.into_inner().process_instance_key,
+                // The deployment may not have reached every partition.
+                Err(status) => retry.pause(status.message()).await,
+            }
+        }
+    };
+    start(0).await;
+    reaches(&gateway, "once", 1).await;
+    let job = take(&mut client.clone(), "once", 1).await[0];
+    let (without, with) = (start(0).await, start(3).await);
+    for (path, open) in [
+        (format!("jobs/{job}/failure"), 2),
+        (format!("process-instances/{with}/suspension"), 1),
+        (format!("process-instances/{without}/suspension"), 0),
+        (format!("process-instances/{without}/resumption"), 1),
+    ] {
+        assert_eq!(send("POST", format!("{}/v2/{path}", gateway.rest), json!({})).await.0, 204);
+        reaches(&gateway, "once", open).await;
+        until(&gateway, "/job-types/once", |body| body["open"] == open).await;
+    }
 }

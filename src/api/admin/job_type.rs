@@ -78,12 +78,13 @@ pub(super) async fn details(
         Err(response) => return Some(*response),
     };
     let listing = Listing::read(gateway, backlog, true).await;
-    backlog.prefer(&name);
     let warning = listing.warning(&name);
     let report = listing.report.job_types.into_iter().find(|report| report.name == name);
     let report = report.unwrap_or(JobTypeReport { name, ..JobTypeReport::default() });
     let JobType { report, state, backlog: count, rules } =
         job_type_of(report, &gateway.workers().rules(), backlog);
+    let count =
+        if backlog.omits(&report.name) { backlog.count_alone(&report.name).await } else { count };
     Some(json(&Details {
         counted: Counted { name: report.name, count },
         in_progress: report.jobs.in_progress,
@@ -105,9 +106,7 @@ pub(super) async fn count(
         Ok(name) => name,
         Err(response) => return Some(*response),
     };
-    backlog.refresh([name.physical_tenant.as_str()]).await;
-    backlog.prefer(&name);
-    let count = backlog.count(&name);
+    let count = backlog.count_alone(&name).await;
     Some(match count.error {
         Some(detail) => {
             problem(request.path(), StatusCode::SERVICE_UNAVAILABLE, "Service Unavailable", detail)

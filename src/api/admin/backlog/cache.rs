@@ -1,6 +1,6 @@
 //! Starts surveys when they are due, and serves counts from the latest ones.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 
 use super::search::Search;
-use super::survey::{self, Survey, TYPES_MAX};
+use super::survey::{self, Scope, Survey, TYPES_MAX};
 use beegate_actors::gateway::JobTypeName;
 use beegate_config::Config;
 use beegate_model::{Millis, event};
@@ -19,10 +19,8 @@ use beegate_runtime::clock::Clock;
 const PATIENCE: Duration = Duration::from_secs(2);
 /// A count is stale if it is this much older than the interval.
 const STALE_AFTER: Millis = Millis(60_000);
-/// How many of the counted types may be chosen by requests.
-const REQUESTED_MAX: usize = TYPES_MAX / 4;
 
-/// The cached surveys of one physical tenant.
+/// The cached surveys of one scope.
 #[derive(Debug, Default)]
 struct Surveys {
     /// Locked while a survey runs.
@@ -32,11 +30,13 @@ struct Surveys {
     /// When the last one ended, even if it failed.
     attempted_at: Option<Millis>,
     error: Option<String>,
-    /// Types that were asked for, but that a survey of too many types had left out.
-    requested: VecDeque<String>,
 }
 
 impl Surveys {
+    fn is_due(&self, interval: Millis, now: Millis) -> bool {
+        self.attempted_at.is_none_or(|at| now >= at + interval) && self.running.try_lock().is_ok()
+    }
+
     fn count(&self, job_type: &str, max_age: Millis, now: Millis) -> Count {
         let Some((survey, at)) = &self.latest else {
             return Count::unknown(
@@ -64,7 +64,7 @@ impl Surveys {
     }
 }
 
-type Cache = Mutex<BTreeMap<String, Surveys>>;
+type Cache = Mutex<BTreeMap<Scope, Surveys>>;
 
 /// The counts that one port serves.
 #[derive(Debug)]
@@ -72,7 +72,6 @@ pub(crate) struct Backlog {
     /// Or the reason why nothing is counted.
     search: Result<Arc<Search>, &'static str>,
     interval: Millis,
-    /// By physical tenant.
     cache: Arc<Cache>,
     clock: Clock,
 }
@@ -90,88 +89,112 @@ impl Backlog {
     /// Starts the surveys that are due, and waits a little for them. The physical tenants must
     /// exist, because each one keeps an entry in the cache.
     pub(crate) async fn refresh<'a>(&self, physical_tenants: impl IntoIterator<Item = &'a str>) {
+        self.refresh_scopes(physical_tenants.into_iter().map(all_types)).await;
+    }
+
+    async fn refresh_scopes(&self, scopes: impl IntoIterator<Item = Scope>) {
         let Ok(search) = &self.search else { return };
-        let running = physical_tenants.into_iter().map(|name| self.start_if_due(search, name));
+        let running = scopes.into_iter().map(|scope| self.start_if_due(search, scope));
         let finished = join_all(running.map(tokio::sync::Mutex::lock_owned));
         // A slower survey continues, and serves a later request.
         let _elapsed = tokio::time::timeout(PATIENCE, finished).await;
     }
 
-    fn start_if_due(
-        &self,
-        search: &Arc<Search>,
-        physical_tenant: &str,
-    ) -> Arc<tokio::sync::Mutex<()>> {
+    fn start_if_due(&self, search: &Arc<Search>, scope: Scope) -> Arc<tokio::sync::Mutex<()>> {
         let mut cache = self.cache.lock();
-        let surveys = cache.entry(physical_tenant.to_owned()).or_default();
-        let is_due = surveys.attempted_at.is_none_or(|at| self.clock.now() >= at + self.interval);
+        let surveys = cache.entry(scope.clone()).or_default();
+        let is_due = surveys.is_due(self.interval, self.clock.now());
         if is_due && let Ok(running) = Arc::clone(&surveys.running).try_lock_owned() {
-            let expected = surveys.requested.iter().chain(surveys.types()).cloned().collect();
+            let expected = surveys.types().cloned().collect();
             let (search, cache, clock) = (Arc::clone(search), Arc::clone(&self.cache), self.clock);
-            let name = physical_tenant.to_owned();
             actix_web::rt::spawn(async move {
-                let result = survey::run(&search, &name, expected).await;
-                record(&cache, name, result, clock.now());
+                let result = survey::run(&search, &scope, expected).await;
+                record(&cache, scope, result, clock.now());
                 drop(running);
             });
         }
         Arc::clone(&surveys.running)
     }
 
-    /// The cached count of a type.
+    /// The count of a type in the latest survey of all types.
     pub(crate) fn count(&self, name: &JobTypeName) -> Count {
+        self.cached(&all_types(&name.physical_tenant), &name.job_type)
+    }
+
+    /// Whether that survey has left the type out, because there are too many.
+    pub(crate) fn omits(&self, name: &JobTypeName) -> bool {
+        let cache = self.cache.lock();
+        let latest =
+            cache.get(&all_types(&name.physical_tenant)).and_then(|all| all.latest.as_ref());
+        latest.is_some_and(|(survey, _)| survey.of(&name.job_type).is_none())
+    }
+
+    /// Counts only this type, with two searches.
+    pub(crate) async fn count_alone(&self, name: &JobTypeName) -> Count {
+        let job_type = Some(name.job_type.clone());
+        let mut scope = Scope { job_type, ..all_types(&name.physical_tenant) };
+        // Callers choose the names, so beyond a limit they share the survey of all types.
+        if !self.make_room(&scope) {
+            scope.job_type = None;
+        }
+        self.refresh_scopes([scope.clone()]).await;
+        self.cached(&scope, &name.job_type)
+    }
+
+    /// Returns whether the cache can hold this scope. A full one drops outdated single types.
+    fn make_room(&self, scope: &Scope) -> bool {
+        let (mut cache, now) = (self.cache.lock(), self.clock.now());
+        if cache.len() >= TYPES_MAX {
+            cache.retain(|scope, old| scope.job_type.is_none() || !old.is_due(self.interval, now));
+        }
+        cache.len() < TYPES_MAX || cache.contains_key(scope)
+    }
+
+    fn cached(&self, scope: &Scope, job_type: &str) -> Count {
         if let Err(reason) = self.search {
             return Count::unknown(reason);
         }
-        match self.cache.lock().get(&name.physical_tenant) {
-            Some(surveys) => {
-                surveys.count(&name.job_type, self.interval + STALE_AFTER, self.clock.now())
-            }
+        match self.cache.lock().get(scope) {
+            Some(surveys) => surveys.count(job_type, self.interval + STALE_AFTER, self.clock.now()),
             None => Count::unknown("its physical tenant is unknown"),
-        }
-    }
-
-    /// Makes later surveys count this type, however many others have open jobs.
-    pub(crate) fn prefer(&self, name: &JobTypeName) {
-        let mut cache = self.cache.lock();
-        let Some(Surveys { latest: Some((survey, _)), requested, .. }) =
-            cache.get_mut(&name.physical_tenant)
-        else {
-            return;
-        };
-        if survey.of(&name.job_type).is_none() && !requested.contains(&name.job_type) {
-            requested.truncate(REQUESTED_MAX - 1);
-            requested.push_front(name.job_type.clone());
         }
     }
 
     /// Each physical tenant that was asked for, with whether its last survey succeeded.
     pub(super) fn outcomes(&self) -> Vec<(String, bool)> {
         let succeeded = |surveys: &Surveys| surveys.latest.is_some() && surveys.error.is_none();
-        self.cache.lock().iter().map(|(name, surveys)| (name.clone(), succeeded(surveys))).collect()
+        let cache = self.cache.lock();
+        let whole = cache.iter().filter(|(scope, _)| scope.job_type.is_none());
+        whole.map(|(scope, surveys)| (scope.physical_tenant.clone(), succeeded(surveys))).collect()
     }
 
-    /// Why the last count failed, if it did.
+    /// Why the last count of all types failed, if it did.
     pub(crate) fn failure(&self) -> Option<String> {
-        self.cache.lock().values().find_map(|surveys| surveys.error.clone())
+        let cache = self.cache.lock();
+        let mut whole = cache.iter().filter(|(scope, _)| scope.job_type.is_none());
+        whole.find_map(|(_, surveys)| surveys.error.clone())
     }
 
     /// The types that had open jobs in the latest surveys.
     pub(crate) fn types(&self) -> Vec<JobTypeName> {
         let mut names = Vec::new();
-        for (physical_tenant, surveys) in self.cache.lock().iter() {
+        for (scope, surveys) in self.cache.lock().iter().filter(|(key, _)| key.job_type.is_none()) {
             names.extend(surveys.types().map(|job_type| JobTypeName {
                 job_type: job_type.clone(),
-                physical_tenant: physical_tenant.clone(),
+                physical_tenant: scope.physical_tenant.clone(),
             }));
         }
         names
     }
 }
 
-fn record(cache: &Cache, physical_tenant: String, result: Result<Survey, String>, now: Millis) {
+fn all_types(physical_tenant: &str) -> Scope {
+    Scope { physical_tenant: physical_tenant.to_owned(), job_type: None }
+}
+
+fn record(cache: &Cache, scope: Scope, result: Result<Survey, String>, now: Millis) {
     let mut cache = cache.lock();
-    let surveys = cache.entry(physical_tenant).or_default();
+    let surveys = cache.entry(scope).or_default();
     surveys.attempted_at = Some(now);
     match result {
         Ok(survey) => (surveys.latest, surveys.error) = (Some((survey, now)), None),

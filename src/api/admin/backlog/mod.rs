@@ -1,8 +1,8 @@
 //! The open jobs of each type, counted by the job search of the cluster or the embedded broker.
 //!
-//! A *survey* counts all types of a physical tenant. One starts only when somebody asks and the last
-//! one is older than `workers.backlog.interval`. So the load on the search does not depend on how
-//! often, or for which names, the ports are asked.
+//! A *survey* counts all types of a physical tenant, or the one type that an autoscaler asks for.
+//! One starts only when somebody asks and the last one is older than `workers.backlog.interval`. So
+//! the load on the search does not depend on how often the ports are asked.
 
 mod cache;
 mod credentials;

@@ -17,7 +17,15 @@ use beegate_tls::{Egress, HttpClient};
 
 const PAGE_SIZE: usize = 50;
 
-/// A page of open jobs, in the order of their keys.
+/// The two kinds of jobs without an incident. No single filter selects both.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Retries {
+    Left,
+    /// Jobs of a task with `retries="0"` that have not failed yet.
+    Zero,
+}
+
+/// A page of open jobs.
 #[derive(Deserialize)]
 pub(super) struct Page {
     pub(super) items: Vec<Job>,
@@ -61,12 +69,14 @@ pub(super) struct Search {
     /// Created on first use, because it loads certificates.
     client: OnceLock<Result<HttpClient, String>>,
     credentials: Credentials,
+    /// The embedded broker's search has two fields more than a cluster's.
+    is_embedded: bool,
 }
 
 /// One address, with the header that authenticates to it.
 pub(super) struct Connection<'a> {
     client: &'a HttpClient,
-    credentials: &'a Credentials,
+    search: &'a Search,
     url: String,
     header: Option<(HeaderName, HeaderValue)>,
 }
@@ -88,6 +98,7 @@ impl Search {
             ca_file: config.rest.reads_ca_file.clone(),
             client: OnceLock::new(),
             credentials,
+            is_embedded: config.rest.reads_embedded,
         })
     }
 
@@ -109,19 +120,33 @@ impl Search {
             name => format!("{base}/physical-tenants/{name}/v2/jobs/search"),
         };
         let header = self.credentials.header().await?;
-        Ok(Connection { client: client.as_ref()?, credentials: &self.credentials, url, header })
+        Ok(Connection { client: client.as_ref()?, search: self, url, header })
     }
 }
 
 impl Connection<'_> {
     /// The first open jobs that match `filter`.
-    pub(super) async fn open_jobs(&self, mut filter: Value) -> Result<Page, String> {
+    pub(super) async fn open_jobs(
+        &self,
+        retries: Retries,
+        mut filter: Value,
+    ) -> Result<Page, String> {
         // The states of open jobs differ between releases, but none of them has an end time.
         filter["endTime"] = json!({ "$exists": false });
-        // No worker can get a job with an incident.
-        filter["retries"] = json!({ "$gt": 0 });
-        filter["state"] = json!({ "$neq": "ERROR_THROWN" });
-        let sort = json!([{ "field": "jobKey", "order": "ASC" }]);
+        (filter["retries"], filter["state"]) = match retries {
+            Retries::Left => (json!({ "$gt": 0 }), json!({ "$neq": "ERROR_THROWN" })),
+            Retries::Zero => (json!({ "$lte": 0 }), json!({ "$in": ["CREATED", "TIMED_OUT"] })),
+        };
+        if self.search.is_embedded {
+            filter["isSuspended"] = false.into();
+        }
+        let (field, order) = match self.search.is_embedded {
+            true if filter["type"].is_string() => ("creationTime", "ASC"),
+            // Each item then reveals another type, however many jobs a type has.
+            true => ("isLatestOfType", "DESC"),
+            false => ("jobKey", "ASC"),
+        };
+        let sort = json!([{ "field": field, "order": order }]);
         let query = json!({ "filter": filter, "sort": sort, "page": { "limit": PAGE_SIZE } });
         let mut request = Request::post(&self.url).header(CONTENT_TYPE, "application/json");
         if let Some((name, value)) = &self.header {
@@ -135,7 +160,7 @@ impl Connection<'_> {
                 return page.map_err(|_| "the job search returned no page of jobs".to_owned());
             }
             StatusCode::UNAUTHORIZED => {
-                self.credentials.rejected().await;
+                self.search.credentials.rejected().await;
                 "; check the credentials in [workers.backlog]"
             }
             StatusCode::FORBIDDEN | StatusCode::NOT_FOUND => {

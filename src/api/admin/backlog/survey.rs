@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::json;
 
-use super::search::{Connection, Search};
+use super::search::{Connection, Retries, Search};
 use beegate_model::Millis;
 use beegate_runtime::clock::wall;
 
@@ -19,6 +19,14 @@ const OLDER_MAX: usize = 8;
 const PARALLEL: usize = 4;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
+/// What a survey counts.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Scope {
+    pub(super) physical_tenant: String,
+    /// `None` for all types.
+    pub(super) job_type: Option<String>,
+}
+
 /// The open jobs of one type.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct OpenJobs {
@@ -28,7 +36,7 @@ pub(super) struct OpenJobs {
     pub(super) oldest_age: Option<Millis>,
 }
 
-/// The open jobs of a physical tenant.
+/// The open jobs in a [`Scope`].
 #[derive(Debug)]
 pub(super) struct Survey {
     counted: BTreeMap<String, OpenJobs>,
@@ -37,6 +45,17 @@ pub(super) struct Survey {
 }
 
 impl Survey {
+    fn add(&mut self, job_type: String, jobs: OpenJobs) {
+        if self.counted.len() == TYPES_MAX && !self.counted.contains_key(&job_type) {
+            self.complete = false;
+            return;
+        }
+        let sum = self.counted.entry(job_type).or_default();
+        sum.total += jobs.total;
+        sum.capped |= jobs.capped;
+        sum.oldest_age = sum.oldest_age.max(jobs.oldest_age);
+    }
+
     /// `None` if the type was left out.
     pub(super) fn of(&self, job_type: &str) -> Option<OpenJobs> {
         self.counted.get(job_type).copied().or(self.complete.then(OpenJobs::default))
@@ -48,17 +67,15 @@ impl Survey {
     }
 }
 
-/// Counts the `expected` types and then any others, at the first address that works.
+/// Counts at the first address that works. The `expected` types need not be discovered.
 pub(super) async fn run(
     search: &Search,
-    physical_tenant: &str,
-    expected: Vec<String>,
+    scope: &Scope,
+    expected: BTreeSet<String>,
 ) -> Result<Survey, String> {
-    let expected: BTreeSet<_> = expected.into_iter().take(TYPES_MAX).collect();
     let mut error = String::new();
     for _ in 0..search.addresses() {
-        let attempt =
-            async { survey(&search.connect(physical_tenant).await?, expected.clone()).await };
+        let attempt = survey(search, scope, expected.clone());
         match tokio::time::timeout(TIMEOUT, attempt).await {
             Ok(Ok(survey)) => return Ok(survey),
             Ok(Err(cause)) => error = cause,
@@ -70,26 +87,40 @@ pub(super) async fn run(
 }
 
 async fn survey(
-    connection: &Connection<'_>,
-    mut types: BTreeSet<String>,
+    search: &Search,
+    scope: &Scope,
+    expected: BTreeSet<String>,
 ) -> Result<Survey, String> {
-    let complete = discover(connection, &mut types).await?;
-    let counts = stream::iter(types).map(async |job_type| {
-        let jobs = count(connection, &job_type).await?;
-        Ok::<_, String>((job_type, jobs))
-    });
-    Ok(Survey { counted: counts.buffer_unordered(PARALLEL).try_collect().await?, complete })
+    let connection = search.connect(&scope.physical_tenant).await?;
+    let mut survey = Survey { counted: BTreeMap::new(), complete: scope.job_type.is_none() };
+    // Few types have jobs without retries, so none is expected to.
+    for (retries, mut types) in [(Retries::Left, expected), (Retries::Zero, BTreeSet::new())] {
+        if let Some(job_type) = &scope.job_type {
+            survey.add(job_type.clone(), count(&connection, retries, job_type, 0).await?);
+            continue;
+        }
+        survey.complete &= discover(&connection, retries, &mut types).await?;
+        let counts = stream::iter(types).map(async |job_type| {
+            count(&connection, retries, &job_type, OLDER_MAX).await.map(|jobs| (job_type, jobs))
+        });
+        let mut counts = counts.buffer_unordered(PARALLEL);
+        while let Some((job_type, jobs)) = counts.try_next().await? {
+            survey.add(job_type, jobs);
+        }
+    }
+    Ok(survey)
 }
 
 /// Adds the types that have open jobs. Returns whether these are all.
 async fn discover(
     connection: &Connection<'_>,
+    retries: Retries,
     types: &mut BTreeSet<String>,
 ) -> Result<bool, String> {
     loop {
         let others =
             if types.is_empty() { json!({}) } else { json!({ "type": { "$notIn": types } }) };
-        let page = connection.open_jobs(others).await?;
+        let page = connection.open_jobs(retries, others).await?;
         let (known, is_all) = (types.len(), page.has_all());
         for job in page.items {
             if types.len() == TYPES_MAX && !types.contains(&job.job_type) {
@@ -103,15 +134,21 @@ async fn discover(
     }
 }
 
-async fn count(connection: &Connection<'_>, job_type: &str) -> Result<OpenJobs, String> {
-    let mut page = connection.open_jobs(json!({ "type": job_type })).await?;
+/// Takes one search, and up to `older_max` more to find the oldest job.
+async fn count(
+    connection: &Connection<'_>,
+    retries: Retries,
+    job_type: &str,
+    older_max: usize,
+) -> Result<OpenJobs, String> {
+    let mut page = connection.open_jobs(retries, json!({ "type": job_type })).await?;
     let (total, capped) = (page.page.total_items, page.page.has_more_total_items);
     let mut oldest = page.oldest();
     // Keys are in the order of creation only within a partition.
-    for _ in 0..OLDER_MAX {
+    for _ in 0..older_max {
         let Some(time) = oldest.filter(|_| !page.has_all()) else { break };
         let older = json!({ "type": job_type, "creationTime": { "$lt": format!("{time:.3}") } });
-        page = connection.open_jobs(older).await?;
+        page = connection.open_jobs(retries, older).await?;
         oldest = page.oldest().or(oldest);
     }
     let oldest_age = oldest.map(|time| (wall() - Millis(time.as_millisecond())).max(Millis(0)));

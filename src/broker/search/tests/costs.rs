@@ -298,3 +298,12 @@ async fn ten_times_the_data_costs_about_ten_times_as_much() {
     }
     assert!(too_steep.is_empty(), "{too_steep:#?}");
 }
+
+#[tokio::test]
+async fn the_open_jobs_of_a_type_are_found_without_reading_the_others() {
+    let body =
+        json!({"filter": {"type": "rare", "endTime": {"$exists": false}, "isSuspended": false}});
+    let few = cost(&filled(2).await, "jobs/search", &body).await;
+    let many = cost(&filled(40).await, "jobs/search", &body).await;
+    assert!(many <= few + 1, "{few} and {many}");
+}
