@@ -359,4 +359,15 @@ async fn bearer_tokens_come_from_a_file_or_the_client_credentials_grant() {
     std::fs::write(&file, token + "\n").expect("writes");
     let target = target.replace(&oauth, &format!("--token-file {}", file.display()));
     verify(&target, "").exits(0).has("identity", "pass", "worker", "");
+
+    let old = json!({"iss": "https://id.test", "aud": ["a", "b"], "exp": 1_000_000_000});
+    std::fs::write(&file, signer.token(&old)).expect("writes");
+    let shown = "issuer https://id.test and audience a, b, and expired at 2001-09-09T01:46:40Z";
+    verify(&target, "").exits(1).has("topology", "fail", shown, "audience");
+
+    let api = mock(|_| (503, String::new()));
+    let config = format!("authentication.mode = 'cluster'\nrest.reads_from = ['{api}']");
+    let Secured { grpc, rest, .. } = &Secured::start(&folder, &config);
+    let verified = verify(&format!("--address {grpc} --rest-address {rest} --user demo"), "any");
+    verified.exits(1).has("topology", "fail", "Unavailable", "rest.reads_from");
 }

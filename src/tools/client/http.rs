@@ -114,13 +114,23 @@ impl HttpClient {
         if let Some(authorization) = authorization {
             request = request.header(AUTHORIZATION, authorization);
         }
+        self.successful(request, body).await
+    }
+
+    /// Sends a request and returns the body of its response. Any status but 2xx is an error.
+    pub(crate) async fn successful(
+        &self,
+        request: request::Builder,
+        body: String,
+    ) -> Result<Bytes, CallError> {
+        let url = request.uri_ref().map(ToString::to_string).unwrap_or_default();
         let response = self.send(request, body).await?;
         let (status, body) = (response.status(), response.into_body());
         if status.is_success() {
             return Ok(body);
         }
         let problem: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let detail = problem["detail"].as_str().unwrap_or(url).to_owned();
+        let detail = problem["detail"].as_str().unwrap_or(&url).to_owned();
         Err(CallError::Status { status, detail })
     }
 }

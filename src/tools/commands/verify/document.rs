@@ -1,15 +1,26 @@
 //! The document round trip: upload, download, delete.
 
+use http::Method;
 use http::header::CONTENT_TYPE;
-use http::{Method, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::Deserialize;
 
-use super::gateway::{Gateway, body, rest_failure};
+use super::gateway::{Gateway, rest_failure, status_of};
 use super::read_only::predates;
 use super::report::{Outcome, fail, pass, skip};
+use beegate_operations::Rest as _;
 use beegate_proto::gateway::TopologyResponse;
 
 const BOUNDARY: &str = "beegate-verify-boundary";
+
+/// The response to an upload.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Reference {
+    document_id: String,
+    store_id: Option<String>,
+    content_hash: Option<String>,
+}
 
 /// Stores a document called `name`, reads it back and deletes it.
 pub(super) async fn round_trip(
@@ -25,30 +36,27 @@ pub(super) async fn round_trip(
     let upload = gateway
         .request(Method::POST, "/v2/documents")
         .header(CONTENT_TYPE, format!("multipart/form-data; boundary={BOUNDARY}"));
-    let uploaded = gateway.send(upload, form).await?;
-    let reference = body(&uploaded);
-    let Some(id) = reference["documentId"].as_str() else {
-        return match uploaded.status() {
-            StatusCode::NOT_IMPLEMENTED => Ok(skip("the gateway has no document store")),
-            StatusCode::NOT_FOUND if predates(topology, (8, 6)) => {
-                Ok(skip("this version has no documents"))
-            }
-            _ => Err(rest_failure("POST /v2/documents", &uploaded)),
-        };
-    };
-    let given = |field| Some((field, reference[field].as_str()?));
+    let uploaded = gateway.json(upload, form).await.map_err(|error| match status_of(&error) {
+        Some(501) => skip("the gateway has no document store"),
+        Some(404) if predates(topology, (8, 6)) => skip("this version has no documents"),
+        _ => rest_failure("POST /v2/documents", &error),
+    });
+    let Reference { document_id: id, store_id, content_hash } = uploaded?;
     let query = form_urlencoded::Serializer::new(String::new())
-        .extend_pairs(["storeId", "contentHash"].into_iter().filter_map(given))
+        .extend_pairs(store_id.as_ref().map(|store| ("storeId", store)))
+        .extend_pairs(content_hash.map(|hash| ("contentHash", hash)))
         .finish();
-    let path = format!("/v2/documents/{}?{query}", utf8_percent_encode(id, NON_ALPHANUMERIC));
-    let downloaded = gateway.get(&path).await;
+    let path = format!("documents/{}?{query}", utf8_percent_encode(&id, NON_ALPHANUMERIC));
+    let downloaded = gateway.fetch(Method::GET, &path, String::new()).await;
     // Delete it even if the download failed.
-    let deleted = gateway.send(gateway.request(Method::DELETE, &path), "").await;
-    let (downloaded, deleted) = (downloaded?, deleted?);
-    let store = reference["storeId"].as_str().unwrap_or("default");
-    match downloaded.status() {
-        StatusCode::OK if downloaded.body() == content.as_bytes() => {}
-        StatusCode::OK | StatusCode::NOT_FOUND => {
+    let deleted = gateway.fetch(Method::DELETE, &path, String::new()).await;
+    let store = store_id.as_deref().unwrap_or("default");
+    match downloaded {
+        Ok(body) if body == content => {}
+        Err(error) if !error.is_not_found() => {
+            return Err(rest_failure(&format!("GET /v2/documents/{id}"), &error));
+        }
+        _ => {
             let cure = "use a store that all replicas share: the cluster's object store, with \
                         documents.store unset on the gateway";
             return Err(fail(
@@ -56,10 +64,7 @@ pub(super) async fn round_trip(
                 cure,
             ));
         }
-        _ => return Err(rest_failure(&format!("GET /v2/documents/{id}"), &downloaded)),
     }
-    if !deleted.status().is_success() {
-        return Err(rest_failure(&format!("DELETE /v2/documents/{id}"), &deleted));
-    }
+    deleted.map_err(|error| rest_failure(&format!("DELETE /v2/documents/{id}"), &error))?;
     Ok(pass(format!("stored in `{store}`, read back and deleted")))
 }

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
-use http::{HeaderValue, Method, Request, Response, request};
-use serde_json::Value;
+use http::{HeaderValue, Method, Request, request};
+use jiff::Timestamp;
+use serde::de::DeserializeOwned;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
@@ -13,19 +14,24 @@ use super::arguments::VerifyArguments;
 use super::report::{Finding, fail};
 use crate::client::{Client, HttpClient, Metadata, Transport};
 use crate::error::CallError;
+use beegate_auth::core::credentials::bearer_token;
+use beegate_auth::core::jwt::Claims;
+use beegate_operations::{Failure as _, Rest};
 use beegate_proto::gateway::gateway_client::GatewayClient;
 
 const CREDENTIALS: &str = "pass valid credentials with --user, --token-file or --client-id; a token \
                            needs an issuer and an audience that the gateway accepts";
 const PERMISSIONS: &str = "grant the caller the permission or tenant that the message names, or pass \
                            --tenant";
+const REST_PORT: &str = "check that --rest-address, and rest.reads_from on the gateway, name a REST \
+                         port with its base path";
 const LOGS: &str = "look for the cause in the logs of the gateway and the brokers";
 
 pub(super) struct Gateway {
     /// The gRPC address.
     pub(super) address: String,
     channel: Channel,
-    http: HttpClient,
+    pub(super) http: HttpClient,
     authorization: Option<HeaderValue>,
     physical_tenant: Option<HeaderValue>,
     /// The URL that `/v2` is appended to.
@@ -101,35 +107,50 @@ impl Gateway {
             .fold(request, |request, value| request.header(AUTHORIZATION, value))
     }
 
-    pub(super) async fn send(
+    /// Like [`Rest::read`], for a request that is not JSON or not below `/v2`.
+    pub(super) async fn json<T: DeserializeOwned>(
         &self,
         request: request::Builder,
-        body: impl Into<Bytes>,
-    ) -> Result<Response<Bytes>, Finding> {
-        self.http.send(request, body).await.map_err(|error| {
-            let cure = "pass the URL of the gateway's REST port with --rest-address; for https with \
-                        a private authority, pass --tls and --ca-file";
-            fail(error.to_string(), cure)
-        })
+        body: String,
+    ) -> Result<T, CallError> {
+        let response = self.http.successful(request, body).await?;
+        serde_json::from_slice(&response)
+            .map_err(|error| CallError::Failed(format!("unexpected body: {error}")))
     }
 
-    pub(super) async fn get(&self, path: &str) -> Result<Response<Bytes>, Finding> {
-        self.send(self.request(Method::GET, path), "").await
-    }
-
-    pub(super) async fn post(
-        &self,
-        path: &str,
-        json: impl Into<Bytes>,
-    ) -> Result<Response<Bytes>, Finding> {
-        self.send(self.request(Method::POST, path).header(CONTENT_TYPE, "application/json"), json)
-            .await
+    /// Adds the token's claims to a refusal of the credentials, because gateways give no reason.
+    pub(super) fn with_token(&self, mut failure: Finding) -> Finding {
+        let token = self.authorization.as_ref().and_then(|header| bearer_token(header.as_bytes()));
+        if failure.cure.as_deref() == Some(CREDENTIALS)
+            && let Some(Ok(claims)) = token.map(Claims::verified_elsewhere)
+        {
+            let [issuer, audience] = ["iss", "aud"]
+                .map(|name| claims.strings(name).unwrap_or(vec!["(none)"]).join(", "));
+            let expiry = claims.time("exp", "").ok().flatten();
+            let expiry = match expiry.and_then(|at| Timestamp::from_millisecond(at.0).ok()) {
+                Some(at) if at <= Timestamp::now() => format!("expired at {at}"),
+                Some(at) => format!("expires at {at}"),
+                None => "has no valid expiry".to_owned(),
+            };
+            failure.detail +=
+                &format!("; the token has issuer {issuer} and audience {audience}, and {expiry}");
+        }
+        failure
     }
 }
 
-/// The response's body as JSON; null if it is something else.
-pub(super) fn body(response: &Response<Bytes>) -> Value {
-    serde_json::from_slice(response.body()).unwrap_or_default()
+impl Rest for Gateway {
+    type Error = CallError;
+
+    async fn fetch(&self, method: Method, path: &str, body: String) -> Result<Bytes, CallError> {
+        let request = self.request(method, &format!("/v2/{path}"));
+        self.http.successful(request.header(CONTENT_TYPE, "application/json"), body).await
+    }
+}
+
+/// The HTTP status of a failed call.
+pub(super) fn status_of(error: &CallError) -> Option<u16> {
+    error.response().map(|(status, _)| status.as_u16())
 }
 
 /// The failure for a gRPC error.
@@ -139,6 +160,13 @@ pub(super) fn grpc_failure(rpc: &str, status: &Status) -> Finding {
         Code::PermissionDenied => PERMISSIONS,
         Code::ResourceExhausted => {
             "the cluster is overloaded or a quota is used up: run again later"
+        }
+        Code::Unavailable if status.message().contains("identity provider") => {
+            "check that the identity provider is up, and authentication.issuer and issuer_backend_url \
+             on the gateway; its log has the URL and the cause"
+        }
+        Code::Unavailable if status.message().contains("verify credentials") => {
+            "check that rest.reads_from on the gateway names the cluster's REST API, and that it is up"
         }
         Code::Unavailable | Code::DeadlineExceeded => {
             "check that every partition has a leader and that the gateway reaches the brokers' ports \
@@ -153,11 +181,17 @@ pub(super) fn grpc_failure(rpc: &str, status: &Status) -> Finding {
     fail(format!("{rpc} returned {:?}: {}", status.code(), status.message()), cure)
 }
 
-/// The failure for an unexpected REST response.
-pub(super) fn rest_failure(operation: &str, response: &Response<Bytes>) -> Finding {
-    let status = response.status().as_u16();
-    let detail = body(response)["detail"].as_str().map(|detail| format!(": {detail}"));
-    let detail = detail.unwrap_or_default();
+/// The failure for a REST error.
+pub(super) fn rest_failure(operation: &str, error: &CallError) -> Finding {
+    let (status, detail) = match error {
+        CallError::Status { status, detail } => (status.as_u16(), detail),
+        CallError::Failed(cause) => return fail(format!("{operation}: {cause}"), REST_PORT),
+        _ => {
+            let cure = "pass the URL of the gateway's REST port with --rest-address; for https with \
+                        a private authority, pass --tls and --ca-file";
+            return fail(error.to_string(), cure);
+        }
+    };
     let cure = match status {
         401 => CREDENTIALS,
         403 if detail.contains("rest.reads_from") => {
@@ -165,18 +199,14 @@ pub(super) fn rest_failure(operation: &str, response: &Response<Bytes>) -> Findi
         }
         403 if detail.contains("secondary storage") => "enable secondary storage in the cluster",
         403 => PERMISSIONS,
-        200..=399 | 404 | 405 => {
-            "check that --rest-address, and rest.reads_from on the gateway, name a REST port with its \
-             base path"
-        }
+        300..=399 | 404 | 405 => REST_PORT,
         502..=504 => {
             "check that the addresses in the gateway's rest.reads_from are reachable and that the \
              cluster's secondary storage is up"
         }
         _ => LOGS,
     };
-    let unexpected = if response.status().is_success() { " with an unexpected body" } else { "" };
-    fail(format!("{operation} returned {status}{unexpected}{detail}"), cure)
+    fail(format!("{operation} returned {status}: {detail}"), cure)
 }
 
 #[cfg(test)]
@@ -186,9 +216,9 @@ mod tests {
     #[test]
     fn the_cure_for_a_403_depends_on_its_detail() {
         let cure = |detail: &str| {
-            let body = Bytes::from(serde_json::json!({ "detail": detail }).to_string());
-            let response = Response::builder().status(403).body(body).expect("a response");
-            rest_failure("POST /v2/users/search", &response).cure.expect("a cure")
+            let error =
+                CallError::Status { status: http::StatusCode::FORBIDDEN, detail: detail.into() };
+            rest_failure("POST /v2/users/search", &error).cure.expect("a cure")
         };
         let unconfigured = cure("This needs secondary storage, but `rest.reads_from` is empty");
         assert!(unconfigured.starts_with("set rest.reads_from"), "{unconfigured}");

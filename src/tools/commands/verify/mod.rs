@@ -56,7 +56,7 @@ async fn verify(arguments: &VerifyArguments, client: &Client, report: &mut Repor
     let topology = match topology {
         Ok(topology) => topology,
         Err(failure) => {
-            report.record("topology", Err(failure));
+            report.record("topology", Err(gateway.with_token(failure)));
             return true;
         }
     };

@@ -1,16 +1,21 @@
 //! The checks that change nothing.
 
-use http::{Method, StatusCode};
-use serde_json::Value;
+use http::Method;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::json;
 use tonic::Code;
 
-use super::gateway::{Gateway, body, grpc_failure, rest_failure};
+use super::gateway::{Gateway, grpc_failure, rest_failure, status_of};
 use super::report::{Outcome, fail, pass, skip, warn};
-use super::search::PATH;
+use super::search::SEARCH;
 use crate::commands::status::Status;
 use crate::output::listed;
+use beegate_auth::core::current_user::CurrentUser;
+use beegate_operations::Rest as _;
 use beegate_proto::gateway::partition::PartitionBrokerRole;
 use beegate_proto::gateway::{TopologyRequest, TopologyResponse};
+use beegate_rest_model::items::{Definition, Item as _, Page};
 
 /// Major and minor version.
 pub(super) type Release = (u32, u32);
@@ -79,16 +84,30 @@ pub(super) fn version(topology: &TopologyResponse) -> Outcome {
     })
 }
 
+/// What identifies a cluster in the topology of the REST API.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct RestTopology {
+    partitions_count: i32,
+    cluster_id: Option<String>,
+    brokers: Option<Vec<Broker>>,
+}
+
+#[derive(Deserialize)]
+struct Broker {
+    host: String,
+    port: i32,
+}
+
 /// REST accepts the caller and shows the same cluster as gRPC.
 pub(super) async fn rest(gateway: &Gateway, topology: &TopologyResponse) -> Outcome {
     let path = topology_path(topology);
-    let response = gateway.get(path).await?;
-    let shown = body(&response);
-    let Some(count) = shown["partitionsCount"].as_i64() else {
-        return Err(rest_failure(&format!("GET {path}"), &response));
-    };
+    let refused = |error| gateway.with_token(rest_failure(&format!("GET {path}"), &error));
+    let request = gateway.request(Method::GET, path);
+    let shown: RestTopology = gateway.json(request, String::new()).await.map_err(refused)?;
+    let count = shown.partitions_count;
     let cure = "pass the same gateway with --address and --rest-address";
-    if count != i64::from(topology.partitions_count) {
+    if count != topology.partitions_count {
         let cause = format!("REST shows {count} partitions, gRPC {}", topology.partitions_count);
         return Err(fail(cause, cure));
     }
@@ -99,15 +118,12 @@ pub(super) async fn rest(gateway: &Gateway, topology: &TopologyResponse) -> Outc
 }
 
 /// Whether the topology that REST has `shown` has another cluster id, or only other brokers.
-fn is_another_cluster(shown: &Value, topology: &TopologyResponse) -> bool {
-    let id = shown["clusterId"].as_str().unwrap_or_default();
+fn is_another_cluster(shown: &RestTopology, topology: &TopologyResponse) -> bool {
+    let id = shown.cluster_id.as_deref().unwrap_or_default();
     let other_id = !id.is_empty() && !topology.cluster_id.is_empty() && id != topology.cluster_id;
-    let brokers = shown["brokers"].as_array().map(Vec::as_slice).unwrap_or_default();
-    let is_shared = |broker: &Value| {
-        topology
-            .brokers
-            .iter()
-            .any(|known| broker["host"] == known.host && broker["port"] == known.port)
+    let brokers = shown.brokers.as_deref().unwrap_or_default();
+    let is_shared = |broker: &Broker| {
+        topology.brokers.iter().any(|known| broker.host == known.host && broker.port == known.port)
     };
     let comparable = !brokers.is_empty() && !topology.brokers.is_empty();
     other_id || (comparable && !brokers.iter().any(is_shared))
@@ -126,12 +142,11 @@ pub(super) async fn authentication(gateway: &Gateway, topology: &TopologyRespons
         Err(status) => return Err(grpc_failure("Topology without credentials", &status)),
     }
     let path = topology_path(topology);
-    let response = gateway.send(gateway.anonymous(Method::GET, path), "").await?;
-    match response.status().as_u16() {
-        200 => open.push("REST"),
+    match gateway.http.successful(gateway.anonymous(Method::GET, path), String::new()).await {
+        Ok(_) => open.push("REST"),
         // An authenticating proxy may redirect to its login page.
-        300..=399 | 401 | 403 => {}
-        _ => return Err(rest_failure(&format!("GET {path} without credentials"), &response)),
+        Err(error) if matches!(status_of(&error), Some(300..=399 | 401 | 403)) => {}
+        Err(error) => return Err(rest_failure(&format!("GET {path} without credentials"), &error)),
     }
     if open.is_empty() {
         return Ok(pass("calls without credentials are rejected"));
@@ -145,30 +160,27 @@ pub(super) async fn authentication(gateway: &Gateway, topology: &TopologyRespons
 
 /// Who the gateway takes the caller for.
 pub(super) async fn identity(gateway: &Gateway) -> Outcome {
-    let response = gateway.get("/v2/authentication/me").await?;
-    let user = body(&response);
-    let name = user["username"].as_str();
-    let anonymous = match response.status() {
-        StatusCode::OK if user.is_object() => name == Some("anonymous"),
+    let user = match gateway.get::<CurrentUser>("authentication/me").await {
+        Ok(user) => Some(user).filter(|user| user.username.as_deref() != Some("anonymous")),
         // The same credentials passed the `rest` check: the API is open and has no current user.
-        StatusCode::UNAUTHORIZED => true,
-        StatusCode::NOT_FOUND => {
+        Err(error) if status_of(&error) == Some(401) => None,
+        Err(error) if error.is_not_found() => {
             return Ok(skip("/v2/authentication/me needs 8.8 or later, with secondary storage"));
         }
-        _ => return Err(rest_failure("GET /v2/authentication/me", &response)),
+        Err(error) => return Err(rest_failure("GET /v2/authentication/me", &error)),
     };
-    Ok(match (anonymous, gateway.has_credentials()) {
-        (true, false) => pass("anonymous"),
-        (true, true) => fail(
+    Ok(match (user, gateway.has_credentials()) {
+        (None, false) => pass("anonymous"),
+        (None, true) => fail(
             "the credentials are ignored: the caller is anonymous",
             "set authentication.mode on the gateway; brokers skip all checks for anonymous callers",
         ),
-        (false, _) => {
-            let mut detail = name.unwrap_or("a client without a user name").to_owned();
-            for field in ["tenants", "roles", "groups"] {
-                let items = user[field].as_array().into_iter().flatten();
-                let ids: Vec<_> = items.filter_map(id).collect();
-                if !ids.is_empty() {
+        (Some(user), _) => {
+            let lists =
+                [("tenants", Some(user.tenants())), ("roles", user.roles), ("groups", user.groups)];
+            let mut detail = user.username.unwrap_or("a client without a user name".to_owned());
+            for (field, ids) in lists {
+                if let Some(ids) = ids.filter(|ids| !ids.is_empty()) {
                     detail += &format!("; {field}: {}", ids.join(", "));
                 }
             }
@@ -177,24 +189,21 @@ pub(super) async fn identity(gateway: &Gateway) -> Outcome {
     })
 }
 
-fn id(item: &Value) -> Option<&str> {
-    item.as_str().or(item["tenantId"].as_str())
-}
-
 /// A search reaches the cluster's secondary storage.
 pub(super) async fn reads(gateway: &Gateway, topology: &TopologyResponse) -> Outcome {
-    let response = gateway.post(PATH, r#"{"page":{"limit":1}}"#).await?;
-    let result = body(&response);
-    let mut failure = rest_failure(&format!("POST {PATH}"), &response);
-    match response.status().as_u16() {
-        200 if result["items"].is_array() => {
-            let total = result["page"]["totalItems"].as_u64().unwrap_or_default();
-            return Ok(pass(format!("a search finds {total} process definitions")));
+    let query = json!({"page": {"limit": 1}});
+    let error = match gateway.post::<Page<IgnoredAny>>(Definition::PATH, query).await {
+        Ok(Page { page, .. }) => {
+            return Ok(pass(format!("a search finds {} process definitions", page.total_items)));
         }
-        403..=405 if predates(topology, ORCHESTRATION) => {
+        Err(error) => error,
+    };
+    let mut failure = gateway.with_token(rest_failure(SEARCH, &error));
+    match status_of(&error) {
+        Some(403..=405) if predates(topology, ORCHESTRATION) => {
             return Ok(skip("brokers before 8.8 have no search API"));
         }
-        401 => {
+        Some(401) => {
             let cure = "the gateway accepts the credentials but the cluster does not: use \
                         authentication.mode = \"cluster\", or the same users or issuer on both";
             failure.cure = Some(cure.to_owned());

@@ -5,23 +5,22 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::gateway::{Gateway, body, rest_failure};
+use super::gateway::{Gateway, rest_failure};
 use super::report::{Outcome, pass, warn};
+use beegate_operations::Rest as _;
+use beegate_rest_model::items::Definition;
 
-pub(super) const PATH: &str = "/v2/process-definitions/search";
+pub(super) const SEARCH: &str = "POST /v2/process-definitions/search";
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 
 /// A search finds the deployed process `id`. Its absence only warns, because exports may lag and
 /// the caller may lack the permission.
 pub(super) async fn finds(gateway: &Gateway, id: &str, wait: Duration) -> Outcome {
-    let query = json!({"filter": {"processDefinitionId": id}}).to_string();
     let deadline = Instant::now() + wait;
     loop {
-        let response = gateway.post(PATH, query.clone()).await?;
-        let result = body(&response);
-        let items = result["items"].as_array();
-        let items = items.ok_or_else(|| rest_failure(&format!("POST {PATH}"), &response))?;
-        if items.iter().any(|item| item["processDefinitionId"] == id) {
+        let found = gateway.first::<Definition>(json!({"processDefinitionId": id})).await;
+        if found.map_err(|error| rest_failure(SEARCH, &error))?.is_some_and(|found| found.id == id)
+        {
             return Ok(pass("a search finds the deployed process"));
         }
         if Instant::now() >= deadline {
