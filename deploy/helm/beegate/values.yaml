@@ -5,11 +5,29 @@ image:
   repository: beegate
   # Empty means the chart's appVersion.
   tag: ""
+  # Such as sha256:0123abcd. It takes precedence over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# With three, one can fail while another restarts.
+# With three, one can fail while another restarts. Set it to null if `kubectl scale` or your own
+# autoscaler decides: Helm would conflict with them.
 replicaCount: 3
+
+# A HorizontalPodAutoscaler, instead of replicaCount.
+autoscaling:
+  enabled: false
+  minReplicas: 3
+  maxReplicas: 10
+  # Relative to resources.requests.cpu.
+  targetCPUUtilizationPercentage: 80
+
+# beegate does not call the Kubernetes API, so no token is mounted.
+serviceAccount:
+  create: false
+  # Default: the Deployment's name if it is created, otherwise the namespace's default account.
+  name: ""
+  annotations: {}
 
 camunda:
   # The release name of Camunda's chart. The other values in this section follow from it if empty.
@@ -56,11 +74,14 @@ service:
 
 # gRPC and REST each get an Ingress if they have a host. Credentials cross it, so it needs TLS.
 ingress:
+  # The chart has the annotations for ingress-nginx and Traefik.
   className: nginx
   tlsSecret: ""
+  # Set it instead of tlsSecret if TLS ends at a load balancer, or the controller has the certificate.
+  externalTls: false
   # The networks whose X-Forwarded-* headers beegate believes, so that the cluster sees the client's
   # address and https. Narrow them to your ingress controller's: any caller in them can set these
-  # headers. `proxies.trusted` in `config` takes precedence.
+  # headers. `proxies.trusted` in `config` takes precedence. They also apply to `gatewayApi`.
   trustedProxies: [10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 100.64.0.0/10, "fc00::/7"]
   grpc:
     host: ""
@@ -73,6 +94,19 @@ ingress:
     annotations:
       nginx.ingress.kubernetes.io/proxy-body-size: 10m
       nginx.ingress.kubernetes.io/proxy-read-timeout: "3600"
+
+# gRPC gets a GRPCRoute and REST an HTTPRoute if they have a host. Requires Gateway API 1.2 or later.
+gatewayApi:
+  # Your Gateway's listeners with TLS, such as [{name: public, namespace: edge, sectionName: https}].
+  parentRefs: []
+  grpc:
+    host: ""
+    annotations: {}
+  rest:
+    host: ""
+    annotations: {}
+    # Long polls outlast the default of some implementations. Set it to null if yours has no timeouts.
+    timeouts: {request: 1h}
 
 # Only the brokers of this namespace, this release's pods and `peers` may reach the cluster port.
 networkPolicy:
@@ -88,6 +122,11 @@ networkPolicy:
 serviceMonitor:
   enabled: false
   interval: 30s
+  labels: {}
+
+# The alerting rules. Requires the Prometheus Operator.
+prometheusRule:
+  enabled: false
   labels: {}
 
 podDisruptionBudget:
@@ -121,3 +160,8 @@ podLabels: {}
 nodeSelector: {}
 tolerations: []
 affinity: {}
+priorityClassName: ""
+# A constraint without a labelSelector gets that of the gateway's pods. For racks, add your node label.
+topologySpreadConstraints:
+  - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}
+  # - {topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}

@@ -7,6 +7,18 @@ resources: {}
 # Time for a worker that is scaled away to finish its jobs.
 terminationGracePeriodSeconds: 60
 
+# These satisfy the pod security level `restricted`. On OpenShift, set runAsUser and runAsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  seccompProfile: {type: RuntimeDefault}
+# Only /tmp is writable.
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+
 # beegate's monitoring port. KEDA runs in another namespace, so the host needs beegate's.
 monitoringUrl: http://beegate-http.camunda:9600
 

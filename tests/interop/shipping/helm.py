@@ -10,7 +10,7 @@ ROOT = Path(__file__).resolve().parents[3]
 CHART = ROOT / "deploy/helm/beegate"
 Report = Callable[..., None]
 
-# Turns on every optional object and list, except the ServiceMonitor, which is not part of Kubernetes.
+# Turns on the optional objects and lists. kubernetes.py covers those that need an API server.
 EVERYTHING = {
     "camunda": {"release": "prod", "contactPoints": ["a:26502", "b:26502"]},
     "fleet": {"existingSecret": "fleet"},
@@ -47,6 +47,8 @@ INVALID = [
     ({"replicas": 3}, "replicas"),
     ({"camunda": {"contactPoints": ["broker"]}}, "contactPoints"),
     ({"ingress": {"rest": {"host": "rest.example"}}}, "ingress.tlsSecret"),
+    ({"gatewayApi": {"grpc": {"host": "grpc.example"}}}, "gatewayApi.parentRefs"),
+    ({"image": {"digest": "latest"}}, "digest"),
 ]
 
 

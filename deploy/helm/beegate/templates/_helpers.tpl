@@ -37,17 +37,26 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- printf "http://%s-gateway:8080/%s" (include "beegate.brokerService" .) $path | trimSuffix "/" -}}
 {{- end -}}
 
-{{/* Empty without an Ingress, and if `config` has its own list, which the variable would replace. */}}
+{{/* Empty without an Ingress or route, and if `config` has its own list, which the variable would replace. */}}
 {{- define "beegate.trustedProxies" -}}
 {{- $ingress := .Values.ingress -}}
+{{- $routes := .Values.gatewayApi -}}
 {{- $isConfigured := regexMatch "(?m)^\\s*(proxies\\s*[.=]|trusted\\s*=)" .Values.config -}}
-{{- if and (or $ingress.grpc.host $ingress.rest.host) (not $isConfigured) -}}
+{{- if and (or $ingress.grpc.host $ingress.rest.host $routes.grpc.host $routes.rest.host) (not $isConfigured) -}}
 {{- join "," $ingress.trustedProxies -}}
 {{- end -}}
 {{- end -}}
 
+{{- define "beegate.serviceAccount" -}}
+{{- $account := .Values.serviceAccount -}}
+{{- $account.name | default (ternary (include "beegate.name" .) "" $account.create) -}}
+{{- end -}}
+
 {{/* What the gateway's pods and the test's pod have in common. */}}
 {{- define "beegate.pod" -}}
+{{- with include "beegate.serviceAccount" . -}}
+serviceAccountName: {{ . | quote }}
+{{ end -}}
 automountServiceAccountToken: false
 # Service links such as BEEGATE_PORT would look like beegate's own variables.
 enableServiceLinks: false
@@ -60,7 +69,9 @@ securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 {{- end -}}
 
 {{- define "beegate.container" -}}
-image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+{{- $image := .Values.image -}}
+{{- $version := empty $image.digest | ternary (printf ":%s" ($image.tag | default .Chart.AppVersion)) (printf "@%s" $image.digest) -}}
+image: {{ print $image.repository $version | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 resources: {{- toYaml .Values.resources | nindent 2 }}
 securityContext:

@@ -5,7 +5,9 @@ metadata:
   name: {{ include "beegate.name" . }}
   labels: {{- include "beegate.labels" . | nindent 4 }}
 spec:
+  {{- if and .Values.replicaCount (not .Values.autoscaling.enabled) }}
   replicas: {{ .Values.replicaCount }}
+  {{- end }}
   # Never reduces capacity: a new pod is ready within a second.
   strategy:
     type: RollingUpdate
@@ -60,8 +62,8 @@ spec:
             httpGet: {path: /actuator/health/startup, port: http}
             periodSeconds: 1
             failureThreshold: 30
-          # Ready once it has joined the cluster, so a bad upgrade stops at the first pod. It stays
-          # ready if the brokers fail later.
+          # Ready once it has joined the cluster and can check credentials, so a bad upgrade stops at
+          # the first pod. It stays ready if the brokers or the identity provider fail later.
           readinessProbe:
             httpGet: {path: /joined, port: http}
             periodSeconds: 2
@@ -82,9 +84,13 @@ spec:
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ . | quote }}
+      {{- end }}
+      {{- $own := dict "matchLabels" (include "beegate.selector" . | fromYaml) }}
+      {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {{- include "beegate.selector" . | nindent 14 }}
+        {{- range . }}
+        - {{ set (deepCopy .) "labelSelector" (.labelSelector | default $own) | toYaml | indent 10 | trim }}
+        {{- end }}
+      {{- end }}

@@ -1,24 +1,26 @@
 {{- /* gRPC needs an Ingress of its own: HTTP/2 to the pods. */}}
-{{- range $port, $it := pick .Values.ingress "grpc" "rest" }}
-{{- if $it.host }}
+{{- range $port, $ingress := pick .Values.ingress "grpc" "rest" }}
+{{- if $ingress.host }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
   name: {{ include "beegate.name" $ }}-{{ $port }}
   labels: {{- include "beegate.labels" $ | nindent 4 }}
-  {{- with $it.annotations }}
+  {{- with $ingress.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
   {{- with $.Values.ingress.className }}
   ingressClassName: {{ . | quote }}
   {{- end }}
+  {{- if or $.Values.ingress.tlsSecret (not $.Values.ingress.externalTls) }}
   tls:
-    - hosts: [{{ $it.host | quote }}]
-      secretName: {{ required "an ingress needs ingress.tlsSecret" $.Values.ingress.tlsSecret | quote }}
+    - hosts: [{{ $ingress.host | quote }}]
+      secretName: {{ required "an ingress needs ingress.tlsSecret or ingress.externalTls" $.Values.ingress.tlsSecret | quote }}
+  {{- end }}
   rules:
-    - host: {{ $it.host | quote }}
+    - host: {{ $ingress.host | quote }}
       http:
         paths:
           - path: /

@@ -1,9 +1,14 @@
+{{- $annotations := deepCopy (.Values.service.annotations | default dict) }}
+{{- if .Values.ingress.grpc.host }}
+{{- /* Traefik ignores appProtocol behind an Ingress, and its class can have any name. REST accepts h2c too. */}}
+{{- $annotations = merge $annotations (dict "traefik.ingress.kubernetes.io/service.serversscheme" "h2c") }}
+{{- end }}
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ include "beegate.name" . }}
   labels: {{- include "beegate.labels" . | nindent 4 }}
-  {{- with .Values.service.annotations }}
+  {{- with $annotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:

@@ -11,8 +11,12 @@ spec:
       labels: {app.kubernetes.io/instance: {{ .Release.Name | quote }}}
     spec:
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      volumes: [{name: tmp, emptyDir: {}}]
       containers:
         - name: worker
           image: {{ required "image is required" .Values.image | quote }}
           env: {{- toYaml .Values.env | nindent 12 }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
+          securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
+          volumeMounts: [{name: tmp, mountPath: /tmp}]
