@@ -64,6 +64,9 @@ cargo xtask <command>
   dist                      build the binary that the suites test, and print its path
   shipping                  test deploy/: the systemd unit under a private systemd, and the
                             Kubernetes pod as a node would run it; needs root, Go and Linux
+  kubernetes                install, scale, upgrade and roll back the charts on an API server, and
+                            call through Traefik; needs micromamba, Go and openssl
+  keycloak                  test the modes oidc and identity with Keycloak; needs Java 21 and Maven
   peers [--short] [--version 8.8]
                             test gateways against members of 8.7 to 8.10 clusters; needs Java 21,
                             Maven, Python and Node
@@ -110,6 +113,8 @@ fn main() -> ExitCode {
         ["crates", "--install"] => crates::check(Depth::Install),
         ["dist"] => gateway::build().map(|binary| println!("{}", binary.display())),
         ["shipping"] => shipping::run_tour(),
+        ["kubernetes"] => shipping::run_kubernetes(),
+        ["keycloak"] => shipping::run_keycloak(),
         ["cluster", "up", options @ ..] => cluster::Shape::from_args(options).and_then(cluster::up),
         ["cluster", "lead", words @ ..] => cluster::lead(words),
         ["cluster", "down", options @ ..] => cluster::down(options),

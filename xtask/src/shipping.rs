@@ -1,10 +1,10 @@
-//! Tests the files in `deploy/` with `tests/interop/shipping/shipping.py`.
+//! Runs the suites in `tests/interop/shipping`: the files in `deploy/`, Kubernetes and Keycloak.
 
 use std::process::Command;
 
 use anyhow::Result;
 
-use crate::{gateway, run};
+use crate::{cache, gateway, java, ports, run, skipped};
 use xtask::conda;
 
 /// Runs the shipped binary as the systemd unit, the Dockerfile, the Kubernetes manifest and the Helm
@@ -23,4 +23,34 @@ pub fn run_tour() -> Result<()> {
     }
     let mut command = Command::new("python3");
     run(command.arg(script).env("BEEGATE_BINARY", binary).env("PATH", std::env::join_paths(path)?))
+}
+
+/// Installs the charts on an API server, and calls a gateway through Traefik.
+pub fn run_kubernetes() -> Result<()> {
+    let packages =
+        ["kubernetes-server=1.34", "kubernetes-client", "kubernetes-helm=4", "etcd", "traefik=3.7"];
+    let mut path = match conda(&packages) {
+        Ok(bin) => vec![bin],
+        Err(error) => return skipped::<()>(Err(error)).map(drop),
+    };
+    path.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
+    run(with_servers("kubernetes.py")?.env("PATH", std::env::join_paths(path)?))
+}
+
+/// Tests authentication with the tokens and keys of a Keycloak.
+pub fn run_keycloak() -> Result<()> {
+    match java::home_since(21) {
+        Ok(home) => run(with_servers("keycloak.py")?.env("JAVA_HOME", home)),
+        Err(error) => skipped::<()>(Err(error)).map(drop),
+    }
+}
+
+/// The command for a script that starts servers. This process reserves their ports.
+fn with_servers(script: &str) -> Result<Command> {
+    let binary = gateway::build()?.canonicalize()?;
+    let ports: Vec<_> = ports::free(60)?.iter().map(u16::to_string).collect();
+    let mut command = Command::new("python3");
+    command.arg(format!("tests/interop/shipping/{script}")).env("BEEGATE_BINARY", binary);
+    command.env("BEEGATE_CACHE", cache()?).env("FREE_PORTS", ports.join(" "));
+    Ok(command)
 }
