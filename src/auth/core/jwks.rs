@@ -109,7 +109,9 @@ impl Jwk {
                 let modulus = self.number("n").filter(|n| MODULUS.contains(&n.len()))?;
                 Material::Rsa { modulus, exponent: self.number("e")? }
             }
-            ("OKP", Some("Ed25519")) => Material::Ed25519(self.bytes("x")?),
+            ("OKP", Some("Ed25519")) => {
+                Material::Ed25519(self.bytes("x").filter(|x| x.len() == 32)?)
+            }
             ("EC", Some("P-256")) => Material::P256(self.point(32)?),
             ("EC", Some("P-384")) => Material::P384(self.point(48)?),
             ("EC", Some("P-521")) => Material::P521(self.point(66)?),
