@@ -1,0 +1,36 @@
+# Prometheus alerts for beegate. docs/guides/troubleshoot.md explains each kind of problem.
+# The chart narrows the selector for `job` to its own gateways.
+groups:
+  - name: beegate
+    rules:
+      # The range bridges the time in which a restarted gateway finds the problem again.
+      - record: kind:beegate_problems:max1m
+        expr: max by (namespace, job, kind, severity) (max_over_time(beegate_problems{job=~".*"}[1m]))
+      - alert: BeegateCritical
+        expr: kind:beegate_problems:max1m{job=~".*", severity="critical"} > 0
+        for: 90s
+        annotations: &problem
+          summary: "beegate reports {{ $labels.kind }}"
+          description: Run `beegate doctor` for the evidence and the next step.
+      - alert: BeegateWarning
+        expr: kind:beegate_problems:max1m{job=~".*", severity="warning", kind!~"brokers_missing|partition_unhealthy"} > 0
+        for: 5m
+        annotations: *problem
+      # A rolling restart of the brokers causes these for a while.
+      - alert: BeegateClusterDegraded
+        expr: kind:beegate_problems:max1m{job=~".*", kind=~"brokers_missing|partition_unhealthy"} > 0
+        for: 30m
+        annotations: *problem
+      - alert: BeegateNotice
+        expr: kind:beegate_problems:max1m{job=~".*", severity="notice"} > 0
+        for: 1h
+        labels: {severity: info}
+        annotations: *problem
+      - alert: BeegateDown
+        expr: >-
+          group by (namespace, job) (last_over_time(beegate_brokers{job=~".*"}[1d]))
+          unless group by (namespace, job) (beegate_brokers{job=~".*"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: No gateway of this job can be scraped

@@ -1,0 +1,52 @@
+# promtool test rules deploy/prometheus/rules.test.yaml
+rule_files: [../helm/beegate/rules.yaml]
+evaluation_interval: 30s
+tests:
+  - name: a problem is one alert for the fleet, survives a restart, and ends
+    interval: 30s
+    input_series:
+      - series: beegate_problems{job="gate", instance="a", kind="no_broker", severity="critical"}
+        values: 1x10 stale
+      - series: beegate_problems{job="gate", instance="b", kind="no_broker", severity="critical"}
+        values: 1x10 0 1x8 0x10
+    alert_rule_test:
+      - {eval_time: 1m, alertname: BeegateCritical}
+      - eval_time: 2m
+        alertname: BeegateCritical
+        exp_alerts: &firing
+          - exp_labels: {job: gate, kind: no_broker, severity: critical}
+            exp_annotations:
+              summary: beegate reports no_broker
+              description: Run `beegate doctor` for the evidence and the next step.
+      - {eval_time: 6m, alertname: BeegateCritical, exp_alerts: *firing}
+      - {eval_time: 12m, alertname: BeegateCritical}
+
+  - name: a rolling upgrade raises no alert
+    interval: 30s
+    input_series:
+      - series: beegate_problems{job="gate", kind="no_leader", severity="critical"}
+        values: 0 1 0x5 1 0x60
+      - series: beegate_problems{job="gate", kind="brokers_missing", severity="warning"}
+        values: 1x40 0x30
+      - series: beegate_problems{job="gate", kind="versions_differ", severity="notice"}
+        values: 1x40 0x30
+      - {series: 'beegate_brokers{job="gate", instance="old"}', values: 3x10 stale}
+      - {series: 'beegate_brokers{job="gate", instance="new"}', values: _x12 3x60}
+    promql_expr_test:
+      - {eval_time: 30m, expr: 'last_over_time(ALERTS{alertstate="firing"}[30m])'}
+
+  - name: lasting problems of every severity, and missing gateways, raise alerts
+    interval: 30s
+    input_series:
+      - {series: 'beegate_problems{kind="caller_refused", severity="warning"}', values: 1x130}
+      - {series: 'beegate_problems{kind="brokers_missing", severity="warning"}', values: 1x130}
+      - {series: 'beegate_problems{kind="paused", severity="notice"}', values: 1x130}
+      - {series: 'beegate_brokers{job="gate"}', values: 3 stale}
+    promql_expr_test:
+      - eval_time: 61m
+        expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="BeegateWarning", severity="warning"}', value: 1}
+          - {labels: '{alertname="BeegateClusterDegraded", severity="warning"}', value: 1}
+          - {labels: '{alertname="BeegateNotice", severity="info"}', value: 1}
+          - {labels: '{alertname="BeegateDown", severity="critical"}', value: 1}
