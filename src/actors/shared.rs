@@ -27,6 +27,7 @@ use beegate_model::{
     event,
 };
 use beegate_request_log::RequestLog;
+use beegate_routing::failures::Failures;
 use beegate_routing::{QueueTime, RetryPolicy};
 use beegate_runtime::clock::Clock;
 
@@ -94,6 +95,7 @@ struct Common {
     clock: Clock,
     metrics: metrics::Registry,
     request_log: Arc<RequestLog>,
+    failures: Failures,
     spawner: Spawner,
     registry: Registry,
     admission: Admission,
@@ -133,6 +135,7 @@ impl Shared {
             clock,
             metrics,
             request_log,
+            failures: Failures::default(),
             spawner,
             registry: Registry::new(clock),
             admission,
@@ -230,6 +233,10 @@ impl Shared {
     #[must_use]
     pub fn request_log(&self) -> &Arc<RequestLog> {
         &self.inner.common.request_log
+    }
+
+    pub(crate) fn failures(&self) -> &Failures {
+        &self.inner.common.failures
     }
 
     /// Metrics of commands to partitions.

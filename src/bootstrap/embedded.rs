@@ -6,7 +6,9 @@ use std::time::Duration;
 use super::dev::{Dev, DevError};
 use super::seed::{Seed, SeedError};
 use beegate_actors::gateway::{Gateway, MemberOptions};
-use beegate_api::admin::{BrokerProblem, EVENTS, Lifecycle, Observation, TestBroker, Time};
+use beegate_api::admin::{
+    BrokerProblem, Components, EVENTS, Lifecycle, Observation, TestBroker, Time,
+};
 use beegate_api::http::DocumentStore;
 use beegate_broker::{self as broker, BrokerError, BrokerHandle};
 use beegate_config::Config;
@@ -129,6 +131,23 @@ impl Embedded {
                 Some(BrokerProblem { reason, is_outage: for_health.refuses_all() })
             }),
         }
+    }
+
+    /// What the diagnosis needs to know about the broker.
+    pub(super) fn components(&self, config: &Config) -> Components {
+        let (controls, status) = (self.broker.controls(), self.broker.observer());
+        let exports = !config.broker.export_to.is_empty();
+        let export_failure = move || {
+            exports.then(&status)?["exporters"].as_array()?.iter().find_map(|exporter| {
+                Some(format!(
+                    "exporting to {} fails: {}",
+                    exporter["target"],
+                    exporter["failure"].as_str()?
+                ))
+            })
+        };
+        let fault = Box::new(move || controls.problem().or_else(&export_failure));
+        Components { broker: Some(fault), is_dev: self.dev.is_some(), ..Components::default() }
     }
 
     /// The broker's endpoints on the admin port.

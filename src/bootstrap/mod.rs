@@ -26,7 +26,8 @@ use beegate_actors::gateway::Fatal;
 use beegate_actors::gateway::Shutdown;
 use beegate_actors::gateway::{FleetHandle, Gateway, MemberOptions, StartError};
 use beegate_api::admin::{
-    AuthMetrics, Lifecycle, Observation, serve_admin, serve_monitoring_reloadable,
+    AuthMetrics, Components, Diagnosis, Lifecycle, Observation, serve_admin_with,
+    serve_monitoring_with,
 };
 use beegate_api::grpc::{self, GrpcServer};
 use beegate_api::http::{self, Listening};
@@ -333,10 +334,17 @@ impl Frontends {
         };
         let (rest, documents) = config.rest.enabled.then(serve_rest).transpose()?.unzip();
         let rest = rest.map(|listening| Http::new(&listening));
-        let monitoring = serve_monitoring_reloadable(
+        let components = Components {
+            config: Some(live.clone()),
+            authenticator: authenticator.clone(),
+            ..embedded.map(|embedded| embedded.components(config)).unwrap_or_default()
+        };
+        let diagnosis = Diagnosis::new(config, gateway.clone(), components);
+        Arc::clone(&diagnosis).watch();
+        let monitoring = serve_monitoring_with(
             config,
             live,
-            gateway.clone(),
+            Arc::clone(&diagnosis),
             lifecycle.clone(),
             embedded.map(|embedded| embedded.test_broker(documents)),
         )
@@ -348,7 +356,7 @@ impl Frontends {
         observations.push(security::observation(config, authenticator.clone()));
         let admin = match config.admin.enabled {
             true => Some(Http::new(
-                &serve_admin(config, gateway.clone(), lifecycle.clone(), observations)
+                &serve_admin_with(config, diagnosis, lifecycle.clone(), observations)
                     .map_err(|e| http_error("admin", &config.admin.host, config.admin.port, e))?,
             )),
             false => None,

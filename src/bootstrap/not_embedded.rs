@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use beegate_actors::gateway::{Gateway, MemberOptions};
-use beegate_api::admin::{Lifecycle, Observation, TestBroker};
+use beegate_api::admin::{Components, Lifecycle, Observation, TestBroker};
 use beegate_api::http::DocumentStore;
 use beegate_config::Config;
 use beegate_tools::dev::{Addresses, DevArguments};
@@ -39,6 +39,10 @@ impl Embedded {
     }
 
     pub(super) fn test_broker(&self, _: Option<Arc<DocumentStore>>) -> TestBroker {
+        match self.0 {}
+    }
+
+    pub(super) fn components(&self, _: &Config) -> Components {
         match self.0 {}
     }
 

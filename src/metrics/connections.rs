@@ -34,6 +34,8 @@ pub enum Reason {
     SlowHeaders,
     /// A required PROXY protocol header was missing or came from an untrusted address.
     ProxyProtocol,
+    /// The client speaks HTTP/1.1 where only HTTP/2 is served.
+    Http1,
     /// It reached the maximum connection age.
     Age,
     /// It reached the idle timeout.
@@ -46,7 +48,7 @@ pub enum Reason {
 
 impl Reason {
     /// All reasons.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::Full,
         Self::AddressFull,
         Self::TooManyPings,
@@ -58,6 +60,7 @@ impl Reason {
         Self::Http2Abuse,
         Self::SlowHeaders,
         Self::ProxyProtocol,
+        Self::Http1,
         Self::Age,
         Self::Idle,
         Self::FleetBalance,
@@ -79,6 +82,7 @@ impl Reason {
             Self::Http2Abuse => "http2_abuse",
             Self::SlowHeaders => "slow_headers",
             Self::ProxyProtocol => "proxy_protocol",
+            Self::Http1 => "HTTP/1.1",
             Self::Age => "max_connection_age",
             Self::Idle => "max_connection_idle",
             Self::FleetBalance => "fleet_balance",

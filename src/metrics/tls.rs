@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use super::connections::LoggedCounter;
 use super::text::{Exposition, Kind};
-use beegate_model::event;
+use beegate_model::{Millis, event};
 
 /// Why a handshake failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,6 +97,12 @@ impl Surfaces {
         });
         self.0.lock().push(Arc::clone(&surface));
         surface
+    }
+
+    /// When the certificate of each surface expires.
+    pub fn expiries(&self) -> Vec<(&'static str, Millis)> {
+        let expiry = |surface: &Surface| Millis((surface.not_after)().saturating_mul(1_000));
+        self.0.lock().iter().map(|surface| (surface.name, expiry(surface))).collect()
     }
 
     /// Appends the families of all surfaces.

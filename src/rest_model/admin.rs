@@ -28,6 +28,8 @@ pub struct JobType {
 #[serde(rename_all = "snake_case")]
 pub enum State {
     Paused,
+    /// A worker fails its jobs.
+    Failing,
     NoWorker,
     /// Jobs wait without progress, and the oldest is not new.
     Stalled,

@@ -12,6 +12,8 @@ pub mod items;
 mod json;
 mod key;
 pub mod plans;
+pub mod problems;
+pub mod recent_jobs;
 pub mod tree;
 mod whole;
 pub mod workers;

@@ -7,6 +7,8 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::recent_jobs::RecentJobs;
+
 /// A worker may pause for this long between two polls before its job type counts as unserved.
 const POLL_GAP_MS: i64 = 10_000;
 
@@ -128,6 +130,10 @@ pub struct WorkerReport {
     pub last_seen_ms_ago: i64,
     /// Its jobs.
     pub jobs: JobCounts,
+    /// Its jobs of the last minute.
+    pub last_minute: RecentJobs,
+    /// For how long it has had its oldest job in progress.
+    pub longest_held_ms: i64,
     /// The programs that use this name.
     pub clients: Vec<ClientReport>,
 }
@@ -164,7 +170,7 @@ pub struct Report {
 }
 
 /// Whether brokers have announced jobs, and no worker has asked since.
-pub fn is_without_worker(
+fn is_without_worker(
     name: &JobTypeName,
     announced_ms_ago: Option<i64>,
     asked_ms_ago: Option<i64>,
@@ -216,6 +222,8 @@ impl JobTypeReport {
             if is_same {
                 all.last_seen_ms_ago = all.last_seen_ms_ago.min(next.last_seen_ms_ago);
                 all.jobs.add(&next.jobs);
+                all.last_minute.add(&next.last_minute);
+                all.longest_held_ms = all.longest_held_ms.max(next.longest_held_ms);
                 all.clients.append(&mut next.clients);
             }
             is_same

@@ -6,12 +6,14 @@
 pub mod concurrency;
 pub mod correlation;
 pub mod creation;
+pub mod failures;
 pub mod health;
 pub mod hold;
 pub mod idempotency;
 pub mod job_rules;
 pub mod job_streams;
 pub mod job_timing;
+mod last_minute;
 pub mod long_poll;
 pub mod management;
 pub mod partition;

@@ -5,6 +5,7 @@ mod commands;
 mod delivery;
 mod fleet;
 mod listing;
+mod problems;
 mod rules;
 mod support;
 mod trace;

@@ -27,6 +27,7 @@ use beegate_model::management::{ManagementOperation, ManagementOutcome};
 use beegate_model::{ActorSnapshot, BrokerId, ClusterView, Millis, PartitionId};
 use beegate_net::{Handlers, Membership};
 use beegate_request_log::RequestLog;
+use beegate_routing::failures::Failures;
 use beegate_routing::management::ManagementError;
 
 /// A running gateway as the frontends see it, bound to one partition group. Cheap to clone.
@@ -259,6 +260,12 @@ impl Gateway {
     #[must_use]
     pub fn request_log(&self) -> &Arc<RequestLog> {
         self.path.shared.request_log()
+    }
+
+    /// Why calls have recently failed.
+    #[must_use]
+    pub fn failures(&self) -> &Failures {
+        self.path.shared.failures()
     }
 
     /// The number of requests whose body timed out.

@@ -26,6 +26,7 @@ pub use crate::session::lifetime::ConnectionLimits;
 pub use crate::session::state::SessionStatus;
 pub use crate::topology::{GossipCounts, MemberOptions, StartError, TopologyStatus};
 pub use crate::workers::handle::{MemberOutcome, RuleRequest, Workers};
+pub use beegate_routing::failures::{Cause, Failure, Failures};
 pub use beegate_routing::job_rules::{Rule, RuleKind};
 pub use beegate_routing::management::{ManagementError, Refusal};
 pub use beegate_routing::workers::{JobTypeName, JobTypeReport, LIMITS as WORKER_LIMITS, Report};

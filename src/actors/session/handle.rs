@@ -156,6 +156,13 @@ impl SessionHandle {
         response.await.unwrap_or((Err(bug), DispatchInfo::default()))
     }
 
+    /// Records the error that a call ends with.
+    #[cold]
+    pub fn record_error(&self, error: &GatewayError) {
+        let now = self.path().shared.clock().now();
+        self.inner.path.shared.failures().record_error(error, self.caller.as_deref(), now);
+    }
+
     fn store_trace_context(&self, command: &mut Command) {
         if let Some(variable) = self.path().shared.workers().trace_variable() {
             trace::store(variable, command);
@@ -325,6 +332,7 @@ impl SessionHandle {
                 held
             }
             Err(error) => {
+                self.record_error(&error);
                 queue.finish(Some(error));
                 Held::default()
             }

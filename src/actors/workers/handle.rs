@@ -4,12 +4,13 @@ use std::fmt::Display;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use arc_swap::ArcSwap;
 use futures::future::join_all;
 
 use super::actor::{self, Changed, WorkersActor};
 use super::handover::hand_over;
 use super::metrics::Metrics;
-use super::peers::{AdminPort, PeerError, Peers};
+use super::peers::{AdminPort, MemberReport, PeerError, Peers};
 use super::recent::Recent;
 use super::rules::rules_of;
 use crate::fleet::FleetHandle;
@@ -22,7 +23,7 @@ use beegate_fleet::{FleetMember, UnauthenticatedPeer};
 use beegate_model::{Millis, event};
 use beegate_net::{Handlers, Messenger};
 use beegate_routing::job_rules::{Conflict, Rule, Source};
-use beegate_routing::workers::{JobTypeName, Report};
+use beegate_routing::workers::{JobTypeName, Problem, Report};
 
 /// Reads workers and changes rules. Cheap to clone; never waits for an actor.
 #[derive(Clone, Debug)]
@@ -35,7 +36,7 @@ pub struct Workers {
 }
 
 /// How a gateway of the fleet responded.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct MemberOutcome {
     /// Its name.
     pub member_id: String,
@@ -45,6 +46,10 @@ pub struct MemberOutcome {
     pub error: Option<String>,
     /// The URL of its admin port, in a report, if that is reachable from this machine.
     pub admin_url: Option<String>,
+    /// Another gateway's problems, in a report. Older releases have none to send.
+    pub problems: Option<Vec<Problem>>,
+    /// How far its wall clock is at least ahead of ours, in a report.
+    pub clock_offset: Millis,
 }
 
 /// An operator's change to a rule.
@@ -65,7 +70,7 @@ pub struct RuleRequest {
 impl MemberOutcome {
     fn of(member: FleetMember, error: Option<&PeerError>) -> Self {
         let (member_id, error) = (member.announcement.member_id, error.map(PeerError::to_string));
-        Self { member_id, own: false, error, admin_url: None }
+        Self { member_id, error, ..Self::default() }
     }
 }
 
@@ -113,9 +118,15 @@ impl Workers {
         self.peers.admin.get_or_init(|| AdminPort { address, tls });
     }
 
+    /// This gateway's problems, which the other gateways receive with its report.
+    #[must_use]
+    pub fn problems(&self) -> &ArcSwap<Vec<Problem>> {
+        &self.peers.problems
+    }
+
     fn own_outcome(&self) -> MemberOutcome {
         let member_id = self.peers.own_name().unwrap_or_default();
-        MemberOutcome { member_id, own: true, error: None, admin_url: None }
+        MemberOutcome { member_id, own: true, ..MemberOutcome::default() }
     }
 
     /// The workers of the fleet or of this gateway alone, and the gateways that were asked.
@@ -125,8 +136,9 @@ impl Workers {
         let (mut reports, mut outcomes) = (vec![self.peers.own_report()], vec![self.own_outcome()]);
         for (member, response) in members.into_iter().zip(responses) {
             let outcome = MemberOutcome::of(member, response.as_ref().err());
-            let (report, admin_url) = response.unwrap_or_default();
-            outcomes.push(MemberOutcome { admin_url, ..outcome });
+            let MemberReport { report, problems, admin_url, clock_offset, .. } =
+                response.unwrap_or_default();
+            outcomes.push(MemberOutcome { admin_url, problems, clock_offset, ..outcome });
             reports.push(report);
         }
         (Report::merge(reports), outcomes)
@@ -144,7 +156,7 @@ impl Workers {
             let members = peers.others();
             let responses = join_all(members.iter().map(|one| peers.report_of(one))).await;
             let reports = responses.into_iter().map(|response| match response {
-                Ok((report, _)) => report,
+                Ok(member) => member.report,
                 Err(error) => missing(&error),
             });
             Arc::new(Report::merge(reports))
@@ -254,9 +266,8 @@ impl Workers {
     fn unauthenticated_peers(&self) -> Vec<MemberOutcome> {
         let outcome = |peer: &UnauthenticatedPeer| MemberOutcome {
             member_id: peer.member_id.clone(),
-            own: false,
             error: Some(format!("it is not authenticated ({})", peer.reason)),
-            admin_url: None,
+            ..MemberOutcome::default()
         };
         self.peers.fleet.view().unauthenticated.iter().map(outcome).collect()
     }

@@ -14,7 +14,6 @@ const CALLS: &str = "beegate_worker_open_calls";
 const JOBS: &str = "beegate_worker_jobs_total";
 const IN_PROGRESS: &str = "beegate_worker_jobs_in_progress";
 const LAST_SEEN: &str = "beegate_worker_last_seen_timestamp_seconds";
-const WITHOUT_WORKER: &str = "beegate_job_type_without_worker";
 const PAUSED: &str = "beegate_job_type_paused";
 const LIMIT: &str = "beegate_job_type_limit_jobs_per_second";
 const CONCURRENT: &str = "beegate_job_type_limit_concurrent_jobs";
@@ -71,12 +70,6 @@ fn expose_workers(ledger: &Ledger, now: Millis, out: &mut Exposition) {
     out.family(LAST_SEEN, Kind::Gauge, "When a worker last had a poll, a stream or a result.");
     for (labels, series) in workers.iter().filter(|(_, series)| series.last_seen > Millis(0)) {
         out.sample(LAST_SEEN, labels, (series.last_seen + wall_offset).0 / 1000);
-    }
-    let help = "Whether brokers announced jobs that no worker of this gateway has asked for.";
-    out.family(WITHOUT_WORKER, Kind::Gauge, help);
-    for (name, flagged) in ledger.without_worker(now) {
-        let labels = labels(&name.job_type, &name.physical_tenant, None);
-        out.sample(WITHOUT_WORKER, &labels, u8::from(flagged));
     }
 }
 

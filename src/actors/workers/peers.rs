@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use arc_swap::ArcSwap;
 use bytes::Bytes;
 use futures::future::join_all;
 use serde::de::DeserializeOwned;
@@ -23,8 +24,9 @@ use beegate_net::{Handlers, Message, Messenger, RequestError, Responder};
 use beegate_routing::job_rules::{Exchange, Scope};
 use beegate_routing::job_timing::PEER_TIMEOUT;
 use beegate_routing::workers::{
-    JobResult, LimitedJob, NewJob, PollSize, PollerId, Report, Watch, WorkerRef,
+    JobResult, LimitedJob, NewJob, PollSize, PollerId, Problem, Report, Watch, WorkerRef,
 };
+use beegate_runtime::clock::wall;
 use beegate_wire::Address;
 
 const RULES: &str = "beegate-job-rules";
@@ -55,10 +57,17 @@ pub(super) struct AdminPort {
     pub(super) tls: bool,
 }
 
-#[derive(Serialize, Deserialize)]
-struct MemberReport {
-    report: Report,
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct MemberReport {
+    pub(super) report: Report,
+    pub(super) problems: Option<Vec<Problem>>,
     admin: Option<AdminPort>,
+    wall: Option<Millis>,
+    /// The receiver derives these two.
+    #[serde(skip)]
+    pub(super) admin_url: Option<String>,
+    #[serde(skip)]
+    pub(super) clock_offset: Millis,
 }
 
 /// The other gateways. Cheap to clone.
@@ -70,6 +79,7 @@ pub(super) struct Peers {
     sessions: Arc<Sessions>,
     auth: MessageAuth,
     pub(super) admin: Arc<OnceLock<AdminPort>>,
+    pub(super) problems: Arc<ArcSwap<Vec<Problem>>>,
 }
 
 fn encode(message: &impl Serialize) -> Bytes {
@@ -89,7 +99,8 @@ impl Peers {
         sessions: Arc<Sessions>,
     ) -> Self {
         let auth = MessageAuth::new(&shared, messenger.endpoint().advertised().clone());
-        Self { shared, messenger, fleet, sessions, auth, admin: Arc::default() }
+        let (admin, problems) = Default::default();
+        Self { shared, messenger, fleet, sessions, auth, admin, problems }
     }
 
     /// This gateway's name in the fleet, once it serves clients.
@@ -158,7 +169,7 @@ impl Peers {
         let WorkerSelector { name, job_type } = &worker;
         let of_type = job_type.as_ref().map(|job_type| format!(" job_type={job_type:?}"));
         log::info!(
-            worker:% = name;
+            worker:% = name, job_type = job_type.as_deref().unwrap_or_default();
             "event=worker_disconnected worker={name:?}{}",
             of_type.unwrap_or_default()
         );
@@ -212,13 +223,13 @@ impl Peers {
     }
 
     /// A gateway's report, and the URL of its admin port if that is reachable from here.
-    pub(super) async fn report_of(
-        &self,
-        member: &FleetMember,
-    ) -> Result<(Report, Option<String>), PeerError> {
-        let MemberReport { report, admin } = self.request(member, REPORT, encode(&())).await?;
+    pub(super) async fn report_of(&self, member: &FleetMember) -> Result<MemberReport, PeerError> {
+        let sent_at = wall();
+        let report: MemberReport = self.request(member, REPORT, encode(&())).await?;
+        // A correct clock reads a time between the request and the response.
+        let clock_offset = report.wall.map_or(Millis(0), |at| at - at.max(sent_at).min(wall()));
         let host = self.address(member)?.host;
-        let url = admin.and_then(|AdminPort { address, tls }| {
+        let admin_url = report.admin.and_then(|AdminPort { address, tls }| {
             let is_local = host == self.messenger.endpoint().advertised().host;
             let authority = match address.ip() {
                 ip if ip.is_loopback() && !is_local => return None,
@@ -228,7 +239,7 @@ impl Peers {
             };
             Some(format!("{}://{authority}/", if tls { "https" } else { "http" }))
         });
-        Ok((report, url))
+        Ok(MemberReport { admin_url, clock_offset, ..report })
     }
 
     /// Sends the results of jobs that another gateway may have activated, and the polls of workers
@@ -266,6 +277,9 @@ impl Peers {
         self.serve(handlers, REPORT, |this, (): ()| MemberReport {
             report: this.own_report(),
             admin: this.admin.get().copied(),
+            problems: Some(this.problems.load().to_vec()),
+            wall: Some(wall()),
+            ..MemberReport::default()
         });
         self.serve(handlers, RESULTS, |this, (sent_at, results): (Millis, Vec<JobResult>)| {
             this.shared.workers().forwarded(results, sent_at);

@@ -218,6 +218,11 @@ impl Recorder {
         let micros = u32::try_from(took.as_micros()).unwrap_or(u32::MAX);
         let result = JobResult { key, outcome, at: self.clock.now() - took.into(), micros };
         let worker = names.map(|(job_type, name)| WorkerRef { physical_tenant, job_type, name });
+        if let (Outcome::Failed, Some(worker), Ok(reply)) = (outcome, worker, response)
+            && let Ok(job) = JobRecord::from_bytes(&reply.value)
+        {
+            self.record(|seen| seen.failed(worker, &job.error_message, job.retries, result.at));
+        }
         self.record(|observations| observations.finished(result, worker));
     }
 

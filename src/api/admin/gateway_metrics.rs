@@ -55,7 +55,7 @@ fn fleet(handle: &FleetHandle, out: &mut Exposition) {
 }
 
 /// Maximum number of restart series that name an actor.
-const RESTARTED_MAX: usize = 100;
+const RESTARTED_MAX: usize = 200;
 
 /// Appends the families.
 pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {
@@ -146,20 +146,22 @@ fn actor_counts(actors: &[ActorSnapshot], out: &mut Exposition) {
     }
 }
 
-/// Restarts are labelled by actor, since few actors ever restart; any excess is summed as `other`.
+/// Every series starts at 0, or `increase` would miss the first restart. Actors beyond the limit are
+/// summed as `other`.
 fn restarts(actors: &[ActorSnapshot], out: &mut Exposition) {
     const RESTARTS: &str = "beegate_actor_restarts_total";
     out.family(RESTARTS, Kind::Counter, "Restarts of an actor by cause.");
-    let mut counts: BTreeMap<(&str, &str, &str), u64> = BTreeMap::new();
+    let mut counts =
+        BTreeMap::from(["error", "panic"].map(|cause| (("session", cause, "session"), 0)));
     for actor in actors {
-        // A session's name lasts only as long as its connection.
-        let name = if actor.kind == "session" { "session" } else { actor.name.as_str() };
+        let name = match actor.kind {
+            // A session's name lasts only as long as its connection.
+            "session" => "session",
+            _ if counts.len() >= RESTARTED_MAX && !actor.labels.is_empty() => "other",
+            _ => &actor.name,
+        };
         for (cause, count) in [("error", actor.restarts.error), ("panic", actor.restarts.panic)] {
-            if count > 0 {
-                let full = counts.len() >= RESTARTED_MAX;
-                let key = (if full { "other" } else { name }, cause, actor.kind);
-                *counts.entry(key).or_default() += count;
-            }
+            *counts.entry((name, cause, actor.kind)).or_default() += count;
         }
     }
     for ((actor, cause, kind), count) in counts {

@@ -27,6 +27,15 @@ struct Point {
     refused_per_second: f64,
     p50_ms: Option<f64>,
     p99_ms: Option<f64>,
+    #[serde(skip)]
+    calls: Calls,
+}
+
+/// The calls that ended in some period.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Calls {
+    pub(super) total: u64,
+    pub(super) failed: u64,
 }
 
 /// The counters since the start.
@@ -62,6 +71,10 @@ impl Totals {
             refused_per_second: rate(self.refused, earlier.refused),
             p50_ms: latency.estimate_ms(0.5),
             p99_ms: latency.estimate_ms(0.99),
+            calls: Calls {
+                total: self.requests - earlier.requests,
+                failed: self.errors - earlier.errors,
+            },
         }
     }
 }
@@ -89,6 +102,13 @@ impl History {
             }
         });
         history
+    }
+
+    /// The calls of the last 15 s.
+    pub(super) fn recent_calls(&self) -> Calls {
+        self.0.lock().iter().rev().take(3).fold(Calls::default(), |sum, Point { calls, .. }| {
+            Calls { total: sum.total + calls.total, failed: sum.failed + calls.failed }
+        })
     }
 
     pub(super) fn snapshot(&self, now: Millis) -> Value {

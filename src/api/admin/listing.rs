@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use super::backlog::{Backlog, state_of};
+use super::backlog::{Backlog, State, state_of};
 use beegate_actors::gateway::{
     Gateway, JobTypeName, JobTypeReport, MemberOutcome, Report, Rule, RuleKind,
 };
-use beegate_model::DEFAULT_GROUP;
+use beegate_metrics::{Exposition, Kind};
+use beegate_model::{DEFAULT_GROUP, PHYSICAL_TENANT};
 use beegate_request_log::iso_time;
 use beegate_rest_model::admin::{JobType, Member, Reply, RuleReport};
 use beegate_runtime::clock::wall;
@@ -58,11 +59,29 @@ pub(super) fn job_type_of(report: JobTypeReport, rules: &[Rule], backlog: &Backl
     let is_paused =
         rules.iter().any(|rule| rule.kind() == RuleKind::Pause && rule.scope.tenant.is_none());
     let count = backlog.count(&report.name);
+    let is_failing =
+        !is_paused && report.workers.iter().any(|worker| worker.last_minute.is_failing());
     JobType {
-        state: state_of(&report, &count, is_paused),
+        state: if is_failing { State::Failing } else { state_of(&report, &count, is_paused) },
         rules: rules.into_iter().map(rule_report).collect(),
         backlog: count,
         report,
+    }
+}
+
+/// Exposes which types have the state `no_worker`, judging by this gateway's own `report`.
+pub(super) fn expose_unserved(report: Report, backlog: &Backlog, out: &mut Exposition) {
+    const UNSERVED: &str = "beegate_job_type_without_worker";
+    out.family(UNSERVED, Kind::Gauge, "Whether jobs wait that no worker of this gateway asks for.");
+    let listing = Listing { report, gateways: Vec::new() }.with(backlog.types());
+    for report in &listing.report.job_types {
+        let JobTypeName { job_type, physical_tenant } = &report.name;
+        let mut labels = vec![("type", job_type.as_str())];
+        labels.extend(
+            (physical_tenant != DEFAULT_GROUP).then_some((PHYSICAL_TENANT, &**physical_tenant)),
+        );
+        let state = state_of(report, &backlog.count(&report.name), false);
+        out.sample(UNSERVED, &labels, u8::from(state == State::NoWorker));
     }
 }
 
@@ -92,7 +111,7 @@ pub(super) fn rule_report(rule: &Rule) -> RuleReport {
     }
 }
 
-fn member(MemberOutcome { member_id, own, error, admin_url }: MemberOutcome) -> Member {
+fn member(MemberOutcome { member_id, own, error, admin_url, .. }: MemberOutcome) -> Member {
     Member { member_id, own, reply: Reply::Report { responded: error.is_none(), admin_url }, error }
 }
 

@@ -31,6 +31,7 @@ mod monitoring;
 mod overview;
 mod page;
 mod partitions;
+mod problems;
 mod process;
 mod requests;
 mod responses;
@@ -51,7 +52,11 @@ use serde_json::json;
 
 pub use aliases::FIELD_ALIASES;
 pub use auth_metrics::AuthMetrics;
-pub use monitoring::{serve as serve_monitoring, serve_reloadable as serve_monitoring_reloadable};
+pub use monitoring::{
+    serve as serve_monitoring, serve_reloadable as serve_monitoring_reloadable,
+    serve_with as serve_monitoring_with,
+};
+pub use problems::{Components, Diagnosis};
 
 pub use tap::EVENTS;
 pub use testing::{BrokerProblem, Pending, TestBroker, Time};
@@ -75,8 +80,23 @@ pub fn serve_admin(
     lifecycle: Lifecycle,
     observations: Vec<Observation>,
 ) -> io::Result<Listening> {
+    let diagnosis = Diagnosis::new(config, gateway, Components::default());
+    serve_admin_with(config, diagnosis, lifecycle, observations)
+}
+
+/// Like [`serve_admin`], with a diagnosis that the monitoring port shares.
+///
+/// # Errors
+/// When an address cannot be bound.
+pub fn serve_admin_with(
+    config: &Config,
+    diagnosis: Arc<Diagnosis>,
+    lifecycle: Lifecycle,
+    observations: Vec<Observation>,
+) -> io::Result<Listening> {
+    let gateway = diagnosis.gateway.clone();
     let registry = gateway.metrics().clone();
-    let overview = overview::Overview::new(config);
+    let overview = overview::Overview::new(config, diagnosis.components.is_dev);
     let (slow_log, tap_payloads) = (config.slow_log.clone(), config.admin.tap_payloads);
     let drain = config.drain.clone();
     let fleet = Fleet::new(config, &gateway);
@@ -88,9 +108,8 @@ pub fn serve_admin(
         slow_log,
         tap_payloads,
         overview,
-        history: history::History::start(&gateway),
         fleet,
-        backlog: backlog::Backlog::new(config),
+        diagnosis,
     });
     let access = Data::new(access::Access::new(&config.admin));
     let application = Arc::new(move |app: &mut web::ServiceConfig| {
@@ -154,9 +173,8 @@ struct Admin {
     slow_log: SlowLog,
     tap_payloads: bool,
     overview: overview::Overview,
-    history: history::History,
     fleet: Fleet,
-    backlog: backlog::Backlog,
+    diagnosis: Arc<Diagnosis>,
 }
 
 impl Admin {
@@ -171,6 +189,7 @@ const INDEX: &[(&str, &str)] = &[
     ("/actors/{name}", "one actor, by percent-encoded name"),
     ("/actuator/…", "management operations of the JVM gateway: see docs/reference/admin.md"),
     ("/gateway", "this process: version, uptime, limits and their usage"),
+    ("/problems", "what is wrong in the fleet, and the next steps: ?job_type=, ?scope=local"),
     ("/history", "request rate, errors and latency of the last ten minutes"),
     ("/partitions", "each partition: leader, requests in flight, latency, errors"),
     ("/sessions", "client connections with their open requests, busiest first"),
@@ -210,11 +229,12 @@ async fn guarded(
 
 async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>) -> HttpResponse {
     let Admin { gateway, observations, slow_log, tap_payloads, overview, .. } = admin.as_ref();
-    if let Some(response) = job_type::details(&request, gateway, &admin.backlog).await {
+    let Diagnosis { backlog, history, .. } = &*admin.diagnosis;
+    if let Some(response) = job_type::details(&request, gateway, backlog).await {
         return response;
     }
     if request.path().starts_with(job_types::PREFIX) {
-        return job_types::handle(&request, payload, gateway, &admin.backlog).await;
+        return job_types::handle(&request, payload, gateway, backlog).await;
     }
     if let Some(response) = workers::handle(&request, gateway).await {
         return response;
@@ -265,10 +285,11 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
         tap::PATH => tap::tap(&request, gateway, *tap_payloads),
         "/actors" => json(&with_aliases(path, json!(actors::all(gateway, request.query_string())))),
         "/gateway" => json(&overview.snapshot(gateway)),
-        "/history" => json(&admin.history.snapshot(gateway.now())),
+        "/history" => json(&history.snapshot(gateway.now())),
         "/partitions" => json(&partitions::all(gateway)),
         "/sessions" => json(&sessions::all(gateway)),
-        "/workers" => workers::all(&request, gateway, &admin.backlog).await,
+        "/workers" => workers::all(&request, gateway, backlog).await,
+        "/problems" => workers::problems(&request, &admin.diagnosis).await,
         "/job-types" => job_types::all(gateway),
         "/quotas" => json(&gateway.quotas()),
         "/requests/slow" => requests::slow(gateway, slow_log),

@@ -15,11 +15,11 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::json;
 
-use super::backlog::{self, Backlog};
 use super::health::{Facts, Health};
-use super::job_type;
+use super::problems::{Components, Diagnosis};
 use super::responses::{actuator, path};
 use super::testing::{self, Pending, TestBroker, Time};
+use super::{backlog, job_type, listing};
 use super::{clock, configprops, drain, gateway_metrics, job_streams, listen, management, process};
 use crate::call::topology::gateway_version;
 use crate::cross_origin::CrossOrigin;
@@ -48,7 +48,7 @@ struct Monitoring {
     broker: Option<TestBroker>,
     /// Creation times of series, if the `…_created` gauges are enabled.
     created: Option<Arc<Created>>,
-    backlog: Backlog,
+    diagnosis: Arc<Diagnosis>,
 }
 
 /// Seconds since the epoch.
@@ -76,6 +76,22 @@ pub fn serve_reloadable(
     lifecycle: Lifecycle,
     broker: Option<TestBroker>,
 ) -> io::Result<Listening> {
+    let diagnosis = Diagnosis::new(config, gateway, Components::default());
+    serve_with(config, live, diagnosis, lifecycle, broker)
+}
+
+/// Like [`serve_reloadable`], with a diagnosis that the admin port shares.
+///
+/// # Errors
+/// When an address cannot be bound.
+pub fn serve_with(
+    config: &Config,
+    live: &LiveConfig,
+    diagnosis: Arc<Diagnosis>,
+    lifecycle: Lifecycle,
+    broker: Option<TestBroker>,
+) -> io::Result<Listening> {
+    let gateway = diagnosis.gateway.clone();
     let created = config.monitoring.created_series || config.compatibility.exact;
     let table = &config.monitoring.tls;
     let tls = HttpTls::load("monitoring", "monitoring.tls", table, gateway.metrics())?;
@@ -92,7 +108,7 @@ pub fn serve_reloadable(
         live: live.clone(),
         broker,
         created: created.then(|| Arc::new(Created::new(wall_seconds()))),
-        backlog: Backlog::new(config),
+        diagnosis,
     });
     let data = Data::from(monitoring.clone());
     let base = config.monitoring.base_path.clone();
@@ -155,7 +171,7 @@ async fn handle(
         return response;
     }
     if let Some(response) =
-        job_type::count(&request, &monitoring.gateway, &monitoring.backlog).await
+        job_type::count(&request, &monitoring.gateway, &monitoring.diagnosis.backlog).await
     {
         return response;
     }
@@ -266,7 +282,8 @@ impl Monitoring {
     }
 
     async fn metrics(&self) -> HttpResponse {
-        self.backlog.refresh(self.gateway.physical_tenants().iter().map(|name| &**name)).await;
+        let backlog = &self.diagnosis.backlog;
+        backlog.refresh(self.gateway.physical_tenants().iter().map(|name| &**name)).await;
         let (workers, _) = self.gateway.workers().report(false).await;
         let mut out = match &self.created {
             Some(created) => Exposition::with_created(Arc::clone(created), wall_seconds()),
@@ -274,7 +291,9 @@ impl Monitoring {
         };
         self.gateway.metrics().expose(&mut out);
         gateway_metrics::expose(&self.gateway, &mut out);
-        backlog::expose(&self.backlog, workers, &mut out);
+        self.diagnosis.expose(&mut out);
+        listing::expose_unserved(workers.clone(), backlog, &mut out);
+        backlog::expose(backlog, workers, &mut out);
         drain::expose(&self.lifecycle, &mut out);
         super::loggers::expose(&mut out);
         let mut usage = self.usage.lock();

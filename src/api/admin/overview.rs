@@ -14,6 +14,7 @@ use beegate_config::Config;
 pub(super) struct Overview {
     started: Instant,
     mode: &'static str,
+    is_dev: bool,
     emulate_8_6: bool,
     cluster: String,
     processes_page: Option<Value>,
@@ -21,7 +22,7 @@ pub(super) struct Overview {
 
 impl Overview {
     /// Starts the uptime now.
-    pub(super) fn new(config: &Config) -> Self {
+    pub(super) fn new(config: &Config, is_dev: bool) -> Self {
         let mode = if config.embedded_broker() { "embedded-broker" } else { "cluster" };
         let rest = &config.rest;
         // A port that the system chose is not known here.
@@ -34,6 +35,7 @@ impl Overview {
         Self {
             started: Instant::now(),
             mode,
+            is_dev,
             emulate_8_6: config.compatibility.exact,
             cluster: config.cluster.name.clone(),
             processes_page: has_page.then_some(page),
@@ -54,6 +56,7 @@ impl Overview {
             "version": env!("CARGO_PKG_VERSION"),
             "gateway_version": gateway_version(&view, self.emulate_8_6),
             "mode": self.mode,
+            "dev": self.is_dev,
             "cluster": self.cluster,
             "processes_page": self.processes_page,
             "member": member,

@@ -6,7 +6,7 @@ use crate::assets::{Page, files, respond};
 
 const PAGE: Page = Page(files!(
     "page": "page.html", "main.js", "gateway.js", "cluster.js", "fleet.js", "clients.js", "requests.js",
-    "settings.js", "problems.js", "charts.js", "workers.js", "admin.css"
+    "settings.js", "verdict.js", "charts.js", "workers.js", "admin.css"
 ));
 
 /// Whether the request is for the page rather than for data.

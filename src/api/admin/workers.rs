@@ -1,4 +1,5 @@
 //! `/workers`: lists the job types of the fleet with their workers, and disconnects a worker.
+//! `/problems` takes the same parameters.
 
 use actix_web::http::{Method, StatusCode, header};
 use actix_web::web::Query;
@@ -8,6 +9,7 @@ use serde::Deserialize;
 use super::actors::decoded;
 use super::backlog::Backlog;
 use super::listing::{Listing, confirmations, job_type_of, name_of, suggestion};
+use super::problems::Diagnosis;
 use super::responses::{json as json_response, problem};
 use crate::http::Miss;
 use beegate_actors::gateway::{Gateway, WORKER_LIMITS};
@@ -67,6 +69,17 @@ pub(super) async fn all(
         truncated: report.truncated,
         limits: WORKER_LIMITS,
     })
+}
+
+/// With a job type, it leaves out only the problems of other types: the rest may be the cause.
+pub(super) async fn problems(request: &HttpRequest, diagnosis: &Diagnosis) -> HttpResponse {
+    let parameters = match Query::<Parameters>::from_query(request.query_string()) {
+        Ok(Query(parameters)) => parameters,
+        Err(error) => return bad_request(request, &error),
+    };
+    let mut body = diagnosis.problems(parameters.scope == Scope::Fleet).await;
+    body.problems.retain(|problem| problem.job_type.iter().all(|name| parameters.selects(name)));
+    json_response(&body)
 }
 
 /// Handles `/workers/{name}`; `None` for any other path.

@@ -76,6 +76,9 @@ pub(crate) async fn execute_with_key(
             payload.with_response(reply.value.clone());
         }
     });
+    if let Err(error) = &result {
+        session.record_error(error);
+    }
     result
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::caller::{Caller, ClusterTenancy};
+use super::refused;
 use crate::physical_tenant;
 use beegate_actors::gateway::Gateway;
 use beegate_auth::{Access, Authenticator, Identity, Refusal};
@@ -49,6 +50,7 @@ impl Guard {
         let group = physical_tenant.map(Gateway::group);
         let access = self.authenticator.authenticate(authorization, certificate, peer, group).await;
         let access = access.inspect_err(|refusal| {
+            refused::record(&self.gateway, *refusal, authorization.unwrap_or_default(), peer);
             let frontend = match self.frontend {
                 Frontend::Grpc => "grpc",
                 Frontend::Rest => "rest",
@@ -63,18 +65,18 @@ impl Guard {
                 Caller::unauthenticated(self.frontend, &self.tenancy).with_lease(lease)
             }
             Access::Local(mut identity) => {
-                record(&identity, client);
+                record(&identity, client, &self.gateway);
                 if let (Some(group), Some(tenants)) = (group, &identity.tenants) {
                     identity.tenants = Some(physical_tenant::granted(group, tenants));
                 }
                 Caller::new(self.frontend, self.tenancy.enabled, identity)
             }
             Access::Cluster(identity, lease) if self.embedded && !self.tenancy.enabled => {
-                record(&identity, client);
+                record(&identity, client, &self.gateway);
                 Caller::new(self.frontend, false, identity).with_lease(lease)
             }
             Access::Cluster(identity, lease) => {
-                record(&identity, client);
+                record(&identity, client, &self.gateway);
                 let view = physical_tenant.unwrap_or(&self.gateway).view();
                 let oldest = view.oldest_leader().map(|(_, broker)| broker.release());
                 let brokers_check = oldest.is_some_and(|release| release >= Release::V8_8);
@@ -102,11 +104,14 @@ impl Guard {
 }
 
 /// Names the caller in the request log and on its connection.
-fn record(identity: &Identity, client: &Client) {
+fn record(identity: &Identity, client: &Client, gateway: &Gateway) {
     note(|note| {
         note.principal.clone_from(&identity.name);
         let sub = identity.subject.token.get("sub");
         note.subject = sub.and_then(|sub| sub.as_str()).map(Arc::from);
     });
-    client.set_principal(identity.name.clone());
+    if let Some(name) = identity.name.as_deref().filter(|name| client.principal() != Some(name)) {
+        gateway.failures().accept(name);
+        client.set_principal(identity.name.clone());
+    }
 }

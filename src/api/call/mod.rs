@@ -27,6 +27,7 @@ pub(crate) mod job;
 mod kind;
 mod large;
 mod name_limit;
+mod refused;
 pub(crate) mod topology;
 mod user_task;
 mod versioned;

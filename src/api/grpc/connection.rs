@@ -64,7 +64,7 @@ pub struct Common {
 
 /// Shared by the calls of one connection.
 pub struct Connection {
-    common: Arc<Common>,
+    pub(super) common: Arc<Common>,
     socket: Rc<ClientSocket>,
     /// For calls without credentials and without a physical tenant.
     scope: Rc<Scope>,

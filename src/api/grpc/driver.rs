@@ -23,7 +23,7 @@ use super::response::SEND_BUFFER;
 use super::transport::{ClientIo, ClientSocket};
 use crate::limits::flood::FloodWatch;
 use crate::limits::frame_guard::FrameGuard;
-use beegate_actors::gateway::{Activity, ConnectionControl};
+use beegate_actors::gateway::{Activity, Cause, ConnectionControl};
 use beegate_metrics::connections::{Connections, Reason};
 use beegate_model::event;
 use beegate_runtime::task;
@@ -81,8 +81,14 @@ pub struct Drive {
 pub async fn serve(drive: Drive, calls: Rc<Connection>) {
     let Drive { socket, io, peer, control, activity, watch, ended, shutdown, abort } = drive;
     let on_abuse = {
-        let ended = Arc::clone(&ended);
-        Box::new(move |reason| ended.ended(reason, peer))
+        let (ended, gateway) = (Arc::clone(&ended), calls.common.gateway.clone());
+        Box::new(move |reason| {
+            ended.ended(reason, peer);
+            if reason == Reason::Http1 {
+                let detail = format_args!("connections from {}", peer.ip());
+                gateway.failures().record(Cause::Http1, "", &detail, gateway.now());
+            }
+        })
     };
     let io = FrameGuard::new(io, watch, activity, on_abuse);
     let ((leave, leaving), (handshake_done, pings)) = (mpsc::channel(1), oneshot::channel());

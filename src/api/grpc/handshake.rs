@@ -10,11 +10,12 @@ use tokio_rustls::TlsAcceptor;
 
 use super::transport::{ClientIo, ClientSocket, SocketIo};
 use crate::handshakes;
+use beegate_actors::gateway::{Cause, Gateway};
 use beegate_config::Config;
 use beegate_metrics::Registry;
 use beegate_metrics::tls::Surface;
 use beegate_model::Principal;
-use beegate_tls::{self as tls, HANDSHAKE_TIMEOUT, ServerTls, TlsError};
+use beegate_tls::{self as tls, HANDSHAKE_TIMEOUT, Refused, ServerTls, TlsError};
 
 /// The ALPN id of HTTP/2 (RFC 9113, section 3.1), which gRPC requires.
 const ALPN: &[&[u8]] = &[b"h2"];
@@ -54,6 +55,7 @@ impl Handshake {
         socket: &Rc<ClientSocket>,
         early: Bytes,
         peer: SocketAddr,
+        gateway: &Gateway,
     ) -> Option<(ClientIo, Option<Principal>)> {
         let io = SocketIo::new(Rc::clone(socket), early);
         let Some((acceptor, surface)) = &self.acceptor else {
@@ -71,6 +73,13 @@ impl Handshake {
             Err(_elapsed) => None,
         };
         handshakes::failed(surface, Some(peer), error.as_ref());
+        // Health checks close or reset their connections.
+        if let Some(error) = error
+            && !matches!(tls::refused(&error), None | Some(Refused::Connection))
+        {
+            let detail = format_args!("{error}, from {}", peer.ip());
+            gateway.failures().record(Cause::Handshake, "", &detail, gateway.now());
+        }
         None
     }
 }

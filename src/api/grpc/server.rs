@@ -324,7 +324,8 @@ impl Acceptor {
             return None;
         };
         let socket = ClientSocket::new(stream);
-        let (io, principal) = self.handshake.establish(&socket, early, peer).await?;
+        let (io, principal) =
+            self.handshake.establish(&socket, early, peer, &self.common.gateway).await?;
         Some(Established { socket, io, peer, principal, counted })
     }
 

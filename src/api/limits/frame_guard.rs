@@ -28,6 +28,7 @@ pub struct FrameGuard<T> {
     watch: FloodWatch,
     activity: Arc<Activity>,
     violation: Option<Reason>,
+    has_read: bool,
     on_abuse: Box<dyn FnMut(Reason) + Send>,
 }
 
@@ -40,8 +41,23 @@ impl<T> FrameGuard<T> {
         on_abuse: Box<dyn FnMut(Reason) + Send>,
     ) -> Self {
         let (incoming, outgoing) = (Scanner::of_client(), Scanner::of_server());
-        Self { inner, incoming, outgoing, watch, activity, violation: None, on_abuse }
+        Self {
+            inner,
+            incoming,
+            outgoing,
+            watch,
+            activity,
+            violation: None,
+            has_read: false,
+            on_abuse,
+        }
     }
+}
+
+/// Whether a connection begins with a method of HTTP/1. The version may not have been read yet.
+fn is_http1(bytes: &[u8]) -> bool {
+    let methods = ["GET ", "POST ", "PUT ", "PATCH ", "DELETE ", "HEAD ", "OPTIONS "];
+    methods.iter().any(|method| bytes.starts_with(method.as_bytes()))
 }
 
 /// A GOAWAY frame with debug data.
@@ -57,6 +73,10 @@ fn goaway(text: &str) -> Vec<u8> {
 impl<T: AsyncRead + AsyncWrite + Unpin> FrameGuard<T> {
     /// Scans bytes that were just read.
     fn inspect(&mut self, bytes: &[u8]) {
+        if !std::mem::replace(&mut self.has_read, true) && is_http1(bytes) {
+            // The library closes the connection, but does not say what it read.
+            (self.on_abuse)(Reason::Http1);
+        }
         let (watch, violation) = (&mut self.watch, &mut self.violation);
         let (calls, now) = (self.activity.calls(), self.activity.age());
         self.incoming.feed(bytes, |frame: FrameHead| {

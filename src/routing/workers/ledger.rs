@@ -17,10 +17,11 @@ use super::pollers::{PollSize, PollerId, Pollers};
 use super::table::Table;
 use crate::job_rules::{JobRules, Scope};
 use crate::job_timing::RESULT_FORWARDING;
+use crate::last_minute::LastMinute;
 use beegate_model::{Key, Millis};
+use beegate_rest_model::recent_jobs::RecentJobs;
 use beegate_rest_model::workers::{
-    Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Mode, Report,
-    WorkerReport, is_without_worker,
+    Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Mode, Report, WorkerReport,
 };
 
 /// Maximum number of workers with their own metric series.
@@ -40,6 +41,7 @@ struct TypeState {
 struct WorkerState {
     worker: Arc<Worker>,
     jobs: JobCounts,
+    recent: LastMinute<RecentJobs>,
     has_series: bool,
 }
 
@@ -158,7 +160,12 @@ impl Ledger {
     fn touch_worker(&mut self, worker: &Arc<Worker>, at: Millis) {
         self.touch_type(worker.type_id, &worker.job_type, at);
         let (jobs, has_series) = (JobCounts::default(), false);
-        let new = || WorkerState { worker: Arc::clone(worker), jobs, has_series };
+        let new = || WorkerState {
+            worker: Arc::clone(worker),
+            jobs,
+            recent: LastMinute::default(),
+            has_series,
+        };
         let state = self.workers.touch(worker.id, at, new);
         if !state.has_series && self.series < SERIES_MAX {
             state.has_series = true;
@@ -166,9 +173,13 @@ impl Ledger {
         }
     }
 
-    fn count(&mut self, worker: u64, jobs: JobCounts) {
+    fn count(&mut self, worker: u64, jobs: JobCounts, at: Millis) {
         let Some(row) = self.workers.0.get_mut(&worker) else { return };
         row.value.jobs.add(&jobs);
+        let recent = row.value.recent.current(at);
+        recent.finished += jobs.completed + jobs.errors_thrown;
+        recent.failed += jobs.failed;
+        recent.timed_out += jobs.timed_out;
         if !row.value.has_series {
             self.others.add(&jobs);
         }
@@ -177,7 +188,10 @@ impl Ledger {
     fn add_activity(&mut self, observed: &mut Observations, now: Millis) {
         for activity in observed.workers.values() {
             self.touch_worker(&activity.worker, activity.at);
-            self.count(activity.worker.id, activity.jobs);
+            self.count(activity.worker.id, activity.jobs, now);
+            if let Some(row) = self.workers.0.get_mut(&activity.worker.id) {
+                row.value.recent.current(now).add(&activity.failures);
+            }
             if activity.jobs.completed + activity.jobs.errors_thrown > 0 {
                 let Worker { type_id, job_type, .. } = &*activity.worker;
                 let state = self.touch_type(*type_id, job_type, activity.at);
@@ -242,10 +256,18 @@ impl Ledger {
                 return true;
             }
             Outcome::Returned => {
-                self.count(job.worker, JobCounts { returned: 1, ..JobCounts::default() });
+                self.count(
+                    job.worker,
+                    JobCounts { returned: 1, ..JobCounts::default() },
+                    result.at,
+                );
             }
             Outcome::TimedOut => {
-                self.count(job.worker, JobCounts { timed_out: 1, ..JobCounts::default() });
+                self.count(
+                    job.worker,
+                    JobCounts { timed_out: 1, ..JobCounts::default() },
+                    result.at,
+                );
             }
             _ => {}
         }
@@ -347,12 +369,21 @@ impl Ledger {
                 last_seen_ms_ago: age(row.last_seen),
             });
         }
+        let mut held_since = BTreeMap::new();
+        for job in self.jobs.values() {
+            let earliest = held_since.entry(job.worker).or_insert(job.since);
+            *earliest = job.since.min(*earliest);
+        }
         let mut workers = BTreeMap::<u64, Vec<WorkerReport>>::new();
         for ((id, row), jobs) in self.workers.0.iter().zip(self.job_counts().into_values()) {
+            let mut last_minute = RecentJobs::default();
+            row.value.recent.values(now).for_each(|slot| last_minute.add(slot));
             workers.entry(row.value.worker.type_id).or_default().push(WorkerReport {
                 name: row.value.worker.name.clone(),
                 last_seen_ms_ago: age(row.last_seen),
                 jobs,
+                last_minute,
+                longest_held_ms: held_since.remove(id).map_or(0, age),
                 clients: clients.remove(id).unwrap_or_default(),
                 ..WorkerReport::default()
             });
@@ -367,15 +398,6 @@ impl Ledger {
         });
         let truncated = self.truncated_at.is_some();
         Report::merge([Report { job_types: job_types.collect(), truncated }])
-    }
-
-    /// Each job type, with whether this gateway knows of jobs that no worker asks for.
-    #[must_use]
-    pub fn without_worker(&self, now: Millis) -> BTreeMap<&JobTypeName, bool> {
-        let age = |at: Option<Millis>| at.map(|at| (now - at).0);
-        let flagged =
-            |it: &TypeState| is_without_worker(&it.name, age(it.announced), age(it.asked));
-        self.types.0.values().map(|row| (&row.value.name, flagged(&row.value))).collect()
     }
 
     /// The metrics of the workers that have a series, and under `None` the sum of the others.

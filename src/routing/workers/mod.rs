@@ -15,11 +15,13 @@ mod table;
 mod tests;
 mod watch;
 
+pub use beegate_rest_model::problems::Problem;
 pub use beegate_rest_model::workers::{
     Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Limits, Mode, Report,
     WorkerReport,
 };
 pub use ledger::{Ledger, LimitedJob, SERIES_MAX, Series, TracedJob};
+pub(crate) use observations::shortened;
 pub use observations::{
     ClientRef, JobResult, NAME_MAX, NewJob, Observations, Outcome, Presence, Urgency, WorkerRef,
 };

@@ -13,6 +13,7 @@ use super::pollers::{PollSize, PollerId};
 use super::table::id;
 use super::watch::Watch;
 use beegate_model::{Frontend, Key, Millis};
+use beegate_rest_model::recent_jobs::RecentJobs;
 use beegate_rest_model::workers::{Client, JobCounts, JobTypeName, Mode};
 
 /// Names are cut off after this many bytes.
@@ -23,7 +24,7 @@ const TENANTS_MAX: usize = 16;
 const NAMES_MAX: usize = 20_000;
 pub(super) const JOBS_MAX: usize = 100_000;
 
-pub(super) fn shortened(name: &str) -> String {
+pub(crate) fn shortened(name: &str) -> String {
     match name.len() {
         ..=NAME_MAX => name.to_owned(),
         _ => {
@@ -182,6 +183,8 @@ impl Activation {
 pub(super) struct Activity {
     pub(super) worker: Arc<Worker>,
     pub(super) jobs: JobCounts,
+    /// Only the incidents and errors.
+    pub(super) failures: RecentJobs,
     pub(super) at: Millis,
 }
 
@@ -262,7 +265,8 @@ impl Observations {
                 job_type: type_name(physical_tenant, job_type),
                 name: shortened(name),
             };
-            Activity { worker: Arc::new(worker), jobs: JobCounts::default(), at: now }
+            let (jobs, failures) = Default::default();
+            Activity { worker: Arc::new(worker), jobs, failures, at: now }
         });
         activity.at = activity.at.max(now);
         Some(activity)
@@ -343,6 +347,15 @@ impl Observations {
             }
         }
         self.push_result(result, false);
+    }
+
+    /// Records why a worker failed a job. Lines after the first are usually a stack trace.
+    pub fn failed(&mut self, worker: WorkerRef<'_>, error: &str, retries: i32, now: Millis) {
+        let Some(Activity { failures, .. }) = self.activity(worker, now) else { return };
+        failures.incidents += u64::from(retries <= 0);
+        if let Some(line) = error.trim_start().lines().next() {
+            failures.count_error(&shortened(line), 1);
+        }
     }
 
     /// Records a result that another gateway received.

@@ -12,9 +12,9 @@ use clap_complete::Shell;
 
 use crate::commands::listing::Listing;
 use crate::commands::{
-    broadcast, check, clock, convert, decisions, definitions, deploy, dev, evaluate, events,
-    health, incidents, instances, job_types, jobs, password, publish, resolve, run, start, status,
-    tasks, timers, verify, workers,
+    broadcast, check, clock, convert, decisions, definitions, deploy, dev, doctor, evaluate,
+    events, health, incidents, instances, job_types, jobs, password, publish, resolve, run, start,
+    status, tasks, timers, verify, workers,
 };
 use crate::error::CallError;
 use crate::output::print;
@@ -156,6 +156,8 @@ pub enum Task {
     Evaluate(evaluate::EvaluateArguments),
     /// Streams the events of an embedded broker.
     Events(events::EventsArguments),
+    /// Says what is wrong in a gateway's fleet, and what to do. Exits with 1 if anything is.
+    Doctor(doctor::DoctorArguments),
     /// Shows the brokers and partitions behind a gateway (beegate or the JVM gateway).
     Status(status::StatusArguments),
     /// Lists the job types and workers of a gateway's fleet.
@@ -213,6 +215,7 @@ impl Task {
             Self::Publish(args) => args.gateway.run(loader, args, publish::run),
             Self::Resolve(args) => args.gateway.run(loader, args, resolve::run),
             Self::Events(args) => args.admin.run(loader, args, events::run),
+            Self::Doctor(args) => args.admin.run(loader, args, doctor::run),
             Self::Status(args) => args.gateway.run(loader, args, status::run),
             Self::Workers(args) => args.admin.run(loader, args, workers::run),
             Self::JobTypes(args) => args.admin().run(loader, args, job_types::run),

@@ -9,6 +9,7 @@ pub mod definitions;
 pub mod deploy;
 pub mod describe;
 pub mod dev;
+pub mod doctor;
 pub mod evaluate;
 pub mod events;
 pub mod fleet;

@@ -14,16 +14,31 @@ use crate::output::workers::{confirmed, text, warn_about};
 use crate::output::{cell, print_result, warn};
 use beegate_rest_model::admin::{Disconnection, Workers};
 
-/// Arguments of `beegate workers`.
 #[derive(Args, Debug)]
-pub struct WorkersArguments {
+pub(crate) struct Selection {
     /// Only this job type.
     #[arg(value_name = "TYPE")]
     job_type: Option<String>,
 
-    /// Only the workers of this gateway, not those of its fleet.
+    /// Only this gateway, not its fleet.
     #[arg(long)]
     local: bool,
+}
+
+impl Selection {
+    pub(crate) fn query(&self) -> String {
+        let mut query = form_urlencoded::Serializer::new(String::new());
+        query.append_pair("scope", if self.local { "local" } else { "fleet" });
+        query.extend_pairs(self.job_type.iter().map(|job_type| ("job_type", job_type)));
+        query.finish()
+    }
+}
+
+/// Arguments of `beegate workers`.
+#[derive(Args, Debug)]
+pub struct WorkersArguments {
+    #[command(flatten)]
+    selection: Selection,
 
     /// Closes the connections on which this worker polls or streams. It may reconnect.
     #[arg(long, value_name = "worker", value_parser = NonEmptyStringValueParser::new())]
@@ -38,10 +53,7 @@ pub(crate) async fn run(
     arguments: &WorkersArguments,
     client: &AdminClient,
 ) -> Result<ExitCode, CallError> {
-    let mut query = form_urlencoded::Serializer::new(String::new());
-    query.append_pair("scope", if arguments.local { "local" } else { "fleet" });
-    query.extend_pairs(arguments.job_type.iter().map(|job_type| ("job_type", job_type)));
-    let query = query.finish();
+    let query = arguments.selection.query();
     if let Some(worker) = &arguments.disconnect {
         let path = format!("/workers/{}?{query}", utf8_percent_encode(worker, NON_ALPHANUMERIC));
         let body = client.request::<Disconnection>(Method::DELETE, &path, None).await?;

@@ -56,6 +56,7 @@ fn type_row(JobType { report, state, backlog, rules }: &JobType) -> Object {
     let is_unserved = report.without_worker && matches!(state, State::Paused | State::Unknown);
     match if is_unserved { State::NoWorker } else { *state } {
         State::NoWorker => states.push("NO WORKER".to_owned()),
+        State::Failing => states.push("FAILING".to_owned()),
         State::Stalled => states.push("STALLED".to_owned()),
         State::Ok | State::Paused | State::Unknown if !states.is_empty() => {}
         state => states.push(cell(&state)),
@@ -119,7 +120,7 @@ fn ago(millis: i64) -> String {
 }
 
 /// A duration in its largest unit that keeps two digits.
-fn duration(millis: i64) -> String {
+pub(crate) fn duration(millis: i64) -> String {
     match millis.saturating_add(500) / 1000 {
         seconds @ ..120 => format!("{seconds}s"),
         seconds @ ..7200 => format!("{}m", (seconds + 30) / 60),

@@ -89,7 +89,7 @@ def frozen(page: Page, broker: Gateway) -> None:
     is_red = lambda: "serving" not in page.text("facts") and f"{PARTITIONS} of {PARTITIONS}" not in page.text("facts")
     eventually("the overview does not claim that all is well", is_red, TIMEOUT)
     page.browser.screenshot(ARTIFACTS / "trouble-frozen.png", whole=False)
-    shows(page, "problems", "requests failed in the last minute")
+    check("Calls fail" not in page.text("problems"), "the cause hides its symptom", page.text("problems"))
     for scheme in ("dark", "light"):
         page.browser.prefer(color_scheme=scheme)
         check(not (poor := page.browser.run(CONTRAST)), f"problems are legible in the {scheme} theme", poor[:5])

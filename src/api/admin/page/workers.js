@@ -9,6 +9,7 @@ const VALUES_MAX = 3;
 
 /** The tone of each state of a job type. */
 const TONES = {
+  failing: 'bad',
   no_worker: 'bad',
   stalled: 'bad',
   paused: 'warn',

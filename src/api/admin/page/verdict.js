@@ -1,0 +1,40 @@
+// Shows the list of /problems at the top of the page.
+
+import { $, make, text, tone } from './dom.js';
+import { show } from './gateway.js';
+
+/**
+ * @typedef {{ kind: string, severity: string, summary: string, evidence: string, job_error: string | null,
+ *   next_step: string, since: string, gateways: string[] }} Problem
+ */
+
+/** @type {(problem: Problem) => string} */
+const toneOf = ({ severity }) => (severity === 'critical' ? 'bad' : 'warn');
+
+/**
+ * Reuses the list's elements, so that a selection survives a changing count.
+ * @param {{ problems: Problem[] }} response
+ */
+function draw({ problems }) {
+  const worst = problems.length > 0 ? toneOf(problems[0]) : 'good';
+  tone($('verdict'), worst, problems.length === 1 ? '1 problem' : `${problems.length || 'No'} problems`);
+  $('problems').dataset.severity = worst;
+  $('no-problems').hidden = problems.length > 0;
+  const list = $('problem-list');
+  while (list.children.length > problems.length) list.lastChild.remove();
+  while (list.children.length < problems.length) {
+    const next = make('p', {}, make('b', {}, 'Next: '), make('span'));
+    list.append(make('li', {}, make('strong'), make('p'), make('p'), next, make('small')));
+  }
+  problems.forEach((problem, index) => {
+    const [summary, evidence, error, next, origin] = list.children[index].children;
+    const since = new Date(problem.since).toLocaleString();
+    tone(summary, toneOf(problem), problem.summary);
+    text(evidence, problem.evidence);
+    text(error, problem.job_error ? `Most common error: ${problem.job_error}` : '');
+    text(next.lastChild, problem.next_step);
+    text(origin, `${problem.kind} since ${since}, reported by ${problem.gateways.join(', ')}`);
+  });
+}
+
+show(['/problems'], 1, draw);

@@ -1,0 +1,78 @@
+//! The rules about brokers and partitions.
+
+use super::facts::{Cluster, Facts, Finding, list, qualified};
+use super::kinds::Kind;
+use beegate_model::{BrokerView, Millis, PartitionHealth, Release};
+
+pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
+    if facts.clusters.iter().all(|cluster| cluster.view.brokers.is_empty()) {
+        let evidence = match facts.contact_errors.as_slice() {
+            [] => "No member of the cluster is a broker, so every command fails.".to_owned(),
+            errors => format!("Every command fails. Contact points: {}.", list(errors)),
+        };
+        found.push(Finding::new(Kind::NoBroker, "", "No broker is known".into(), evidence));
+    }
+    for cluster in &facts.clusters {
+        topology(cluster, found);
+        for broker in &cluster.view.brokers {
+            let name = qualified(&broker.id.to_string(), &cluster.physical_tenant);
+            let silence = unresponsive(cluster, broker, &name, facts.now);
+            found.extend(silence.or_else(|| unhealthy(broker, &name)));
+        }
+    }
+}
+
+fn topology(Cluster { physical_tenant, view, .. }: &Cluster, found: &mut Vec<Finding>) {
+    let mut add = |kind, summary: &str, evidence| {
+        let summary = qualified(summary, physical_tenant);
+        found.push(Finding::new(kind, physical_tenant, summary, evidence));
+    };
+    let (up, size) = (view.brokers.len(), usize::try_from(view.cluster_size).unwrap_or(0));
+    let ids = list(view.brokers.iter().map(|broker| broker.id));
+    let evidence = format!("{up} of {size} brokers are up: {ids}.");
+    // A gateway that started during the outage has no entry for such a partition.
+    let active = (0..view.active_partition_count()).filter_map(|n| view.nth_active_partition(n));
+    let leaderless = list(active.filter(|partition| !view.has_leader(*partition)));
+    if !leaderless.is_empty() {
+        add(Kind::NoLeader, &format!("No leader for partition {leaderless}"), evidence.clone());
+    }
+    if up < size {
+        add(Kind::BrokersMissing, "Brokers are missing", evidence);
+    }
+    if let Some(BrokerView { id, version, .. }) = view.newer_broker() {
+        let known = Release::SUPPORTED;
+        let evidence = format!("Broker {id} runs {version}. beegate knows the API up to {known}.");
+        add(Kind::NewerCluster, "The cluster is newer than beegate", evidence);
+    }
+}
+
+fn unresponsive(
+    cluster: &Cluster,
+    broker: &BrokerView,
+    name: &str,
+    now: Millis,
+) -> Option<Finding> {
+    let Cluster { view, leaders, .. } = cluster;
+    let led = view.partitions.iter().filter(|partition| partition.leader == Some(broker.id));
+    let ejected: Vec<_> = led
+        .filter_map(|partition| Some((partition.id, leaders.get(&partition.id.0)?)))
+        .filter(|(_, leader)| leader.ejected_since.is_some())
+        .collect();
+    let (_, leader) = ejected.first()?;
+    let (address, health) = (&broker.command_address, leader.health.replace('_', " "));
+    let ids = list(ejected.iter().map(|(id, _)| id));
+    let evidence = format!("{address} is {health}. Commands for partition {ids} fail or wait.");
+    let summary = format!("Broker {name} does not respond");
+    let finding = Finding::new(Kind::BrokerUnresponsive, name, summary, evidence);
+    Some(Finding { age: now - leader.ejected_since?, ..finding })
+}
+
+fn unhealthy(broker: &BrokerView, name: &str) -> Option<Finding> {
+    let is_unhealthy =
+        |health| matches!(health, PartitionHealth::Unhealthy | PartitionHealth::Dead);
+    let replicas = broker.replicas.iter().filter(|replica| is_unhealthy(replica.health));
+    let ids = list(replicas.map(|replica| replica.partition));
+    let summary = format!("Broker {name} is unhealthy");
+    let evidence = format!("It reports partition {ids} as unhealthy or dead.");
+    (!ids.is_empty()).then(|| Finding::new(Kind::PartitionUnhealthy, name, summary, evidence))
+}

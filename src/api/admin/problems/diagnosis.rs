@@ -1,0 +1,201 @@
+//! Collects the facts, periodically and for each request, and publishes the problems.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use super::facts::{Cluster, Facts, list};
+use super::kinds::{Definition, Kind};
+use super::probe::Probe;
+use super::tracker::{Tracker, is_same, merge};
+use crate::admin::backlog::Backlog;
+use crate::admin::history::History;
+use crate::admin::leaders;
+use crate::admin::listing::{Listing, job_type_of, name_of};
+use beegate_actors::gateway::{Gateway, MemberOutcome, Report};
+use beegate_auth::Authenticator;
+use beegate_config::{Config, LiveConfig};
+use beegate_metrics::Exposition;
+use beegate_model::{DEFAULT_GROUP, event};
+use beegate_rest_model::problems::{Problem, Problems};
+use beegate_runtime::clock::wall;
+
+/// A count that found open jobs is repeated at this age, even if nobody asks.
+const RECOUNT_MS: i64 = 30_000;
+
+/// The parts of the process that the [`Gateway`] does not know.
+#[derive(Default)]
+pub struct Components {
+    /// The reloadable configuration.
+    pub config: Option<LiveConfig>,
+    /// The authenticator of the frontends.
+    pub authenticator: Option<Authenticator>,
+    /// Returns the embedded broker's fault, if it has one.
+    pub broker: Option<Box<dyn Fn() -> Option<String> + Send + Sync>>,
+    /// Whether this is `beegate dev`, where an unserved job is no reason for a log line.
+    pub is_dev: bool,
+}
+
+/// The problems of a gateway, and the observations that its admin and monitoring ports share.
+pub struct Diagnosis {
+    pub(in crate::admin) gateway: Gateway,
+    pub(in crate::admin) backlog: Backlog,
+    pub(in crate::admin) history: History,
+    pub(in crate::admin) components: Components,
+    rest_api: Probe,
+    identity_provider: Probe,
+    tracker: Mutex<Tracker>,
+}
+
+impl std::fmt::Debug for Diagnosis {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Diagnosis").finish_non_exhaustive()
+    }
+}
+
+impl Diagnosis {
+    /// A diagnosis that runs only when `/problems` is requested.
+    #[must_use]
+    pub fn new(config: &Config, gateway: Gateway, components: Components) -> Arc<Self> {
+        Arc::new(Self {
+            backlog: Backlog::new(config),
+            history: History::start(&gateway),
+            components,
+            rest_api: Probe::rest_api(config),
+            identity_provider: Probe::identity_provider(config),
+            tracker: Mutex::new(Tracker::new(gateway.now())),
+            gateway,
+        })
+    }
+
+    /// Also runs it periodically, for as long as the operator thread runs.
+    pub fn watch(self: Arc<Self>) {
+        self.gateway.thread_for_operator().executor.spawn(move || async move {
+            tokio::join!(self.repeat(), self.rest_api.run(), self.identity_provider.run());
+        });
+    }
+
+    async fn repeat(&self) {
+        loop {
+            // Each gateway asks all others, so a large fleet asks less often.
+            let seconds = self.gateway.fleet().view().members.len().clamp(5, 15);
+            tokio::time::sleep(Duration::from_secs(seconds as u64)).await;
+            if self.gateway.is_stopping() {
+                return;
+            }
+            let is_old = |name| self.backlog.count(name).counted_ms_ago > Some(RECOUNT_MS);
+            let recounts = self.backlog.types().iter().any(is_old);
+            self.run(recounts).await;
+        }
+    }
+
+    /// The current problems of the fleet, or of this gateway.
+    pub(in crate::admin) async fn problems(&self, whole_fleet: bool) -> Problems {
+        let (mut problems, mut members) = self.run(true).await;
+        members.retain(|member| member.own || (whole_fleet && member.problems.is_some()));
+        let gateways = members.iter().map(|member| member.member_id.clone()).collect();
+        for other in members.into_iter().filter_map(|member| member.problems).flatten() {
+            merge(&mut problems, other);
+        }
+        problems.sort_by_key(|problem| problem.severity);
+        Problems { problems, gateways }
+    }
+
+    async fn run(&self, counts_jobs: bool) -> (Vec<Problem>, Vec<MemberOutcome>) {
+        let counted = if counts_jobs { self.gateway.physical_tenants() } else { Vec::new() };
+        let ((report, members), ()) = tokio::join!(
+            self.gateway.workers().report(true),
+            self.backlog.refresh(counted.iter().map(|name| &**name)),
+        );
+        let facts = self.facts(report, members);
+        let problems = self.tracker.lock().update(&facts);
+        let earlier = self.gateway.workers().problems().swap(Arc::new(problems.clone()));
+        if !self.components.is_dev {
+            log_changes(&earlier, &problems);
+        }
+        (problems, facts.gateways)
+    }
+
+    fn facts(&self, report: Report, gateways: Vec<MemberOutcome>) -> Facts {
+        let Self { gateway, backlog, components, .. } = self;
+        let (now, rules) = (gateway.now(), gateway.workers().rules());
+        let unlisted = backlog.types().into_iter().chain(rules.iter().map(name_of));
+        let reports = Listing { report, gateways: Vec::new() }.with(unlisted).report.job_types;
+        let authenticator = components.authenticator.as_ref();
+        let key_error = authenticator.and_then(Authenticator::provider_error);
+        // Only the modes that rely on the cluster know its protection.
+        let api_error =
+            authenticator.and_then(|checker| checker.protection().and(checker.obstacle()));
+        Facts {
+            now,
+            wall: wall(),
+            clusters: gateway
+                .physical_tenants()
+                .into_iter()
+                .filter_map(|name| self.cluster(name))
+                .collect(),
+            contact_errors: gateway.unreachable_contact_points(),
+            failures: gateway.failures().recent(now),
+            calls: self.history.recent_calls(),
+            limits: gateway.limits().into(),
+            job_types: reports
+                .into_iter()
+                .map(|report| job_type_of(report, &rules, backlog))
+                .collect(),
+            fleet: gateway.fleet().view(),
+            gateways,
+            certificates: gateway.metrics().tls().expiries(),
+            actors: gateway.actors_of(|kind| kind != "session"),
+            rest_api_error: self.rest_api.error.lock().clone().or(api_error),
+            provider_error: self.identity_provider.error.lock().clone().or(key_error),
+            backlog_error: backlog.failure(),
+            reload_error: components.config.as_ref().and_then(reload_error),
+            broker_error: components.broker.as_ref().and_then(|fault| fault()),
+        }
+    }
+
+    fn cluster(&self, physical_tenant: Arc<str>) -> Option<Cluster> {
+        let group = Some(&*physical_tenant).filter(|name| *name != DEFAULT_GROUP);
+        let gateway =
+            group.map_or(Some(self.gateway.clone()), |name| self.gateway.for_group(name))?;
+        let leaders = leaders::by_partition(&self.gateway.statuses(), group);
+        Some(Cluster { physical_tenant, view: Arc::clone(&gateway.view()), leaders })
+    }
+
+    /// Writes one series for each kind.
+    pub(in crate::admin) fn expose(&self, out: &mut Exposition) {
+        const PROBLEMS: &str = "beegate_problems";
+        out.family(PROBLEMS, beegate_metrics::Kind::Gauge, "Current problems, by kind.");
+        let problems = self.gateway.workers().problems().load();
+        for Definition { name, severity, .. } in Kind::ALL.iter().map(|kind| kind.definition()) {
+            let count = problems.iter().filter(|problem| problem.kind == name).count();
+            out.sample(PROBLEMS, &[("kind", name), ("severity", severity.name())], count);
+        }
+    }
+}
+
+fn reload_error(config: &LiveConfig) -> Option<String> {
+    let snapshot = config.stats().refused.then(|| config.snapshot())?;
+    Some(list(
+        snapshot["last_reload"]["errors"].as_array()?.iter().filter_map(|error| error.as_str()),
+    ))
+}
+
+fn log_changes(earlier: &[Problem], current: &[Problem]) {
+    let lacks = |list: &[Problem], problem| !list.iter().any(|other| is_same(other, problem));
+    for Problem { kind, subject, age_ms, .. } in earlier.iter().filter(|old| lacks(current, old)) {
+        event!(Info, "problem_ended", kind, subject = escaped(subject), lasted_ms = age_ms);
+    }
+    for problem in current.iter().filter(|new| lacks(earlier, new)) {
+        event!(
+            Warn,
+            "problem_began",
+            kind = problem.kind,
+            subject = escaped(problem.subject),
+            severity = problem.severity.name(),
+            evidence = escaped(problem.evidence),
+            next_step = escaped(problem.next_step)
+        );
+    }
+}

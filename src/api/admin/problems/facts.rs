@@ -1,0 +1,84 @@
+//! What the rules read, and what they find.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::kinds::Kind;
+use crate::admin::history::Calls;
+use beegate_actors::gateway::{Failure, LeaderStatus, LimitUsage, MemberOutcome};
+use beegate_fleet::FleetView;
+use beegate_model::{ActorSnapshot, ClusterView, DEFAULT_GROUP, Millis};
+use beegate_rest_model::admin::JobType;
+
+/// A sentence lists this many names.
+const NAMES_MAX: usize = 5;
+
+#[derive(Default)]
+pub(super) struct Facts {
+    pub(super) now: Millis,
+    pub(super) wall: Millis,
+    pub(super) clusters: Vec<Cluster>,
+    /// The contact points that do not respond, each with the cause.
+    pub(super) contact_errors: Vec<String>,
+    pub(super) failures: Vec<Failure>,
+    /// The calls of the last 15 s.
+    pub(super) calls: Calls,
+    pub(super) limits: Vec<LimitUsage>,
+    pub(super) job_types: Vec<JobType>,
+    pub(super) fleet: Arc<FleetView>,
+    /// The responses of the fleet's gateways, this one first.
+    pub(super) gateways: Vec<MemberOutcome>,
+    /// When the certificate of each listener expires.
+    pub(super) certificates: Vec<(&'static str, Millis)>,
+    pub(super) actors: Vec<ActorSnapshot>,
+    pub(super) rest_api_error: Option<String>,
+    pub(super) provider_error: Option<String>,
+    pub(super) backlog_error: Option<String>,
+    pub(super) reload_error: Option<String>,
+    pub(super) broker_error: Option<String>,
+}
+
+/// The brokers and partitions of a physical tenant.
+pub(super) struct Cluster {
+    pub(super) physical_tenant: Arc<str>,
+    pub(super) view: Arc<ClusterView>,
+    pub(super) leaders: BTreeMap<u16, LeaderStatus>,
+}
+
+/// Something that is wrong at the moment. It becomes a problem if it lasts, and no cause hides it.
+#[derive(Debug)]
+pub(super) struct Finding {
+    pub(super) kind: Kind,
+    pub(super) subject: String,
+    pub(super) summary: String,
+    pub(super) evidence: String,
+    pub(super) job_type: Option<String>,
+    pub(super) job_error: Option<String>,
+    /// How long it has lasted, if the facts show that.
+    pub(super) age: Millis,
+}
+
+impl Finding {
+    pub(super) fn new(kind: Kind, subject: &str, summary: String, evidence: String) -> Self {
+        let (subject, age) = (subject.to_owned(), Millis(0));
+        Self { kind, subject, summary, evidence, job_type: None, job_error: None, age }
+    }
+}
+
+/// The first few names, and the number of the others.
+pub(super) fn list(names: impl IntoIterator<Item: ToString>) -> String {
+    let mut names = names.into_iter().map(|name| name.to_string());
+    let listed = Vec::from_iter(names.by_ref().take(NAMES_MAX)).join(", ");
+    match names.count() {
+        0 => listed,
+        more => format!("{listed} and {more} more"),
+    }
+}
+
+/// A name with its physical tenant, unless that is the default one.
+pub(super) fn qualified(name: &str, physical_tenant: &str) -> String {
+    match physical_tenant {
+        DEFAULT_GROUP => name.to_owned(),
+        other => format!("{name} ({other})"),
+    }
+}

@@ -1,0 +1,84 @@
+//! The rules about this gateway, the services that it depends on, and its fleet.
+
+use std::collections::BTreeMap;
+
+use super::calls::{PROVIDER_DOWN, REST_API_DOWN};
+use super::facts::{Facts, Finding, list};
+use super::kinds::Kind;
+use beegate_actors::gateway::MemberOutcome;
+use beegate_fleet::UnauthenticatedPeer;
+use beegate_model::{ActorSnapshot, ActorState, Millis};
+use beegate_request_log::iso_time;
+
+const CERTIFICATE_WARNING: Millis = Millis(7 * 24 * 3_600_000);
+/// How long a panic is reported.
+const PANIC_MS: u64 = 600_000;
+const SKEW_MAX_SECONDS: i64 = 5;
+
+pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
+    for (kind, summary, error) in [
+        (Kind::RestApiDown, REST_API_DOWN, &facts.rest_api_error),
+        (Kind::IdentityProviderDown, PROVIDER_DOWN, &facts.provider_error),
+        (Kind::BacklogNotCounted, "Open jobs cannot be counted", &facts.backlog_error),
+        (Kind::ConfigurationRefused, "The changed configuration is invalid", &facts.reload_error),
+        (Kind::EmbeddedBroker, "The embedded broker is failing", &facts.broker_error),
+    ] {
+        found.extend(error.clone().map(|error| Finding::new(kind, "", summary.into(), error)));
+    }
+    for (listener, end) in &facts.certificates {
+        if *end - facts.wall < CERTIFICATE_WARNING {
+            let verb = if *end > facts.wall { "expires soon" } else { "has expired" };
+            let summary = format!("The certificate of {listener}.tls {verb}");
+            let evidence = format!("Its end is {}.", iso_time(*end));
+            found.push(Finding::new(Kind::CertificateExpiring, listener, summary, evidence));
+        }
+    }
+    found.extend(facts.actors.iter().filter_map(actor));
+    found.extend(facts.gateways.iter().filter_map(unreachable));
+    found.extend(skew(&facts.gateways));
+    found.extend(facts.fleet.unauthenticated.iter().map(unauthenticated));
+    let announcements = facts.fleet.members.iter().map(|member| &member.announcement);
+    let versions: BTreeMap<_, _> =
+        announcements.map(|gateway| (&gateway.version, &gateway.member_id)).collect();
+    if versions.len() > 1 {
+        let evidence =
+            list(versions.iter().map(|(version, name)| format!("{name} runs {version}")));
+        let summary = "The gateways run different versions".into();
+        found.push(Finding::new(Kind::VersionsDiffer, "", summary, evidence));
+    }
+}
+
+fn actor(actor: &ActorSnapshot) -> Option<Finding> {
+    let name = &actor.name;
+    if actor.stalled || actor.state == ActorState::Failed {
+        let summary = "A part of the gateway is stuck".into();
+        return Some(Finding::new(Kind::ActorStuck, "", summary, format!("{name} does not run.")));
+    }
+    let panic = actor.last_panic.clone().filter(|_| actor.age_ms < PANIC_MS)?;
+    Some(Finding::new(
+        Kind::ActorRestarted,
+        name,
+        format!("{name} failed and was restarted"),
+        panic,
+    ))
+}
+
+fn unreachable(MemberOutcome { member_id, error, .. }: &MemberOutcome) -> Option<Finding> {
+    let summary = format!("No report from gateway {member_id}");
+    Some(Finding::new(Kind::GatewayUnreachable, member_id, summary, error.clone()?))
+}
+
+/// One finding for the fleet, because no gateway can tell whose clock is right.
+fn skew(gateways: &[MemberOutcome]) -> Option<Finding> {
+    let furthest = gateways.iter().max_by_key(|member| member.clock_offset.0.unsigned_abs())?;
+    let (seconds, own) = (furthest.clock_offset.0 / 1_000, &gateways.first()?.member_id);
+    let evidence = format!("The clock of {} is {seconds:+} s from {own}'s.", furthest.member_id);
+    let finding = Finding::new(Kind::ClockSkew, "", "The gateways' clocks differ".into(), evidence);
+    (seconds.abs() >= SKEW_MAX_SECONDS).then_some(finding)
+}
+
+fn unauthenticated(UnauthenticatedPeer { member_id, reason, .. }: &UnauthenticatedPeer) -> Finding {
+    let kind = if reason.contains("clock") { Kind::ClockSkew } else { Kind::GatewayUnreachable };
+    let summary = format!("Gateway {member_id} is not admitted to the fleet");
+    Finding::new(kind, member_id, summary, format!("Cause: {reason}."))
+}

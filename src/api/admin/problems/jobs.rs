@@ -1,0 +1,216 @@
+//! The rules about job types. A type has at most one finding: the first that applies.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::facts::{Facts, Finding, list, qualified};
+use super::kinds::Kind;
+use beegate_actors::gateway::Cause;
+use beegate_model::Millis;
+use beegate_rest_model::admin::{JobType, State};
+use beegate_rest_model::workers::{JobTypeName, WorkerReport};
+
+/// Fewer waiting jobs than this are no backlog.
+const BACKLOG_MIN: u64 = 10;
+/// How long a backlog must stand still to count as overtaken.
+const STANDSTILL: Millis = Millis(20_000);
+/// The creation time that two counts derive for the same job differs by less than this.
+const JITTER: Millis = Millis(2_000);
+
+/// A backlog at the time of a count.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Mark {
+    at: Millis,
+    oldest_created_at: Millis,
+    waiting: u64,
+}
+
+/// Each backlog as it was when it last moved.
+pub(super) type Marks = BTreeMap<JobTypeName, Mark>;
+
+pub(super) fn find(facts: &Facts, marks: &mut Marks, found: &mut Vec<Finding>) {
+    let earlier = std::mem::take(marks);
+    for job_type in &facts.job_types {
+        let finding = match job_type.state {
+            State::Paused => None,
+            _ if is_locked_out(job_type, facts, found) => failing(job_type),
+            _ => failing(job_type)
+                .or_else(|| slots_held(job_type))
+                .or_else(|| timing_out(job_type))
+                .or_else(|| no_worker(job_type))
+                .or_else(|| stalled(job_type))
+                .or_else(|| overtaken(job_type, &earlier, marks, facts.now)),
+        };
+        found.extend(finding.or_else(|| paused(job_type)));
+    }
+}
+
+/// Whether the type's workers, or a gateway that may serve them, are refused.
+/// That is a problem of its own.
+fn is_locked_out(JobType { report, .. }: &JobType, facts: &Facts, found: &[Finding]) -> bool {
+    let mut causes = facts.failures.iter().map(|failure| failure.cause);
+    let clients = report.workers.iter().flat_map(|worker| &worker.clients);
+    let callers: BTreeSet<_> = clients.filter_map(|report| report.client.caller.as_ref()).collect();
+    causes.any(|cause| matches!(cause, Cause::RestApi | Cause::IdentityProvider))
+        || !facts.fleet.unauthenticated.is_empty()
+        || found
+            .iter()
+            .any(|other| other.kind == Kind::CallerRefused && callers.contains(&other.subject))
+}
+
+/// The type's name completes `summary`.
+fn finding(kind: Kind, summary: &str, job_type: &JobType, evidence: String) -> Finding {
+    let JobTypeName { job_type, physical_tenant } = &job_type.report.name;
+    let name = qualified(job_type, physical_tenant);
+    let finding = Finding::new(kind, &name, format!("{summary} {name}"), evidence);
+    Finding { job_type: Some(job_type.clone()), ..finding }
+}
+
+/// A worker's name and addresses.
+fn describe(worker: &WorkerReport) -> String {
+    let addresses = worker.clients.iter().filter_map(|report| report.client.address);
+    match list(addresses.collect::<BTreeSet<_>>()).as_str() {
+        "" => format!("'{}'", worker.name),
+        addresses => format!("'{}' at {addresses}", worker.name),
+    }
+}
+
+/// The workers with their jobs in progress, those with the most first.
+fn holders(JobType { report, .. }: &JobType) -> String {
+    let mut workers = Vec::from_iter(&report.workers);
+    workers.sort_by_key(|worker| Reverse(worker.jobs.in_progress));
+    list(
+        workers
+            .iter()
+            .map(|worker| format!("{} holds {}", describe(worker), worker.jobs.in_progress)),
+    )
+}
+
+fn waiting(JobType { report, backlog, .. }: &JobType) -> Option<u64> {
+    Some(backlog.current()?.saturating_sub(report.jobs.in_progress))
+}
+
+/// The age that the oldest job had when it was counted. It may have ended since.
+fn oldest_ms(JobType { backlog, .. }: &JobType) -> Option<i64> {
+    backlog.current().and(Some(backlog.oldest_age_ms? - backlog.counted_ms_ago?))
+}
+
+fn longest_held_ms(JobType { report, .. }: &JobType) -> i64 {
+    report.workers.iter().map(|worker| worker.longest_held_ms).max().unwrap_or(0)
+}
+
+fn failing(job_type: &JobType) -> Option<Finding> {
+    let workers = job_type.report.workers.iter().filter(|worker| worker.last_minute.is_failing());
+    let worker = workers.max_by_key(|worker| worker.last_minute.failed)?;
+    let (name, jobs) = (describe(worker), &worker.last_minute);
+    let evidence = format!(
+        "In the last minute, worker {name} reported {} failures, caused {} incidents and finished {} jobs.",
+        jobs.failed, jobs.incidents, jobs.finished
+    );
+    let job_error = jobs.job_errors.first().map(|(message, _)| message.clone());
+    Some(Finding { job_error, ..finding(Kind::JobsFailing, "Jobs fail:", job_type, evidence) })
+}
+
+fn timing_out(job_type: &JobType) -> Option<Finding> {
+    let workers =
+        job_type.report.workers.iter().filter(|worker| worker.last_minute.is_timing_out());
+    let worker = workers.max_by_key(|worker| worker.last_minute.timed_out)?;
+    let (name, jobs) = (describe(worker), &worker.last_minute);
+    let evidence = format!(
+        "In the last minute, worker {name} let {} jobs time out and finished {}.",
+        jobs.timed_out, jobs.finished
+    );
+    Some(finding(Kind::JobsTimingOut, "Jobs time out:", job_type, evidence))
+}
+
+fn slots_held(job_type: &JobType) -> Option<Finding> {
+    let JobType { report, rules, .. } = job_type;
+    let slots = rules.iter().filter_map(|rule| rule.concurrent).min()?;
+    let age = Millis(longest_held_ms(job_type).min(report.finished_ms_ago.unwrap_or(i64::MAX)));
+    let is_full = report.jobs.in_progress >= slots.into() && waiting(job_type) != Some(0);
+    (is_full && age >= Kind::SlotsHeld.definition().delay).then(|| {
+        let evidence = format!("The limit is {slots}, and no job finishes: {}.", holders(job_type));
+        Finding { age, ..finding(Kind::SlotsHeld, "All slots are held:", job_type, evidence) }
+    })
+}
+
+fn no_worker(job_type: &JobType) -> Option<Finding> {
+    let JobType { report, backlog, state: State::NoWorker, .. } = job_type else { return None };
+    let idle_ms = report.asked_ms_ago.into_iter().chain(report.finished_ms_ago).min();
+    let idle_ms = idle_ms.unwrap_or(i64::MAX);
+    // A worker may have finished the jobs of a count that is older than its last call.
+    let open = backlog.current().filter(|open| *open > 0 && backlog.counted_ms_ago < Some(idle_ms));
+    let (jobs, waited_ms) = match open {
+        Some(open) => (format!("Open jobs: {open}"), oldest_ms(job_type)),
+        // A worker that is busy with its jobs does not ask.
+        None if !report.without_worker || report.jobs.in_progress > 0 => return None,
+        None => ("Brokers have announced jobs".to_owned(), report.announced_ms_ago),
+    };
+    let last = report.workers.iter().min_by_key(|worker| worker.last_seen_ms_ago);
+    let last = last.map(|worker| format!(" The last one was {}.", describe(worker)));
+    let evidence =
+        format!("{jobs}. No worker asks this fleet for them.{}", last.unwrap_or_default());
+    let age = Millis(waited_ms.unwrap_or(0).min(idle_ms));
+    Some(Finding { age, ..finding(Kind::NoWorker, "No worker for", job_type, evidence) })
+}
+
+fn stalled(job_type: &JobType) -> Option<Finding> {
+    // Under a rule, jobs wait on purpose.
+    let is_stalled = job_type.state == State::Stalled && job_type.rules.is_empty();
+    let (waiting, holders) = (waiting(job_type).filter(|_| is_stalled)?, holders(job_type));
+    let evidence =
+        format!("Waiting jobs: {waiting}. None was finished in the last minute; {holders}.");
+    let age = Millis(oldest_ms(job_type).unwrap_or(0));
+    Some(Finding { age, ..finding(Kind::JobsStalled, "Stalled:", job_type, evidence) })
+}
+
+/// Workers finish jobs, but the backlog neither shrinks accordingly nor loses its oldest job.
+fn overtaken(
+    job_type: &JobType,
+    earlier: &Marks,
+    marks: &mut Marks,
+    now: Millis,
+) -> Option<Finding> {
+    let JobType { report, backlog, rules, .. } = job_type;
+    let (waiting, oldest_ms) = (waiting(job_type)?, oldest_ms(job_type)?);
+    let finished: u64 = report.workers.iter().map(|worker| worker.last_minute.finished).sum();
+    // The search lags, so the jobs that were finished in the last two seconds seem to wait.
+    let has_backlog = waiting >= BACKLOG_MIN.max(finished / 30) && rules.is_empty();
+    let may_be_in_progress = longest_held_ms(job_type) > oldest_ms / 2;
+    if !has_backlog || may_be_in_progress || finished < BACKLOG_MIN {
+        return None;
+    }
+    let at = now - Millis(backlog.counted_ms_ago?);
+    let latest = Mark { at, oldest_created_at: at - Millis(oldest_ms), waiting };
+    let mark = earlier.get(&report.name).filter(|mark| {
+        latest.oldest_created_at < mark.oldest_created_at + JITTER
+            && waiting + finished / 10 >= mark.waiting
+    });
+    let mark = *mark.unwrap_or(&latest);
+    marks.insert(report.name.clone(), mark);
+    let evidence = format!(
+        "{waiting} jobs wait, the oldest for {} s, while {finished} were finished in the last minute.",
+        oldest_ms / 1_000
+    );
+    (at - mark.at >= STANDSTILL).then(|| {
+        finding(Kind::BacklogOvertaken, "New jobs overtake the backlog of", job_type, evidence)
+    })
+}
+
+/// A pause with an end cannot be forgotten.
+fn paused(job_type: &JobType) -> Option<Finding> {
+    let rule =
+        job_type.rules.iter().find(|rule| rule.kind == "pause" && rule.expires_at.is_none())?;
+    let mut evidence = format!("The pause has no end. Source: {}.", rule.source);
+    let open = job_type.backlog.current().map(|open| open.to_string());
+    let details = [
+        ("Tenant", &rule.tenant),
+        ("Set by", &rule.set_by),
+        ("Reason", &rule.reason),
+        ("Open jobs", &open),
+    ];
+    for (label, value) in details {
+        evidence.extend(value.as_ref().map(|value| format!(" {label}: {value}.")));
+    }
+    Some(finding(Kind::Paused, "Paused:", job_type, evidence))
+}

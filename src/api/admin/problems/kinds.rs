@@ -1,0 +1,119 @@
+//! The kinds of problems, and which of them explain others. `docs/guides/troubleshoot.md` lists them.
+
+use beegate_model::Millis;
+use beegate_rest_model::problems::Severity;
+
+pub(super) struct Definition {
+    pub(super) name: &'static str,
+    pub(super) severity: Severity,
+    /// How long it must last to be a problem. Elections and restarts are shorter.
+    pub(super) delay: Millis,
+    pub(super) next_step: &'static str,
+}
+
+macro_rules! kinds {
+    ($($kind:ident $name:literal, $severity:ident after $seconds:literal s: $next_step:literal;)*) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub(super) enum Kind { $($kind),* }
+
+        impl Kind {
+            pub(super) const ALL: &[Self] = &[$(Self::$kind),*];
+
+            pub(super) fn definition(self) -> Definition {
+                let (name, severity, seconds, next_step) = match self {
+                    $(Self::$kind => ($name, Severity::$severity, $seconds, $next_step)),*
+                };
+                Definition { name, severity, delay: Millis(seconds * 1_000), next_step }
+            }
+        }
+    };
+}
+
+kinds! {
+    NoBroker "no_broker", Critical after 5 s:
+        "Check that the brokers run, and that cluster.initial_contact_points and cluster.name match them.";
+    BrokerUnresponsive "broker_unresponsive", Critical after 3 s:
+        "Check the broker's process, its disk and the network. If it is frozen, restart it.";
+    NoLeader "no_leader", Critical after 10 s:
+        "Restore a majority of the replicas, and read their brokers' logs.";
+    BrokersMissing "brokers_missing", Warning after 40 s:
+        "Find out why the missing brokers have stopped or cannot join.";
+    PartitionUnhealthy "partition_unhealthy", Warning after 30 s:
+        "Read the broker's log and its /actuator/partitions.";
+    NewerCluster "newer_cluster", Notice after 0 s:
+        "Upgrade beegate, and run `beegate verify`.";
+    EmbeddedBroker "embedded_broker_failing", Critical after 0 s:
+        "Remove the cause. /broker on the admin port has the details.";
+    DiskFull "disk_full", Critical after 0 s:
+        "Free or add disk space, and check that the exporters keep up.";
+    Backpressure "backpressure", Warning after 0 s:
+        "Check the brokers' CPU, disks and exporters. Add brokers, or create fewer instances.";
+    RestApiDown "rest_api_down", Critical after 0 s:
+        "Restore the cluster's REST API, or correct rest.reads_from.";
+    IdentityProviderDown "identity_provider_down", Critical after 0 s:
+        "Restore the identity provider, or correct its address in [authentication].";
+    CallerRefused "caller_refused", Warning after 0 s:
+        "Give the caller valid credentials or the permission. `beegate verify` tries credentials.";
+    Http1 "http1_on_grpc_port", Warning after 0 s:
+        "Make the proxy use HTTP/2 (h2c) for this port, and send REST clients to the REST port.";
+    Handshakes "tls_handshakes_failing", Warning after 0 s:
+        "Check that the client uses TLS, trusts the certificate, and has a valid one if required.";
+    GatewayLimit "gateway_limit", Warning after 0 s:
+        "Look for a busy client in /sessions. Add a gateway, or raise the limit.";
+    Quota "quota_exceeded", Notice after 0 s:
+        "Slow the client down, or raise the quota. /quotas lists the clients.";
+    CallsFailing "calls_failing", Critical after 25 s:
+        "Watch the failed calls on the admin page, under Requests.";
+    JobsFailing "jobs_failing", Critical after 0 s:
+        "Stop the damage with `beegate job-types pause`, fix the worker, then run `beegate incidents`.";
+    JobsTimingOut "jobs_timing_out", Warning after 0 s:
+        "Restart the worker if it hangs. Otherwise raise its job timeout, or let it take fewer jobs.";
+    SlotsHeld "slots_held", Warning after 20 s:
+        "Free the slots of a worker that hangs with `beegate workers --disconnect`, or raise the limit.";
+    NoWorker "no_worker", Warning after 20 s:
+        "Start a worker, or compare its job type with the one in the process.";
+    JobsStalled "jobs_stalled", Warning after 30 s:
+        "Check the workers, their tenants, and the systems that they call.";
+    BacklogOvertaken "backlog_overtaken", Warning after 0 s:
+        "Add workers, let them poll instead of stream, and check that they cover all tenants.";
+    Paused "paused", Notice after 0 s:
+        "End it with `beegate job-types resume`, or remove it from the configuration if it is there.";
+    BacklogNotCounted "backlog_not_counted", Warning after 20 s:
+        "Check [workers.backlog], and the cluster's secondary storage.";
+    GatewayUnreachable "gateway_unreachable", Warning after 25 s:
+        "Check its process, its fleet.secret, and the network to its cluster port.";
+    ClockSkew "clock_skew", Warning after 0 s:
+        "Synchronize the clocks of the gateways' machines.";
+    VersionsDiffer "versions_differ", Notice after 30 s:
+        "Finish the upgrade, or roll it back.";
+    CertificateExpiring "certificate_expiring", Warning after 0 s:
+        "Renew it. beegate loads the new files without a restart.";
+    ConfigurationRefused "configuration_refused", Warning after 0 s:
+        "Correct the file. The previous configuration stays in effect, but a restart would fail.";
+    ActorStuck "actor_stuck", Critical after 5 s:
+        "Check whether the machine is out of CPU. If it is not, save the log and restart the gateway.";
+    ActorRestarted "actor_restarted", Warning after 0 s:
+        "This is a bug in beegate. Report it with the file of `beegate doctor --report`.";
+}
+
+impl Kind {
+    /// Whether this is a cause of `symptom`, which is then not reported.
+    pub(super) fn hides(self, symptom: Self) -> bool {
+        use Kind::*;
+        let is_outage = matches!(self, NoBroker | NoLeader | BrokerUnresponsive | DiskFull);
+        let is_overload = matches!(self, Backpressure | GatewayLimit | Quota | EmbeddedBroker);
+        let is_dependency = matches!(self, RestApiDown | IdentityProviderDown);
+        match symptom {
+            NoLeader | BrokerUnresponsive | RestApiDown => self == NoBroker,
+            BrokersMissing => matches!(self, NoBroker | NoLeader),
+            DiskFull | PartitionUnhealthy => self == EmbeddedBroker,
+            Backpressure => is_outage || self == EmbeddedBroker,
+            GatewayLimit | JobsTimingOut | SlotsHeld | BacklogOvertaken => is_outage,
+            CallerRefused => self == IdentityProviderDown,
+            CallsFailing => is_outage || is_overload || is_dependency,
+            BacklogNotCounted => is_dependency || matches!(self, NoBroker | EmbeddedBroker),
+            NoWorker | JobsStalled => is_outage || self == GatewayUnreachable,
+            _ => false,
+        }
+    }
+}

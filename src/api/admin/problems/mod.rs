@@ -1,0 +1,21 @@
+//! Finds out what is wrong, for `/problems`, a metric and the log. It only reads.
+//!
+//! ```text
+//! diagnosis ─▶ facts ─▶ rules (cluster, calls, jobs, gateways) ─▶ findings ─▶ tracker ─▶ problems
+//! ```
+//!
+//! Only `diagnosis` and `probe` do I/O.
+
+mod calls;
+mod cluster;
+mod diagnosis;
+mod facts;
+mod gateways;
+mod jobs;
+mod kinds;
+mod probe;
+#[cfg(test)]
+mod tests;
+mod tracker;
+
+pub use diagnosis::{Components, Diagnosis};

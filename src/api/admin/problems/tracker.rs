@@ -1,0 +1,119 @@
+//! Turns findings into problems: hides symptoms, waits out passing faults, and keeps each start.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::facts::{Facts, Finding};
+use super::kinds::{Definition, Kind};
+use super::{calls, cluster, gateways, jobs};
+use beegate_model::Millis;
+use beegate_request_log::iso_time;
+use beegate_rest_model::problems::Problem;
+
+/// Maximum number of problems of one kind.
+const PER_KIND_MAX: usize = 20;
+
+#[derive(Debug)]
+struct Tracked {
+    finding: Finding,
+    since: Millis,
+    since_wall: Millis,
+    is_reported: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Tracker {
+    tracked: BTreeMap<(Kind, String), Tracked>,
+    /// When each kind was last hidden, or the gateway started. Its delay begins no earlier, which
+    /// gives workers the time to reconnect.
+    hidden_at: BTreeMap<Kind, Millis>,
+    marks: jobs::Marks,
+}
+
+impl Tracker {
+    pub(super) fn new(now: Millis) -> Self {
+        let hidden_at = Kind::ALL.iter().map(|kind| (*kind, now)).collect();
+        Self { tracked: BTreeMap::new(), hidden_at, marks: jobs::Marks::new() }
+    }
+
+    /// Applies the rules, and returns the current problems.
+    pub(super) fn update(&mut self, facts: &Facts) -> Vec<Problem> {
+        // Of two findings with the same kind and subject, the earlier one counts.
+        let mut found = Vec::new();
+        cluster::find(facts, &mut found);
+        gateways::find(facts, &mut found);
+        calls::find(facts, &mut found);
+        jobs::find(facts, &mut self.marks, &mut found);
+        self.track(found, facts);
+        let reported: Vec<_> = self.tracked.values().filter(|entry| entry.is_reported).collect();
+        let mut problems = Vec::new();
+        for alike in reported.chunk_by(|a, b| a.finding.kind == b.finding.kind) {
+            problems.extend(alike.iter().take(PER_KIND_MAX).map(|entry| entry.problem(facts)));
+            if let Some(last) = problems.last_mut().filter(|_| alike.len() > PER_KIND_MAX) {
+                last.evidence +=
+                    &format!(" {} more of this kind are not listed.", alike.len() - PER_KIND_MAX);
+            }
+        }
+        problems
+    }
+
+    fn track(&mut self, found: Vec<Finding>, &Facts { now, wall, .. }: &Facts) {
+        let hides = |causes: &BTreeSet<Kind>, kind| causes.iter().any(|cause| cause.hides(kind));
+        let causes = found.iter().map(|finding| finding.kind).collect();
+        let hidden = Kind::ALL.iter().filter(|kind| hides(&causes, **kind));
+        self.hidden_at.extend(hidden.map(|kind| (*kind, now)));
+        let mut earlier = std::mem::take(&mut self.tracked);
+        for finding in found.into_iter().filter(|finding| !hides(&causes, finding.kind)) {
+            let key = (finding.kind, finding.subject.clone());
+            let start = (now - finding.age).max(self.hidden_at[&finding.kind]);
+            let known = earlier.remove(&key).map(|entry| (entry.since, entry.since_wall));
+            let (since, since_wall) = known.unwrap_or((start, wall - (now - start)));
+            let is_reported = now - since >= finding.kind.definition().delay;
+            self.tracked.entry(key).or_insert(Tracked { finding, since, since_wall, is_reported });
+        }
+        // A symptom stays until its cause is reported, so that the list is not empty in between.
+        let reported = self.tracked.values().filter(|entry| entry.is_reported);
+        let reported = reported.map(|entry| entry.finding.kind).collect();
+        earlier.retain(|(kind, _), entry| {
+            entry.is_reported && hides(&causes, *kind) && !hides(&reported, *kind)
+        });
+        self.tracked.append(&mut earlier);
+    }
+}
+
+impl Tracked {
+    fn problem(&self, facts: &Facts) -> Problem {
+        let Definition { name, severity, next_step, .. } = self.finding.kind.definition();
+        Problem {
+            kind: name.to_owned(),
+            severity,
+            subject: self.finding.subject.clone(),
+            job_type: self.finding.job_type.clone(),
+            summary: self.finding.summary.clone(),
+            evidence: self.finding.evidence.clone(),
+            job_error: self.finding.job_error.clone(),
+            next_step: next_step.to_owned(),
+            since: iso_time(self.since_wall),
+            age_ms: (facts.now - self.since).0,
+            gateways: facts.gateways.iter().take(1).map(|own| own.member_id.clone()).collect(),
+        }
+    }
+}
+
+pub(super) fn is_same(a: &Problem, b: &Problem) -> bool {
+    a.kind == b.kind && a.subject == b.subject
+}
+
+/// Adds a problem of another gateway.
+pub(super) fn merge(problems: &mut Vec<Problem>, other: Problem) {
+    match problems.iter_mut().find(|known| is_same(known, &other)) {
+        Some(known) => {
+            known.gateways.extend(other.gateways);
+            if other.age_ms > known.age_ms {
+                (known.since, known.age_ms) = (other.since, other.age_ms);
+            }
+        }
+        // This gateway has just judged the whole fleet's jobs, from newer facts.
+        None if other.job_type.is_some() => {}
+        None => problems.push(other),
+    }
+}

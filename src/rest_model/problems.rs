@@ -1,0 +1,51 @@
+//! The response of `/problems` on the admin port. Gateways also send their problems to each other.
+
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Deserialize, Serialize)]
+pub struct Problems {
+    /// The most severe first.
+    pub problems: Vec<Problem>,
+    /// The gateways whose problems are included.
+    pub gateways: Vec<String>,
+}
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct Problem {
+    pub kind: String,
+    pub severity: Severity,
+    /// Distinguishes the problems of one kind.
+    pub subject: String,
+    pub job_type: Option<String>,
+    pub summary: String,
+    pub evidence: String,
+    /// A worker's error message. It is not part of the evidence, because it may quote variables.
+    pub job_error: Option<String>,
+    pub next_step: String,
+    pub since: String,
+    pub age_ms: i64,
+    /// The gateways that report it.
+    pub gateways: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Severity {
+    /// Calls or jobs fail.
+    Critical,
+    /// Work is delayed, or some of it fails.
+    Warning,
+    /// It is fine for a while, but should not last.
+    #[serde(other)]
+    Notice,
+}
+
+impl Severity {
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Critical => "critical",
+            Self::Warning => "warning",
+            Self::Notice => "notice",
+        }
+    }
+}

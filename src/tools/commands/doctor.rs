@@ -1,0 +1,103 @@
+//! `beegate doctor`: the problems of a fleet, and a report for a maintainer.
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use clap::Args;
+use http::Method;
+use serde_json::{Map, Value, json};
+
+use super::workers::Selection;
+use crate::client::{AdminClient, AdminOptions};
+use crate::error::CallError;
+use crate::output::workers::duration;
+use crate::output::{counted, json, print_result, printable};
+use beegate_rest_model::problems::{Problem, Problems};
+
+/// The admin paths in a report. `/config` masks secrets, and none has variables.
+const REPORTED: [&str; 10] = [
+    "problems",
+    "gateway",
+    "config",
+    "authentication",
+    "cluster",
+    "partitions",
+    "fleet",
+    "workers",
+    "history",
+    "actors?without=session",
+];
+
+/// Arguments of `beegate doctor`.
+#[derive(Args, Debug)]
+pub struct DoctorArguments {
+    #[command(flatten)]
+    selection: Selection,
+
+    /// Also saves the gateway's state as JSON, without secrets or variables.
+    #[arg(long, value_name = "FILE")]
+    report: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub(crate) admin: AdminOptions,
+}
+
+/// Prints the problems, and fails if there is one.
+pub(crate) async fn run(
+    arguments: &DoctorArguments,
+    client: &AdminClient,
+) -> Result<ExitCode, CallError> {
+    let path = format!("/problems?{}", arguments.selection.query());
+    let body = client.request::<Problems>(Method::GET, &path, None).await?;
+    let mut paragraphs: Vec<_> = body.problems.iter().map(paragraph).collect();
+    let problems = match body.problems.len() {
+        0 => "No problems".to_owned(),
+        count => counted(count, "problem"),
+    };
+    paragraphs.push(format!("{problems} on {}.", counted(body.gateways.len(), "gateway")));
+    print_result(client.json, &body, paragraphs.join("\n\n"));
+    if let Some(file) = &arguments.report {
+        save_report(client, file).await?;
+    }
+    Ok(u8::from(!body.problems.is_empty()).into())
+}
+
+fn paragraph(problem: &Problem) -> String {
+    let Problem { kind, summary, evidence, next_step, since, .. } = problem;
+    let severity = problem.severity.name().to_uppercase();
+    let mut lines = vec![format!("{severity} {summary} [{kind}]"), evidence.clone()];
+    lines.extend(problem.job_error.iter().map(|error| format!("Most common error: {error}")));
+    let (age, gateways) = (duration(problem.age_ms), problem.gateways.join(", "));
+    lines.push(format!("Since {since} ({age}), reported by {gateways}"));
+    lines.push(format!("Next: {next_step}"));
+    Vec::from_iter(lines.iter().map(|line| printable(line))).join("\n  ")
+}
+
+async fn save_report(client: &AdminClient, file: &Path) -> Result<(), CallError> {
+    let mut report = Map::new();
+    for path in REPORTED {
+        // A report is most needed when the gateway is unwell, so a part may be missing.
+        let mut part = match client.request::<Value>(Method::GET, &format!("/{path}"), None).await {
+            Ok(response) => response.json,
+            Err(error) => json!({ "error": error.to_string() }),
+        };
+        remove_job_errors(&mut part);
+        report.insert(path.split('?').next().unwrap_or(path).to_owned(), part);
+    }
+    std::fs::write(file, json(&report)).map_err(|cause| CallError::File {
+        file: file.display().to_string(),
+        cause: cause.to_string(),
+    })
+}
+
+/// Workers' error messages may quote variables.
+fn remove_job_errors(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|name, _| !matches!(name.as_str(), "job_error" | "job_errors"));
+            fields.values_mut().for_each(remove_job_errors);
+        }
+        Value::Array(items) => items.iter_mut().for_each(remove_job_errors),
+        _ => {}
+    }
+}

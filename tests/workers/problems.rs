@@ -1,0 +1,157 @@
+//! Incidents at real gateways, as `/problems`, the metric, the log and `beegate doctor` report them.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering::Relaxed};
+
+use beegate::api::grpc::proto as pb;
+use harness::mock::{self, Response};
+use harness::process::{Broker, Process, address, beegate, run, take};
+use serde_json::{Value, json};
+
+use crate::support::{Worker, change, create, get, poll, send, until};
+
+fn find<'a>(body: &'a Value, kind: &str) -> Option<&'a Value> {
+    body["problems"].as_array().unwrap().iter().find(|problem| problem["kind"] == kind)
+}
+
+async fn reports(gateway: &Process, kind: &str, text: &str) {
+    let has_text = |problem: &Value| problem.to_string().contains(text);
+    until(gateway, "/problems", |body| find(body, kind).is_some_and(has_text)).await;
+}
+
+async fn clears(gateway: &Process, kind: &str) {
+    until(gateway, "/problems", |body| find(body, kind).is_none()).await;
+}
+
+fn doctor(gateway: &Process, arguments: &[&str]) -> (i32, String) {
+    let options = ["doctor", "--timeout", "60s", "--address", address(&gateway.admin)];
+    let (code, output, errors) = run(beegate().args(options).args(arguments));
+    (code, output + &errors)
+}
+
+async fn member(broker: &Arc<Broker>, name: &str) -> Process {
+    let name = format!("fleet.member_id={name}");
+    let settings = ["fleet.cluster_id=f", "fleet.secret=the private word of this fleet", &name];
+    Process::with_broker(Arc::clone(broker), &settings).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gateway_that_started_later_reports_failing_jobs_and_the_problems_of_others() {
+    let broker = Broker::start();
+    let first = member(&broker, "first").await;
+    assert_eq!(doctor(&first, &[]), (0, "No problems on 1 gateway.\n".to_owned()));
+    first.deploy("pay").await;
+    for key in take(&mut first.client().await, "pay", 3).await {
+        let failure =
+            json!({ "retries": 0, "errorMessage": "private \u{1b}[31mcard\nat Pay.java" });
+        assert_eq!(
+            send("POST", format!("{}/v2/jobs/{key}/failure", first.rest), failure).await.0,
+            204
+        );
+        let mut socket = TcpStream::connect(address(&first.grpc)).unwrap();
+        socket.write_all(b"POST /gateway_protocol.Gateway/Topology HTTP/1.1\r\n\r\n").unwrap();
+        // The gateway closes or resets the connection.
+        while socket.read(&mut [0; 256]).is_ok_and(|bytes| bytes > 0) {}
+    }
+    first.logged("reason=HTTP/1.1").await;
+    assert_eq!(first.metric("beegate_grpc_connections_ended_total{reason=\"HTTP/1.1\"}").await, 3);
+
+    let second = member(&broker, "second").await;
+    assert!(!second.logged("event=problem_began kind=jobs_failing").await.contains("private"));
+    assert_eq!(
+        second.metric("beegate_problems{kind=\"jobs_failing\",severity=\"critical\"}").await,
+        1
+    );
+    assert_eq!(get(&second, "/job-types/pay").await["state"], "failing");
+    reports(&second, "http1_on_grpc_port", "[\"first\"]").await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let (code, output) = doctor(&second, &["--report", file.path().to_str().unwrap()]);
+    for text in
+        ["CRITICAL Jobs fail: pay", "'w' at 127.0.0.1", "error: private ?[31mcard\n", "Next: "]
+    {
+        assert!(code == 1 && output.contains(text), "{output}");
+    }
+    let report = std::fs::read_to_string(file.path()).unwrap();
+    assert!(report.contains("jobs_failing") && report.contains("fleet.secret"));
+    assert!(!report.contains("private word") && !report.contains("31mcard"), "{report}");
+    let (code, output) = doctor(&second, &["other", "--local", "--json"]);
+    let none = json!({ "problems": [], "gateways": ["second"] });
+    assert_eq!((code, serde_json::from_str::<Value>(&output).unwrap()), (0, none));
+
+    create(&first, "pay", 50).await;
+    let _worker = Worker::polling(&first, poll("pay", "w")).await;
+    clears(&second, "jobs_failing").await;
+    second.logged("event=problem_ended kind=jobs_failing").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn timeouts_a_pause_and_an_invalid_configuration_are_reported() {
+    let gateway = Process::embedded("").await;
+    gateway.deploy("mail").await;
+    let request = pb::ActivateJobsRequest { timeout: 3_000, ..poll("mail", "hung") };
+    let mut jobs = gateway.client().await.activate_jobs(request).await.unwrap().into_inner();
+    while jobs.message().await.unwrap().is_some() {}
+    reports(&gateway, "jobs_timing_out", "'hung'").await;
+    change(&gateway, "POST", "mail/pause", json!({ "reason": "outage" })).await;
+    reports(&gateway, "paused", "Reason: outage").await;
+    change(&gateway, "POST", "mail/resume", json!({})).await;
+    clears(&gateway, "paused").await;
+
+    gateway.rewrite("partitons = 3");
+    gateway.signal("HUP");
+    reports(&gateway, "configuration_refused", "partitons").await;
+    gateway.rewrite("");
+    gateway.signal("HUP");
+    clears(&gateway, "configuration_refused").await;
+    let restarts =
+        "beegate_actor_restarts_total{actor=\"topology\",cause=\"panic\",kind=\"topology\"}";
+    assert_eq!(gateway.metric(restarts).await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_known_caller_that_is_refused_and_a_failing_rest_api_are_reported() {
+    // The status without valid credentials. The cluster is open until the gateway has started.
+    static STATUS: AtomicU16 = AtomicU16::new(200);
+    let url = mock::serve(|request| match request.headers.get("authorization") {
+        // shop:right
+        Some(header) if header == "Basic c2hvcDpyaWdodA==" => {
+            Response::new(200).set_body_json(json!({ "username": "shop" }))
+        }
+        _ => Response::new(STATUS.load(Relaxed)),
+    });
+    let gateway = Process::start(&[&format!("rest.reads_from={url}")]).await;
+    STATUS.store(401, Relaxed);
+    until(&gateway, "/authentication", |body| body["credentials_required"] == true).await;
+    let calls = async |user: &str, password: &str, status: u16| {
+        for _ in 0..3 {
+            let request = reqwest::Client::new().get(format!("{}/v2/topology", gateway.rest));
+            assert_eq!(
+                request.basic_auth(user, Some(password)).send().await.unwrap().status(),
+                status
+            );
+        }
+    };
+    calls("shop", "right", 200).await;
+    calls("stranger", "guess", 401).await;
+    assert!(find(&get(&gateway, "/problems").await, "caller_refused").is_none());
+    calls("shop", "outdated", 401).await;
+    reports(&gateway, "caller_refused", "rejected by the cluster, from 127.0.0.1").await;
+    STATUS.store(503, Relaxed);
+    calls("shop", "new", 503).await;
+    reports(&gateway, "rest_api_down", "REST API is unavailable").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_gateway_knows_that_older_jobs_have_no_worker() {
+    let url = mock::serve(|_| {
+        Response::new(200)
+            .set_body_json(json!({ "items": [{ "type": "pay" }], "page": { "totalItems": 1 } }))
+    });
+    let gateway =
+        Process::start(&[&format!("rest.reads_from={url}"), "workers.backlog.anonymous=true"])
+            .await;
+    until(&gateway, "/workers", |body| body["job_types"][0]["state"] == "no_worker").await;
+    assert_eq!(gateway.metric("beegate_job_type_without_worker{type=\"pay\"}").await, 1);
+}
