@@ -20,6 +20,7 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
         &[
             "Access",
             "Authenticator",
+            "Claimant",
             "DocumentPermission",
             "Identity",
             "Lease",

@@ -16,6 +16,7 @@
 pub mod core;
 
 mod authenticator;
+mod claimant;
 mod client;
 mod cluster;
 mod identity;
@@ -25,6 +26,7 @@ mod subject;
 mod tokens;
 
 pub use authenticator::{Access, Authenticator};
+pub use claimant::Claimant;
 pub use cluster::{DocumentPermission, Lease, Protection, TenantChecks};
 pub use core::{Refusal, caller_header};
 pub use identity::{Identity, StartError};

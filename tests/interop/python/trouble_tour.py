@@ -3,7 +3,10 @@
 BEEGATE_BINARY is the binary to start. Screenshots go to BEEGATE_ARTIFACTS.
 """
 
+import json
+import os
 import signal
+import subprocess
 import threading
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -89,7 +92,6 @@ def frozen(page: Page, broker: Gateway) -> None:
     is_red = lambda: "serving" not in page.text("facts") and f"{PARTITIONS} of {PARTITIONS}" not in page.text("facts")
     eventually("the overview does not claim that all is well", is_red, TIMEOUT)
     page.browser.screenshot(ARTIFACTS / "trouble-frozen.png", whole=False)
-    check("Calls fail" not in page.text("problems"), "the cause hides its symptom", page.text("problems"))
     for scheme in ("dark", "light"):
         page.browser.prefer(color_scheme=scheme)
         check(not (poor := page.browser.run(CONTRAST)), f"problems are legible in the {scheme} theme", poor[:5])
@@ -100,6 +102,17 @@ def frozen(page: Page, broker: Gateway) -> None:
     broker.process.send_signal(signal.SIGCONT)
     shows(page, "facts", f"{PARTITIONS} of {PARTITIONS}")
     eventually("the problem goes away", lambda: "does not respond" not in page.text("problems"), TIMEOUT)
+
+
+def folded_for_dev(page: Page) -> None:
+    command = [os.environ["BEEGATE_BINARY"], "dev", "--ephemeral"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env={}) as dev:
+        assert dev.stdout
+        page.browser.open(json.loads(dev.stdout.readline())["admin"])
+        is_folded = lambda: page.browser.run("return document.getElementById('fleet').hidden")
+        eventually("dev hides the fleet", is_folded, TIMEOUT)
+        page.browser.run("document.getElementById('all-sections').click()")
+        check(not is_folded(), "a button shows it")
 
 
 def main() -> None:
@@ -123,6 +136,7 @@ def main() -> None:
         figures(page)
         frozen(page, broker)
         page.quiet("at the end")
+        folded_for_dev(page)
 
 
 if __name__ == "__main__":

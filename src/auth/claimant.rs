@@ -1,0 +1,32 @@
+//! Whose credentials a refused call claims to have.
+
+use crate::core::Refusal;
+use crate::core::credentials::{Credentials, bearer_token};
+use crate::core::jwt::Claims;
+use beegate_model::Millis;
+
+/// The claims in which identity providers name a caller.
+const NAMES: [&str; 4] = ["preferred_username", "client_id", "azp", "sub"];
+
+/// What credentials say about themselves. Nothing has verified it, so it may only label a refusal.
+#[derive(Debug)]
+pub struct Claimant {
+    /// The caller's possible names, the most readable first.
+    pub names: Vec<String>,
+    /// Whether it is a token that has expired.
+    pub is_expired: bool,
+}
+
+impl Claimant {
+    /// Reads an `authorization` header; `None` if it has neither a password nor a JWT.
+    #[must_use]
+    pub fn of(header: &[u8], wall: Millis) -> Option<Self> {
+        if let Ok(Credentials { user, .. }) = Credentials::parse(header) {
+            return Some(Self { names: vec![user], is_expired: false });
+        }
+        let claims = Claims::verified_elsewhere(bearer_token(header).unwrap_or(header)).ok()?;
+        let names =
+            NAMES.iter().filter_map(|name| claims.string(name)).map(str::to_owned).collect();
+        Some(Self { names, is_expired: claims.expiry(Millis(0), wall) == Err(Refusal::Expired) })
+    }
+}
