@@ -1,0 +1,29 @@
+//! Records why a call's credentials were refused, and whose they claim to be.
+
+use std::net::IpAddr;
+
+use beegate_actors::gateway::{Cause, Gateway};
+use beegate_auth::{Claimant, Refusal};
+use beegate_request_log::current;
+use beegate_runtime::clock::wall;
+
+pub(super) fn record(gateway: &Gateway, refusal: Refusal, header: &[u8], peer: Option<IpAddr>) {
+    let (failures, now) = (gateway.failures(), gateway.now());
+    match refusal.reason() {
+        "no-keys" | "tenants" => {
+            return failures.record(Cause::IdentityProvider, "", &refusal, now);
+        }
+        "unavailable" => return failures.record(Cause::RestApi, "", &refusal.rest_detail(), now),
+        "busy" => return failures.record(Cause::Other, "", &refusal, now),
+        _ => {}
+    }
+    let Some(Claimant { names, is_expired }) = Claimant::of(header, wall()) else { return };
+    let known = names.iter().find(|name| failures.was_accepted(name));
+    let Some(name) = known.or(names.first()) else { return };
+    // Some clients renew their token only after it was refused.
+    let cause = if known.is_some() && !is_expired { Cause::Revoked } else { Cause::Refused };
+    let refusal = if is_expired { Refusal::Expired } else { refusal };
+    let address = current(|call| call?.forwarded_for).or(peer);
+    let from = address.map(|address| format!(", from {address}")).unwrap_or_default();
+    failures.record(cause, name, &format_args!("{refusal}{from}"), now);
+}
