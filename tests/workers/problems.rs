@@ -155,3 +155,14 @@ async fn a_new_gateway_knows_that_older_jobs_have_no_worker() {
     until(&gateway, "/workers", |body| body["job_types"][0]["state"] == "no_worker").await;
     assert_eq!(gateway.metric("beegate_job_type_without_worker{type=\"pay\"}").await, 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failing_rest_api_is_reported_although_no_client_calls() {
+    static STATUS: AtomicU16 = AtomicU16::new(503);
+    let url = mock::serve(|_| Response::new(STATUS.load(Relaxed)));
+    let gateway =
+        Process::start(&[&format!("rest.reads_from={url}"), "authentication.mode=none"]).await;
+    reports(&gateway, "rest_api_down", "status 503").await;
+    STATUS.store(401, Relaxed);
+    clears(&gateway, "rest_api_down").await;
+}

@@ -82,6 +82,12 @@ pub(super) struct Peers {
     pub(super) problems: Arc<ArcSwap<Vec<Problem>>>,
 }
 
+/// How far a peer's clock is at least ahead. A correct one reads a time between the request and the
+/// response.
+fn clock_offset(reading: Millis, sent_at: Millis, received_at: Millis) -> Millis {
+    reading - reading.max(sent_at).min(received_at)
+}
+
 fn encode(message: &impl Serialize) -> Bytes {
     serde_json::to_vec(message).expect("messages have only strings as keys").into()
 }
@@ -226,8 +232,7 @@ impl Peers {
     pub(super) async fn report_of(&self, member: &FleetMember) -> Result<MemberReport, PeerError> {
         let sent_at = wall();
         let report: MemberReport = self.request(member, REPORT, encode(&())).await?;
-        // A correct clock reads a time between the request and the response.
-        let clock_offset = report.wall.map_or(Millis(0), |at| at - at.max(sent_at).min(wall()));
+        let clock_offset = report.wall.map_or(Millis(0), |at| clock_offset(at, sent_at, wall()));
         let host = self.address(member)?.host;
         let admin_url = report.admin.and_then(|AdminPort { address, tls }| {
             let is_local = host == self.messenger.endpoint().advertised().host;
@@ -314,5 +319,16 @@ impl Peers {
                 Err(error) => responder.error(format!("unreadable request: {error}")),
             }
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_response_is_not_taken_for_a_skewed_clock() {
+        let offset = |reading| clock_offset(Millis(reading), Millis(10_000), Millis(18_000)).0;
+        assert_eq!([4_000, 10_000, 18_000, 24_000].map(offset), [-6_000, 0, 0, 6_000]);
     }
 }
