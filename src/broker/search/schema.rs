@@ -22,6 +22,7 @@ const EXTRA: &str = r#"
     CREATE UNIQUE INDEX "variables by place" ON variables (scopeKey, name);
     CREATE INDEX "process versions" ON "process-definitions" (processDefinitionId, tenantId, version);
     CREATE INDEX "decision versions" ON "decision-definitions" (decisionDefinitionId, tenantId, version);
+    CREATE INDEX "open jobs" ON jobs (type) WHERE endTime IS NULL;
     CREATE TABLE partitions (partition INTEGER PRIMARY KEY) STRICT;
     CREATE TABLE told (partition INTEGER PRIMARY KEY, position INTEGER) STRICT;
     CREATE TABLE unfilled (name TEXT NOT NULL, "column" TEXT) STRICT;"#;

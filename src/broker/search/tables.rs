@@ -206,6 +206,14 @@ pub static JOBS: Table = Table {
         // Jobs of earlier releases have none.
         number("priority").computed("coalesce(t.priorityGiven, 0)"),
         number("priorityGiven").visibility(Visibility::Never),
+        // These two are beegate's own, for the gateway's count of open jobs.
+        flag("isSuspended").visibility(Visibility::Never).computed(
+            "EXISTS (SELECT 1 FROM \"process-instances\" p \
+             WHERE p.processInstanceKey = t.processInstanceKey AND p.state = 'SUSPENDED')",
+        ),
+        flag("isLatestOfType").visibility(Visibility::SortAndFilter).computed(
+            "t.jobKey IS (SELECT max(jobKey) FROM jobs WHERE type = t.type AND endTime IS NULL)",
+        ),
         text("tenantId"),
     ],
     indices: &["processInstanceKey"],
