@@ -76,7 +76,7 @@ impl Change {
                  t.state IN ('{states}')"
             ),
             Self::DeleteInstance => {
-                format!("t.processInstanceKey, {OF_INSTANCE} WHERE t.endDate IS NOT NULL")
+                format!("t.processInstanceKey, {OF_INSTANCE} WHERE 1")
             }
             Self::UpdateJob(_) => {
                 "t.jobKey, t.processInstanceKey, (SELECT p.rootProcessInstanceKey \
@@ -151,7 +151,9 @@ pub fn delete_history(
                 && caller.allows(Permission::new("RESOURCE", action), id)
         };
         let Some((tenant, _)) = row.optional()?.filter(is_permitted) else { continue };
-        let own = Condition::new(format!("t.{prefix}Key = ?"), [Value::Integer(resource.0)]);
+        let ended =
+            if change == Change::DeleteInstance { " AND t.endDate IS NOT NULL" } else { "" };
+        let own = Condition::new(format!("t.{prefix}Key = ?{ended}"), [Value::Integer(resource.0)]);
         let access = Access::of(Tenants::of(vec![tenant]));
         let mut batch = select(database, now, &access, &change, &own, None)?;
         let running = "SELECT 1 FROM \"process-instances\" WHERE processDefinitionKey = ? AND endDate IS NULL";

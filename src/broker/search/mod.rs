@@ -31,7 +31,7 @@ pub mod members;
 pub mod mirror;
 pub mod paging;
 mod phrases;
-mod progress;
+pub mod progress;
 pub mod query;
 pub mod readers;
 pub mod rebuild;

@@ -94,12 +94,16 @@ pub fn finish(
             if !is_pending {
                 continue;
             }
-            if item["operationType"] == "DELETE_DECISION_INSTANCE"
-                && !retention::has_decision(database, number("itemKey"))?
-            {
+            let key = number("itemKey");
+            let is_decision = item["operationType"] == "DELETE_DECISION_INSTANCE";
+            if is_decision && !retention::has_decision(database, key)? {
                 outcome = Outcome::Gone;
             }
-            entries.push(deletion);
+            if !is_decision && is_running(database, key)? {
+                outcome = Outcome::Failed(still_active(key));
+            } else {
+                entries.push(deletion);
+            }
         }
         *finished.entry(number("batchOperationKey")).or_default() += i64::from(is_pending);
         entries.push(match outcome {
@@ -116,6 +120,20 @@ pub fn finish(
         }
     }
     Ok(entries)
+}
+
+fn is_running(database: &Connection, instance: i64) -> rusqlite::Result<bool> {
+    let sql =
+        "SELECT 1 FROM \"process-instances\" WHERE processInstanceKey = ? AND endDate IS NULL";
+    database.prepare_cached(sql)?.exists([instance])
+}
+
+/// The reason why an instance that has not ended is not deleted.
+#[must_use]
+pub fn still_active(instance: i64) -> String {
+    format!(
+        "Expected to delete history for process instance with key '{instance}', but it is still active."
+    )
 }
 
 /// Whether an operation has more than `count` pending items.

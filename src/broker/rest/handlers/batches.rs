@@ -15,7 +15,7 @@ use crate::search::change::{Change, ElementMove, JobChanges, Migration};
 use crate::search::constants::INSTANCE_STATE;
 use crate::search::query::{Condition, Invalid};
 use crate::search::tables::{DECISION_INSTANCES, PROCESS_INSTANCES};
-use crate::search::{batches, filter, limits, mirror, retention};
+use crate::search::{batches, filter, limits, mirror, progress, retention};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -100,8 +100,7 @@ pub fn delete_instance(database: &Connection, call: &Call) -> ApiResult<Plan> {
     let key = call.key()?;
     let instance = Entity::of(&PROCESS_INSTANCES, call)?.read(database)?;
     if instance["endDate"].is_null() {
-        let detail = format!("Process instance {key} has not ended, so it cannot be deleted");
-        return Err(ApiError::Conflict(detail));
+        return Err(ApiError::Conflict(progress::still_active(key)));
     }
     Ok(Plan::Delete(mirror::delete_instance(key)))
 }
@@ -125,7 +124,7 @@ fn plan(
     let mut request = parse(&call.request.body)?;
     let change = take_change(&mut request).map_err(str::to_owned)?;
     check_no_other_change(&request).map_err(str::to_owned)?;
-    let mut filter = request.filter.unwrap_or_default();
+    let mut filter = request.filter.ok_or_else(|| "No filter provided.".to_owned())?;
     // Overridden fields must be valid too.
     filter::condition(change.table(), &filter)?;
     check_filter(&change, &filter)?;
@@ -182,7 +181,7 @@ fn is_overridden(change: &Change, field: &str) -> bool {
 fn check_filter(change: &Change, filter: &Map<String, Json>) -> Result<(), Invalid> {
     // An empty filter is more likely an error than a request to change everything.
     if is_blank_filter(filter) {
-        return Err("No filter provided.".to_owned());
+        return Err("At least one of filter criteria is required.".to_owned());
     }
     if *change != Change::Cancel {
         return Ok(());

@@ -2,6 +2,8 @@
 
 use super::*;
 
+const NO_CRITERIA: &str = "At least one of filter criteria is required.";
+
 fn key_of(outcome: &ApiResponse) -> Key {
     let ApiResponse::Json(json) = outcome else { panic!("{outcome:?}") };
     Key(json["batchOperationKey"].as_str().unwrap().parse().unwrap())
@@ -69,7 +71,7 @@ async fn an_invalid_batch_operation_is_refused_before_it_starts() {
     };
     let cancel = "process-instances/cancellation";
     assert_eq!(refused(cancel, json!({})).await, "No filter provided.");
-    assert_eq!(refused(cancel, json!({"filter": {}})).await, "No filter provided.");
+    assert_eq!(refused(cancel, json!({"filter": {}})).await, NO_CRITERIA);
     let wrong = json!({"filter": {"colour": "red"}});
     assert_eq!(refused(cancel, wrong).await, "filter.colour: there is no such property");
     let plan = json!({"filter": {"state": "ACTIVE"}, "moveInstructions": []});
@@ -134,7 +136,7 @@ fn operations() -> [(&'static str, Json, &'static [usize]); 7] {
         ("process-instances/incident-resolution", json!({}), &[0]),
         ("process-instances/migration", json!({"migrationPlan": plan}), &[0]),
         ("process-instances/modification", json!({"moveInstructions": moves}), &[0]),
-        ("process-instances/deletion", json!({}), &[2]),
+        ("process-instances/deletion", json!({}), &[0, 1, 2]),
     ]
 }
 
@@ -232,7 +234,7 @@ async fn a_filter_that_contradicts_its_batch_operation_or_selects_everything_is_
             json!({"tags": [], "variables": [], "$or": [], "businessId": null}),
             json!({"$or": [{}, {"processDefinitionId": "other"}]}),
         ] {
-            assert_eq!(refused(path, body.clone(), blank).await, "No filter provided.");
+            assert_eq!(refused(path, body.clone(), blank).await, NO_CRITERIA);
         }
         if !path.ends_with("cancellation") {
             continue;
