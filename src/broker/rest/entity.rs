@@ -9,7 +9,7 @@ use super::request::{ApiError, ApiResult};
 use crate::metadata::ClusterVariable;
 use crate::search::columns::{Kind, Table};
 use crate::search::paging;
-use crate::search::tables::{CLUSTER_VARIABLES, DECISION_REQUIREMENTS};
+use crate::search::tables::{CLUSTER_VARIABLES, DECISION_INSTANCES, DECISION_REQUIREMENTS};
 
 /// The rows of a table that have one value in a column.
 #[derive(Debug)]
@@ -22,11 +22,16 @@ pub struct Entity {
     pub id: String,
 }
 
+fn is_key_with_index(id: &str) -> bool {
+    id.split_once('-')
+        .is_some_and(|(key, index)| key.parse::<u64>().is_ok() && index.parse::<u64>().is_ok())
+}
+
 impl Entity {
     /// The entity of `table` in the path of a call.
     ///
     /// # Errors
-    /// Its key is not a number.
+    /// Its key is malformed.
     pub fn of(table: &'static Table, call: &Call) -> ApiResult<Self> {
         if table.name == CLUSTER_VARIABLES.name {
             let id = ClusterVariable::id(call.variable("tenantId"), call.id());
@@ -35,6 +40,12 @@ impl Entity {
         let entity = Self { table, column: call.id_name(), id: call.id().to_owned() };
         if entity.has_key() {
             call.key()?;
+        }
+        if entity.column == DECISION_INSTANCES.key && !is_key_with_index(&entity.id) {
+            let Self { column, id, .. } = entity;
+            return Err(ApiError::Invalid(format!(
+                "The provided {column} '{id}' is not a valid decision evaluation instance key."
+            )));
         }
         Ok(entity)
     }
@@ -62,7 +73,11 @@ impl Entity {
         };
         let capitalized = |word: &str| word[..1].to_uppercase() + &word[1..];
         let name = singular.split('-').map(capitalized).collect::<Vec<_>>().join(" ");
-        let by = if self.has_key() { "key" } else { "id" };
+        let by = match self.column {
+            "username" => "username",
+            _ if self.has_key() => "key",
+            _ => "id",
+        };
         ApiError::NotFound(format!("{name} with {by} '{}' not found", self.id))
     }
 }

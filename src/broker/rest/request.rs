@@ -72,6 +72,8 @@ pub enum ApiError {
     NoSuchPath,
     /// It conflicts with the current state.
     Conflict(String),
+    /// It would create an entity that exists.
+    AlreadyExists(String),
     /// A query failed.
     Database(rusqlite::Error),
     /// It cannot be served at the moment.
@@ -93,6 +95,7 @@ impl ApiError {
             Self::NotFound(detail) => (404, "NOT_FOUND", detail),
             Self::NoSuchPath => (404, "NOT_FOUND", format!("Nothing was found at /v2/{path}")),
             Self::Conflict(detail) => (409, "INVALID_STATE", detail),
+            Self::AlreadyExists(detail) => (409, "ALREADY_EXISTS", detail),
             Self::Database(error) => {
                 if error.sqlite_error_code() == Some(ErrorCode::OperationInterrupted) {
                     event!(Info, "search_interrupted", path = escaped(path));

@@ -92,7 +92,7 @@ async fn ids_that_are_words_of_other_paths_are_not_special() {
         assert!(matches!(send(&search, creation).await, ApiResponse::Created(_)), "{name}");
         let path = format!("users/{name}");
         let update = ApiRequest { method: Method::PUT, ..request(&path, &json!({"name": "New"})) };
-        let user = ApiResponse::Json(json!({"username": name, "name": "New", "email": null}));
+        let user = ApiResponse::Json(json!({"username": name, "name": "New", "email": ""}));
         assert_eq!(send(&search, update).await, user);
         assert_eq!(send(&search, request(&path, &Json::Null)).await, user);
     }

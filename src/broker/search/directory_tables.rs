@@ -53,7 +53,7 @@ pub static AUTHORIZATIONS: Table = Table {
         text("ownerId"),
         constant("ownerType", constants::OWNER_TYPE),
         constant("resourceType", constants::RESOURCE_TYPE),
-        text("resourceId"),
+        text("resourceId").completed("nullif(t.resourceId, '')"),
         text("resourcePropertyName"),
         json("permissionTypes"),
     ],

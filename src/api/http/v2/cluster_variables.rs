@@ -95,12 +95,11 @@ fn check_metadata(json: &str, violations: &mut Violations) -> Result<(), Unreada
         Ok(())
     })?;
     if !scalar {
-        violations.add("The values of metadata must be strings or numbers");
+        violations.add("Each value of metadata must be a string or a number");
     }
     if entries > METADATA_ENTRIES_MAX {
-        violations.add(format!(
-            "The provided metadata exceeds the limit of {METADATA_ENTRIES_MAX} entries"
-        ));
+        violations
+            .add(format!("The provided metadata must not exceed {METADATA_ENTRIES_MAX} entries"));
     }
     Ok(())
 }

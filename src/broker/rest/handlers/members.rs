@@ -7,16 +7,15 @@ use crate::metadata::EntityType;
 use crate::rest::call::Call;
 use crate::rest::request::ApiResult;
 use crate::search::members;
-use crate::search::tables::{GROUPS, ROLES};
 
 fn search(database: &Connection, call: &Call, member: EntityType) -> ApiResult {
-    let rows = |owner| members::rows(owner, call.id(), member);
-    match call.id_name() {
-        "groupId" => searches::rows_of(database, call, &GROUPS, rows(EntityType::Group)),
-        "roleId" => searches::rows_of(database, call, &ROLES, rows(EntityType::Role)),
-        // The API defines no 404 for the members of a tenant.
-        _ => searches::rows(database, call, rows(EntityType::Tenant)),
-    }
+    let owner = match call.id_name() {
+        "groupId" => EntityType::Group,
+        "roleId" => EntityType::Role,
+        _ => EntityType::Tenant,
+    };
+    // Camunda's API describes a 404 for an unknown group or role, but a cluster finds no members.
+    searches::rows(database, call, members::rows(owner, call.id(), member))
 }
 
 /// Searches its users.

@@ -32,10 +32,13 @@ pub fn create(backend: Backend<'_>, call: Call) -> BoxFuture<'_, ApiResult> {
     })
 }
 
-/// Changes the fields of a user that the request has.
+/// Replaces the name and the email address of a user, and its password if the request has one.
 pub fn update(backend: Backend<'_>, call: Call) -> BoxFuture<'_, ApiResult> {
     Box::pin(async move {
-        let request = parse(&call.request.body)?;
+        let mut request = parse(&call.request.body)?;
+        for name in ["name", "email"] {
+            request.insert(name.to_owned(), text(&request, name).unwrap_or_default().into());
+        }
         let user = store(backend, Change::Update, call.id(), &request).await?;
         Ok(ApiResponse::Json(to_json(&user)))
     })
@@ -84,12 +87,23 @@ fn parse(body: &[u8]) -> Result<Fields, Invalid> {
             return Err(format!("The value for {name} must be a string."));
         }
     }
+    if let Some(email) = text(&request, "email").filter(|email| !is_email(email)) {
+        return Err(format!("The provided email '{email}' is not valid."));
+    }
     Ok(request)
 }
 
-/// A field of a request, unless it is missing or empty.
+/// Checks only the shape of an address. Camunda also knows the top-level domains.
+fn is_email(text: &str) -> bool {
+    text.rsplit_once('@').is_some_and(|(mailbox, domain)| {
+        let is_label = |label: &str| !label.is_empty() && !label.contains(' ');
+        !mailbox.is_empty() && domain.contains('.') && domain.split('.').all(is_label)
+    })
+}
+
+/// A field of a request, unless it is missing or blank.
 fn text(request: &Fields, name: &str) -> Option<String> {
-    optional_text(request, name).filter(|text| !text.is_empty())
+    optional_text(request, name).filter(|text| !text.trim().is_empty())
 }
 
 /// Checks a user name by the gateway's rule for ids.
@@ -137,7 +151,7 @@ async fn store(
     let change = change(Item::User(user.clone()));
     metadata.change(change.clone()).await.map_err(|error| match error {
         DirectoryError::Unavailable(reason) => reason.into(),
-        DirectoryError::AlreadyExists => ApiError::Conflict(error.rejection(&change).1),
+        DirectoryError::AlreadyExists => ApiError::AlreadyExists(error.rejection(&change).1),
         _ => ApiError::NotFound(error.rejection(&change).1),
     })?;
     Ok(metadata.current().user(name).cloned().unwrap_or(user))

@@ -45,7 +45,7 @@ async fn the_parts_of_a_missing_entity_are_not_found() {
         ("process-definitions/1/form", Json::Null, "Process Definition with key '1'"),
         ("process-instances/1/call-hierarchy", Json::Null, "Process Instance with key '1'"),
         ("element-instances/1/incidents/search", json!({}), "Element Instance with key '1'"),
-        ("groups/a%40b/users/search", json!({}), "Group with id 'a@b'"),
+        ("groups/a%40b", Json::Null, "Group with id 'a@b'"),
     ] {
         assert_eq!(problem(fixture.query(path, body).await), (404, format!("{detail} not found")));
     }

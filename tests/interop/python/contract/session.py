@@ -87,6 +87,9 @@ class Session:
                 missing = "1-1" if "evaluation_instance" in first else MISSING_KEY if "key" in first else "missing"
                 # Without a documented 404, the result is empty or the request is refused.
                 expected = {404} if 404 in operation.statuses else {200, 400, 404}
+                # Camunda's own tests expect an empty result here, although a 404 is documented.
+                if operation.name.endswith(("_for_group", "_for_role")):
+                    expected = {200}
                 self.send(replace(call, ids=(missing, *call.ids[1:])), expected)
             if call.body is not None and operation.name not in IGNORE_THEIR_BODY:
                 self.send(replace(call, malformed=True), {400})
