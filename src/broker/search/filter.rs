@@ -144,7 +144,8 @@ fn one(table: &Table, name: &str, requested: &Json) -> Result<Condition, Invalid
         ("user-tasks", "candidateUser") => listed("t.candidateUsers", Kind::Text, requested),
         ("process-instances", "errorMessage") => {
             let message = error_message("i.errorMessage", requested, Like::WordOrWhole)?;
-            Ok(related("incidents i", ACTIVE_INCIDENTS, requested, message))
+            // As in Camunda, even `$exists: false` requires an incident.
+            Ok(exists("incidents i", ACTIVE_INCIDENTS, message))
         }
         ("process-instances", "hasRetriesLeft") => {
             // A job's own flag stays set after it has recovered.

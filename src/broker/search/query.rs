@@ -226,6 +226,11 @@ impl SearchRequest {
             };
             columns.push((column.sql(), descending));
         }
+        if table.name == "global-task-listeners" {
+            // Their default order is that of their execution.
+            columns
+                .extend([("t.afterNonGlobal".to_owned(), false), ("t.priority".to_owned(), true)]);
+        }
         columns.push((format!("t.\"{}\"", table.key), false));
         let page = self.page.take().unwrap_or_default();
         let given = [page.from.is_some(), page.after.is_some(), page.before.is_some()];

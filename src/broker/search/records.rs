@@ -452,6 +452,11 @@ fn start_event(
     let sql = "INSERT INTO waits VALUES (-?1, ?2, ?3, ?4, ?1) ON CONFLICT DO NOTHING";
     let values = params![process_instance.0, &*address.name, event, definition.key.0];
     database.prepare_cached(sql)?.execute(values)?;
+    let subscription = derived_key(definition.key, event);
+    // Another partition may already have reported its deletion.
+    let sql = "UPDATE \"message-subscriptions\" SET messageSubscriptionState = 'CORRELATED', \
+        lastUpdatedDate = ? WHERE messageSubscriptionKey = ? AND messageSubscriptionState <> 'DELETED'";
+    database.prepare_cached(sql)?.execute(params![at.0, subscription.0])?;
     Row::new(&CORRELATED_MESSAGES, format!("{}-{}", definition.key, message.key))
         .set("correlationKey", &*address.correlation_key)
         .set("correlationTime", at)
@@ -460,7 +465,7 @@ fn start_event(
         .set("partitionId", i32::from(partition.0))
         .set("processDefinitionId", definition.process_id())
         .set("processInstanceKey", *process_instance)
-        .set("subscriptionKey", derived_key(definition.key, event))
+        .set("subscriptionKey", subscription)
         .set("tenantId", &*address.tenant)
         .put(database)
 }

@@ -86,31 +86,30 @@ fn counts() -> String {
     )
 }
 
-/// The rows of [`BY_PROCESS`].
+/// The rows of [`BY_PROCESS`], for the processes that have active instances.
 pub fn by_process() -> Rows<'static> {
     let sql = format!(
         "SELECT d.processDefinitionId, d.tenantId, (SELECT l.name FROM \"process-definitions\" l \
          WHERE l.processDefinitionId = d.processDefinitionId AND l.tenantId = d.tenantId \
          ORDER BY l.version DESC LIMIT 1) AS latestProcessDefinitionName, \
          count(*) > 1 AS hasMultipleVersions, \
-         coalesce(sum(c.active - c.troubled), 0) AS activeInstancesWithoutIncidentCount, \
-         coalesce(sum(c.troubled), 0) AS activeInstancesWithIncidentCount \
+         sum(c.active - c.troubled) AS activeInstancesWithoutIncidentCount, \
+         sum(c.troubled) AS activeInstancesWithIncidentCount \
          FROM \"process-definitions\" d LEFT JOIN ({}) c ON c.definition = d.processDefinitionKey \
-         WHERE d.state = 'ACTIVE' GROUP BY d.processDefinitionId, d.tenantId",
+         WHERE d.state <> 'DELETED' GROUP BY d.processDefinitionId, d.tenantId HAVING sum(c.active) > 0",
         counts()
     );
     rows(&BY_PROCESS, sql, Vec::new())
 }
 
-/// The rows of [`BY_VERSION`].
+/// The rows of [`BY_VERSION`], for the versions that have active instances.
 pub fn by_version() -> Rows<'static> {
     let sql = format!(
         "SELECT d.processDefinitionId, d.processDefinitionKey, d.name AS processDefinitionName, \
          d.tenantId, d.version AS processDefinitionVersion, \
-         coalesce(c.active - c.troubled, 0) AS activeInstancesWithoutIncidentCount, \
-         coalesce(c.troubled, 0) AS activeInstancesWithIncidentCount \
-         FROM \"process-definitions\" d LEFT JOIN ({}) c ON c.definition = d.processDefinitionKey \
-         WHERE d.state = 'ACTIVE'",
+         c.active - c.troubled AS activeInstancesWithoutIncidentCount, \
+         c.troubled AS activeInstancesWithIncidentCount \
+         FROM \"process-definitions\" d JOIN ({}) c ON c.definition = d.processDefinitionKey",
         counts()
     );
     rows(&BY_VERSION, sql, Vec::new())

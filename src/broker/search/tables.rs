@@ -248,7 +248,7 @@ pub static USER_TASKS: Table = Table {
     key: "userTaskKey",
     columns: &[
         key("userTaskKey"),
-        text("name"),
+        text("name").completed("coalesce(t.name, t.elementId)"),
         constant("state", constants::TASK_STATE),
         text("assignee"),
         text("elementId"),

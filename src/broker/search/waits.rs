@@ -87,7 +87,8 @@ pub fn insert(
 ) -> rusqlite::Result<()> {
     let details = match what {
         Awaited::Timer { due, repetitions } => {
-            json!({"waitStateType": "TIMER", "dueDate": due.0, "repetitions": repetitions})
+            // The API also counts the firing that is due.
+            json!({"waitStateType": "TIMER", "dueDate": due.0, "repetitions": repetitions + 1})
         }
         Awaited::Signal(name) => json!({"waitStateType": "SIGNAL", "signalName": &**name}),
         Awaited::Condition { expression, events } => {

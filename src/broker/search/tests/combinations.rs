@@ -89,7 +89,7 @@ async fn an_incident_marks_everything_that_it_blocks() {
         (json!({"$in": ["other", "answer but got"]}), 1),
         (json!({"$neq": "an answer"}), 0),
         (json!({"$exists": true}), 1),
-        (json!({"$exists": false}), 5),
+        (json!({"$exists": false}), 0),
     ] {
         let items = fixture.matching("process-instances", json!({"errorMessage": message})).await;
         assert_eq!(items.len(), found, "{message}");

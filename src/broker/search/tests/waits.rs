@@ -54,7 +54,7 @@ async fn each_wait_state_is_listed_with_its_details_until_it_ends() {
         ["person", "USER_TASK", {"waitStateType": "USER_TASK", "dueDate": "2027-02-01T00:00:00.000Z"}],
         ["signal", "INTERMEDIATE_CATCH_EVENT", {"waitStateType": "SIGNAL", "signalName": "go"}],
         ["timer", "INTERMEDIATE_CATCH_EVENT",
-         {"waitStateType": "TIMER", "dueDate": fixture.now + 60_000, "repetitions": 0}],
+         {"waitStateType": "TIMER", "dueDate": fixture.now + 60_000, "repetitions": 1}],
     ]);
     assert_eq!(json!(visibility), expected);
     assert_eq!(waits[0]["bpmnProcessId"], "all");

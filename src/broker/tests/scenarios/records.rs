@@ -221,7 +221,7 @@ fn the_start_subscriptions_of_the_latest_version_are_open() {
         world.index.items("message-subscriptions", &format!("messageSubscriptionState = '{state}'"))
     };
     assert_eq!(found("DELETED")[0]["processDefinitionVersion"], 1);
-    let [open] = &found("CREATED")[..] else { panic!("not one subscription") };
+    let [open] = &found("CORRELATED")[..] else { panic!("not one subscription") };
     let expected = json!({
         "messageSubscriptionType": "START_EVENT", "elementId": "s", "messageName": "order",
         "processDefinitionVersion": 2, "processInstanceKey": null, "tenantId": TENANT,
