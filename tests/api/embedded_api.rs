@@ -33,7 +33,7 @@ async fn post(to: SocketAddr, path: &str, body: Value) -> Response {
     Request::new("POST", path).json(&body.to_string()).send(to).await
 }
 
-fn upload(path: &str, field: &str, file: &str, content: &str) -> Request {
+pub fn upload(path: &str, field: &str, file: &str, content: &str) -> Request {
     let mut request =
         Request::new("POST", path).header("Content-Type", "multipart/form-data; boundary=b");
     let head =

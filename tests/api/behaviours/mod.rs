@@ -2,17 +2,22 @@
 //!
 //! A row is `METHOD PATH [BODY] => STATUS [EXPECTED]`. The expected value is a part of the problem's
 //! detail, or JSON whose objects may omit properties. There, a new `"@name"` captures a key for later
-//! rows. `AWAIT` repeats a GET until it matches, and `DEPLOY ID ELEMENTS` deploys a process.
+//! rows; no name may start with another. There are four more kinds of row:
+//!
+//! - `AWAIT` repeats a GET until it matches.
+//! - `FIND COLLECTION FILTER => FIELD VALUES` compares one field of all items found, in any order.
+//! - `DEPLOY ID ELEMENTS [| MESSAGES AND SIGNALS]` deploys a process.
+//! - `UPLOAD FILE CONTENT` deploys another resource.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use beegate::config::{Config, MappingMode};
+use beegate::config::{CamundaVersion, Config, MappingMode};
 use harness::TEST_TIMEOUT;
 use serde_json::Value;
 
-use crate::embedded_api::{deploy, embedded};
+use crate::embedded_api::{deploy, embedded, upload};
 use crate::fixture::process;
 use crate::http::Request;
 
@@ -42,23 +47,48 @@ fn first_word(text: &str) -> (&str, &str) {
     text.split_once(' ').unwrap_or((text, ""))
 }
 
+/// Executes a search, and returns the response unless its items have the expected values.
+async fn unexpected_items(to: SocketAddr, search: &str, outcome: &str) -> Option<String> {
+    let ((collection, filter), (field, values)) = (first_word(search), first_word(outcome));
+    let request = Request::new("POST", &format!("/v2/{collection}/search"));
+    let response = request.json(&format!(r#"{{"filter": {filter}}}"#)).send(to).await;
+    let Value::Array(items) = response.json()["items"].take() else { return Some(response.body) };
+    let mut actual = Vec::from_iter(items.iter().map(|item| item[field].clone()));
+    let mut expected: Vec<Value> = serde_json::from_str(values).expect("a list");
+    actual.sort_by_key(Value::to_string);
+    expected.sort_by_key(Value::to_string);
+    (actual != expected).then_some(response.body)
+}
+
 /// Executes a row, and returns the response if it is not as expected.
 async fn mismatch(to: SocketAddr, row: &str, keys: &mut Keys) -> Option<String> {
     let row = keys.iter().fold(row.to_owned(), |row, (name, key)| row.replace(name, key));
     let (method, rest) = first_word(&row);
     if method == "DEPLOY" {
         let (id, elements) = first_word(rest);
-        deploy(to, &process(id, elements)).await;
+        let (elements, roots) = elements.split_once(" | ").unwrap_or((elements, ""));
+        deploy(to, &process(id, elements).replace("</process>", &format!("</process>{roots}")))
+            .await;
         return None;
     }
+    if method == "UPLOAD" {
+        let (file, content) = first_word(rest);
+        let response = upload("/v2/deployments", "resources", file, content).send(to).await;
+        return (response.status != 200).then(|| format!("* {row}\n  {}", response.body));
+    }
     let (request, outcome) = rest.split_once(" => ").expect("an outcome");
+    if method == "FIND" {
+        return unexpected_items(to, request, outcome)
+            .await
+            .map(|body| format!("* {row}\n  {body}"));
+    }
     let ((path, body), (status, expected)) = (first_word(request), first_word(outcome));
     let started = Instant::now();
     loop {
         let request = Request::new(&method.replace("AWAIT", "GET"), &format!("/v2/{path}"));
         let response = if body.is_empty() { request } else { request.json(body) }.send(to).await;
         let is_expected = response.status.to_string() == status
-            && if expected.starts_with('{') {
+            && if expected.starts_with(['{', '[']) {
                 matches(&serde_json::from_str(expected).expect("JSON"), &response.json(), keys)
             } else {
                 response.body.contains(expected)
@@ -72,6 +102,12 @@ async fn mismatch(to: SocketAddr, row: &str, keys: &mut Keys) -> Option<String> 
 }
 
 async fn check(table: &str, configure: fn(&mut Config)) {
+    let configure = |config: &mut Config| {
+        // Subscriptions and signals reach other partitions only after the response.
+        config.broker.partitions = 1;
+        config.broker.camunda_version = CamundaVersion::V8_10;
+        configure(config);
+    };
     embedded(configure, async |to| {
         let (mut keys, mut mismatches) = (Keys::new(), Vec::new());
         for row in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
@@ -98,9 +134,23 @@ async fn searches_are_those_of_camunda() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn decisions_are_those_of_camunda() {
+    check(include_str!("decisions.txt"), |_| ()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn statistics_are_those_of_camunda() {
+    check(include_str!("statistics.txt"), |_| ()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn waits_are_those_of_camunda() {
+    check(include_str!("waits.txt"), |_| ()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_options_reach_the_engine() {
     check(include_str!("options.txt"), |config| {
-        config.broker.partitions = 1;
         config.broker.input_mappings = MappingMode::Ordered;
         config.broker.unique_business_ids = true;
     })
