@@ -99,14 +99,14 @@ impl Call<'_> {
     ) -> Result<HttpResponse, Failure> {
         let query = Query::<Parameters>::from_query(self.request.query_string());
         let given = query.map_err(|_| Problem::bad_request("Failed to read request"))?.into_inner();
-        let id = id.map(decoded).transpose()?.unwrap_or_default();
+        let id = id.map(decoded).transpose()?.or(given.document_id).unwrap_or_default();
         self.check_store(given.store_id.as_deref(), action)?;
         self.check_permission(action).await?;
         let tenant = given.tenant_id.as_deref();
-        match action {
+        let outcome = match action {
             DocumentAction::Create => {
                 let tenant = tenants::for_new(self.caller, tenant)?;
-                self.create(payload, tenant, given.document_id).await
+                self.create(payload, tenant, &id).await
             }
             DocumentAction::CreateBatch => {
                 let tenant = tenants::for_new(self.caller, tenant)?;
@@ -118,11 +118,25 @@ impl Call<'_> {
             }
             DocumentAction::Delete => {
                 let tenants = tenants::for_lookup(self.caller, tenant)?;
-                self.delete(tenants, &id).await?;
-                Ok(HttpResponse::NoContent().finish())
+                let deleted = self.delete(tenants, &id).await;
+                deleted.map(|()| HttpResponse::NoContent().finish()).map_err(Failure::from)
             }
             DocumentAction::Link => Err(self.link(payload).await),
-        }
+        };
+        outcome.map_err(|failure| self.with_id(failure, &id))
+    }
+
+    /// Names the document in a failure, in Camunda's words.
+    fn with_id(&self, failure: Failure, id: &str) -> Failure {
+        let (status, title, reason) = match failure {
+            // 8.6 has no detail here, but the newer API requires one.
+            Failure::Store(StoreError::NotFound) if self.keys() == KeyForm::String => {
+                (StatusCode::NOT_FOUND, NOT_FOUND, "not found")
+            }
+            Failure::Store(StoreError::Exists) => (StatusCode::CONFLICT, EXISTS, "already exists"),
+            other => return other,
+        };
+        Problem::new(status, title, format!("Document with id '{id}' {reason}")).into()
     }
 
     /// If the cluster verified the caller, requires the permission that its own store would.
@@ -152,6 +166,10 @@ impl Call<'_> {
                 let detail = "Failed to get document content";
                 Err(Problem::new(StatusCode::INTERNAL_SERVER_ERROR, FETCH_FAILED, detail).into())
             }
+            Some(wanted) if self.keys() == KeyForm::String => {
+                let detail = format!("Document store with id '{wanted}' does not exist");
+                Err(Problem::bad_request(detail).into())
+            }
             Some(wanted) => {
                 Err(Problem::bad_request(format!("No such document store: {wanted}")).into())
             }
@@ -162,10 +180,9 @@ impl Call<'_> {
         &self,
         payload: Payload,
         tenant: String,
-        id: Option<String>,
+        id: &str,
     ) -> Result<HttpResponse, Failure> {
-        let id = id.filter(|id| !id.is_empty());
-        if id.as_ref().is_some_and(|id| id.len() > ID_MAX) {
+        if id.len() > ID_MAX {
             let detail = format!("The value for documentId must be at most {ID_MAX} bytes long.");
             return Err(Problem::invalid(detail).into());
         }
@@ -174,6 +191,7 @@ impl Call<'_> {
             return Err(StoreError::TooLarge(self.store.document_max()).into());
         }
         let (draft, metadata) = upload::one(headers, payload, self.store).await?;
+        let id = (!id.is_empty()).then(|| id.to_owned());
         let stored = self.store(draft, tenant, id, metadata).await?;
         let out = object(0, self.style(), |o| self.reference(o, &stored)).map_err(Problem::from)?;
         Ok(HttpResponse::Created().content_type(self.media_type()).body(out))
@@ -287,8 +305,9 @@ impl Call<'_> {
         hash: Option<&str>,
     ) -> Result<HttpResponse, Failure> {
         let Document { info, content } = self.find(tenants, id).await?;
-        if hash.is_some_and(|hash| !hash.eq_ignore_ascii_case(&info.hash)) {
-            let detail = "The document does not match the given content hash";
+        if let Some(hash) = hash.filter(|hash| !hash.eq_ignore_ascii_case(&info.hash)) {
+            let detail =
+                format!("Document hash for document {id} doesn't match the provided hash {hash}");
             return Err(Problem::new(StatusCode::BAD_REQUEST, HASH_MISMATCH, detail).into());
         }
         let name = info.metadata.file_name.unwrap_or_else(|| "document".to_owned());
@@ -360,11 +379,6 @@ impl Call<'_> {
                 Failure::Problem(problem) => problem.response(path),
                 Failure::Store(StoreError::TooLarge(_)) if emulate_8_6 => {
                     HttpResponse::PayloadTooLarge().finish()
-                }
-                // 8.6 has no detail here, but the newer API requires one.
-                Failure::Store(StoreError::NotFound) if self.keys() == KeyForm::String => {
-                    let detail = "There is no such document";
-                    Problem::new(StatusCode::NOT_FOUND, NOT_FOUND, detail).response(path)
                 }
                 Failure::Store(error) => problem_of(error).response(path),
                 Failure::Upload(MultipartError::Payload(
