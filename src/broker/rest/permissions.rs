@@ -152,6 +152,10 @@ impl Rule {
             return Ok(());
         }
         match Visible::new(access, self.rows).hides(database, table, column, &id)? {
+            // A deletion is a command, so Camunda's engine refuses it.
+            Some(Hidden::Permission(permission)) if permission.action.starts_with("DELETE") => {
+                Err(ApiError::Forbidden(permission.missing("")))
+            }
             Some(Hidden::Permission(permission)) => Err(denied(permission)),
             Some(Hidden::Tenant) => Err(ApiError::Forbidden("Tenant access was denied".to_owned())),
             None => Ok(()),

@@ -26,6 +26,17 @@ async fn status(client: &Client<'_>) -> u16 {
 }
 
 #[tokio::test]
+async fn an_existing_user_cannot_become_the_first_administrator() {
+    let system = System::start(ENFORCED).await;
+    let anybody = system.front.with(String::new());
+    let ann = json!({"username": "ann", "password": PASSWORD});
+    anybody.must("POST /v2/setup/user", &ann).await;
+    system.user("ann").must("DELETE /v2/roles/admin/users/ann", "").await;
+    let again = anybody.call("POST /v2/setup/user", &ann).await;
+    assert!(again.status == 403 && again.body.contains("already exists"), "{again:?}");
+}
+
+#[tokio::test]
 async fn stored_users_log_in_and_changes_apply_at_once() {
     let system = System::start(ENFORCED).await;
     let (anybody, ann) = (system.front.with(String::new()), system.user("ann"));

@@ -122,6 +122,10 @@ async fn refusals_are_worded_as_by_camunda() {
     let lookup = detail("pat", "GET /v2/process-instances/{processInstanceKey}", json!({})).await;
     assert_eq!(lookup, (403, expected.to_owned()));
     assert_eq!(detail("pat", "GET /v2/process-instances/1", json!({})).await.0, 404);
+    let deletion = "POST /v2/process-instances/{processInstanceKey}/deletion";
+    let (status, deletion) = detail("reader", deletion, json!({})).await;
+    let expected = "Insufficient permissions to perform operation 'DELETE_PROCESS_INSTANCE'";
+    assert!(status == 403 && deletion.contains(expected), "{deletion}");
     let (status, publish) =
         detail("ann", "POST /v2/messages/publication", json!({"name": "m", "tenantId": "b"})).await;
     assert!(

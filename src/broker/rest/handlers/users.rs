@@ -68,7 +68,10 @@ pub fn create_first_administrator(backend: Backend<'_>, call: Call) -> BoxFuture
                  ask your admin to create a new user with the 'admin' role.",
             );
         }
-        let user = create_user(backend, &call).await?;
+        let user = match create_user(backend, &call).await {
+            Err(ApiError::AlreadyExists(detail)) => return forbidden(&detail),
+            created => created?,
+        };
         let owner = EntityType::Role.with_id(ADMIN);
         let membership = Membership { owner, member: EntityType::User.with_id(&user.username) };
         if let Err(error) = metadata.change(Change::Create(Item::Membership(membership))).await {
