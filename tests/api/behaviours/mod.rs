@@ -2,10 +2,12 @@
 //!
 //! A row is `METHOD PATH [BODY] => STATUS [EXPECTED]`. The expected value is a part of the problem's
 //! detail, or JSON whose objects may omit properties. There, a new `"@name"` captures a key for later
-//! rows; no name may start with another. There are four more kinds of row:
+//! rows; no name may start with another. `@long` is a text that searches truncate. Other kinds of row:
 //!
 //! - `AWAIT` repeats a GET until it matches.
 //! - `FIND COLLECTION FILTER => FIELD VALUES` compares one field of all items found, in any order.
+//! - `SORT COLLECTION => FIELDS` sorts by each field, in both directions.
+//! - `STORE` is a POST that uploads its body as a file.
 //! - `DEPLOY ID ELEMENTS [| MESSAGES AND SIGNALS]` deploys a process.
 //! - `UPLOAD FILE CONTENT` deploys another resource.
 
@@ -15,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use beegate::config::{CamundaVersion, Config, MappingMode};
 use harness::TEST_TIMEOUT;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::embedded_api::{deploy, embedded, upload};
 use crate::fixture::process;
@@ -60,6 +62,26 @@ async fn unexpected_items(to: SocketAddr, search: &str, outcome: &str) -> Option
     (actual != expected).then_some(response.body)
 }
 
+/// Sorts by each field, and returns the first response that is out of order.
+async fn unsorted_items(to: SocketAddr, collection: &str, fields: &str) -> Option<String> {
+    for (field, order) in fields.split(' ').flat_map(|field| [(field, "ASC"), (field, "DESC")]) {
+        let body = json!({"sort": [{"field": field, "order": order}]}).to_string();
+        let request = Request::new("POST", &format!("/v2/{collection}/search"));
+        let response = request.json(&body).send(to).await.json();
+        let items = response["items"].as_array().into_iter().flatten();
+        let present = items.map(|item| &item[field]).filter(|value| !value.is_null());
+        // The keys of three partitions have the same length, so they compare as text.
+        let mut values = Vec::from_iter(present.map(|value| (value.as_i64(), value.as_str())));
+        if order == "DESC" {
+            values.reverse();
+        }
+        if values.len() < 2 || !values.is_sorted() {
+            return Some(format!("{field} {order}: {response}"));
+        }
+    }
+    None
+}
+
 /// Executes a row, and returns the response if it is not as expected.
 async fn mismatch(to: SocketAddr, row: &str, keys: &mut Keys) -> Option<String> {
     let row = keys.iter().fold(row.to_owned(), |row, (name, key)| row.replace(name, key));
@@ -82,11 +104,20 @@ async fn mismatch(to: SocketAddr, row: &str, keys: &mut Keys) -> Option<String> 
             .await
             .map(|body| format!("* {row}\n  {body}"));
     }
+    if method == "SORT" {
+        return unsorted_items(to, request, outcome).await.map(|body| format!("* {row}\n  {body}"));
+    }
     let ((path, body), (status, expected)) = (first_word(request), first_word(outcome));
     let started = Instant::now();
+    let path = format!("/v2/{path}");
+    let request = match method {
+        "AWAIT" => Request::new("GET", &path),
+        "STORE" => upload(&path, "file", "a.txt", body),
+        _ if body.is_empty() => Request::new(method, &path),
+        _ => Request::new(method, &path).json(body),
+    };
     loop {
-        let request = Request::new(&method.replace("AWAIT", "GET"), &format!("/v2/{path}"));
-        let response = if body.is_empty() { request } else { request.json(body) }.send(to).await;
+        let response = request.send(to).await;
         let is_expected = response.status.to_string() == status
             && if expected.starts_with(['{', '[']) {
                 matches(&serde_json::from_str(expected).expect("JSON"), &response.json(), keys)
@@ -103,13 +134,13 @@ async fn mismatch(to: SocketAddr, row: &str, keys: &mut Keys) -> Option<String> 
 
 async fn check(table: &str, configure: fn(&mut Config)) {
     let configure = |config: &mut Config| {
-        // Subscriptions and signals reach other partitions only after the response.
-        config.broker.partitions = 1;
+        config.broker.partitions = 3;
         config.broker.camunda_version = CamundaVersion::V8_10;
         configure(config);
     };
     embedded(configure, async |to| {
-        let (mut keys, mut mismatches) = (Keys::new(), Vec::new());
+        let mut keys = Keys::from([("@long".to_owned(), "x".repeat(9000))]);
+        let mut mismatches = Vec::new();
         for row in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
             mismatches.extend(mismatch(to, row, &mut keys).await);
         }
@@ -145,7 +176,24 @@ async fn statistics_are_those_of_camunda() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waits_are_those_of_camunda() {
-    check(include_str!("waits.txt"), |_| ()).await;
+    // Subscriptions and signals reach other partitions only after the response.
+    check(include_str!("waits.txt"), |config| config.broker.partitions = 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn variables_are_those_of_camunda() {
+    check(include_str!("variables.txt"), |_| ()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn definitions_are_those_of_camunda() {
+    // A deletion reaches other partitions only after the response.
+    check(include_str!("definitions.txt"), |config| config.broker.partitions = 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn documents_are_those_of_camunda() {
+    check(include_str!("documents.txt"), |_| ()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -155,4 +203,9 @@ async fn the_options_reach_the_engine() {
         config.broker.unique_business_ids = true;
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn agents_are_those_of_camunda() {
+    check(include_str!("agents.txt"), |_| ()).await;
 }
