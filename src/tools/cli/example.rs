@@ -1,0 +1,33 @@
+//! `beegate example`: prints a small process, or writes it with its test cases.
+
+use std::fs;
+use std::path::Path;
+use std::process::ExitCode;
+
+use crate::error::CallError;
+use crate::output::{print, printable};
+
+const MODEL: &str = include_str!("order.bpmn");
+const PROJECT: [(&str, &str); 2] =
+    [("order.bpmn", MODEL), ("order.test.json", include_str!("order.test.json"))];
+
+pub(super) fn run(folder: Option<&Path>) -> ExitCode {
+    match folder.map_or_else(|| Ok(MODEL.to_owned()), write_project) {
+        Ok(text) => print(text),
+        Err(error) => return error.report(),
+    }
+    ExitCode::SUCCESS
+}
+
+fn write_project(folder: &Path) -> Result<String, CallError> {
+    let files = PROJECT.map(|(name, content)| (folder.join(name), content));
+    if let Some((path, _)) = files.iter().find(|(path, _)| path.symlink_metadata().is_ok()) {
+        return Err(CallError::file(path, "it exists already; name another folder"));
+    }
+    fs::create_dir_all(folder).map_err(|error| CallError::file(folder, error))?;
+    for (path, content) in &files {
+        fs::write(path, content).map_err(|error| CallError::file(path, error))?;
+    }
+    let folder = printable(&folder.display().to_string());
+    Ok(format!("wrote order.bpmn and order.test.json; `beegate test {folder}` runs the cases"))
+}
