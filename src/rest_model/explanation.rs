@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::items::{Found, PublishedMessage, Timer, VariableChange};
+pub use crate::reads::{NullResult, Read, Reads};
 use crate::tree::Tree;
 use crate::{Json, Key, Whole};
 
@@ -54,24 +55,6 @@ pub struct Flow {
     pub failure: Option<String>,
     #[serde(flatten)]
     pub reads: Reads,
-}
-
-/// The variables that an expression read, and its warnings.
-#[derive(Debug, Default, Deserialize, Serialize, JsonSchema)]
-#[serde(default)]
-pub struct Reads {
-    pub variables: Vec<Read>,
-    pub warnings: Vec<String>,
-}
-
-#[derive(Debug, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct Read {
-    pub name: String,
-    /// JSON; null if there is no such variable.
-    pub value: Option<String>,
-    pub is_truncated: bool,
-    pub similar_name: Option<String>,
 }
 
 /// A decision as its lookup or the response to an evaluation has it.

@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::items::{Element, Incident, Instance, Job, State, UserTask};
+use crate::reads::NullResult;
 use crate::{Key, Whole};
 
 /// An instance with its elements and the instances that they called.
@@ -39,6 +40,9 @@ pub struct Node {
     pub user_task: Option<Whole<UserTask>>,
     pub incidents: Vec<Whole<Incident>>,
     pub waits: Vec<Wait>,
+    /// Only the embedded broker records them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nulls: Vec<NullResult>,
 }
 
 /// The name of an element on one line, or its id if it has none.
@@ -70,6 +74,7 @@ impl From<Element> for Node {
             user_task: None,
             incidents: Vec::new(),
             waits: Vec::new(),
+            nulls: Vec::new(),
         }
     }
 }

@@ -2,9 +2,10 @@
 
 use super::terminal::{cell, shortened, table};
 use beegate_rest_model::explanation::{
-    Decision, ExplainedDecision, Explanation, Facts, Flow, Reads,
+    Decision, ExplainedDecision, Explanation, Facts, Flow, NullResult, Reads,
 };
 use beegate_rest_model::items::{Found, VariableChange};
+use beegate_rest_model::tree::Node;
 use beegate_rest_model::{Object, object};
 
 /// Maximum number of characters of a value in the history of variables.
@@ -58,11 +59,24 @@ pub(crate) fn flow(flow: &Flow) -> String {
     let why = match (&flow.condition, &flow.failure) {
         (None, _) if flow.is_default => "the default flow".to_owned(),
         (None, _) => "no condition".to_owned(),
+        (condition, None) if !flow.is_taken && flow.result.as_deref() == Some("true") => {
+            format!("{} is true, but another condition came first or failed", cell(condition))
+        }
         (condition, None) => format!("{} is {}", cell(condition), cell(&flow.result)),
         (_, failure) => cell(failure),
     };
     let target = cell(&flow.target_element_id);
     format!("  to {target}, {verdict}: {why}\n{}", reads(&flow.reads, "    "))
+}
+
+/// The lines that say why the scripts and mappings of an element gave null.
+pub(crate) fn nulls(node: &Node) -> Vec<String> {
+    let mut lines = Vec::new();
+    for NullResult { target, expression, result, reads: read } in &node.nulls {
+        lines.push(cell(&format!("{} set {target} to {result} with {expression}", node.name)));
+        lines.extend(reads(read, "  ").lines().map(str::to_owned));
+    }
+    lines
 }
 
 fn reads(Reads { variables, warnings }: &Reads, indent: &str) -> String {
@@ -71,7 +85,9 @@ fn reads(Reads { variables, warnings }: &Reads, indent: &str) -> String {
         (None, Some(other)) => format!("there is no variable {}; did you mean {other}?", read.name),
         (Some(value), _) => format!("{} = {value}", read.name),
     });
-    variables.chain(warnings.clone()).map(|line| format!("{indent}{}\n", cell(&line))).collect()
+    // The variables already name those that are missing.
+    let others = warnings.iter().filter(|warning| !warning.starts_with("[NO_VARIABLE_FOUND]"));
+    variables.chain(others.cloned()).map(|line| format!("{indent}{}\n", cell(&line))).collect()
 }
 
 /// A decision's result, its inputs, and the rules that matched.

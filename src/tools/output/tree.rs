@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::explanation;
 use super::terminal::{cell, shortened, table};
 use beegate_rest_model::tree::{Iteration, JobTypeStatus, Node, Supply, TimerWait, Tree, WaitKind};
 use beegate_rest_model::{Key, object};
@@ -39,9 +40,11 @@ pub(crate) fn text(tree: &Tree, statuses: &[JobTypeStatus]) -> String {
 }
 
 /// The lines of each wait, with the keys by which a command ends it. The first line identifies it.
+/// Nulls come first, because they often cause an incident.
 fn waits(node: &Node, statuses: &[JobTypeStatus]) -> Vec<Vec<String>> {
     let name = name(node);
-    let mut waits = Vec::new();
+    let nulls = Some(explanation::nulls(node)).filter(|lines| !lines.is_empty());
+    let mut waits = Vec::from_iter(nulls);
     for incident in &node.incidents {
         let message = cell(&incident.error_message);
         waits.push(vec![format!("{name} has incident {}: {message}", incident.incident_key)]);
