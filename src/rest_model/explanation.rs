@@ -4,8 +4,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::items::{Found, PublishedMessage, Timer, VariableChange};
-pub use crate::reads::{NullResult, Read, Reads};
 use crate::tree::Tree;
+pub use crate::tree::{NullResult, Read, Reads};
 use crate::{Json, Key, Whole};
 
 /// The tree of a process instance, with its facts and those of the instances that it called.
