@@ -20,6 +20,7 @@ pub struct Outline {
     pub text: String,
     pub processes: Vec<Process>,
     pub decisions: Vec<Decision>,
+    pub version_tags: Vec<String>,
     /// The ids that no other file of the same deployment may have, each with its kind.
     pub ids: Vec<(&'static str, String)>,
     pub references: Vec<Reference>,
@@ -35,6 +36,8 @@ pub struct Reference {
     pub id: String,
     /// Whether it means the version in the same deployment.
     pub is_bound: bool,
+    /// The version that it is bound to by a tag.
+    pub version_tag: Option<String>,
     /// Its position in the text.
     pub offset: usize,
 }
@@ -107,7 +110,8 @@ impl Outline {
         };
         let json: Value = serde_json::from_slice(content).unwrap_or_default();
         let id = json["id"].as_str().map(|id| (kind, id.to_owned()));
-        Self { ids: Vec::from_iter(id), ..Self::default() }
+        let version_tags = Vec::from_iter(json["versionTag"].as_str().map(str::to_owned));
+        Self { ids: Vec::from_iter(id), version_tags, ..Self::default() }
     }
 
     /// Reads BPMN or DMN.
@@ -127,6 +131,8 @@ impl Outline {
         if !outline.decisions.is_empty() {
             outline.ids.push(("decision requirements", id(root)));
         }
+        let tags = root.descendants().filter(|node| name(*node) == "versionTag");
+        outline.version_tags.extend(tags.filter_map(|tag| attribute(tag, "value")));
         outline.text = text.to_owned();
         outline
     }
@@ -187,7 +193,10 @@ impl Outline {
     fn add_reference(&mut self, kind: &'static str, node: Node<'_, '_>) {
         if let Some(id) = attribute(node, &format!("{kind}Id")) {
             let is_bound = node.attribute("bindingType") == Some("deployment");
-            self.references.push(Reference { kind, id, is_bound, offset: node.range().start });
+            let is_tagged = node.attribute("bindingType") == Some("versionTag");
+            let version_tag = attribute(node, "versionTag").filter(|_| is_tagged);
+            let offset = node.range().start;
+            self.references.push(Reference { kind, id, is_bound, version_tag, offset });
         }
     }
 }
