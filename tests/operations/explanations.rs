@@ -1,6 +1,6 @@
 //! Tests of the explanations in `beegate instances describe`.
 
-use crate::dev_process::{Dev, Folder};
+use crate::dev_process::{Dev, Folder, assert_has, model};
 
 #[test]
 fn a_description_explains_the_instance() {
@@ -23,4 +23,26 @@ fn a_description_explains_the_instance() {
         assert!(text.contains(expected), "{expected:?} is not in:\n{text}");
     }
     assert_eq!(dev.json(&describe)["explanation"]["gateways"]["items"][0]["elementId"], "route");
+}
+
+#[test]
+fn nulls_from_scripts_and_mappings_are_explained() {
+    let task = r#"<zeebe:script expression="=amuont * rate" resultVariable="fee"/><zeebe:ioMapping>
+        <zeebe:input source="=2" target="rate"/><zeebe:input source="=order.totl" target="a.b"/>
+        <zeebe:input source="=null" target="meant"/>
+        <zeebe:input source="=if absent = null then 0 else 1" target="handled"/>
+        <zeebe:output source="={x: rtae}" target="out"/></zeebe:ioMapping>"#;
+    let (dev, _folder) = Dev::with(&[("p.bpmn", model("p", "scriptTask", task))]);
+    let key = dev.instance("p", r#"{"amount":5,"order":{"total":1}}"#);
+    let text = dev.ok(&format!("instances describe {key}"));
+    for expected in [
+        "step set a.b to null with order.totl\n      order = {\"total\":1}\n",
+        "step set fee to null with amuont * rate\n",
+        "there is no variable amuont; did you mean amount?\n      rate = 2\n",
+        "step set out to {\"x\":null} with {x: rtae}\n      there is no variable rtae; did you mean rate?",
+    ] {
+        assert_has(&text, expected);
+    }
+    assert_eq!(text.matches("step set ").count(), 3, "{text}");
+    assert!(!text.contains("NO_VARIABLE_FOUND"), "{text}");
 }

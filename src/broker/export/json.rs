@@ -102,6 +102,7 @@ fn content(at: Millis, change: &Change) -> Vec<Content> {
         | Change::ResourceDeleted(_)
         | Change::Agent(_)
         | Change::GatewayEvaluated { .. }
+        | Change::NullEvaluated { .. }
         | Change::DecisionTraced { .. }
         | Change::MessageRejected(_)
         | Change::ItemCollected { .. }

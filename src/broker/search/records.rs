@@ -7,7 +7,7 @@ use beegate_bpmn::{ElementKind, FlowIndex};
 
 use super::collections::PendingItems;
 use super::explain::text::json;
-use super::explain::{decisions, gateways, messages, timers, variables};
+use super::explain::{decisions, gateways, messages, nulls, timers, variables};
 use super::row::{PendingRows, Row};
 use super::tables::{
     CORRELATED_MESSAGES, DECISION_INSTANCES, ELEMENT_INSTANCES, INCIDENTS, JOBS,
@@ -138,6 +138,9 @@ fn write_one(
         }
         Change::GatewayEvaluated { element_ref, choices } => {
             gateways::write(database, at, element_ref, choices)
+        }
+        Change::NullEvaluated { element_ref, target, expression, trace } => {
+            nulls::write(database, element_ref, target, expression.text(), trace)
         }
         Change::MessageRejected(message) => messages::rejected(database, at, message),
         Change::Job { job, step, .. } => job_changed(database, rows, at, job, *step, release),

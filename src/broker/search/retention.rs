@@ -8,9 +8,10 @@ use beegate_model::Key;
 type Written = rusqlite::Result<()>;
 
 /// The tables with rows of an element instance, each with its key column. The elements come last.
-const OF_ELEMENTS: [(&str, &str); 12] = [
+const OF_ELEMENTS: [(&str, &str); 13] = [
     ("agent-history", "elementInstanceKey"),
     ("gateway-evaluations", "elementInstanceKey"),
+    ("null-results", "elementInstanceKey"),
     ("earlier-values", "scopeKey"),
     ("jobs", "elementInstanceKey"),
     ("incidents", "elementInstanceKey"),

@@ -3,7 +3,7 @@
 use super::columns::{
     Column, Table, Visibility, constant, date, flag, json, key, number, opaque_key, text,
 };
-use super::explain::tables::{EARLIER_VALUES, GATEWAY_EVALUATIONS, MESSAGES, TIMERS};
+use super::explain::tables::{EARLIER_VALUES, GATEWAY_EVALUATIONS, MESSAGES, NULL_RESULTS, TIMERS};
 use super::values;
 use super::{constants, incidents};
 
@@ -547,8 +547,9 @@ pub static ALL: [&Table; 32] = [
 ];
 
 /// The auxiliary tables with their schemas: waits for timers, signals and conditions, waits for
-/// messages, job failures and earlier values of variables.
-pub const AUXILIARY: [(&str, &str); 4] = [
+/// messages, job failures, null results and earlier values of variables.
+pub const AUXILIARY: [(&str, &str); 5] = [
+    NULL_RESULTS,
     EARLIER_VALUES,
     (
         "awaited",

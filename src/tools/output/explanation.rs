@@ -83,6 +83,7 @@ fn reads(Reads { variables, warnings }: &Reads, indent: &str) -> String {
     let variables = variables.iter().map(|read| match (&read.value, &read.similar_name) {
         (None, None) => format!("there is no variable {}", read.name),
         (None, Some(other)) => format!("there is no variable {}; did you mean {other}?", read.name),
+        (Some(value), _) if read.is_truncated => format!("{} = {value}…", read.name),
         (Some(value), _) => format!("{} = {value}", read.name),
     });
     // The variables already name those that are missing.

@@ -3,7 +3,7 @@
 //! contexts by their bare names.
 
 use super::context::Failure;
-use super::expression;
+use super::{expression, trace};
 use crate::execution::transaction::Transaction;
 use beegate_bpmn::Mapping;
 use beegate_feel::{Context as FeelContext, Expression, Scope as _, Value};
@@ -80,7 +80,7 @@ impl Evaluation<'_> {
         let outer = self.finished.len();
         for (name, target) in &targets.0 {
             let value = match target {
-                Target::Source(source) => self.source(source)?,
+                Target::Source(source) => self.source(source, path, name)?,
                 Target::Nested(nested) => self.context(nested, &[path, &[name]].concat())?,
             };
             self.finished.push(((*name).to_owned(), value));
@@ -89,14 +89,14 @@ impl Evaluation<'_> {
     }
 
     /// A failure quotes the whole context, as in Camunda.
-    fn source(&self, source: &Expression) -> Result<Value, Failure> {
+    fn source(&self, source: &Expression, path: &[&str], name: &str) -> Result<Value, Failure> {
         // A static source is a string literal of the context, so its escapes are resolved.
         let escaped = source.static_text().filter(|text| text.contains('\\'));
         let literal = escaped.map(|text| format!("=\"{}\"", text.replace('"', "\\\"")));
         let literal = literal.and_then(|literal| Expression::parse(&literal).ok());
         let source = literal.as_ref().unwrap_or(source);
-        let result = expression::evaluate_after(self.tx, self.scope, &self.finished, source);
-        result.map(|result| result.value).map_err(|failure| {
+        let target = || [path, &[name]].concat().join(".");
+        trace::assigned(self.tx, self.scope, &self.finished, source, target).map_err(|failure| {
             let (own, whole) =
                 (format!("'{}'", source.text()), format!("'{}'", self.all.to_feel()));
             Failure { message: failure.message.replacen(&own, &whole, 1), ..failure }

@@ -86,7 +86,16 @@ pub fn hides_camunda(tx: &Transaction<'_>, scope: Key) -> bool {
 
 /// The variables that are visible in a scope.
 pub fn visible<'a>(tx: &'a Transaction<'a>, scope: Key) -> impl Scope + 'a {
-    Visible { tx, scope, pending: &[] }
+    visible_after(tx, scope, &[])
+}
+
+/// Like [`visible`], as if the `pending` variables were already set.
+pub fn visible_after<'a>(
+    tx: &'a Transaction<'a>,
+    scope: Key,
+    pending: &'a [(String, Value)],
+) -> impl Scope + 'a {
+    Visible { tx, scope, pending }
 }
 
 /// Evaluates an expression with the variables of a scope.

@@ -1,7 +1,7 @@
 //! Input and output mappings.
 
 use super::context::{Context, Failure};
-use super::{combined_mapping, expression};
+use super::{combined_mapping, expression, trace};
 use crate::execution::overload;
 use crate::execution::transaction::Transaction;
 use crate::state::{Entries, IncidentKind, Name, Part};
@@ -109,7 +109,7 @@ fn evaluate_in_order(
             continue;
         }
         let Some((name, path)) = target.split_first() else { continue };
-        let value = expression::evaluate_after(tx, scope, &visible, source)?.value;
+        let value = trace::assigned(tx, scope, &visible, source, || target.join("."))?;
         let stored = || {
             let bytes = scope::lookup(tx.state, scope, &Name(name.as_str().into()))?;
             Value::from_msgpack(&mut Reader::new(&bytes)).ok()

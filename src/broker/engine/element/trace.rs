@@ -3,8 +3,9 @@
 use super::context::Failure;
 use super::expression;
 use crate::execution::transaction::Transaction;
+use crate::records::change::Change;
 use crate::records::explanation::{Read, Trace};
-use beegate_feel::{Expression, Warning, Watched};
+use beegate_feel::{Expression, Value, Warning, Watched};
 use beegate_model::{Key, Release};
 
 /// Evaluates a condition in a scope. Returns whether it is true, and the trace.
@@ -32,5 +33,47 @@ pub fn condition(
             let result = Err(failure.message.clone());
             (Err(failure), Trace { result, reads, warnings: Vec::new() })
         }
+    }
+}
+
+/// Evaluates a script or the source of a mapping, and explains a null that FEEL warns about.
+pub fn assigned(
+    tx: &Transaction<'_>,
+    scope: Key,
+    pending: &[(String, Value)],
+    source: &Expression,
+    target: impl FnOnce() -> String,
+) -> Result<Value, Failure> {
+    let evaluated = expression::evaluate_after(tx, scope, pending, source)?;
+    if !evaluated.warnings.is_empty() && has_null(&evaluated.value) {
+        tx.explain(|state| {
+            // Only this second evaluation is watched, so that other results cost nothing more.
+            let visible = expression::visible_after(tx, scope, pending);
+            let watched = Watched::new(&visible);
+            expression::evaluate_in(tx, &watched, source).ok()?;
+            let reads = watched.into_reads().into_iter().map(|read| Read::new(state, read));
+            let mut result = expression::bytes(&evaluated.value);
+            state.variables.share(&mut result);
+            Some(Change::NullEvaluated {
+                element_ref: state.element_ref_of(scope)?,
+                target: target().into(),
+                expression: source.clone(),
+                trace: Box::new(Trace {
+                    result: Ok(result),
+                    reads: reads.collect(),
+                    warnings: evaluated.warnings.iter().map(Warning::to_string).collect(),
+                }),
+            })
+        });
+    }
+    Ok(evaluated.value)
+}
+
+/// FEEL limits the depth of values.
+fn has_null(value: &Value) -> bool {
+    match value {
+        Value::List(items) => items.iter().any(has_null),
+        Value::Context(entries) => entries.values().any(has_null),
+        other => other.is_null(),
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::records::explanation::{DecisionTrace, FlowChoice, Origin};
+use crate::records::explanation::{DecisionTrace, FlowChoice, Origin, Trace};
 use crate::records::trigger::TriggerStep;
 use crate::records::user_task::TaskStep;
 use crate::state::{
@@ -227,6 +227,17 @@ pub enum Change {
         element_ref: ElementRef,
         /// Its outgoing flows.
         choices: Vec<FlowChoice>,
+    },
+    /// The result of a script or mapping is or contains null, and FEEL warned about it.
+    NullEvaluated {
+        /// Its element's instance.
+        element_ref: ElementRef,
+        /// The variable or field that it sets.
+        target: Box<str>,
+        /// Its expression.
+        expression: beegate_feel::Expression,
+        /// The evaluation.
+        trace: Box<Trace>,
     },
     /// A message that had to be correlated at once was rejected, because nothing waited for it.
     MessageRejected(Box<Message>),

@@ -10,6 +10,7 @@ pub mod instance;
 mod items;
 mod joins;
 pub mod messages;
+pub mod nulls;
 mod reads;
 pub mod reasons;
 pub mod tables;

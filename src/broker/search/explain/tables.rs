@@ -70,3 +70,11 @@ pub const EARLIER_VALUES: (&str, &str) = (
          PRIMARY KEY (variableKey, revision)) STRICT;
      CREATE INDEX IF NOT EXISTS \"earlier-values by instance\" ON \"earlier-values\" (processInstanceKey);",
 );
+
+/// The scripts and mappings that gave null. `details` is a `NullResult`.
+pub const NULL_RESULTS: (&str, &str) = (
+    "null-results",
+    "CREATE TABLE IF NOT EXISTS \"null-results\" (position INTEGER PRIMARY KEY, elementInstanceKey INTEGER,
+         target TEXT, processInstanceKey INTEGER, details TEXT, UNIQUE (elementInstanceKey, target)) STRICT;
+     CREATE INDEX IF NOT EXISTS \"null-results by instance\" ON \"null-results\" (processInstanceKey);",
+);

@@ -9,8 +9,8 @@ use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::items::{self, LIST};
-use super::joins;
 use super::tables::TIMERS;
+use super::{joins, nulls};
 use crate::search::paging;
 use crate::search::query::{Condition, QueryResult};
 use crate::search::tables::{
@@ -110,6 +110,7 @@ pub fn tree(
         }
         nodes.push(node);
     }
+    nulls::add(database, &mut nodes)?;
     Ok(Some(arrange(nodes)))
 }
 
