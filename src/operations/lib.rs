@@ -3,10 +3,12 @@
 //! They reach the API through [`Rest`]. The commands implement it with an HTTP client. The gateway
 //! implements it for its web page and its MCP server, with calls on behalf of their caller.
 
+mod connector;
 pub mod incidents;
 pub mod outline;
 pub mod plans;
 mod rest;
+pub mod stand_in;
 pub mod tree;
 pub mod waits;
 

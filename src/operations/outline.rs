@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use roxmltree::Node;
 use serde_json::Value;
 
+use beegate_rest_model::items::is_connector_type;
 use beegate_rest_model::tree::label;
 
 /// The property in which Modeler keeps an element's example data.
@@ -26,6 +27,18 @@ pub struct Outline {
     pub references: Vec<Reference>,
     /// The names that instructions of tests can refer to, each with the field that does.
     pub names: Vec<(&'static str, String)>,
+    pub connector_expressions: Vec<ConnectorExpression>,
+}
+
+/// FEEL that a connector runtime evaluates, and that a deployment therefore does not check.
+#[derive(Debug)]
+pub struct ConnectorExpression {
+    /// The name of its header or property.
+    pub name: String,
+    /// Without a leading `=`.
+    pub text: String,
+    /// Its position in the text of the file.
+    pub offset: usize,
 }
 
 /// The use of a process, decision, form or resource.
@@ -66,7 +79,7 @@ pub struct Element {
     pub host: Option<String>,
     /// The type of an event, such as `timer`.
     pub event: Option<String>,
-    /// The name of its signal, or the expression of its timer or condition.
+    /// The name of its signal or message, or the expression of its timer or condition.
     pub trigger: String,
     pub interrupts: bool,
     pub is_multi_instance: bool,
@@ -158,6 +171,9 @@ impl Outline {
                 }
                 "formDefinition" => self.add_reference("form", node),
                 "linkedResource" => self.add_reference("resource", node),
+                "header" | "property" => {
+                    self.connector_expressions.extend(connector_expression(node))
+                }
                 "sequenceFlow" => process.elements.push(element(node)),
                 _ if is_flow_node(node) => {
                     process.elements.push(element(node));
@@ -201,6 +217,17 @@ impl Outline {
     }
 }
 
+fn connector_expression(node: Node<'_, '_>) -> Option<ConnectorExpression> {
+    let name = node.attribute("key").or(node.attribute("name"));
+    let name = name.filter(|name| matches!(*name, "resultExpression" | "errorExpression"))?;
+    let value = node.attribute("value").map(str::trim).filter(|value| !value.is_empty())?;
+    // Another worker may have a header of this name in another language.
+    let mut tasks = below(node.parent()?.parent()?, "taskDefinition");
+    let is_feel = tasks.any(|task| task.attribute("type").is_some_and(is_connector_type));
+    let text = value.strip_prefix('=').or(is_feel.then_some(value))?.to_owned();
+    Some(ConnectorExpression { name: name.to_owned(), text, offset: node.range().start })
+}
+
 fn is_flow_node(node: Node<'_, '_>) -> bool {
     const CONTAINERS: [&str; 4] = ["process", "subProcess", "adHocSubProcess", "transaction"];
     const ENDINGS: [&str; 6] = ["Event", "Gateway", "Task", "task", "Process", "Activity"];
@@ -234,12 +261,13 @@ fn element(node: Node<'_, '_>) -> Element {
 }
 
 fn trigger(definition: Node<'_, '_>) -> Option<String> {
-    let Some(wanted) = definition.attribute("signalRef") else {
+    let Some(wanted) = definition.attribute("signalRef").or(definition.attribute("messageRef"))
+    else {
         let parts = ["condition", "timeDate", "timeDuration", "timeCycle"];
         return Some(parts.map(|part| text(definition, part)).concat());
     };
-    let mut signals = definition.document().root_element().children();
-    attribute(signals.find(|signal| signal.attribute("id") == Some(wanted))?, "name")
+    let mut named = definition.document().root_element().children();
+    attribute(named.find(|node| node.attribute("id") == Some(wanted))?, "name")
 }
 
 /// The nodes at a path of tags, such as `decisionTable/rule`.

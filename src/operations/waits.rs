@@ -97,7 +97,7 @@ fn job(job: &Job, now: Millis) -> Wait {
         return user_task(job.task_header("assignee"), None, Some(*job_key));
     }
     let needs_worker = !is_locked(job, now);
-    let is_listener = job.kind.as_ref().is_some_and(|kind| kind.ends_with("LISTENER"));
+    let (is_listener, is_connector) = (job.is_listener(), Some(job.is_connector()));
     let job = format!("its {}job of type '{job_type}'", if is_listener { "listener " } else { "" });
     let text = match [worker, error_message].map(|text| text.as_deref().unwrap_or_default()) {
         [_, ""] if needs_worker => format!("a worker for {job}"),
@@ -105,7 +105,8 @@ fn job(job: &Job, now: Millis) -> Wait {
         ["", _] => format!("the worker that has {job}"),
         [worker, _] => format!("the worker '{worker}', which has {job}"),
     };
-    wait(WaitKind::Job { job_key: *job_key, job_type: job_type.clone(), needs_worker }, text)
+    let (job_key, job_type) = (*job_key, job_type.clone());
+    wait(WaitKind::Job { job_key, job_type, needs_worker, is_connector }, text)
 }
 
 fn user_task(assignee: Option<&String>, user_task_key: Option<Key>, job_key: Option<Key>) -> Wait {

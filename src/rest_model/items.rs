@@ -194,7 +194,33 @@ pub struct Job {
     pub tenant_id: String,
 }
 
+/// Whether a job type is that of one of Camunda's connectors.
+pub fn is_connector_type(job_type: &str) -> bool {
+    job_type.starts_with("io.camunda:") || job_type.starts_with("io.camunda.agenticai:")
+}
+
 impl Job {
+    /// A header, unless it is blank.
+    pub fn header(&self, name: &str) -> Option<&str> {
+        Some(self.custom_headers.as_ref()?.get(name)?.trim()).filter(|value| !value.is_empty())
+    }
+
+    /// Whether it has the type of a connector, or the headers that a connector runtime reads.
+    pub fn is_connector(&self) -> bool {
+        let headers = ["resultVariable", "resultExpression", "errorExpression"];
+        is_connector_type(&self.r#type)
+            || !self.is_listener() && headers.iter().any(|name| self.header(name).is_some())
+    }
+
+    pub fn is_listener(&self) -> bool {
+        self.kind.as_ref().is_some_and(|kind| kind.ends_with("LISTENER"))
+    }
+
+    /// Whether it decides how an ad-hoc sub-process continues.
+    pub fn is_agent(&self) -> bool {
+        self.kind.as_deref() == Some("AD_HOC_SUB_PROCESS")
+    }
+
     /// A property of the user task that it stands for, such as `assignee`.
     pub fn task_header(&self, name: &str) -> Option<&String> {
         self.custom_headers.as_ref()?.get(&format!("io.camunda.zeebe:{name}"))

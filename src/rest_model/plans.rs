@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::Key;
+use crate::{Json, Key, Object};
 
 #[derive(Debug, Deserialize, JsonSchema)]
 pub struct TreeOptions {
@@ -63,4 +63,35 @@ pub struct RerunPlan {
 pub struct Resolution {
     /// The message of the incident that replaced it at once.
     pub recurrence: Option<String>,
+}
+
+/// What a user gives a job in place of its connector or agent.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum Answer {
+    /// The response of a connector.
+    Response(#[schemars(with = "serde_json::Value")] Json),
+    /// The error of a connector: its `code`, `message` and `variables`.
+    Error(#[schemars(with = "Members")] Object),
+    /// The tools that an agent calls next.
+    Tools(Vec<ToolCall>),
+    /// The variables that complete the job. An agent ends with them.
+    Variables(#[schemars(with = "Members")] Object),
+}
+
+type Members = BTreeMap<String, serde_json::Value>;
+
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ToolCall {
+    pub element_id: String,
+    #[schemars(with = "Members")]
+    pub inputs: Object,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct AnswerOutcome {
+    /// It completes "the job".
+    pub text: String,
+    pub warnings: Vec<String>,
 }

@@ -169,7 +169,7 @@ pub struct Wait {
 pub enum WaitKind {
     Suspended,
     Incident { incident_key: Key, job_key: Option<Key> },
-    Job { job_key: Key, job_type: String, needs_worker: bool },
+    Job { job_key: Key, job_type: String, needs_worker: bool, is_connector: Option<bool> },
     UserTask { user_task_key: Option<Key>, job_key: Option<Key> },
     Called,
     Activation,

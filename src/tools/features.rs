@@ -11,6 +11,16 @@ pub(crate) const DRY_RUN: Option<DryRun> = Some(beegate_broker::dry_run);
 #[cfg(not(feature = "broker"))]
 pub(crate) const DRY_RUN: Option<DryRun> = None;
 
+/// Why a text is not valid in Camunda's FEEL. A build without the broker checks no models.
+#[cfg(feature = "broker")]
+pub(crate) fn feel_error(text: &str) -> Option<String> {
+    beegate_broker::feel::Expression::parse_camunda(text).err().map(|error| error.to_string())
+}
+#[cfg(not(feature = "broker"))]
+pub(crate) const fn feel_error(_: &str) -> Option<String> {
+    None
+}
+
 /// The end of an error that suggests the candidate which `name` probably misspells; else empty.
 pub(crate) fn did_you_mean(name: &str, candidates: &[String]) -> String {
     let similar = beegate_model::text::similar(name, candidates.iter().map(String::as_str));

@@ -24,6 +24,7 @@ mod processes;
 mod proxy;
 mod reload;
 mod security;
+mod stand_in;
 mod test_command;
 mod trees;
 mod variables;

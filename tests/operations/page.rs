@@ -120,3 +120,22 @@ async fn operations_have_the_rights_and_tenants_of_their_caller() {
         assert_eq!(ask(user, &request).await.0, expected, "{user}");
     }
 }
+
+#[tokio::test]
+async fn an_answer_needs_the_right_to_complete_its_job() {
+    let folder = Folder::new();
+    folder.write("a.bpmn", &service("a"));
+    let dev = secured(&folder).await;
+    let creation = json!({"processDefinitionId": "a", "tenantId": "<default>"});
+    call(&dev, "admin", "POST /v2/process-instances", creation).await;
+    let (_, found) = call(&dev, "admin", "POST /v2/jobs/search", json!({})).await;
+    let job = found["items"][0]["jobKey"].as_str().expect("a job");
+    let request = format!("POST /page/jobs/{job}/answer");
+    for (user, expected) in [("nobody", 401), ("bob", 404), ("ann", 403), ("admin", 200)] {
+        assert_eq!(
+            call(&dev, user, &request, json!({"variables": {}})).await.0,
+            expected,
+            "{user}"
+        );
+    }
+}

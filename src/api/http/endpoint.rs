@@ -103,6 +103,7 @@ pub(super) enum PageAction {
     Tree,
     PlanMigration,
     PlanRerun,
+    Answer,
     Resolve,
 }
 

@@ -9,11 +9,12 @@ use serde_json::json;
 
 use super::dev::CAMUNDA_VERSIONS;
 use crate::error::BAD_CONFIGURATION;
-use crate::features::{DRY_RUN, needs_broker};
+use crate::features::{DRY_RUN, feel_error, needs_broker};
 use crate::output::hints::file_hint;
 use crate::output::{print, print_json, printable, warn};
 use crate::project::models::{self, Model};
 use beegate_config::{CamundaVersion, Loaded, Loader};
+use beegate_operations::outline::ConnectorExpression;
 use beegate_runtime::clock::Clock;
 use beegate_tls as tls;
 
@@ -76,6 +77,7 @@ pub(crate) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
     let version = version(arguments, loader);
     let rejection = dry_run(Clock::system().now(), version, resources.collect()).err();
     let rejection = rejection.map(|reason| models::locate(&reason, &models));
+    let rejection = rejection.or_else(|| connector_errors(&models));
     let ok = rejection.is_none() && !(arguments.strict && models.iter().any(Model::is_plain));
     let files: Vec<String> = models.iter().map(Model::file).collect();
     match (&rejection, &files[..]) {
@@ -91,6 +93,20 @@ pub(crate) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
             .for_each(|it| warn(format!("note: {it}")));
     }
     if ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// A line for each expression that a broker deploys, but a connector runtime cannot parse.
+fn connector_errors(models: &[Model]) -> Option<String> {
+    let mut errors = Vec::new();
+    for (file, outline) in models.iter().map(|model| (model.file(), model.outline())) {
+        for ConnectorExpression { name, text, offset } in &outline.connector_expressions {
+            errors.extend(feel_error(text).map(|error| {
+                let line = outline.text[..*offset].matches('\n').count() + 1;
+                printable(&format!("{file}:{line}: the connector's {name} is invalid: {error}"))
+            }));
+        }
+    }
+    (!errors.is_empty()).then(|| errors.join("\n"))
 }
 
 /// The release to check against. Models can be checked even if the configuration is invalid.

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::listing::report_omitted;
 use crate::client::{Client, not_ended, open_tasks};
 use crate::error::CallError;
-use crate::output::{cell, explanation, json_line, print, print_json, table, tree};
+use crate::output::{cell, explanation, json_line, print, print_json, shortened, table, tree};
 use beegate_operations::tree::{Searcher, open_incidents};
 use beegate_operations::{ITEMS_MAX, Rest as _, if_served};
 use beegate_rest_model::explanation::Explanation;
@@ -21,6 +21,17 @@ use beegate_runtime::clock::wall;
 
 /// The maximum number of local variables in the text.
 const LOCALS_MAX: usize = 1000;
+/// The maximum number of characters of a local variable in the text. Prompts have thousands.
+const LOCAL_CHARS: usize = 100;
+
+/// An item of the variable in which an ad-hoc sub-process lists its elements.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Tool {
+    element_id: String,
+    element_name: Option<String>,
+    parameters: Option<Vec<Object>>,
+}
 
 /// An instance as JSON. The items are those of the REST API.
 #[derive(Serialize)]
@@ -108,12 +119,24 @@ async fn text(
     let mut scopes = vec![(String::new(), client.variables(key).await?)];
     for (scope, variables) in locals(client, key, LOCALS_MAX).await? {
         let node = tree.items.iter().find(|node| node.key == scope);
+        if node.is_some_and(|node| node.end_date.is_none()) {
+            let tools: Vec<Tool> = variables.member("adHocSubProcessElements").unwrap_or_default();
+            out += &table(tools.iter().map(tool_row));
+        }
         scopes.push((node.map_or_else(|| scope.to_string(), tree::name), variables));
     }
     out += &table(scopes.iter().flat_map(|(scope, variables)| {
-        let members = variables.0.iter().map(|(name, value)| (name, json_line(value)));
-        members.map(move |(name, value)| object! {"variable": name, "scope": scope, "value": value})
+        let limit = if scope.is_empty() { usize::MAX } else { LOCAL_CHARS };
+        variables.0.iter().map(move |(name, value)| {
+            object! {"variable": name, "scope": scope, "value": shortened(json_line(value), limit)}
+        })
     }));
     let unexplained = "\nOnly the embedded broker explains gateways, messages and variables.\n";
     Ok(out + &explained.map_or(unexplained.to_owned(), explanation::text))
+}
+
+fn tool_row(Tool { element_id, element_name, parameters }: &Tool) -> Object {
+    let names = parameters.iter().flatten().filter_map(|input| input.member::<String>("name"));
+    let inputs = Vec::from_iter(names).join(", ").replace("toolCall.", "");
+    object! {"tool": element_id, "name": element_name, "inputs": inputs}
 }

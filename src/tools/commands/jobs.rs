@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
+use http::StatusCode;
 use serde::Serialize;
 use serde_json::json;
 use tonic::Code;
@@ -16,16 +17,19 @@ use crate::error::{CallError, optional};
 use crate::features::did_you_mean;
 use crate::output::{cell, counted, json_line, print, printable, warn};
 use beegate_config::parse_duration;
-use beegate_operations::Rest as _;
 use beegate_operations::waits::is_locked;
+use beegate_operations::{Failure as _, Rest as _, stand_in};
+use beegate_proto::gateway::activated_job::JobKind;
 use beegate_proto::gateway::{
     ActivateJobsRequest, ActivatedJob, CompleteJobRequest, FailJobRequest, ThrowErrorRequest,
 };
 use beegate_rest_model::items::{Found, Incident, Job};
+use beegate_rest_model::plans::{Answer, ToolCall};
 use beegate_rest_model::tree::Supply;
-use beegate_rest_model::{Json, Key, Whole, object};
+use beegate_rest_model::{Json, Key, Object, Whole, object};
 use beegate_runtime::clock::{wall, whole_millis};
 
+const ACTIONS: [&str; 6] = ["complete", "fail", "throw", "response", "error", "tool"];
 /// The default of `--hold`.
 const HOLD: Duration = Duration::from_secs(60);
 /// How many open jobs are read to say why none was activated.
@@ -34,7 +38,7 @@ const EXAMINED_MAX: usize = 1000;
 /// Arguments of `beegate jobs`.
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("selection").args(["job_type", "key", "instance"]).multiple(true)))]
-#[command(group(ArgGroup::new("action").args(["complete", "fail", "throw"]).requires("selection")))]
+#[command(group(ArgGroup::new("action").args(ACTIONS).requires("selection")))]
 pub struct JobsArguments {
     /// Activates jobs of this type. Without it, or with `list`, the open jobs are listed.
     job_type: Option<String>,
@@ -56,7 +60,7 @@ pub struct JobsArguments {
     #[arg(value_parser = clap::value_parser!(i32).range(1..))]
     max: i32,
 
-    /// Completes each job with these variables: a JSON object, or @FILE.
+    /// Completes each job with these variables: a JSON object, or @FILE. An agent ends with them.
     #[arg(long, value_name = "JSON")]
     complete: Option<String>,
 
@@ -67,6 +71,18 @@ pub struct JobsArguments {
     /// Throws a BPMN error with this code for each job.
     #[arg(long, value_name = "CODE")]
     throw: Option<String>,
+
+    /// Gives each connector this response, and applies its result and error expressions.
+    #[arg(long, value_name = "JSON")]
+    response: Option<String>,
+
+    /// Gives each connector an error for its error expression: {"code": "…", "message": "…"}.
+    #[arg(long, value_name = "JSON")]
+    error: Option<String>,
+
+    /// Makes each agent call this element of its ad-hoc sub-process with inputs. Can be repeated.
+    #[arg(long, value_name = "ID[=JSON]")]
+    tool: Vec<String>,
 
     /// The job timeout: how long other workers cannot activate the jobs [default: 1m].
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, requires = "job_type")]
@@ -90,11 +106,13 @@ struct Line {
     retries: i32,
     #[serde(skip_serializing_if = "Option::is_none")]
     variables: Option<Json>,
+    #[serde(skip)]
+    is_agent: bool,
 }
 
 /// What to do with each job.
 enum Action {
-    Complete { variables: String },
+    Complete { variables: Object },
     Fail { message: String },
     Throw { code: String },
 }
@@ -102,8 +120,12 @@ enum Action {
 pub(crate) async fn run(arguments: &JobsArguments, client: &Client) -> Result<ExitCode, CallError> {
     let JobsArguments { job_type, key, instance, peek, complete, fail, throw, hold, .. } =
         arguments;
+    if let Some(answer) = answer(arguments)? {
+        return work_on_selected(arguments, client, async |job| give(&answer, job, client).await)
+            .await;
+    }
     let action = match (complete, fail.clone(), throw.clone()) {
-        (Some(given), ..) => Some(Action::Complete { variables: variables::read(given)? }),
+        (Some(given), ..) => Some(Action::Complete { variables: variables::object(given)? }),
         (_, Some(message), _) => Some(Action::Fail { message }),
         (_, _, code) => code.map(|code| Action::Throw { code }),
     };
@@ -114,7 +136,10 @@ pub(crate) async fn run(arguments: &JobsArguments, client: &Client) -> Result<Ex
         (Some(job_type), _) if !peek && key.is_none() && instance.is_none() => {
             work(arguments, job_type, action.as_ref(), client).await
         }
-        (_, Some(action)) => work_on_selected(arguments, action, client).await,
+        (_, Some(action)) => {
+            let apply = async |job: &Job| action.apply(&found_line(job), &job.r#type, client).await;
+            work_on_selected(arguments, client, apply).await
+        }
         (_, None) => {
             let found = open(arguments, job_type, arguments.max.unsigned_abs() as usize, client);
             Ok(print_list(client, &found.await?, "open jobs", |job| {
@@ -133,6 +158,28 @@ pub(crate) async fn run(arguments: &JobsArguments, client: &Client) -> Result<Ex
     }
 }
 
+/// What the arguments give in place of a connector or an agent.
+fn answer(arguments: &JobsArguments) -> Result<Option<Answer>, CallError> {
+    let call = |given: &String| {
+        let (id, inputs) = given.split_once('=').unwrap_or((given, "{}"));
+        variables::object(inputs).map(|inputs| ToolCall { element_id: id.to_owned(), inputs })
+    };
+    Ok(Some(match (&arguments.response, &arguments.error, &arguments.tool[..]) {
+        (Some(response), ..) => Answer::Response(variables::value(response)?),
+        (_, Some(error), _) => Answer::Error(variables::object(error)?),
+        (.., []) => return Ok(None),
+        (.., tools) => Answer::Tools(tools.iter().map(call).collect::<Result<_, _>>()?),
+    }))
+}
+
+async fn give(answer: &Answer, job: &Job, client: &Client) -> Result<(), CallError> {
+    let outcome = stand_in::answer(client, job, answer).await?;
+    outcome.warnings.iter().for_each(|warning| warn(format!("warning: {}", cell(warning))));
+    report(&found_line(job), &job.r#type, &outcome.text, client);
+    report_incident(job.job_key, client).await;
+    Ok(())
+}
+
 /// The oldest open jobs that the arguments select.
 async fn open(
     arguments: &JobsArguments,
@@ -147,14 +194,20 @@ async fn open(
         "endTime": not_ended(),
         "tenantId": arguments.tenant.named(),
     });
-    client.search(filter, "jobKey", limit).await
+    match client.search(filter.clone(), "creationTime", limit).await {
+        // Not every cluster sorts by it. Keys have that order only within a partition.
+        Err(error) if error.has_status(StatusCode::BAD_REQUEST) => {
+            client.search(filter, "jobKey", limit).await
+        }
+        found => found,
+    }
 }
 
 /// Acts on jobs without activating them, because an activation cannot select any.
 async fn work_on_selected(
     arguments: &JobsArguments,
-    action: &Action,
     client: &Client,
+    act: impl AsyncFn(&Job) -> Result<(), CallError>,
 ) -> Result<ExitCode, CallError> {
     let (job_type, limit) = (arguments.job_type.as_deref(), arguments.max.unsigned_abs() as usize);
     let found = open(arguments, job_type, limit, client).await?;
@@ -167,16 +220,20 @@ async fn work_on_selected(
         warn(format!("there is no open job{}", String::from_iter(selection.into_iter().flatten())));
         return Ok(ExitCode::FAILURE);
     }
-    for item in &found.items {
-        let Job { job_key: key, process_instance_key, retries, .. } = item.known;
-        let element_id = item.element_id.clone();
-        let job = Line { element_id, key, process_instance_key, retries, variables: None };
-        action.apply(&job, &item.r#type, client).await?;
+    let (is_by_type, mut code) =
+        (arguments.key.or(arguments.instance).is_none(), ExitCode::SUCCESS);
+    for job in &found.items {
+        if is_by_type && is_locked(job, wall()) && job.state != "FAILED" {
+            warn(format!("a worker has job {0}; --key {0} selects it anyway", job.job_key));
+            code = ExitCode::FAILURE;
+        } else if let Err(error) = act(job).await {
+            code = error.report();
+        }
     }
     if found.total_items > found.items.len() {
         warn(format!("these were {limit} of {} jobs; --max takes more", found.total_items));
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(code)
 }
 
 /// Activates jobs of a type. Without an action, it prints each as a line of JSON.
@@ -226,7 +283,11 @@ async fn work(
     };
     for (index, job) in jobs.iter().enumerate() {
         let result = action.apply(&line(job), job_type, client).await;
-        if let Err(CallError::Rejected { code: Code::InvalidArgument, .. }) = result {
+        if let Err(
+            CallError::Rejected { code: Code::InvalidArgument, .. }
+            | CallError::Status { status: StatusCode::BAD_REQUEST, .. },
+        ) = result
+        {
             // The jobs go back with their retries, so that the corrected command finds them.
             for &ActivatedJob { key: job_key, retries, .. } in &jobs[index..] {
                 let request = FailJobRequest { job_key, retries, ..Default::default() };
@@ -276,8 +337,11 @@ impl Action {
         let job_key = job.key.0;
         let mut gateway = client.gateway().await?;
         let result = match self {
+            Self::Complete { variables } if job.is_agent => {
+                stand_in::end_agent(client, job.key, variables).await?
+            }
             Self::Complete { variables } => {
-                let variables = variables.clone();
+                let variables = Json::of(variables).to_string();
                 let request = CompleteJobRequest { job_key, variables, ..Default::default() };
                 client.call(gateway.complete_job(request)).await?;
                 "is completed".to_owned()
@@ -296,27 +360,37 @@ impl Action {
                 format!("has thrown {}", printable(code))
             }
         };
-        let place = format!("{} in instance {}", cell(&job.element_id), job.process_instance_key);
-        let sentence = printable(&format!("job {job_key} of type {job_type} at {place} {result}"));
-        // Scripts read the JSON without passing `--json`.
-        if client.json || !io::stdout().is_terminal() {
-            print(json_line(job));
-        }
-        if !client.json {
-            warn(sentence);
-        }
+        report(job, job_type, &result, client);
         if matches!(self, Self::Throw { .. }) {
-            let found =
-                client.first::<Incident>(json!({"jobKey": job.key, "state": "ACTIVE"})).await;
-            let unknown = format!("cannot check whether job {job_key} has an incident");
-            if let Some(Some(Incident { incident_key, error_message, .. })) =
-                optional(found, &unknown)
-            {
-                warn(format!("that raised incident {incident_key}: {}", cell(&error_message)));
-            }
+            report_incident(job.key, client).await;
         }
         Ok(())
     }
+}
+
+fn report(job: &Line, job_type: &str, result: &str, client: &Client) {
+    // Scripts read the JSON without passing `--json`.
+    if client.json || !io::stdout().is_terminal() {
+        print(json_line(job));
+    }
+    if !client.json {
+        let place = format!("{} in instance {}", cell(&job.element_id), job.process_instance_key);
+        warn(printable(&format!("job {} of type {job_type} at {place} {result}", job.key)));
+    }
+}
+
+async fn report_incident(job: Key, client: &Client) {
+    let found = client.first::<Incident>(json!({"jobKey": job, "state": "ACTIVE"})).await;
+    let unknown = format!("cannot check whether job {job} has an incident");
+    if let Some(Some(Incident { incident_key, error_message, .. })) = optional(found, &unknown) {
+        warn(format!("that raised incident {incident_key}: {}", cell(&error_message)));
+    }
+}
+
+fn found_line(job: &Job) -> Line {
+    let Job { job_key: key, process_instance_key, retries, .. } = *job;
+    let (element_id, is_agent) = (job.element_id.clone(), job.is_agent());
+    Line { element_id, key, process_instance_key, retries, variables: None, is_agent }
 }
 
 fn line(job: &ActivatedJob) -> Line {
@@ -326,5 +400,6 @@ fn line(job: &ActivatedJob) -> Line {
         process_instance_key: Key(job.process_instance_key),
         retries: job.retries,
         variables: Some(Json::from_text(&job.variables)),
+        is_agent: job.kind() == JobKind::AdHocSubProcess,
     }
 }

@@ -1,16 +1,20 @@
 //! Variables as the command line takes them.
 
+use std::io::{self, Read as _};
 use std::path::Path;
 
 use crate::error::CallError;
 use beegate_rest_model::{Json, Object};
 
-/// The argument itself, or the content of the file that it names after an `@`.
+/// The argument itself, or the content of the file that it names after an `@`. `@-` is standard input.
 fn text(given: &str) -> Result<String, CallError> {
     match given.strip_prefix('@') {
         Some(file) => {
-            let file = Path::new(file);
-            let content = std::fs::read(file).map_err(|error| CallError::file(file, error))?;
+            let (file, content) = match file {
+                "-" => (Path::new("standard input"), io::stdin().lock().bytes().collect()),
+                _ => (Path::new(file), std::fs::read(file)),
+            };
+            let content: Vec<u8> = content.map_err(|error| CallError::file(file, error))?;
             let text =
                 beegate_config::decode(&content).map_err(|error| CallError::file(file, error))?;
             // The gateway takes an empty text as no variables, which would hide a failed export.
@@ -31,6 +35,12 @@ pub(crate) fn object(given: &str) -> Result<Object, CallError> {
     let text = text(if given.trim().is_empty() { "null" } else { given })?;
     let invalid = |why| CallError::Failed(format!("the variables are not a JSON object: {why}"));
     serde_json::from_str(&text).map(Option::unwrap_or_default).map_err(invalid)
+}
+
+/// The value of an argument that may be any JSON.
+pub(crate) fn value(given: &str) -> Result<Json, CallError> {
+    let invalid = |why| CallError::Failed(format!("`{given}` is not JSON: {why}"));
+    serde_json::from_str(&text(given)?).map_err(invalid)
 }
 
 /// Like [`object`], for a request of the gRPC API.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::explanation;
 use super::terminal::{cell, shortened, table};
+use beegate_rest_model::items::Job;
 use beegate_rest_model::tree::{Iteration, JobTypeStatus, Node, Supply, TimerWait, Tree, WaitKind};
 use beegate_rest_model::{Key, object};
 
@@ -43,8 +44,8 @@ pub(crate) fn text(tree: &Tree, statuses: &[JobTypeStatus]) -> String {
 /// Nulls come first, because they often cause an incident.
 fn waits(node: &Node, statuses: &[JobTypeStatus]) -> Vec<Vec<String>> {
     let name = name(node);
-    let nulls = Some(explanation::nulls(node)).filter(|lines| !lines.is_empty());
-    let mut waits = Vec::from_iter(nulls);
+    let nulls = explanation::nulls(node);
+    let mut waits = Vec::from_iter(nulls.chunk_by(|_, next| next.starts_with(' ')).map(Vec::from));
     for incident in &node.incidents {
         let message = cell(&incident.error_message);
         waits.push(vec![format!("{name} has incident {}: {message}", incident.incident_key)]);
@@ -61,14 +62,27 @@ fn waits(node: &Node, statuses: &[JobTypeStatus]) -> Vec<Vec<String>> {
             _ => String::new(),
         };
         let mut lines = vec![format!("{name} waits for {}{keys}", cell(&wait.text))];
-        if let WaitKind::Job { job_type, needs_worker: true, .. } = &wait.kind {
+        if let WaitKind::Job { job_key, job_type, needs_worker: true, .. } = &wait.kind {
             let status = statuses.iter().find(|status| status.job_type == *job_type);
             let obstacle = status.filter(|status| status.state != Supply::Ready);
             lines.extend(obstacle.map(|status| format!("  {}", cell(&status.reason))));
+            let job = node.jobs.iter().find(|job| job.job_key == *job_key);
+            lines.extend(job.and_then(|job| stand_in(job)));
         }
         waits.push(lines);
     }
     waits
+}
+
+/// The command that ends the job of a connector or an agent.
+fn stand_in(job: &Job) -> Option<String> {
+    let (whom, options) = match (job.is_agent(), job.is_connector()) {
+        (true, true) => ("agent", "--tool ID=JSON, or --response JSON to end it"),
+        (true, false) => ("agent", "--tool ID=JSON, or --complete JSON to end it"),
+        (false, true) => ("connector", "--response JSON"),
+        (false, false) => return None,
+    };
+    Some(format!("  To stand in for the {whom}: beegate jobs --key {} {options}", job.job_key))
 }
 
 /// What `run` has printed of a tree.

@@ -246,7 +246,7 @@ static EXEMPT: &[(&str, &[&str])] = &[
     ]),
     ("It converts the request and reads nothing", &["POST /page/markdown"]),
     ("It only calls other routes as its caller, which `operations/page.rs` tests", &[
-        "read /page/instances/*", "POST /page/instances/*", "POST /page/incidents/*",
+        "read /page/instances/*", "POST /page/instances/*", "POST /page/incidents/*", "POST /page/jobs/*",
     ]),
     ("`logins` tests it", &[
         "GET /v2/authentication/me", "POST /v2/authentication/me/authorizations/search", "POST /v2/setup/user",

@@ -30,6 +30,8 @@ pub(super) fn generate(base_path: &str) -> Json {
         ("Tree", schema::<tree::Tree>()),
         ("MigrationOptions", schema::<plans::MigrationOptions>()),
         ("MigrationPlan", schema::<plans::MigrationPlan>()),
+        ("Answer", schema::<plans::Answer>()),
+        ("AnswerOutcome", schema::<plans::AnswerOutcome>()),
         ("RerunPlan", schema::<plans::RerunPlan>()),
         ("ResolutionOutcome", schema::<plans::Resolution>()),
     ] {

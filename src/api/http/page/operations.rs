@@ -2,14 +2,15 @@
 //! user, with that user's permissions and tenants.
 
 use actix_web::HttpResponse;
-use serde_json::from_slice;
+use actix_web::http::StatusCode;
+use serde_json::{from_slice, json};
 
 use super::super::endpoint::PageAction;
 use super::super::internal::{Api, Outcome};
 use super::super::problem::Problem;
 use super::super::request::media::PROBLEM;
 use beegate_operations::tree::Searcher;
-use beegate_operations::{Rest as _, incidents, plans};
+use beegate_operations::{Rest as _, incidents, plans, stand_in};
 use beegate_rest_model::plans::{Resolution, TreeOptions};
 use beegate_rest_model::{Key, Object};
 use beegate_runtime::clock::wall;
@@ -44,6 +45,13 @@ async fn run(
         }
         PageAction::PlanRerun => {
             ok.json(plans::rerun(api, &api.instance(key).await?, Object::default()).await?)
+        }
+        PageAction::Answer => {
+            let answer = from_slice(body).map_err(invalid)?;
+            let job = api.first(json!({"jobKey": key})).await?.ok_or_else(|| {
+                Problem::new(StatusCode::NOT_FOUND, "NOT_FOUND", format!("There is no job {key}"))
+            })?;
+            ok.json(stand_in::answer(api, &job, &answer).await?)
         }
         PageAction::Resolve => {
             let incident = api.get(&format!("incidents/{key}")).await?;

@@ -5,7 +5,7 @@ use super::super::problem::Problem;
 use crate::call::Caller;
 use beegate_actors::gateway::{Gateway, JobTypeName, JobTypeReport, Rule, RuleKind};
 use beegate_model::DEFAULT_TENANT;
-use beegate_rest_model::items::Items;
+use beegate_rest_model::items::{Items, is_connector_type};
 use beegate_rest_model::tree::{JobTypeStatus, JobTypes, Supply as State};
 
 /// Maximum number of types in a request.
@@ -53,7 +53,10 @@ fn judge(report: &JobTypeReport, rules: &[Rule], tenant: &str) -> (State, String
             && scope.tenant.as_deref().is_none_or(|only| only == tenant)
     });
     if rules.clone().any(|rule| rule.kind() == RuleKind::Pause) {
-        let reason = format!("The job type '{job_type}' is paused, so no worker gets its jobs.");
+        let reason = format!(
+            "The job type '{job_type}' is paused, so no worker gets its jobs. \
+             `beegate job-types resume` or the admin page ends a pause."
+        );
         return (State::Paused, reason);
     }
     if report.name.is_user_task() {
@@ -65,7 +68,10 @@ fn judge(report: &JobTypeReport, rules: &[Rule], tenant: &str) -> (State, String
         it.client.tenants.is_empty() || it.client.tenants.iter().any(|known| known == tenant)
     });
     if report.is_unserved() || clients.clone().next().is_none() {
-        let reason = format!("No worker is asking beegate for {jobs}. Start one.");
+        let reason = match is_connector_type(job_type) {
+            true => format!("No connector runtime is asking beegate for {jobs}."),
+            false => format!("No worker is asking beegate for {jobs}. Start one."),
+        };
         return (State::NoWorker, reason);
     }
     let in_progress = report.jobs.in_progress;

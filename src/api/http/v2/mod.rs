@@ -128,6 +128,10 @@ pub(super) static ENDPOINTS: &[Endpoint] = &[
         Action::Page(PageAction::Resolve),
         doc("retryIncident", "Resolve an incident, and give its job a retry if it has none.")
             .tag("page").returns("ResolutionOutcome")),
+    extra(Method::POST, "/page/jobs/{jobKey}/answer", Body::Required,
+        Action::Page(PageAction::Answer),
+        doc("answerJob", "End a job in place of its connector or agent.")
+            .tag("page").takes("Answer").returns("AnswerOutcome")),
     row(Method::POST, "/v2/process-instances", Body::Required,
         content(Kind::CreateProcessInstance, process_instances::create,
             process_instances::created),

@@ -1,0 +1,182 @@
+//! What Camunda's connector runtime makes of a response or an error: it applies the job's result
+//! variable, result expression and error expression. The broker evaluates them.
+
+use serde::Deserialize;
+
+use crate::{Failure, Rest};
+use beegate_model::DEFAULT_TENANT;
+use beegate_rest_model::explanation::{ExpressionResult, Warning};
+use beegate_rest_model::items::Job;
+use beegate_rest_model::{Json, Object, object};
+
+/// The functions of error expressions, with their parameters and how many of them are required.
+const FUNCTIONS: [(&str, &[&str], usize); 3] = [
+    ("bpmnError", &["errorCode", "errorMessage", "variables"], 1),
+    ("jobError", &["errorMessage", "variables", "retries", "retryBackoff"], 1),
+    ("ignoreError", &["variables"], 0),
+];
+
+/// How a job ends, in the form that error expressions return.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Verdict {
+    pub error_type: Ending,
+    #[serde(alias = "code")]
+    pub error_code: Option<String>,
+    #[serde(alias = "message")]
+    pub error_message: Option<String>,
+    #[serde(default)]
+    pub variables: Object,
+    #[serde(default)]
+    pub retries: i32,
+    pub retry_backoff: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+pub(crate) enum Ending {
+    #[default]
+    #[serde(rename = "ignoreError")]
+    Complete,
+    #[serde(rename = "bpmnError")]
+    Throw,
+    #[serde(rename = "jobError")]
+    Fail,
+}
+
+/// The evaluations for one job. They change nothing, so the job stays open if one fails.
+pub(crate) struct Connector<'a, R> {
+    pub rest: &'a R,
+    pub job: &'a Job,
+    pub warnings: Vec<String>,
+}
+
+impl<R: Rest> Connector<'_, R> {
+    pub(crate) async fn responded(&mut self, response: &Json) -> Result<Verdict, R::Error> {
+        if let Some(error) = http_error(self.job, response) {
+            return self.failed(&error).await;
+        }
+        let variables = match self.job.is_agent() {
+            true => object! {"agent": response},
+            false => self.results(response).await?,
+        };
+        let verdict = self.examine(response, &variables).await?;
+        Ok(verdict.unwrap_or(Verdict { variables, ..Verdict::default() }))
+    }
+
+    pub(crate) async fn failed(&mut self, error: &Object) -> Result<Verdict, R::Error> {
+        let variables = object! {"error": error};
+        let verdict = self.examine(&Json::of(&variables), &Object::default()).await?;
+        Ok(verdict.unwrap_or_else(|| Verdict {
+            error_type: Ending::Fail,
+            error_code: None,
+            error_message: error.member("message"),
+            variables,
+            retries: (self.job.retries - 1).max(0),
+            retry_backoff: self.job.header("retryBackoff").map(str::to_owned),
+        }))
+    }
+
+    async fn results(&mut self, response: &Json) -> Result<Object, R::Error> {
+        let name = self.job.header("resultVariable");
+        let mut variables = name.map(|name| object! {name: response}).unwrap_or_default();
+        if let Some(expression) = self.expression("resultExpression") {
+            let (mapped, warnings) = self.evaluate("result", &expression, &scope(response)).await?;
+            variables.0.extend(mapped.0);
+            self.warnings.extend(warnings);
+        }
+        Ok(variables)
+    }
+
+    /// The verdict of the error expression, if it has one.
+    async fn examine(
+        &mut self,
+        response: &Json,
+        results: &Object,
+    ) -> Result<Option<Verdict>, R::Error> {
+        let Some(expression) = self.expression("errorExpression") else { return Ok(None) };
+        let own = scope(response).with("job", &object! {"retries": self.job.retries});
+        // Without the functions first, so that a syntax error quotes only the model's text.
+        let (_, unknown) = self.evaluate("error", &expression, &own).await?;
+        let is_read = |name: &&String| {
+            unknown.iter().any(|warning| warning.ends_with(&format!("with name '{name}'")))
+        };
+        self.warnings.extend(results.0.keys().filter(is_read).map(|name| {
+            format!("error expression: Camunda's runtime may not provide the result '{name}'")
+        }));
+        let all = Object(results.0.clone().into_iter().chain(own.0).collect());
+        let (error, warnings) = self.evaluate("error", &with_functions(expression), &all).await?;
+        // Other warnings are normal, because either `error` or the response is missing.
+        self.warnings.extend(warnings.into_iter().filter(|text| text.contains("No function")));
+        if error.0.is_empty() {
+            return Ok(None);
+        }
+        let error = Json::of(&error.without_nulls());
+        let invalid = |why| R::Error::refused(format!("the error expression gave {error}: {why}"));
+        let mut verdict: Verdict = error.read().map_err(invalid)?;
+        match verdict.error_type {
+            Ending::Throw if verdict.error_code.is_none() => return Ok(None),
+            Ending::Fail => {
+                verdict.variables = verdict.variables.with("error", &verdict.error_message);
+            }
+            Ending::Throw | Ending::Complete => {}
+        }
+        Ok(Some(verdict))
+    }
+
+    /// The runtime takes these headers as FEEL, with or without `=`.
+    fn expression(&self, header: &str) -> Option<String> {
+        self.job.header(header).map(|text| text.strip_prefix('=').unwrap_or(text).to_owned())
+    }
+
+    /// Returns the resulting context, which is empty for null, and the warnings.
+    async fn evaluate(
+        &self,
+        kind: &str,
+        expression: &str,
+        variables: &Object,
+    ) -> Result<(Object, Vec<String>), R::Error> {
+        let request = object! {
+            "expression": format!("={expression}"),
+            "variables": variables,
+            "tenantId": Some(&self.job.tenant_id).filter(|tenant| *tenant != DEFAULT_TENANT),
+        };
+        let ExpressionResult { result, warnings } =
+            self.rest.post("expression/evaluation", request.without_nulls()).await?;
+        let context: Option<Object> = result.read().map_err(|_| {
+            R::Error::refused(format!("the {kind} expression must give a context, not {result}"))
+        })?;
+        let text = |(Warning::Object { message } | Warning::Text(message))| {
+            format!("{kind} expression: {message}")
+        };
+        Ok((context.unwrap_or_default(), warnings.into_iter().map(text).collect()))
+    }
+}
+
+/// Expressions see the response and its fields, but no variables of the process.
+fn scope(response: &Json) -> Object {
+    response.read::<Object>().unwrap_or_default().with("response", response)
+}
+
+/// The error that the REST connector raises for a status from 400 on.
+fn http_error(job: &Job, response: &Json) -> Option<Object> {
+    let fields: Object = response.read().ok()?;
+    let status: u16 = fields.member("status")?;
+    (job.r#type.starts_with("io.camunda:http-json:") && status >= 400).then(|| {
+        let reason = fields.member("reason").unwrap_or_else(|| format!("HTTP status {status}"));
+        let variables = object! {"response": response};
+        object! {"code": status.to_string(), "message": reason, "variables": variables}
+    })
+}
+
+/// Defines [`FUNCTIONS`] around an expression. Overloads need a context each.
+fn with_functions(mut expression: String) -> String {
+    for (name, parameters, required) in FUNCTIONS {
+        for given in (required..=parameters.len()).map(|count| &parameters[..count]) {
+            let fields = String::from_iter(given.iter().map(|name| format!(", {name}: {name}")));
+            let function = format!("function({}) {{errorType: {name:?}{fields}}}", given.join(","));
+            // The line break ends a comment.
+            expression = format!("{{{name}: {function}, result: {expression}\n}}.result");
+        }
+    }
+    expression
+}
