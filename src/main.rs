@@ -3,7 +3,7 @@
 
 use std::process::ExitCode;
 
-use beegate::config::{LiveConfig, Loaded};
+use beegate::config::{ConfigError, LiveConfig, Loaded, Source};
 use beegate::tools::check::{self, CheckArguments};
 use beegate::tools::cli::{Arguments, Task};
 use beegate::tools::output::{escaped, print, warn};
@@ -53,7 +53,13 @@ fn main() -> ExitCode {
 
 /// Loads and validates the configuration.
 fn load(arguments: &Arguments) -> Result<Loaded, Vec<String>> {
-    let loaded = arguments.loader().load().map_err(|error| vec![error.to_string()])?;
+    let loaded = arguments.loader().load().map_err(|error| match error {
+        ConfigError::UnknownKey { at: Source::File { .. }, .. } if arguments.config.is_none() => {
+            let advice = "if that file is another tool's, pass --config FILE or --config /dev/null";
+            vec![error.to_string(), advice.to_owned()]
+        }
+        _ => vec![error.to_string()],
+    })?;
     if arguments.dev().is_some() {
         tools::dev::validate(&loaded).map_err(|error| vec![error])?;
     }

@@ -5,7 +5,7 @@ use std::net::{TcpListener, TcpStream};
 
 use serde_json::json;
 
-use crate::dev_process::{Dev, Running, assert_has, failing, loan, model, script, service};
+use crate::dev_process::{Dev, Folder, Running, assert_has, failing, loan, model, script, service};
 use crate::process::{address, beegate, run};
 
 /// `parent` calls `child` once for each of its `items`, and `child` has a job.
@@ -148,6 +148,8 @@ async fn signals_timers_and_the_clock_end_waits() {
     }
     dev.ok("clock pin 2100-01-31T12:00:00Z");
     assert_eq!(dev.ok("evaluate now().year"), "2100\n");
+    dev.ok("clock advance 2h");
+    assert_has(&dev.ok("clock advance 1h"), "2100-01-31T15:00:00.000Z");
     dev.ok("clock reset");
     assert_eq!(dev.ok("evaluate now().year<2100"), "true\n");
 }
@@ -341,4 +343,48 @@ fn a_completed_instance_becomes_a_test_case() {
     folder.write("a.test.json", &dev.ok(&format!("instances test-case {key}")));
     let (code, out, err) = run(beegate().arg("test").current_dir(folder.path()));
     assert_eq!(code, 0, "{out}{err}");
+}
+
+#[test]
+fn the_oldest_jobs_of_all_partitions_are_listed() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    let keys = [(); 4].map(|()| {
+        dev.ok("clock advance 1s");
+        dev.instance("a", "{}")
+    });
+    let listed = dev.json("jobs");
+    assert_eq!([0, 1, 2, 3].map(|at| listed[at]["processInstanceKey"].clone()), keys);
+}
+
+#[test]
+fn a_dead_end_names_the_way_out() {
+    let start = r#"<startEvent id="start"><messageEventDefinition messageRef="m"/></startEvent>"#;
+    let by_message = service("order")
+        .replace(r#"<startEvent id="start"/>"#, start)
+        .replace("</process>", r#"</process><message id="m" name="placed"/>"#);
+    let (dev, folder) = Dev::with(&[("a.bpmn", by_message)]);
+    assert_has(&dev.fails("start order", 2), "beegate publish 'placed'");
+    for list in ["instances", "incidents", "tasks", "timers"] {
+        assert_has(&dev.fails(&format!("{list} --process odrer"), 0), "did you mean order?");
+    }
+    folder.write("config.toml", "theme = 'dark'");
+    assert_has(&run(beegate().arg("check").current_dir(folder.path())).2, "--config /dev/null");
+}
+
+#[test]
+fn variables_come_from_standard_input() {
+    let (dev, folder) = Dev::with(&[("a.bpmn", service("a"))]);
+    let input = std::fs::File::open(folder.write("in", r#"{"n": 4}"#)).expect("a file");
+    let output = dev.command("evaluate n*2 --variables @-").stdin(input).output().expect("run");
+    assert_eq!(output.stdout, b"8\n");
+}
+
+#[test]
+fn the_example_project_passes_and_replaces_no_file() {
+    let folder = Folder::new();
+    let project = format!("{}/shop", folder.path());
+    assert_eq!(run(beegate().args(["example", &project])).0, 0);
+    let (code, out, _) = run(beegate().args(["test", &project, "--min-coverage", "100"]));
+    assert_eq!(code, 0, "{out}");
+    assert_has(&run(beegate().args(["example", &project])).2, "it exists already");
 }

@@ -1,6 +1,7 @@
 //! The command line: the list of commands, and the options of serving. Doc comments here are the
 //! text of `--help`.
 
+mod example;
 mod help;
 
 use std::ffi::OsString;
@@ -97,8 +98,11 @@ pub struct Arguments {
 pub enum Task {
     /// Runs the embedded broker for development: on loopback, for the newest clients.
     Dev(dev::DevArguments),
-    /// Prints a small process to try things with: `beegate example > order.bpmn`.
-    Example,
+    /// Prints a small process to try things with, or writes a project with its tests.
+    Example {
+        /// Writes the process and its test cases into this folder.
+        folder: Option<PathBuf>,
+    },
     /// Deploys a process, starts an instance and follows it to its end.
     Run(run::RunArguments),
     /// Runs a project's process tests on a broker of their own, and reports their coverage.
@@ -149,7 +153,7 @@ pub enum Task {
     Broadcast(broadcast::BroadcastArguments),
     /// Resolves an incident, and gives its job a retry if it has none.
     Resolve(resolve::ResolveArguments),
-    /// Pins the brokers' clock to a time, or resets it.
+    /// Advances the brokers' clock, pins it to a time, or resets it.
     #[command(subcommand)]
     Clock(clock::Action),
     /// Evaluates a FEEL expression.
@@ -226,7 +230,7 @@ impl Task {
                 crate::output::warn(crate::features::needs_broker("`beegate test`"));
                 ExitCode::from(crate::error::BAD_CONFIGURATION)
             }
-            Self::Example => example(),
+            Self::Example { folder } => example::run(folder.as_deref()),
             Self::HashPassword => password::run(),
             Self::Convert { file } => convert::run(file),
             Self::Completions { shell } => completions(*shell),
@@ -234,11 +238,6 @@ impl Task {
             Self::Dev(_) | Self::Check(_) | Self::Health(_) => return None,
         })
     }
-}
-
-fn example() -> ExitCode {
-    print(include_str!("order.bpmn"));
-    ExitCode::SUCCESS
 }
 
 fn completions(shell: Shell) -> ExitCode {

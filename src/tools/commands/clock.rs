@@ -1,24 +1,39 @@
-//! `beegate clock`: pins and resets the brokers' clock.
+//! `beegate clock`: advances, pins and resets the brokers' clock.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use http::Method;
 use jiff::Timestamp;
 use serde_json::json;
 
-use crate::client::GatewayOptions;
+use crate::client::{Client, GatewayOptions};
+use crate::error::CallError;
 use crate::output::print_result;
 use beegate_config::{Loader, parse_duration};
 use beegate_operations::Rest as _;
+use beegate_rest_model::explanation::ExpressionResult;
 
 /// The actions of `beegate clock`.
 #[derive(Debug, Subcommand)]
 pub enum Action {
+    /// Moves the clock forward from where it is, and stops it there. All due timers fire.
+    Advance(AdvanceArguments),
     /// Stops the clock at a time. All timers that are due by then fire, in every instance.
     Pin(PinArguments),
     /// Lets the clock follow the system time again.
     Reset(ResetArguments),
+}
+
+#[derive(Args, Debug)]
+pub struct AdvanceArguments {
+    /// A duration such as 2h.
+    #[arg(value_parser = parse_duration)]
+    duration: Duration,
+
+    #[command(flatten)]
+    gateway: GatewayOptions,
 }
 
 #[derive(Args, Debug)]
@@ -45,19 +60,29 @@ fn time(given: &str) -> Result<Timestamp, &'static str> {
 
 pub(crate) fn run(action: &Action, loader: &Loader) -> ExitCode {
     match action {
-        Action::Pin(PinArguments { time, gateway }) => {
-            gateway.run(loader, (), async |(), client| {
-                let request = json!({"timestamp": time.as_millisecond()});
-                client.send(Method::PUT, "clock", &request).await?;
-                let sentence = format!("the clock stands at {time:.3} until `beegate clock reset`");
-                print_result(client.json, &request, sentence);
-                Ok(ExitCode::SUCCESS)
-            })
-        }
+        Action::Advance(args) => args.gateway.run(loader, args.duration, advance),
+        Action::Pin(PinArguments { time, gateway }) => gateway.run(loader, *time, pin),
         Action::Reset(ResetArguments { gateway }) => gateway.run(loader, (), async |(), client| {
             client.send(Method::POST, "clock/reset", &json!({})).await?;
             print_result(client.json, &json!({}), "the clock follows the system time");
             Ok(ExitCode::SUCCESS)
         }),
     }
+}
+
+async fn advance(duration: Duration, client: &Client) -> Result<ExitCode, CallError> {
+    // The REST API has no other way to read the brokers' clock.
+    let request = json!({"expression": "=now()"});
+    let ExpressionResult { result, .. } = client.post("expression/evaluation", request).await?;
+    let now = result.read::<String>().ok().and_then(|now| now.parse::<Timestamp>().ok());
+    let failed = || CallError::Failed(format!("cannot add {duration:?} to the time {result}"));
+    pin(now.and_then(|now| now.checked_add(duration).ok()).ok_or_else(failed)?, client).await
+}
+
+async fn pin(time: Timestamp, client: &Client) -> Result<ExitCode, CallError> {
+    let request = json!({"timestamp": time.as_millisecond()});
+    client.send(Method::PUT, "clock", &request).await?;
+    let sentence = format!("the clock stands at {time:.3} until `beegate clock reset`");
+    print_result(client.json, &request, sentence);
+    Ok(ExitCode::SUCCESS)
 }

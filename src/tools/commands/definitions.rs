@@ -6,10 +6,11 @@ use clap::Args;
 use http::StatusCode;
 use serde_json::json;
 
-use super::listing::{at_least_one, print_list};
+use super::listing::{ListOptions, at_least_one, print_list};
 use crate::client::{Client, GatewayOptions, TenantOption};
 use crate::error::CallError;
 use crate::features::did_you_mean;
+use crate::output::warn;
 use beegate_config::Loader;
 use beegate_operations::Rest as _;
 use beegate_rest_model::items::{Definition, Found};
@@ -87,16 +88,25 @@ impl Kind {
         if !error.is_not_found() {
             return error;
         }
-        let Ok(found) = self.search(client, false, tenant, COMPARED_MAX).await else {
-            return error;
-        };
+        self.missing(client, id, tenant).await.map_or(error, CallError::Failed)
+    }
+
+    /// Says so if a list is empty because its `--process` is not deployed.
+    pub(crate) async fn explain_empty<T>(&self, client: &Client, list: &ListOptions, items: &[T]) {
+        if let (Some(id), []) = (&list.process, items) {
+            self.missing(client, id, &list.tenant).await.into_iter().for_each(warn);
+        }
+    }
+
+    /// The message for an id that is certainly not deployed.
+    async fn missing(&self, client: &Client, id: &str, tenant: &TenantOption) -> Option<String> {
+        let found = self.search(client, false, tenant, COMPARED_MAX).await.ok()?;
         let ids: Vec<String> = found.items.iter().map(|item| item.id.clone()).collect();
-        // Then something else is missing, such as the version.
         if ids.iter().any(|known| known == id) || found.total_items > ids.len() {
-            return error;
+            return None;
         }
         let Self { noun, plural, .. } = self;
-        CallError::Failed(format!(
+        Some(format!(
             "no {noun} with the id {id} is deployed{}\n`beegate {plural}` lists those that are",
             did_you_mean(id, &ids)
         ))

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use clap::Args;
 use serde_json::{Value, json};
 
+use super::definitions::PROCESSES;
 use super::listing::{ListOptions, print_list};
 use crate::client::Client;
 use crate::error::CallError;
@@ -52,6 +53,7 @@ pub(crate) async fn run(
         return groups(client, filter, list.limit).await;
     }
     let found = client.search(filter, "-creationTime", list.limit).await?;
+    PROCESSES.explain_empty(client, list, &found.items).await;
     Ok(print_list(client, &found, "incidents", |incident: &Whole<Incident>| {
         object! {
             "incident": incident.incident_key,

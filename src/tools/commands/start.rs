@@ -4,18 +4,21 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
+use serde_json::json;
 use tonic::Code;
 
 use super::definitions::PROCESSES;
 use super::variables;
 use crate::client::{Client, GatewayOptions, TenantOption};
-use crate::error::CallError;
-use crate::output::{escaped, print_result, printable};
+use crate::error::{CallError, optional};
+use crate::output::{escaped, print_result, printable, warn};
 use crate::project::models::has_model_ending;
+use beegate_operations::Rest as _;
 use beegate_proto::gateway::{
     CreateProcessInstanceRequest, CreateProcessInstanceWithResultRequest,
     ProcessInstanceCreationStartInstruction,
 };
+use beegate_rest_model::items::Definition;
 use beegate_rest_model::{Json, object};
 use beegate_runtime::clock::whole_millis;
 
@@ -75,9 +78,33 @@ pub(crate) async fn run(
                 "`start` takes a process id; `beegate run {process}` deploys and starts a file"
             )))
         }
+        Err(error) if error.rejection().is_some_and(|why| why.contains("none start event")) => {
+            let code = error.report();
+            optional(name_start_events(arguments, client).await, "cannot read its start events");
+            Ok(code)
+        }
         Err(error) => Err(PROCESSES.unknown_id(client, error, process, &arguments.tenant).await),
         started => started,
     }
+}
+
+/// Says what starts a process that has no none start event.
+async fn name_start_events(arguments: &StartArguments, client: &Client) -> Result<(), CallError> {
+    let id = &arguments.process;
+    let filter = json!({"processDefinitionId": id, "tenantId": arguments.tenant.named()});
+    let found = client.search::<Definition>(filter, "-version", 1).await?;
+    let Some(newest) = found.items.first() else { return Ok(()) };
+    let elements = client.process(newest.key, id).await?.unwrap_or_default().elements;
+    for start in elements.iter().filter(|start| start.kind == "startEvent" && start.scope == *id) {
+        let name = printable(&start.trigger);
+        match start.event.as_deref() {
+            Some("message") => warn(format!("a message starts it: beegate publish '{name}'")),
+            Some("signal") => warn(format!("a signal starts it: beegate broadcast '{name}'")),
+            Some(kind) => warn(format!("a {kind} event starts it: {name}")),
+            None => {}
+        }
+    }
+    Ok(())
 }
 
 async fn create(

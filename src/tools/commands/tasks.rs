@@ -10,6 +10,7 @@ use http::Method;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::definitions::PROCESSES;
 use super::listing::{ListOptions, Listing, print_list};
 use super::variables;
 use crate::client::{Client, GatewayOptions, not_ended, open_tasks};
@@ -92,6 +93,7 @@ async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, Ca
     let created = |task: &UserTask| task.creation_date.as_ref()?.parse::<Timestamp>().ok();
     found.items.sort_by_key(|task| Reverse(created(task)));
     found.items.truncate(list.limit);
+    PROCESSES.explain_empty(client, list, &found.items).await;
     Ok(print_list(client, &found, "user tasks", |task| {
         object! {
             "task": task.user_task_key,

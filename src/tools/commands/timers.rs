@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use http::Method;
 use serde_json::json;
 
+use super::definitions::PROCESSES;
 use super::listing::{ListOptions, Listing, print_list};
 use crate::client::{Client, GatewayOptions};
 use crate::error::CallError;
@@ -61,6 +62,7 @@ async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, Ca
         "tenantId": list.tenant.named(),
     });
     let found = embedded(client.search(filter, "dueDate", list.limit).await)?;
+    PROCESSES.explain_empty(client, list, &found.items).await;
     Ok(print_list(client, &found, "timers", |timer: &Whole<Timer>| {
         object! {
             "timer": timer.timer_key,

@@ -10,6 +10,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use http::Method;
 use serde_json::json;
 
+use super::definitions::PROCESSES;
 use super::describe;
 use super::listing::{ListOptions, Listing, print_list};
 use crate::client::{Client, GatewayOptions};
@@ -118,6 +119,7 @@ async fn list(arguments: &ListArguments, client: &Client) -> Result<ExitCode, Ca
         "tenantId": list.tenant.named(),
     });
     let found = client.search(filter, "-startDate", list.limit).await?;
+    PROCESSES.explain_empty(client, list, &found.items).await;
     Ok(print_list(client, &found, "process instances", |instance: &Whole<Instance>| {
         object! {
             "instance": instance.process_instance_key,
