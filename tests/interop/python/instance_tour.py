@@ -146,7 +146,7 @@ def groups_incidents(page: Page) -> None:
     go(page, f"#instances/{fixed}")
     press(page, "waits-rows", "Resolve")
     has(page, "an incident that recurs is reported", "notice", "The incident occurred again")
-    press(page, "pane", "Set variables…")
+    press(page, "waits-rows", "Set its variables…")
     write(page, "#dialog textarea", '{"weight": 31}')
     press(page, "dialog", "Set")
     has(page, "a variable is set", "variables-rows", "31")
@@ -289,6 +289,49 @@ def works_on_a_cluster(page: Page) -> None:
     check(page.browser.run("return window.pwned === undefined"), "no text became markup")
 
 
+def open_new(page: Page, process: str, model: str, **creation: Any) -> None:
+    page.browser.run(DROP, [[f"{process}.bpmn", model]])
+    named = {"processDefinitionId": process}
+    eventually(f"{process} is deployed", lambda: post("process-definitions/search", {"filter": named})["items"])
+    go(page, f"#instances/{post('process-instances', named | creation)['processInstanceKey']}")
+
+
+def stands_in(page: Page) -> None:
+    open_new(page, "assistant", (MODELS / "assistant.bpmn").read_text())
+    press(page, "waits-rows", "Call tools…")
+    has(page, "an agent offers its tools", "dialog", "Get the weather")
+    page.browser.run("document.querySelector('#dialog [type=checkbox]').click()")
+    check(json.loads(value(page, "#dialog textarea")) == {"city": None}, "with their inputs")
+    write(page, "#dialog textarea", '{"city": "Oslo"}')
+    press(page, "dialog", "Call")
+    has(page, "the tool is a connector", "waits-rows", "Get the weather", "No connector runtime")
+    press(page, "waits-rows", "Complete…")
+    eventually("example data is offered", lambda: "grey" in value(page, "#dialog textarea"))
+    press(page, "dialog", "Close")
+    press(page, "waits-rows", "Respond…")
+    write(page, "#dialog textarea", '{"status": 200, "body": {"sky": "blue"}}')
+    press(page, "dialog", "Respond")
+    has(page, "a response is mapped", "notice", '{"toolCallResult":"blue"}')
+    has(page, "the agent decides again", "waits-rows", "Call tools…")
+    press(page, "waits-rows", "Respond…")
+    write(page, "#dialog textarea", '{"responseText": "Sunny"}')
+    press(page, "dialog", "Respond")
+    has(page, "and ends with its response", "variables-rows", "Sunny")
+    has(page, "a null is explained", "nulls", "agnet.responseJson", "Did you mean “agent”?")
+
+
+def opens_readable(page: Page) -> None:
+    steps = "".join(
+        f'<userTask id="s{n + 1}"/><sequenceFlow id="f{n}" sourceRef="s{n}" targetRef="s{n + 1}"/>' for n in range(30)
+    )
+    model = f"""<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targetNamespace="tour">
+        <process id="long" isExecutable="true"><startEvent id="s0"/>{steps}</process></definitions>"""
+    open_new(page, "long", model, startInstructions=[{"elementId": "s25"}])
+    is_readable = """const box = document.querySelector('#instance [data-id=s25]')?.getBoundingClientRect();
+        return box?.width > 70 && box.left > 0 && box.right < innerWidth"""
+    eventually("a large diagram opens readable at its token", lambda: page.browser.run(is_readable))
+
+
 def main() -> None:
     ARTIFACTS.mkdir(parents=True, exist_ok=True)
     with Browser(ARTIFACTS / "chromedriver.log") as browser:
@@ -307,6 +350,8 @@ def main() -> None:
                 migrates_by_id,
                 downloads_a_test,
                 tries_a_decision,
+                stands_in,
+                opens_readable,
                 logs_in_with_any_password,
                 works_on_a_cluster,
             ):

@@ -25,7 +25,7 @@ const PAGE: Page = Page(files!(
     "forms/form-data.js", "forms/form-displays.js", "forms/form-validation.js",
     "forms/form-values.js", "forms/markup.js", "forms/template.js",
     "actions/changes.js", "actions/deploy.js", "actions/reruns.js", "actions/resolution.js",
-    "actions/start.js", "actions/triggers.js", "actions/try-decision.js",
+    "actions/stand-in.js", "actions/start.js", "actions/triggers.js", "actions/try-decision.js",
     "instance/decision.js", "instance/details.js",
     "instance/expression.js", "instance/gateways.js", "instance/instance.js",
     "instance/instance.css", "instance/nodes.js", "instance/tree.js", "instance/variables.js",

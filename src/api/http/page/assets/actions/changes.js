@@ -9,14 +9,6 @@ import { modelOf } from '../client/models.js';
 
 const VARIABLES_LABEL = 'Variables, as JSON';
 
-/** Completes a job in place of a worker. */
-export function complete({ jobKey }, { name }) {
-  const variables = jsonField(VARIABLES_LABEL, '{}');
-  openDialog(`Complete the job of “${name}”`, 'Complete', [variables], () =>
-    send('POST', `jobs/${jobKey}/completion`, withJson({}, 'variables', variables.read())),
-  );
-}
-
 /** The error codes that boundary events and event sub-processes around an element catch. */
 function errorCodes({ elements }, id) {
   const scopes = [id, ...ancestors(elements, id)];

@@ -113,6 +113,7 @@ class Diagram {
   #drawing;
   #picture;
   #chosen = null;
+  #followed = null;
   #counts = new Map();
   #taken = new Set();
   #entrances = new Map();
@@ -281,6 +282,15 @@ class Diagram {
     if (!drawing) return;
     if (drawing !== this.#drawing) this.#open(drawing);
     this.#view.reveal(this.#picture.all.find((one) => one.id === id).bounds, true);
+  }
+
+  /** Brings the innermost element with an incident or a token into view. It zooms only the first time. */
+  follow() {
+    const marked = (state) => this.#picture.nodes.findLast((node) => this.#countsOf(node)[state]);
+    const node = marked('incidents') ?? marked('active');
+    if (!node || node.id === this.#followed || this.#chosen) return;
+    this.#view.reveal(node.bounds, this.#followed === null);
+    this.#followed = node.id;
   }
 
   /** Reveals an element and shows it as selected, without reporting that. Null selects nothing. */

@@ -2,7 +2,8 @@
 
 const SCALE_MAX = 4;
 /** Below this scale, labels cannot be read. */
-const SCALE_READABLE = 0.4;
+const SCALE_READABLE = 0.7;
+const SCALE_ENLARGED = 0.85;
 /** The free pixels around a fitted diagram, which leave room for badges. */
 const MARGIN = 24;
 /** A pointer that moves further than this, in pixels, pans instead of clicking. */
@@ -15,6 +16,8 @@ export function viewport(canvas, layer, onZoom) {
   let bounds = { x: 0, y: 0, width: 1, height: 1 };
   let view = { x: 0, y: 0, scale: 1 };
   let isFitted = true;
+  /** The box that stays in view when the canvas is resized, until the user moves the view. */
+  let focused = null;
   const size = () => canvas.getBoundingClientRect();
   const fittingScale = () =>
     clamp(Math.min((size().width - 2 * MARGIN) / bounds.width, (size().height - 2 * MARGIN) / bounds.height), 0.01, 1);
@@ -27,6 +30,7 @@ export function viewport(canvas, layer, onZoom) {
     const isZoomed = scale !== view.scale;
     view = { x: within(x, width, bounds.x, bounds.width), y: within(y, height, bounds.y, bounds.height), scale };
     isFitted = fitted;
+    focused = null;
     layer.setAttribute('transform', `translate(${view.x} ${view.y}) scale(${scale})`);
     canvas.classList.toggle('fitted', fitted);
     if (isZoomed) onZoom(scale);
@@ -41,6 +45,21 @@ export function viewport(canvas, layer, onZoom) {
     );
   }
 
+  /**
+   * Centres a box, as far as that leaves no side of the canvas empty.
+   * @type {(box: typeof bounds, scale: number) => void}
+   */
+  function focus(box, scale) {
+    const middle = (start, length) => {
+      const reach = Math.min((size()[length] / 2 - 2 * MARGIN) / scale, bounds[length] / 2);
+      // Of a box that is too large, the corner with its name matters.
+      const wanted = box[start] + Math.min(box[length] / 2, reach);
+      return clamp(wanted, bounds[start] + reach, bounds[start] + bounds[length] - reach);
+    };
+    centre({ x: middle('x', 'width'), y: middle('y', 'height'), width: 0, height: 0 }, scale);
+    focused = box;
+  }
+
   const fit = () => centre(bounds, fittingScale(), true);
   const pan = (right, down) => set(view.x + right, view.y + down, view.scale);
 
@@ -51,7 +70,7 @@ export function viewport(canvas, layer, onZoom) {
   }
 
   listen(canvas, pan, (factor, clientX, clientY) => zoom(factor, clientX - size().left, clientY - size().top));
-  new ResizeObserver(() => isFitted && fit()).observe(canvas);
+  new ResizeObserver(() => (focused ? focus(focused, view.scale) : isFitted && fit())).observe(canvas);
 
   return {
     fit,
@@ -78,7 +97,7 @@ export function viewport(canvas, layer, onZoom) {
     },
     /** Pans to a box unless it is in view. With `enlarges`, also zooms in if it is too small to read. */
     reveal(box, enlarges) {
-      if (enlarges && view.scale < SCALE_READABLE) centre(box, 2 * SCALE_READABLE);
+      if (enlarges && view.scale < SCALE_READABLE) focus(box, SCALE_ENLARGED);
       const [left, top] = [view.x + box.x * view.scale, view.y + box.y * view.scale];
       if (
         left < 0 ||
@@ -86,7 +105,7 @@ export function viewport(canvas, layer, onZoom) {
         left + box.width * view.scale > size().width ||
         top + box.height * view.scale > size().height
       )
-        centre(box, view.scale);
+        focus(box, view.scale);
     },
   };
 }

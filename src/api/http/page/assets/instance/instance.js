@@ -111,6 +111,7 @@ async function drawDiagram(tree, { node, model }, signal) {
     statistics.items,
     flows.items.map((flow) => flow.elementId),
   );
+  drawn.diagram.follow();
 }
 
 function drawSelected({ node, model }) {

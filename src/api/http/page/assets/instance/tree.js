@@ -8,6 +8,8 @@ import { since, took } from '../ui/times.js';
 
 /** In a tree with more nodes than this, the ended scopes start folded. */
 const UNFOLDED_MAX = 30;
+/** A longer name of an iteration is cut, to leave room for its counter and item. */
+const NAME_MAX = 24;
 const REMARKS = { MULTI_INSTANCE_BODY: 'multi-instance', PROCESS: 'called process' };
 
 const list = $('tree');
@@ -25,13 +27,15 @@ function content(node) {
   const [tone, state] = stateTone(node);
   const remark = itemOf(node) || (node.parent && REMARKS[node.type]) || '';
   const omitted = node.omittedChildren > 0 ? ` (${count(node.omittedChildren)} more inside are not shown)` : '';
+  const letters = [...node.name];
+  const name = node.iteration && letters.length > NAME_MAX ? `${letters.slice(0, NAME_MAX).join('')}…` : node.name;
   return [
     make('span', { class: 'fold', 'aria-hidden': true }),
     make('span', { class: `sign ${tone}`, role: 'img', 'aria-label': state, title: state }),
     make(
       'span',
       { class: 'name', title: node.elementId },
-      isProcess(node) ? make('strong', {}, nameOf(node)) : nameOf(node),
+      isProcess(node) ? make('strong', {}, nameOf(node)) : nameOf({ ...node, name }),
       ' ',
       make('span', { class: 'muted' }, remark + omitted),
     ),

@@ -2,7 +2,8 @@
 
 import { $, buttons, make, rows, text } from '../dom.js';
 import { send } from '../client/api.js';
-import { advanceClock, broadcast, complete, fail, publish } from '../actions/changes.js';
+import { advanceClock, broadcast, fail, publish, setVariables } from '../actions/changes.js';
+import { callTools, complete, jobIn, respond } from '../actions/stand-in.js';
 import { count } from '../format.js';
 import { statusOf } from '../client/job-types.js';
 import { isProcess, itemOf, lineage, pathOf } from './nodes.js';
@@ -18,13 +19,18 @@ function openTask({ userTaskKey, jobKey }) {
 }
 
 const jobActions = (wait, node) => [
-  ['Complete…', () => complete(wait, node)],
+  jobIn(wait, node)?.kind === 'AD_HOC_SUB_PROCESS' && ['Call tools…', buttonAction(() => callTools(wait, node))],
+  wait.isConnector && ['Respond…', () => respond(wait, node)],
+  ['Complete…', buttonAction(() => complete(wait, node))],
   ['Fail…', buttonAction(() => fail(wait, node))],
 ];
 
 /** The buttons for each kind of wait. */
 const ACTIONS = {
-  INCIDENT: (wait) => [[verbOf(wait), buttonAction(() => resolveOne(wait))]],
+  INCIDENT: (wait, node) => [
+    [verbOf(wait), buttonAction(() => resolveOne(wait))],
+    ['Set its variables…', () => setVariables(node.key)],
+  ],
   JOB: jobActions,
   USER_TASK: (wait, node) => [
     (wait.userTaskKey || wait.jobKey) && ['Open', () => openTask(wait)],

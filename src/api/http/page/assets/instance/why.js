@@ -1,17 +1,19 @@
-// The explanations of the selected node: its gateways, its decisions and the messages that it missed.
+// The explanations of the selected node: its nulls, gateways and decisions, and the messages that it missed.
 
 import { $, fill, make, text } from '../dom.js';
 import { search } from '../client/api.js';
-import { blocks } from '../ui/blocks.js';
+import { blocks, literal, valuesRead } from '../ui/blocks.js';
 import { decisionBlock } from './decision.js';
 import { drawGateways, resetGateways } from './gateways.js';
 import { NEWEST_FIRST } from '../views/messages.js';
-import { isProcess } from './nodes.js';
+import { isProcess, nameOf } from './nodes.js';
 import { pager } from '../ui/pager.js';
 import { when } from '../ui/times.js';
 
 /** Maximum number of instances whose missed messages are searched, and of the messages of each. */
 const MISSED_MAX = 5;
+/** Maximum number of null results. */
+const NULLS_MAX = 10;
 
 const decisions = pager($('decided-pager'), 10);
 
@@ -62,6 +64,19 @@ function drawMissed(messages) {
   fill($('missed-list'), ...messages.map(item));
 }
 
+/** @param {any[]} nodes */
+function drawNulls(nodes) {
+  const all = nodes.flatMap((node) =>
+    (node.nulls ?? []).map((found) => ({
+      key: `${node.key} ${found.target}`,
+      summary: [make('strong', {}, nameOf(node)), ' set ', literal(`${found.target} = ${found.result}`)],
+      fill: () => [literal(found.expression), make('div', { class: 'values' }, ...valuesRead(found))],
+    })),
+  );
+  $('nulls').hidden = all.length === 0;
+  blocks($('nulls-list'), all.slice(-NULLS_MAX).reverse());
+}
+
 export async function drawWhy(selected, signal) {
   const { node, inside, explains } = selected;
   const processInstanceKey = node.process.key;
@@ -74,6 +89,7 @@ export async function drawWhy(selected, signal) {
     explains ? missedBy(selected, signal) : [],
   ]);
   drawMissed(missed);
+  drawNulls(inside);
   const lacks = !explains && (isProcess(node) || node.type.endsWith('GATEWAY'));
   $('why').hidden = gateways + decided === 0 && !lacks;
   const unknown =

@@ -34,10 +34,12 @@ function variable({ name, value, isTruncated, similarName }) {
   return make('div', { class: 'warn' }, `There is no variable “${name}”.${similar}`);
 }
 
-/** The variables that an expression read, and its warnings. */
+/** The variables that an expression read, and its warnings about anything else. */
 export const valuesRead = ({ variables = [], warnings = [] }) => [
   ...variables.map(variable),
-  ...warnings.map((warning) => make('div', { class: 'warn' }, warning)),
+  ...warnings
+    .filter((warning) => !warning.startsWith('[NO_VARIABLE_FOUND]'))
+    .map((warning) => make('div', { class: 'warn' }, warning)),
 ];
 
 /**
