@@ -1,4 +1,4 @@
-//! Validation of a deployment without a broker.
+//! Validation of a deployment or an expression without a broker.
 
 use beegate_config::CamundaVersion;
 use beegate_engine::{
@@ -48,4 +48,10 @@ pub fn deploy(
         Some(Response::Error { message, .. }) => Err(message),
         None => Err("the engine did not respond".to_owned()),
     }
+}
+
+/// Why a text is not valid in Camunda's FEEL.
+#[must_use]
+pub fn feel_error(text: &str) -> Option<String> {
+    beegate_feel::Expression::parse_camunda(text).err().map(|error| error.to_string())
 }

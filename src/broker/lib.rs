@@ -25,7 +25,7 @@ mod cluster;
 mod commands;
 mod controls;
 mod data;
-mod dry_run;
+pub mod dry_run;
 mod error;
 mod export;
 mod handle;

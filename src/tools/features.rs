@@ -11,11 +11,9 @@ pub(crate) const DRY_RUN: Option<DryRun> = Some(beegate_broker::dry_run);
 #[cfg(not(feature = "broker"))]
 pub(crate) const DRY_RUN: Option<DryRun> = None;
 
-/// Why a text is not valid in Camunda's FEEL. A build without the broker checks no models.
 #[cfg(feature = "broker")]
-pub(crate) fn feel_error(text: &str) -> Option<String> {
-    beegate_broker::feel::Expression::parse_camunda(text).err().map(|error| error.to_string())
-}
+pub(crate) use beegate_broker::dry_run::feel_error;
+/// A build without the broker checks no models.
 #[cfg(not(feature = "broker"))]
 pub(crate) const fn feel_error(_: &str) -> Option<String> {
     None
