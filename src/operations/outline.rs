@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use roxmltree::Node;
 use serde_json::Value;
 
+use beegate_rest_model::items::is_connector_type;
 use beegate_rest_model::tree::label;
 
 /// The property in which Modeler keeps an element's example data.
@@ -20,11 +21,24 @@ pub struct Outline {
     pub text: String,
     pub processes: Vec<Process>,
     pub decisions: Vec<Decision>,
+    pub version_tags: Vec<String>,
     /// The ids that no other file of the same deployment may have, each with its kind.
     pub ids: Vec<(&'static str, String)>,
     pub references: Vec<Reference>,
     /// The names that instructions of tests can refer to, each with the field that does.
     pub names: Vec<(&'static str, String)>,
+    pub connector_expressions: Vec<ConnectorExpression>,
+}
+
+/// FEEL that a connector runtime evaluates, and that a deployment therefore does not check.
+#[derive(Debug)]
+pub struct ConnectorExpression {
+    /// The name of its header or property.
+    pub name: String,
+    /// Without a leading `=`.
+    pub text: String,
+    /// Its position in the text of the file.
+    pub offset: usize,
 }
 
 /// The use of a process, decision, form or resource.
@@ -35,6 +49,8 @@ pub struct Reference {
     pub id: String,
     /// Whether it means the version in the same deployment.
     pub is_bound: bool,
+    /// The version that it is bound to by a tag.
+    pub version_tag: Option<String>,
     /// Its position in the text.
     pub offset: usize,
 }
@@ -63,7 +79,7 @@ pub struct Element {
     pub host: Option<String>,
     /// The type of an event, such as `timer`.
     pub event: Option<String>,
-    /// The name of its signal, or the expression of its timer or condition.
+    /// The name of its signal or message, or the expression of its timer or condition.
     pub trigger: String,
     pub interrupts: bool,
     pub is_multi_instance: bool,
@@ -107,7 +123,8 @@ impl Outline {
         };
         let json: Value = serde_json::from_slice(content).unwrap_or_default();
         let id = json["id"].as_str().map(|id| (kind, id.to_owned()));
-        Self { ids: Vec::from_iter(id), ..Self::default() }
+        let version_tags = Vec::from_iter(json["versionTag"].as_str().map(str::to_owned));
+        Self { ids: Vec::from_iter(id), version_tags, ..Self::default() }
     }
 
     /// Reads BPMN or DMN.
@@ -127,6 +144,8 @@ impl Outline {
         if !outline.decisions.is_empty() {
             outline.ids.push(("decision requirements", id(root)));
         }
+        let tags = root.descendants().filter(|node| name(*node) == "versionTag");
+        outline.version_tags.extend(tags.filter_map(|tag| attribute(tag, "value")));
         outline.text = text.to_owned();
         outline
     }
@@ -152,6 +171,9 @@ impl Outline {
                 }
                 "formDefinition" => self.add_reference("form", node),
                 "linkedResource" => self.add_reference("resource", node),
+                "header" | "property" => {
+                    self.connector_expressions.extend(connector_expression(node))
+                }
                 "sequenceFlow" => process.elements.push(element(node)),
                 _ if is_flow_node(node) => {
                     process.elements.push(element(node));
@@ -187,9 +209,23 @@ impl Outline {
     fn add_reference(&mut self, kind: &'static str, node: Node<'_, '_>) {
         if let Some(id) = attribute(node, &format!("{kind}Id")) {
             let is_bound = node.attribute("bindingType") == Some("deployment");
-            self.references.push(Reference { kind, id, is_bound, offset: node.range().start });
+            let is_tagged = node.attribute("bindingType") == Some("versionTag");
+            let version_tag = attribute(node, "versionTag").filter(|_| is_tagged);
+            let offset = node.range().start;
+            self.references.push(Reference { kind, id, is_bound, version_tag, offset });
         }
     }
+}
+
+fn connector_expression(node: Node<'_, '_>) -> Option<ConnectorExpression> {
+    let name = node.attribute("key").or(node.attribute("name"));
+    let name = name.filter(|name| matches!(*name, "resultExpression" | "errorExpression"))?;
+    let value = node.attribute("value").map(str::trim).filter(|value| !value.is_empty())?;
+    // Another worker may have a header of this name in another language.
+    let mut tasks = below(node.parent()?.parent()?, "taskDefinition");
+    let is_feel = tasks.any(|task| task.attribute("type").is_some_and(is_connector_type));
+    let text = value.strip_prefix('=').or(is_feel.then_some(value))?.to_owned();
+    Some(ConnectorExpression { name: name.to_owned(), text, offset: node.range().start })
 }
 
 fn is_flow_node(node: Node<'_, '_>) -> bool {
@@ -225,12 +261,13 @@ fn element(node: Node<'_, '_>) -> Element {
 }
 
 fn trigger(definition: Node<'_, '_>) -> Option<String> {
-    let Some(wanted) = definition.attribute("signalRef") else {
+    let Some(wanted) = definition.attribute("signalRef").or(definition.attribute("messageRef"))
+    else {
         let parts = ["condition", "timeDate", "timeDuration", "timeCycle"];
         return Some(parts.map(|part| text(definition, part)).concat());
     };
-    let mut signals = definition.document().root_element().children();
-    attribute(signals.find(|signal| signal.attribute("id") == Some(wanted))?, "name")
+    let mut named = definition.document().root_element().children();
+    attribute(named.find(|node| node.attribute("id") == Some(wanted))?, "name")
 }
 
 /// The nodes at a path of tags, such as `decisionTable/rule`.

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::items::{Found, PublishedMessage, Timer, VariableChange};
 use crate::tree::Tree;
+pub use crate::tree::{NullResult, Read, Reads};
 use crate::{Json, Key, Whole};
 
 /// The tree of a process instance, with its facts and those of the instances that it called.
@@ -54,24 +55,6 @@ pub struct Flow {
     pub failure: Option<String>,
     #[serde(flatten)]
     pub reads: Reads,
-}
-
-/// The variables that an expression read, and its warnings.
-#[derive(Debug, Default, Deserialize, Serialize, JsonSchema)]
-#[serde(default)]
-pub struct Reads {
-    pub variables: Vec<Read>,
-    pub warnings: Vec<String>,
-}
-
-#[derive(Debug, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct Read {
-    pub name: String,
-    /// JSON; null if there is no such variable.
-    pub value: Option<String>,
-    pub is_truncated: bool,
-    pub similar_name: Option<String>,
 }
 
 /// A decision as its lookup or the response to an evaluation has it.

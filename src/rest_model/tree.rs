@@ -39,6 +39,9 @@ pub struct Node {
     pub user_task: Option<Whole<UserTask>>,
     pub incidents: Vec<Whole<Incident>>,
     pub waits: Vec<Wait>,
+    /// Only the embedded broker records them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nulls: Vec<NullResult>,
 }
 
 /// The name of an element on one line, or its id if it has none.
@@ -70,6 +73,7 @@ impl From<Element> for Node {
             user_task: None,
             incidents: Vec::new(),
             waits: Vec::new(),
+            nulls: Vec::new(),
         }
     }
 }
@@ -91,6 +95,37 @@ impl From<Instance> for Node {
             tenant_id: instance.tenant_id,
         })
     }
+}
+
+/// The variables that an expression read, and its warnings.
+#[derive(Debug, Default, Deserialize, Serialize, JsonSchema)]
+#[serde(default)]
+pub struct Reads {
+    pub variables: Vec<Read>,
+    pub warnings: Vec<String>,
+}
+
+#[derive(Debug, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Read {
+    pub name: String,
+    /// JSON; null if there is no such variable.
+    pub value: Option<String>,
+    pub is_truncated: bool,
+    pub similar_name: Option<String>,
+}
+
+/// A script or mapping whose result is or contains null, with a warning that says why. The embedded
+/// broker stores it in this form.
+#[derive(Debug, Deserialize, Serialize, JsonSchema)]
+pub struct NullResult {
+    /// The variable or field that it sets.
+    pub target: String,
+    pub expression: String,
+    /// The start of its JSON.
+    pub result: String,
+    #[serde(flatten)]
+    pub reads: Reads,
 }
 
 /// An inner instance of a multi-instance activity.
@@ -134,7 +169,7 @@ pub struct Wait {
 pub enum WaitKind {
     Suspended,
     Incident { incident_key: Key, job_key: Option<Key> },
-    Job { job_key: Key, job_type: String, needs_worker: bool },
+    Job { job_key: Key, job_type: String, needs_worker: bool, is_connector: Option<bool> },
     UserTask { user_task_key: Option<Key>, job_key: Option<Key> },
     Called,
     Activation,
