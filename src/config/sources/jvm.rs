@@ -10,13 +10,23 @@ use crate::jvm::spring::{self, Setting};
 use crate::secret::printable;
 use crate::sections::authentication::AuthenticationMode;
 
+/// Variables of clients whose names look like a gateway's options.
+const OF_CLIENTS: [&str; 4] = [
+    "CAMUNDA_CLUSTER_ID",
+    "CAMUNDA_CLUSTER_REGION",
+    "CAMUNDA_CLUSTER_URL",
+    "ZEEBE_GATEWAY_ADDRESS",
+];
+
 impl Merge {
     pub(crate) fn jvm_environment(
         &mut self,
         environment: &[(String, String)],
     ) -> Result<(), ConfigError> {
         for Setting { at, name, text } in spring::settings(environment)? {
-            self.jvm(at, &name, &text)?;
+            if !OF_CLIENTS.contains(&name.as_str()) {
+                self.jvm(at, &name, &text)?;
+            }
         }
         self.apply_unprotected_api()?;
         self.certificates_enable_tls()
@@ -192,6 +202,12 @@ mod tests {
         .expect("valid");
         assert_eq!(loaded.config.grpc.port, 1234);
         assert_eq!(without_effect(&loaded.warnings), 2, "{:?}", loaded.warnings);
+    }
+
+    #[test]
+    fn the_credentials_of_a_saas_client_are_no_settings() {
+        let loaded = load(&[("CAMUNDA_CLUSTER_ID", "c-1"), ("CAMUNDA_CLUSTER_REGION", "bru-2")]);
+        assert_eq!(loaded.expect("valid").warnings, load(&[]).expect("valid").warnings);
     }
 
     #[test]

@@ -38,10 +38,12 @@ impl Merge {
         }
         let has_api = !config.rest.reads_from.is_empty();
         let has_cluster = has_api || !config.embedded_broker();
+        // `beegate dev` replaces no gateway, and runs in the environment of an application.
+        let is_dev = self.sources.get("broker.enabled") == Some(&Source::Preset);
         let (at, name) = match (secured.values().next(), secured_by_default) {
             (Some(setting), _) if has_cluster => setting.clone(),
             (_, Some(setting)) if has_api => setting,
-            (_, Some((at, key))) => {
+            (_, Some((at, key))) if !is_dev => {
                 let cause = "configures a gateway that requires a password or token by default; set \
                              `rest.reads_from` to have the cluster check them, or choose an \
                              `authentication.mode` (`none` accepts everybody)";
