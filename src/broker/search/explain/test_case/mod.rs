@@ -33,9 +33,9 @@ pub fn of_instance(database: &Connection, tree: &Tree) -> QueryResult<Result<Jso
 
 fn file(history: &History<'_>, is_repeatable: bool) -> Result<Json, Unfit> {
     let mut steps = steps::find(history)?;
-    payloads::add(history, &mut steps)?;
+    let omitted = payloads::add(history, &mut steps)?;
     let mut instructions = steps::instructions(steps);
-    instructions.extend(assertions(history, is_repeatable));
+    instructions.extend(assertions(history, is_repeatable, &omitted));
 
     let root = history.root();
     let ends = history.own_elements().filter(|node| {
@@ -52,7 +52,7 @@ fn file(history: &History<'_>, is_repeatable: bool) -> Result<Json, Unfit> {
 }
 
 /// That the instance completes with the same elements and variables.
-fn assertions(history: &History<'_>, is_repeatable: bool) -> Vec<Object> {
+fn assertions(history: &History<'_>, is_repeatable: bool, omitted: &[String]) -> Vec<Object> {
     let instance = json!({"processDefinitionId": history.root().process_definition_id});
     let mut seen = HashSet::new();
     let elements = history.own_elements().filter(|node| {
@@ -68,12 +68,15 @@ fn assertions(history: &History<'_>, is_repeatable: bool) -> Vec<Object> {
         completed("ASSERT_ELEMENT_INSTANCES").with("elementSelectors", &elements),
     ];
     let variables = history.final_variables();
-    if !variables.0.is_empty() {
-        let assertion = assert("ASSERT_VARIABLES");
-        assertions.push(match is_repeatable {
-            true => assertion.with("variables", &variables),
-            false => assertion.with("variableNames", &Vec::from_iter(variables.0.keys())),
-        });
+    // The Java library cannot read a null variable, so only its name is asserted.
+    let values = if is_repeatable { variables.clone().without_nulls() } else { Object::default() };
+    let mut names = Vec::from_iter(variables.0.keys());
+    names.retain(|name| !values.0.contains_key(*name) && !omitted.contains(name));
+    if !names.is_empty() {
+        assertions.push(assert("ASSERT_VARIABLES").with("variableNames", &names));
+    }
+    if !values.0.is_empty() {
+        assertions.push(assert("ASSERT_VARIABLES").with("variables", &values));
     }
     assertions
 }
