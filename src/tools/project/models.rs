@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::{fmt, fs, io};
 
 use bytes::Bytes;
+use ignore::{DirEntry, WalkBuilder};
 use serde::Serialize;
-use walkdir::{DirEntry, WalkDir};
 
 use crate::output::{printable, warn};
 use beegate_operations::outline::Outline;
@@ -18,6 +18,8 @@ const ENDINGS: [&str; 5] = [".bpmn", ".bpmn20.xml", ".dmn", ".form", ".rpa"];
 const XML: &str = ".xml";
 /// Folders of build tools, which hold copies of the project's models or those of other projects.
 const GENERATED: [&str; 2] = ["node_modules", "target"];
+/// Folders that hold build output if they are beside `src`.
+const OUTPUT: [&str; 5] = ["bin", "build", "dist", "obj", "out"];
 
 /// Why there are no models.
 #[derive(Debug, thiserror::Error)]
@@ -127,31 +129,51 @@ pub fn load(paths: &[PathBuf]) -> Result<Vec<Model>, ModelError> {
 /// The paths and resource names of the named files and of the models anywhere below the named
 /// folders. Hidden entries and the folders of build tools are left out.
 pub(crate) fn find(paths: &[PathBuf]) -> Result<Vec<(PathBuf, String)>, ModelError> {
-    find_by(paths, has_model_ending)
+    find_by(paths, has_model_ending, walker)
 }
 
-/// Like [`find`], for any kind of file.
+/// Like [`find`], for any kind of file, and only for those that people edit: what `.gitignore` lists
+/// and all build output is left out too. A deployment must include generated models.
+#[cfg_attr(not(feature = "broker"), allow(dead_code, reason = "only `beegate test` uses it"))]
+pub(crate) fn find_sources(
+    paths: &[PathBuf],
+    is_of_kind: fn(&Path) -> bool,
+) -> Result<Vec<(PathBuf, String)>, ModelError> {
+    find_by(paths, is_of_kind, |root| {
+        // The rules apply without a repository too, but not from above one.
+        let is_in_git = resolved(root).ancestors().any(|folder| folder.join(".git").exists());
+        let mut walker = walker(root);
+        walker.git_ignore(true).require_git(is_in_git).parents(true);
+        walker.filter_entry(|entry| {
+            !is_skipped(entry.path(), entry.depth()) && !is_output(entry.path())
+        });
+        walker
+    })
+}
+
+/// Like [`find`], for the files of a kind that `walk` yields.
 pub(crate) fn find_by(
     paths: &[PathBuf],
     is_of_kind: fn(&Path) -> bool,
+    walk: fn(&Path) -> WalkBuilder,
 ) -> Result<Vec<(PathBuf, String)>, ModelError> {
     let mut found = Vec::new();
     let mut seen = BTreeSet::new();
     for root in paths {
-        for entry in walk(root).filter_entry(|entry| !is_skipped(entry)) {
-            let entry = match entry {
+        let unreadable = |cause| ModelError::Unreadable { path: root.clone(), cause };
+        let is_named = !root.metadata().map_err(unreadable)?.is_dir();
+        for entry in walk(root).build() {
+            let entry = match entry.map_err(ignore::Error::into_io_error) {
                 Ok(entry) => entry,
-                Err(error) if error.depth() > 0 && leads_nowhere(&error) => continue,
-                Err(error) => {
-                    let path = error.path().unwrap_or(root).to_owned();
-                    let cause = error.into_io_error().unwrap_or(io::ErrorKind::Other.into());
-                    return Err(ModelError::Unreadable { path, cause });
+                Err(Some(cause)) if cause.kind() != io::ErrorKind::NotFound => {
+                    return Err(unreadable(cause));
                 }
+                // A link to a parent folder, a broken link, or an entry that was deleted meanwhile.
+                Err(_) => continue,
             };
-            let (path, is_named) = (entry.path(), entry.depth() == 0);
-            let is_match = entry.file_type().is_file() && is_of_kind(path);
-            let is_wanted = is_match || (is_named && !entry.file_type().is_dir());
-            if is_wanted && seen.insert(fs::canonicalize(path).unwrap_or(path.to_owned())) {
+            let path = entry.path();
+            let is_wanted = is_named || (is_file(&entry) && is_of_kind(path));
+            if is_wanted && seen.insert(resolved(path)) {
                 let below = path.strip_prefix(root).ok().filter(|_| !is_named);
                 let name = resource_name(below.unwrap_or(entry.file_name().as_ref()));
                 found.push((path.to_owned(), name));
@@ -169,39 +191,48 @@ pub(crate) fn find_by(
 
 /// Names each folder that [`find`] leaves out although it has models.
 pub(crate) fn report_skipped(paths: &[PathBuf]) {
-    for root in paths {
-        let mut entries = walk(root);
-        while let Some(entry) = entries.next() {
-            // `find` reports what cannot be read.
-            let Ok(entry) = entry else { continue };
-            if entry.file_type().is_dir() && is_skipped(&entry) {
-                entries.skip_current_dir();
-                if walk(entry.path()).flatten().any(|below| is_model(&below)) {
-                    let folder = printable(&entry.path().display().to_string());
-                    warn(format!("{folder} is skipped; name it to include its models"));
-                }
+    let is_model = |entry: DirEntry| is_file(&entry) && has_model_ending(entry.path());
+    // `find` reports what cannot be read.
+    let entries = paths.iter().flat_map(|root| walker(root).build().flatten());
+    for parent in entries.filter(|entry| !is_file(entry)) {
+        let children = fs::read_dir(parent.path()).into_iter().flatten().flatten();
+        for path in BTreeSet::from_iter(children.map(|child| child.path())) {
+            if is_skipped(&path, parent.depth() + 1)
+                && path.is_dir()
+                && walker(&path).build().flatten().any(is_model)
+            {
+                let folder = printable(&path.display().to_string());
+                warn(format!("{folder} is skipped; name it to include its models"));
             }
         }
     }
 }
 
-fn walk(root: &Path) -> walkdir::IntoIter {
-    WalkDir::new(root).follow_links(true).sort_by_file_name().into_iter()
+/// The absolute path without links, if there is one.
+pub(crate) fn resolved(path: &Path) -> PathBuf {
+    fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())
 }
 
-fn is_skipped(entry: &DirEntry) -> bool {
-    let name = entry.file_name().to_string_lossy();
-    let is_gradle_copy = entry.depth() > 1 && entry.path().ends_with("build/resources");
-    entry.depth() > 0 && (is_gradle_copy || name.starts_with('.') || GENERATED.contains(&&*name))
+/// Walks like [`find`].
+pub(crate) fn walker(root: &Path) -> WalkBuilder {
+    let mut walker = WalkBuilder::new(root);
+    walker.standard_filters(false).follow_links(true).sort_by_file_name(Ord::cmp);
+    walker.filter_entry(|entry| !is_skipped(entry.path(), entry.depth()));
+    walker
 }
 
-/// A link to a parent folder, a broken link, or an entry that was deleted meanwhile.
-fn leads_nowhere(error: &walkdir::Error) -> bool {
-    error.io_error().is_none_or(|cause| cause.kind() == io::ErrorKind::NotFound)
+fn is_skipped(path: &Path, depth: usize) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let is_gradle_copy = depth > 1 && path.ends_with("build/resources");
+    is_gradle_copy || name.starts_with('.') || GENERATED.contains(&&*name)
 }
 
-fn is_model(entry: &DirEntry) -> bool {
-    entry.file_type().is_file() && has_model_ending(entry.path())
+fn is_output(path: &Path) -> bool {
+    OUTPUT.iter().any(|name| path.ends_with(name)) && path.with_file_name("src").is_dir()
+}
+
+fn is_file(entry: &DirEntry) -> bool {
+    entry.file_type().is_some_and(|kind| kind.is_file())
 }
 
 /// Whether the name is that of a process, decision, form or RPA script.

@@ -63,6 +63,15 @@ impl<'a> Driver<'a> {
         Ok(self.broker.pin_clock(time).await?)
     }
 
+    /// Lets a millisecond pass, if a model can notice that.
+    pub(super) async fn tick(&mut self) -> Done {
+        if self.models.iter().any(|file| file.outline.text.contains("now(")) {
+            self.broker.idle().await?;
+            self.set_time(self.now + 1).await?;
+        }
+        Ok(())
+    }
+
     /// Executes an action. If what it selects does not exist, nothing has changed.
     pub(super) async fn execute(&mut self, action: &'a Action) -> Done {
         let broker = self.broker;
@@ -102,8 +111,8 @@ impl<'a> Driver<'a> {
                 self.post("decision-definitions/evaluation", request).await
             }
             Action::IncreaseTime { duration } => self.increase_time(*duration).await,
-            Action::MockChildProcess { process_definition_id, variables } => {
-                self.deploy(mocks::process(process_definition_id, variables)).await
+            Action::MockChildProcess { process_definition_id: id, version_tag, variables } => {
+                self.deploy(mocks::process(id, version_tag.as_deref(), variables)).await
             }
             Action::MockDmnDecision { decision_definition_id, decision_output, variables } => {
                 let output = decision_output.clone().unwrap_or_else(|| Json::of(variables));
@@ -144,12 +153,18 @@ impl<'a> Driver<'a> {
                     Work::Throw { code: error_code, message: error_message.as_deref(), variables };
                 Ok(self.work(&select::job(broker, job_selector, None).await?, work).await??)
             }
-            Action::UpdateVariables { process_instance_selector, element_selector, variables } => {
+            Action::UpdateVariables {
+                process_instance_selector,
+                element_selector,
+                variables,
+                create_local_variables: local,
+            } => {
                 let (element, state) = (element_selector.as_ref(), Some(State::Active));
                 let scope =
                     select::scope(broker, process_instance_selector, element, state).await?;
                 let path = format!("element-instances/{scope}/variables");
-                Ok(broker.client.send(Method::PUT, &path, object! {"variables": variables}).await?)
+                let request = object! {"variables": variables, "local": local};
+                Ok(broker.client.send(Method::PUT, &path, request).await?)
             }
         }
     }

@@ -14,8 +14,10 @@ use super::select;
 use beegate_broker::similar;
 use beegate_operations::Rest as _;
 use beegate_rest_model::explanation::ExpressionResult;
-use beegate_rest_model::items::{Correlation, Element, Incident, State, Subscription};
-use beegate_rest_model::{Json, Object, object};
+use beegate_rest_model::items::{
+    Correlation, Element, Incident, State, Subscription, VariableChange,
+};
+use beegate_rest_model::{Json, Key, Object, object};
 
 type Verdict = Result<(), Failure>;
 
@@ -49,9 +51,11 @@ pub(super) async fn check(broker: &Broker, assertion: &Assertion) -> Verdict {
             variable_name: name,
             satisfies_expression: expression,
         } => {
-            let actual = scope_variables(broker, process, element.as_ref()).await?;
-            let value = variable(&actual, name, format!("`{name}` satisfies {expression}"))?;
-            satisfies(broker, name, value, expression).await
+            let scope = select::scope(broker, process, element.as_ref(), None).await?;
+            let actual = broker.client.variables(scope).await?;
+            let value = variable(&actual, name, format!("a variable `{name}`"))?;
+            let Some(expression) = expression else { return Ok(()) };
+            with_origin(broker, scope, name, satisfies(broker, name, value, expression).await).await
         }
         Assertion::Variables {
             process_instance_selector: process,
@@ -59,14 +63,16 @@ pub(super) async fn check(broker: &Broker, assertion: &Assertion) -> Verdict {
             variable_names,
             variables,
         } => {
-            let actual = scope_variables(broker, process, element.as_ref()).await?;
+            let scope = select::scope(broker, process, element.as_ref(), None).await?;
+            let actual = broker.client.variables(scope).await?;
             for name in variable_names {
                 variable(&actual, name, format!("a variable `{name}`"))?;
             }
-            variables.0.iter().try_for_each(|(name, expected)| {
+            for (name, expected) in &variables.0 {
                 let value = variable(&actual, name, format!("{name} = {}", shown(expected)))?;
-                same_value(name, expected, value)
-            })
+                with_origin(broker, scope, name, same_value(name, expected, value)).await?;
+            }
+            Ok(())
         }
     }
 }
@@ -224,14 +230,15 @@ async fn decision(broker: &Broker, expected: &DecisionExpectation) -> Verdict {
     expect(holds, format!("no rule of `{id}` matches"), actual)
 }
 
-/// The variables of the process instance itself, or the local ones of an element.
-async fn scope_variables(
-    broker: &Broker,
-    process: &ProcessSelector,
-    element: Option<&ElementSelector>,
-) -> Result<Variables, Failure> {
-    let scope = select::scope(broker, process, element, None).await?;
-    Ok(broker.client.variables(scope).await?)
+/// Adds who set a variable to a mismatch of its value.
+async fn with_origin(broker: &Broker, scope: Key, name: &str, mut verdict: Verdict) -> Verdict {
+    if let Err(Failure::Mismatch { actual, .. }) = &mut verdict {
+        let changes = broker.client.all(json!({"scopeKey": scope, "name": name})).await?;
+        let last = changes.into_iter().max_by_key(|change: &VariableChange| change.revision);
+        let origin = last.and_then(|change| change.set_by_element_id.or(change.set_by_command));
+        actual.extend(origin.map(|origin| format!(", set by `{origin}`")));
+    }
+    verdict
 }
 
 fn variable<'a>(all: &'a Variables, name: &str, expected: String) -> Result<&'a Json, Failure> {
@@ -267,12 +274,12 @@ fn same_value(path: &str, expected: &Json, actual: &Json) -> Verdict {
     expect(canonical(expected) == canonical(actual), show(expected), show(actual))
 }
 
-/// One spelling for decimals that a broker stores alike.
+/// One spelling for numbers that a broker stores alike. `10.0` is `10`.
 fn canonical(value: &Json) -> String {
     let text = value.to_string();
     let is_decimal = value.read().is_ok_and(|number: Number| number.is_f64());
     // Adding zero removes the sign of -0.0.
-    text.parse().ok().filter(|_| is_decimal).map_or(text, |exact: f64| format!("{:?}", exact + 0.0))
+    text.parse().ok().filter(|_| is_decimal).map_or(text, |exact: f64| (exact + 0.0).to_string())
 }
 
 async fn satisfies(broker: &Broker, name: &str, value: &Json, expression: &str) -> Verdict {

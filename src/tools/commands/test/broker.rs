@@ -5,7 +5,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use http::Method;
+use http::{Method, Request};
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -38,6 +38,8 @@ pub(super) struct Addresses {
     pub(super) rest: String,
     /// A URL.
     pub(super) monitoring: String,
+    /// A URL.
+    pub(super) admin: Option<String>,
 }
 
 /// The response of `/actuator/idle`.
@@ -54,13 +56,14 @@ struct Clock {
     instant: Timestamp,
 }
 
-struct Process(Child);
+/// A child that stops when its standard input closes.
+pub(super) struct Process(pub(super) Child);
 
 impl Drop for Process {
     fn drop(&mut self) {
         // This closes its standard input, which stops it.
         if let Err(error) = self.0.wait() {
-            warn(format!("cannot wait for the broker: {error}"));
+            warn(format!("cannot wait for a child process: {error}"));
         }
     }
 }
@@ -70,6 +73,12 @@ impl Broker {
     pub(super) fn start(loader: &Loader) -> Result<Self, CallError> {
         let mut command = Command::new(std::env::current_exe()?);
         command.args(["dev", "--ephemeral", "--set", "broker.partitions=1"]);
+        command.args(["--set", "slow_log.log=false"]);
+        // A gateway reads Spring's variables, but here they belong to the application under test.
+        remove_variables(
+            &mut command,
+            &["SERVER_", "MANAGEMENT_", "SPRING_", "LOGGING_", "JAVA_", "JDK_"],
+        );
         if let Some(file) = &loader.file {
             command.arg("--config").arg(file);
         }
@@ -120,6 +129,13 @@ impl Broker {
         self.control(Method::POST, "cluster/purge", None).await.map(|IgnoredAny| ())
     }
 
+    /// Whether no client has finished a request yet.
+    pub(super) async fn is_unused(&self) -> Result<bool, CallError> {
+        let request = Request::get(format!("{}/actuator/prometheus", self.addresses.monitoring));
+        let metrics = self.client.http().await?.send(request, "").await?.into_body();
+        Ok(String::from_utf8_lossy(&metrics).contains("\nbeegate_requests_total 0\n"))
+    }
+
     async fn control<T: DeserializeOwned>(
         &self,
         method: Method,
@@ -128,5 +144,14 @@ impl Broker {
     ) -> Result<T, CallError> {
         let url = format!("{}/actuator/{path}", self.addresses.monitoring);
         self.client.http().await?.json(method, &url, None, body).await
+    }
+}
+
+/// Keeps the variables whose names start like one of these from a command.
+pub(super) fn remove_variables(command: &mut Command, prefixes: &[&str]) {
+    for (name, _) in std::env::vars_os() {
+        if prefixes.iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+            command.env_remove(name);
+        }
     }
 }

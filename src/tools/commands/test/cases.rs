@@ -1,16 +1,42 @@
 //! Reads files of test cases. A step that cannot be read fails its case, not its file.
 
-use std::path::PathBuf;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 use super::instruction::{Behavior, Instruction};
+use crate::features::did_you_mean;
 use beegate_rest_model::{Json, Object, object};
 
 /// The fields of `ASSERT_VARIABLE` that need a language model.
 const MODEL_FIELDS: [&str; 2] = ["satisfiesJudge", "similarTo"];
+/// The fields of selectors.
+const SELECTING: [&str; 8] = [
+    "decisionDefinitionId",
+    "decisionDefinitionName",
+    "elementId",
+    "elementName",
+    "jobType",
+    "messageName",
+    "processDefinitionId",
+    "taskName",
+];
+/// The fields that hold the user's own values.
+const DATA: [&str; 3] = ["variables", "output", "decisionOutput"];
+const NUMBERS: [&str; 5] = ["amount", "matchedRules", "notMatchedRules", "priority", "timeToLive"];
+const FLAGS: [&str; 7] = [
+    "cancelRemainingInstances",
+    "completionConditionFulfilled",
+    "createLocalVariables",
+    "denied",
+    "hasActiveIncidents",
+    "noMatchedRules",
+    "useExampleData",
+];
 
 /// A file of test cases.
 #[derive(Debug)]
@@ -20,17 +46,27 @@ pub(super) struct CaseFile {
     pub(super) cases: Result<Vec<Case>, String>,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug)]
 pub(super) struct Case {
     pub(super) name: String,
-    #[serde(rename = "instructions")]
     pub(super) steps: Vec<Json>,
+    /// The line on which each step starts.
+    pub(super) lines: Vec<usize>,
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Content {
-    test_cases: Vec<Case>,
+#[serde(rename_all = "camelCase", expecting = "an object with `testCases`")]
+struct Content<'a> {
+    #[serde(borrow)]
+    test_cases: Vec<CaseFields<'a>>,
+}
+
+#[derive(Deserialize)]
+#[serde(expecting = "a case with `name` and `instructions`")]
+struct CaseFields<'a> {
+    name: String,
+    #[serde(borrow)]
+    instructions: Vec<&'a RawValue>,
 }
 
 #[derive(Deserialize)]
@@ -43,19 +79,70 @@ struct BehaviorFields {
 
 impl CaseFile {
     /// `None` if it is some other JSON file.
-    pub(super) fn parse(path: PathBuf, text: &str) -> Option<Self> {
-        let is_named_so = path.to_string_lossy().ends_with(".test.json");
-        let has_fields = text.contains("\"testCases\"") && text.contains("\"instructions\"");
-        let has_schema = text.contains("/json-schema/cpt-test-cases/") && !text.contains("\"$id\"");
-        let is_case_file = match serde_json::from_str::<Value>(text) {
-            Ok(json) => (has_fields || has_schema) && json.get("testCases").is_some(),
-            Err(_) => has_fields || has_schema || is_named_so,
-        };
-        is_case_file.then(|| {
-            let content = serde_json::from_str::<Content>(text).map_err(|error| error.to_string());
-            Self { path, cases: content.map(|content| content.test_cases) }
-        })
+    pub(super) fn parse(path: PathBuf, content: &[u8], is_named: bool) -> Option<Self> {
+        let text = beegate_config::decode(content);
+        let legible = text.as_deref().map_or_else(|_| String::from_utf8_lossy(content), Into::into);
+        let is_case_file = looks_like_cases(&path, &legible, is_named);
+        is_case_file.then(|| Self { path, cases: text.and_then(|text| parse_cases(&text)) })
     }
+}
+
+fn looks_like_cases(path: &Path, text: &str, is_named: bool) -> bool {
+    // Other tools name their settings for tests like `tsconfig.test.json`.
+    const SETTINGS: [&str; 3] = ["config", "settings", "package"];
+    let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+    let is_setting = SETTINGS.iter().any(|word| name.contains(&format!("{word}.")));
+    let (lower, json) = (text.to_lowercase(), serde_json::from_str::<Object>(text).ok());
+    let has = |word: &str| lower.contains(word);
+    let is_schema = json.as_ref().is_some_and(|json| json.0.contains_key("$id"));
+    let is_expected = is_named || path.iter().any(|folder| folder == "test-cases");
+    let is_malformed = || serde_json::from_str::<&RawValue>(text).is_err();
+    let has_content = (has("\"testcases\"") && has("\"instruction"))
+        || json
+            .iter()
+            .flat_map(|json| json.member::<String>("$schema"))
+            .any(|url| url.contains("cpt-test-cases"))
+        || ["definitionselector\"", "processinstanceselector\""].into_iter().any(has)
+        || ((has("testcases") || has("cpt-test-cases")) && is_malformed());
+    let has_name = name.ends_with(".test.json") || (is_expected && is_malformed());
+    (has_content && !is_schema) || (has_name && !is_setting)
+}
+
+fn parse_cases(text: &str) -> Result<Vec<Case>, String> {
+    let content: Content<'_> = serde_json::from_str(text).map_err(|error| error.to_string())?;
+    let breaks = Vec::from_iter(text.matches('\n').map(str::as_ptr));
+    let line = |step: &&RawValue| breaks.partition_point(|end| *end < step.get().as_ptr()) + 1;
+    let case = |CaseFields { name, instructions }| Case {
+        name,
+        steps: instructions.iter().map(Json::of).collect(),
+        lines: instructions.iter().map(line).collect(),
+    };
+    Ok(content.test_cases.into_iter().map(case).collect())
+}
+
+/// The types of steps, and the names in them, each with its field in the outline of a model.
+pub(super) fn names(steps: &[Json]) -> BTreeSet<(&'static str, String)> {
+    let mut parts: Vec<Value> = steps.iter().flat_map(Json::read).collect();
+    let mut names = BTreeSet::new();
+    while let Some(part) = parts.pop() {
+        parts.extend(part.as_array().into_iter().flatten().cloned());
+        let is_message = part["type"].as_str().is_some_and(|kind| kind.ends_with("_MESSAGE"));
+        for (field, value) in part.as_object().into_iter().flatten() {
+            let field = match field.as_str() {
+                field if DATA.contains(&field) => continue,
+                "name" if is_message => Some("messageName"),
+                "taskName" => Some("elementName"),
+                "afterElementId" => Some("elementId"),
+                field => SELECTING
+                    .into_iter()
+                    .chain(["signalName", "type"])
+                    .find(|known| *known == field),
+            };
+            names.extend(field.zip(value.as_str().map(str::to_owned)));
+            parts.push(value.clone());
+        }
+    }
+    names
 }
 
 /// The `type` of a step.
@@ -69,7 +156,17 @@ pub(super) fn instruction(step: &Json, ignored: &mut Vec<String>) -> Result<Inst
     let Some(fields) = step.read::<Object>().ok().filter(|_| !kind.is_empty()) else {
         return Err("an instruction needs a `type`".to_owned());
     };
-    let mut fields = fields.without_nulls();
+    if kind.contains('-') {
+        return Err(format!(
+            "`{kind}` is in the older format of Modeler's test scenarios; beegate reads that of \
+             Camunda Process Test"
+        ));
+    }
+    if kind.starts_with("ASSERT_") {
+        let nulls = fields.0.iter().filter(|(_, value)| value.read::<()>().is_ok());
+        ignored.extend(nulls.map(|(name, _)| format!("{name}: null")));
+    }
+    let mut fields = coerced_fields(fields, 0);
     fields.0.shift_remove("type");
     for (name, value) in &fields.0 {
         if kind == "ASSERT_VARIABLE" && MODEL_FIELDS.contains(&name.as_str()) {
@@ -91,25 +188,43 @@ pub(super) fn instruction(step: &Json, ignored: &mut Vec<String>) -> Result<Inst
         read(tagged, ignored).map(Instruction::Act)
     };
     instruction.map_err(|error| {
-        let is_unknown = error.starts_with(&format!("unknown variant `{kind}`"));
-        if is_unknown { format!("beegate does not know the instruction {kind}") } else { error }
+        let Some((_, known)) = error.split_once(&format!("unknown variant `{kind}`")) else {
+            return error;
+        };
+        let known = Vec::from_iter(known.split('`').map(str::to_owned));
+        format!("beegate does not know the instruction {kind}{}", did_you_mean(kind, &known))
     })
+}
+
+/// Drops nulls, and converts strings, numbers and booleans as the Java library does.
+fn coerced_fields(fields: Object, depth: usize) -> Object {
+    let mut fields = fields.without_nulls();
+    fields.0.iter_mut().for_each(|(name, value)| *value = coerced(name, value, depth));
+    fields
+}
+
+fn coerced(field: &str, value: &Json, depth: usize) -> Json {
+    // No field of a step lies deeper than in an object in a list.
+    if DATA.contains(&field) || depth > 2 {
+        return value.clone();
+    } else if let Ok(fields) = value.read() {
+        return Json::of(&coerced_fields(fields, depth + 1));
+    } else if let Ok(items) = value.read::<Vec<Json>>() {
+        return Json::of(&Vec::from_iter(items.iter().map(|item| coerced(field, item, depth + 1))));
+    }
+    let text = value.read().unwrap_or_else(|_| value.to_string());
+    match value.read::<f64>() {
+        Ok(number) if NUMBERS.contains(&field) => Json::of(&(number as i64)),
+        Ok(seconds) if field == "duration" => Json::of(&format!("PT{seconds}S")),
+        _ if NUMBERS.contains(&field) || FLAGS.contains(&field) => Json::from_text(&text),
+        _ => Json::of(&text),
+    }
 }
 
 /// Whether a selector has one of the fields of the schema. One without would match everything.
 fn selects(selector: &Json) -> bool {
-    const FIELDS: [&str; 8] = [
-        "decisionDefinitionId",
-        "decisionDefinitionName",
-        "elementId",
-        "elementName",
-        "jobType",
-        "messageName",
-        "processDefinitionId",
-        "taskName",
-    ];
     let selector: Object = selector.read().unwrap_or_default();
-    FIELDS.iter().any(|field| selector.member::<String>(field).is_some())
+    SELECTING.iter().any(|field| selector.member::<String>(field).is_some())
 }
 
 fn behavior(fields: BehaviorFields, ignored: &mut Vec<String>) -> Result<Behavior, String> {
@@ -143,8 +258,16 @@ fn read<T: DeserializeOwned>(value: Object, ignored: &mut Vec<String>) -> Result
     };
     let text = Json::of(&value).to_string();
     let read = serde_ignored::deserialize(&mut serde_json::Deserializer::from_str(&text), note);
-    // The position would not be that in the file.
-    read.map_err(|why| why.to_string().replace(&format!(" at line 1 column {}", why.column()), ""))
+    read.map_err(|error| {
+        // The position is not that in the file, but it lies just behind the field.
+        let reason =
+            error.to_string().replace(&format!(" at line 1 column {}", error.column()), "");
+        let before = text.get(..error.column()).and_then(|before| before.rsplit_once("\":"));
+        match before.and_then(|(before, _)| before.rsplit('"').next()) {
+            Some(field) if !reason.starts_with("missing field") => format!("`{field}`: {reason}"),
+            _ => reason,
+        }
+    })
 }
 
 #[cfg(test)]
@@ -165,6 +288,16 @@ mod tests {
             (json!({"type": "COMPLETE_JOB"}), "missing field `jobSelector`"),
             (json!({"type": "COMPLETE_JOB", "jobSelector": {"id": "a"}}), "selects nothing"),
             (json!({"type": "SET_TIME", "time": "noon"}), "noon"),
+            (json!({"type": "COMPLETE_JBO"}), "did you mean COMPLETE_JOB?"),
+            (json!({"type": "complete-job"}), "older format of Modeler"),
+            (
+                json!({"type": "PUBLISH_MESSAGE", "name": "a", "timeToLive": "long"}),
+                "`timeToLive`: invalid",
+            ),
+            (
+                json!({"type": "PUBLISH_MESSAGE", "name": "a", "variables": [1]}),
+                "`variables`: invalid",
+            ),
             (json!(7), "needs a `type`"),
             (
                 json!({"type": "ASSERT_PROCESS_INSTANCE", "processInstanceSelector": process, "state": "DONE"}),
@@ -191,8 +324,9 @@ mod tests {
 
     #[test]
     fn other_json_files_are_skipped_but_broken_cases_are_not() {
-        let read =
-            |name: &str, text| CaseFile::parse(name.into(), text).map(|file| file.cases.is_ok());
+        let read = |name: &str, text: &str| {
+            CaseFile::parse(name.into(), text.as_bytes(), false).map(|file| file.cases.is_ok())
+        };
         assert_eq!(
             read("a.json", r#"{"testCases": [{"name": "a", "instructions": []}]}"#),
             Some(true)
@@ -201,6 +335,13 @@ mod tests {
         assert_eq!(read("a.json", r#"{"testCases": [{"instructions": ["#), Some(false));
         assert_eq!(read("a.test.json", "{"), Some(false));
         assert_eq!(read("a.json", r#"{"testCases": [1, 2]}"#), None);
+        assert_eq!(read("a.test.json", "{}"), Some(false));
+        assert_eq!(read("test-cases/a.json", ""), Some(false));
+        assert_eq!(read("a.json", r#"{"testcases": [{"instruction": []}]}"#), Some(false));
+        assert_eq!(read("a.json", r#"[{"processDefinitionSelector": {}}]"#), Some(false));
+        assert_eq!(read("a.json", r#"{"$schema": "/cpt-test-cases/"}"#), Some(false));
+        assert_eq!(read("schema.json", r#"{"$id": "", "processDefinitionSelector": {}}"#), None);
+        assert_eq!(read("tsconfig.test.json", "{}"), None);
         assert_eq!(read("tsconfig.json", "// a comment"), None);
     }
 }

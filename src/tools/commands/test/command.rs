@@ -11,9 +11,9 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Mutex;
 
-use super::broker::{Addresses, Broker};
-use super::coverage::Hits;
+use super::broker::{Addresses, Broker, remove_variables};
 use super::observer::{self, Observer};
+use super::project::Project;
 use crate::client::connection_variables;
 use crate::error::CallError;
 use crate::output::{print, warn};
@@ -23,36 +23,53 @@ use crate::project::models;
 const PROPERTIES: &str = "camunda-container-runtime.properties";
 
 /// Runs the command, and prints what was left open if it fails. Returns its exit code.
-pub(super) async fn run(broker: &Broker, line: &[OsString]) -> Result<(u8, Hits), CallError> {
+pub(super) async fn run<'a>(
+    broker: &Broker,
+    project: &'a Project,
+    line: &[OsString],
+) -> Result<(u8, Observer<'a>), CallError> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let monitoring = format!("http://{}", listener.local_addr()?);
     let folder = tempfile::tempdir()?;
     let mut command = Command::new(&line[0]);
     command.args(&line[1..]);
-    // They could send the tests, or their credentials, to a real cluster.
-    connection_variables().for_each(|name| _ = command.env_remove(name));
-    command.envs(variables(&broker.addresses, &monitoring));
+    connect(&mut command, &broker.addresses, &monitoring);
+    // c8ctl prefers its active profile to the variables.
+    command.env("C8CTL_DATA_DIR", folder.path().join("c8ctl"));
     command.env("JAVA_TOOL_OPTIONS", java_options(folder.path(), &broker.addresses, &monitoring)?);
 
-    let observer = Mutex::new(Observer::default());
+    let observer = Mutex::new(Observer::new(project));
     let status = tokio::select! {
         status = supervise(command) => status?,
         error = observer::serve(listener, broker, &observer) => return Err(error.into()),
     };
     let mut observer = observer.into_inner();
+    observer.is_unused = broker.is_unused().await?;
     observer.look(broker, "At the end").await;
     if !status.success() {
         print(observer.open.join("\n"));
     }
     let code = status.code().or(status.signal().map(|signal| 128 + signal));
-    Ok((code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1), observer.hits))
+    Ok((code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1), observer))
 }
 
-/// The variables that Camunda Process Test, its Spring module and the official SDKs read.
-fn variables(addresses: &Addresses, monitoring: &str) -> Vec<(&'static str, String)> {
+/// Sets the variables that Camunda's test libraries, SDKs and c8ctl read.
+pub(super) fn connect(command: &mut Command, addresses: &Addresses, monitoring: &str) {
+    // They could send the tests, or their credentials, to a real cluster.
+    connection_variables().for_each(|name| _ = command.env_remove(name));
+    remove_variables(
+        command,
+        &["CAMUNDA_CLIENT_AUTH_", "CAMUNDA_CLIENT_CLOUD_", "CAMUNDA_CLUSTER_"],
+    );
+    for component in ["CONSOLE", "OPERATE", "OPTIMIZE", "TASKLIST"] {
+        command.env_remove(format!("CAMUNDA_{component}_BASE_URL"));
+    }
     let Addresses { grpc, rest, .. } = addresses;
     let grpc_url = format!("http://{grpc}");
-    vec![
+    command.envs([
+        ("CAMUNDA_RUNTIME_MODE", "REMOTE".to_owned()),
+        ("CAMUNDA_MONITORING_API_ADDRESS", monitoring.to_owned()),
+        ("CAMUNDA_BASE_URL", format!("{rest}/v2")),
         ("CAMUNDA_PROCESSTEST_RUNTIMEMODE", "remote".to_owned()),
         ("CAMUNDA_PROCESSTEST_REMOTE_CAMUNDAMONITORINGAPIADDRESS", monitoring.to_owned()),
         ("CAMUNDA_PROCESSTEST_REMOTE_CLIENT_GRPCADDRESS", grpc_url.clone()),
@@ -67,7 +84,7 @@ fn variables(addresses: &Addresses, monitoring: &str) -> Vec<(&'static str, Stri
         ("ZEEBE_GRPC_ADDRESS", format!("grpc://{grpc}")),
         ("ZEEBE_REST_ADDRESS", rest.clone()),
         ("ZEEBE_INSECURE_CONNECTION", "true".to_owned()),
-    ]
+    ]);
 }
 
 /// Options that put a properties file in front of every class path. The library's 8.8 reads no
@@ -77,7 +94,7 @@ fn java_options(
     addresses: &Addresses,
     monitoring: &str,
 ) -> Result<OsString, CallError> {
-    let own = models::find_by(&[PathBuf::from(".")], |path| path.ends_with(PROPERTIES))?;
+    let own = models::find_by(&[".".into()], |path| path.ends_with(PROPERTIES), models::walker)?;
     let own = own.iter().map(|(path, _)| path).find(|path| path.parent().is_some_and(is_resources));
     let read = |path: &PathBuf| std::fs::read(path).map_err(|error| CallError::file(path, error));
     let mut properties = without_placeholders(&own.map(read).transpose()?.unwrap_or_default());

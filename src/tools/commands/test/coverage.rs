@@ -1,26 +1,27 @@
 //! Coverage: which elements, sequence flows and decision rules of a project the tests reached.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
+use http::Method;
 use serde::Serialize;
 use serde_json::json;
 
 use super::broker::Broker;
-use super::project::ModelFile;
+use super::project::{Id, ModelFile, Project};
 use crate::error::CallError;
 use crate::output::table;
-use beegate_operations::Rest as _;
 use beegate_operations::outline::{Decision, Process};
+use beegate_operations::{Rest as _, if_served};
 use beegate_rest_model::items::{Element, Evaluation, Instance, Items, State, TakenFlow};
-use beegate_rest_model::object;
+use beegate_rest_model::{Key, object};
 
-/// What was reached, by process id or decision id. It outlives purges.
-#[derive(Debug, Default)]
-pub(super) struct Hits {
-    /// Elements and flows by id.
-    processes: BTreeMap<String, BTreeMap<String, Counts>>,
-    /// The number of matches by rule index.
-    decisions: BTreeMap<String, BTreeMap<usize, u64>>,
+/// What was reached, by file and by process id or decision id. It outlives purges.
+#[derive(Debug)]
+pub(super) struct Hits<'a> {
+    project: &'a Project,
+    /// Elements and flows by id, and rules by number.
+    parts: BTreeMap<(&'a Path, String), BTreeMap<String, Counts>>,
 }
 
 /// The instances of an element, with the names of the page's diagram.
@@ -63,45 +64,81 @@ struct Share<T> {
     missed: Vec<T>,
 }
 
-impl Hits {
+impl<'a> Hits<'a> {
+    pub(super) const fn new(project: &'a Project) -> Self {
+        Self { project, parts: BTreeMap::new() }
+    }
+
     /// Adds what the broker has executed since its last purge.
     pub(super) async fn collect(&mut self, broker: &Broker) -> Result<(), CallError> {
+        let mut reached = BTreeMap::<(Id, Key), Vec<(String, State)>>::new();
         for element in broker.client.all::<Element>(json!({})).await? {
-            let process = self.processes.entry(element.process_definition_id).or_default();
-            let counts = process.entry(element.element_id).or_default();
-            match element.state {
-                State::Completed => counts.completed += 1,
-                State::Terminated => counts.canceled += 1,
-                _ => counts.active += 1,
-            }
+            let process =
+                (("process", element.process_definition_id), element.process_definition_key);
+            reached.entry(process).or_default().push((element.element_id, element.state));
         }
         for instance in broker.client.all::<Instance>(json!({})).await? {
             let path =
                 format!("process-instances/{}/sequence-flows", instance.process_instance_key);
             let flows = broker.client.get::<Items<TakenFlow>>(&path).await?.items;
-            let process = self.processes.entry(instance.process_definition_id).or_default();
-            for flow in flows {
-                process.entry(flow.element_id).or_default().completed += 1;
-            }
+            let flows = flows.into_iter().map(|flow| (flow.element_id, State::Completed));
+            let process =
+                (("process", instance.process_definition_id), instance.process_definition_key);
+            reached.entry(process).or_default().extend(flows);
         }
         for summary in broker.client.all::<Evaluation>(json!({})).await? {
             let evaluation = broker.evaluation(&summary).await?;
-            let rules = self.decisions.entry(evaluation.decision_definition_id).or_default();
+            let Some(key) = evaluation.decision_definition_key else { continue };
+            let rules =
+                reached.entry((("decision", evaluation.decision_definition_id), key)).or_default();
             for rule in evaluation.matched_rules {
-                *rules.entry(rule.rule_index).or_default() += 1;
+                rules.push((rule.rule_index.to_string(), State::Completed));
+            }
+        }
+        for ((id, key), parts) in reached {
+            for file in self.sources(broker, &id, key).await? {
+                let known = self.parts.entry((&file.location, id.1.clone())).or_default();
+                for (part, state) in &parts {
+                    let counts = known.entry(part.clone()).or_default();
+                    match state {
+                        State::Completed => counts.completed += 1,
+                        State::Terminated => counts.canceled += 1,
+                        _ => counts.active += 1,
+                    }
+                }
             }
         }
         Ok(())
     }
 
+    /// The files of a deployed definition. If several have its id, their content decides.
+    async fn sources(
+        &self,
+        broker: &Broker,
+        id: &Id,
+        key: Key,
+    ) -> Result<Vec<&'a ModelFile>, CallError> {
+        let mut files = Vec::from_iter(self.project.defining(id));
+        if files.iter().any(|file| file.model.content != files[0].model.content) {
+            let path = format!("{}-definitions/{key}/xml", id.0);
+            let xml = if_served(broker.client.fetch(Method::GET, &path, String::new()).await)?;
+            let xml = xml.unwrap_or_default();
+            files.retain(|file| xml == file.model.content || xml == file.outline.text);
+        }
+        Ok(files)
+    }
+
     /// Relates the hits to the models, including those that no test has used.
-    pub(super) fn coverage<'a>(&'a self, files: &'a [ModelFile]) -> Coverage<'a> {
+    pub(super) fn coverage(&self) -> Coverage<'_> {
         let mut models = Vec::new();
-        for file in files {
-            let outline = &file.outline;
-            models.extend(outline.processes.iter().map(|process| self.of_process(file, process)));
-            models
-                .extend(outline.decisions.iter().map(|decision| self.of_decision(file, decision)));
+        for file in self.project.models.iter().filter(|file| !file.is_excluded) {
+            let processes =
+                file.outline.processes.iter().map(|process| self.of_process(file, process));
+            let decisions =
+                file.outline.decisions.iter().map(|table| self.of_decision(file, table));
+            models.extend(
+                processes.chain(decisions).filter(|model| !file.is_outside || model.size().0 > 0),
+            );
         }
         models.retain(|model| model.size().1 > 0);
         for model in &mut models {
@@ -111,8 +148,8 @@ impl Hits {
         Coverage { percent: size.map(percent), models }
     }
 
-    fn of_process<'a>(&'a self, file: &'a ModelFile, process: &'a Process) -> Covered<'a> {
-        let counts = self.processes.get(&process.id);
+    fn of_process(&self, file: &'a ModelFile, process: &'a Process) -> Covered<'_> {
+        let counts = self.parts.get(&(&file.location, process.id.clone()));
         let is_hit = |id: &String| counts.is_some_and(|counts| counts.contains_key(id));
         let elements = process.elements.iter().filter(|element| element.ends.is_none());
         let elements = elements.map(|element| (element.id.as_str(), is_hit(&element.id)));
@@ -129,9 +166,10 @@ impl Hits {
         }
     }
 
-    fn of_decision<'a>(&self, file: &'a ModelFile, decision: &'a Decision) -> Covered<'a> {
-        let matches = self.decisions.get(&decision.id);
-        let is_hit = |rule| matches.is_some_and(|matches| matches.contains_key(&rule));
+    fn of_decision(&self, file: &'a ModelFile, decision: &'a Decision) -> Covered<'a> {
+        let matches = self.parts.get(&(&file.location, decision.id.clone()));
+        let is_hit =
+            |rule: usize| matches.is_some_and(|rules| rules.contains_key(&rule.to_string()));
         let rules = Share::of((1..=decision.rules.len()).map(|rule| (rule, is_hit(rule))));
         Covered { rules, ..Covered::new(file, &decision.id) }
     }

@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Span, SpanRound, Timestamp, Unit};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::broker::Broker;
+use super::cases;
 use super::failure::listed;
 use super::project::ModelFile;
 use crate::error::CallError;
@@ -17,7 +18,7 @@ use beegate_operations::Rest as _;
 use beegate_rest_model::explanation::{Explanation, Facts};
 use beegate_rest_model::items::{Evaluation, Incident, Instance, Items, PublishedMessage, State};
 use beegate_rest_model::tree::{Node, WaitKind};
-use beegate_rest_model::{Json, Key};
+use beegate_rest_model::{Json, Key, object};
 
 /// Maximum number of instances, and of lines of each kind.
 const SHOWN_MAX: usize = 10;
@@ -55,7 +56,15 @@ pub(super) async fn describe(broker: &Broker, extent: Extent) -> Result<Vec<Stri
         lines.push(format!("`{id}`{} is {state}", called.unwrap_or_default()));
         let Explanation { facts, tree, .. } =
             broker.client.get(&format!("process-instances/{key}/explanation")).await?;
-        let mut details = position(tree.map(|tree| tree.items).unwrap_or_default(), *key, now);
+        let mut nodes = tree.map(|tree| tree.items).unwrap_or_default();
+        nodes.retain(|node| node.process_instance_key == *key);
+        // The keys of one instance order its elements in time.
+        nodes.sort_by_key(|node| node.key);
+        let mut details = position(&nodes, now);
+        if extent == Extent::All {
+            details
+                .extend(limited(BTreeSet::from_iter(nodes.iter().filter_map(advice)).into_iter()));
+        }
         if extent == Extent::All || stuck.contains(key) {
             details.extend(reasons(&facts));
         }
@@ -76,15 +85,12 @@ pub(super) async fn describe(broker: &Broker, extent: Extent) -> Result<Vec<Stri
 }
 
 /// The path of an instance, its incidents and what it waits for.
-fn position(mut nodes: Vec<Node>, key: Key, now: Timestamp) -> Vec<String> {
-    nodes.retain(|node| node.process_instance_key == key);
-    // The keys of one instance order its elements in time.
-    nodes.sort_by_key(|node| node.key);
+fn position(nodes: &[Node], now: Timestamp) -> Vec<String> {
     let elements = nodes.get(1..).unwrap_or_default();
     let shown = &elements[elements.len().saturating_sub(PATH_MAX)..];
     let path = shown.iter().map(|element| match element.state {
-        State::Completed => element.element_id.clone(),
-        state => format!("{} ({state})", element.element_id),
+        State::Completed => format!("{}{}", element.element_id, name(element)),
+        state => format!("{}{} ({state})", element.element_id, name(element)),
     });
     let omitted: usize = nodes.iter().map(|node| node.omitted_children).sum();
     let start = match elements.len() - shown.len() + omitted {
@@ -109,15 +115,38 @@ fn position(mut nodes: Vec<Node>, key: Key, now: Timestamp) -> Vec<String> {
             Some(format!("waits{} for {}{}", place(node), wait.text, due.unwrap_or_default()))
         })
     })));
+    lines.extend(limited(nodes.iter().flat_map(explanation::nulls)));
     lines
+}
+
+/// How a case can end an element's wait for a job.
+fn advice(node: &Node) -> Option<String> {
+    node.waits.iter().find_map(|wait| match &wait.kind {
+        WaitKind::UserTask { job_key: Some(_), .. } => {
+            Some(format!("the user task `{}` runs as a job: use COMPLETE_JOB", node.element_id))
+        }
+        WaitKind::Job { .. } if node.r#type == "AD_HOC_SUB_PROCESS" => {
+            Some("add COMPLETE_JOB_AD_HOC_SUB_PROCESS, or run a --worker".to_owned())
+        }
+        WaitKind::Job { job_type, .. } => {
+            let mock = object! {"type": "MOCK_JOB_WORKER_COMPLETE_JOB", "jobType": job_type};
+            Some(format!("the job has no mock: add {}, or run a --worker", Json::of(&mock)))
+        }
+        _ => None,
+    })
+}
+
+/// The name that follows the id of an element.
+fn name(node: &Node) -> String {
+    if node.name == node.element_id { String::new() } else { format!(" \"{}\"", node.name) }
 }
 
 /// Names an element, with its item if it is an iteration. The instance itself needs no name.
 fn place(node: &Node) -> String {
     match node.iteration.as_ref().and_then(|iteration| iteration.item.as_ref()) {
         _ if node.key == node.process_instance_key => String::new(),
-        Some(item) => format!(" at `{}` of {item}", node.element_id),
-        None => format!(" at `{}`", node.element_id),
+        Some(item) => format!(" at `{}`{} of {item}", node.element_id, name(node)),
+        None => format!(" at `{}`{}", node.element_id, name(node)),
     }
 }
 
@@ -125,7 +154,8 @@ fn place(node: &Node) -> String {
 fn reasons(Facts { gateways, decisions, .. }: &Facts) -> Vec<String> {
     let mut text = String::new();
     for gateway in gateways.items.iter().rev().take(SHOWN_MAX).rev() {
-        text += &format!("gateway `{}`\n", gateway.element_id);
+        let name = gateway.element_name.as_ref().map(|name| format!(" {name:?}"));
+        text += &format!("gateway `{}`{}\n", gateway.element_id, name.unwrap_or_default());
         text.extend(gateway.flows.iter().map(explanation::flow));
     }
     text.extend(decisions.items.iter().rev().take(SHOWN_MAX).rev().map(explanation::explained));
@@ -137,7 +167,7 @@ async fn decisions_without_instance(broker: &Broker) -> Result<Vec<String>, Call
     let is_direct =
         |evaluation: &&Evaluation| evaluation.process_instance_key.filter(Key::is_set).is_none();
     let mut text = String::new();
-    let keys = evaluations.iter().filter(is_direct).map(|it| &it.decision_evaluation_key);
+    let keys = evaluations.iter().filter(is_direct).map(|direct| &direct.decision_evaluation_key);
     for key in BTreeSet::from_iter(keys).into_iter().take(SHOWN_MAX) {
         let Items { items } =
             broker.client.get(&format!("decision-evaluations/{key}/explanation")).await?;
@@ -148,50 +178,21 @@ async fn decisions_without_instance(broker: &Broker) -> Result<Vec<String>, Call
 
 /// Points out the names in these steps that no model has. A misspelt mock fails a later step.
 pub(super) fn misspellings(steps: &[Json], models: &[&ModelFile]) -> Vec<String> {
-    let steps: Vec<Value> = steps.iter().flat_map(Json::read).collect();
-    let mut used = BTreeSet::new();
-    steps.iter().for_each(|step| collect_names(step, &mut used));
-    let hint = |(field, name): (&str, &str)| {
+    let used = cases::names(steps).into_iter().filter(|(field, _)| *field != "type");
+    let hint = |(field, name): (&str, String)| {
         let names = models.iter().flat_map(|model| &model.outline.names);
         let known: Vec<&str> =
             names.filter(|(kind, _)| *kind == field).map(|(_, name)| name.as_str()).collect();
         // An expression can result in any name.
         let is_open = known.iter().any(|known| known.starts_with('='));
         let missing = format!("no model has the {field} `{name}`");
-        match similar(name, known.iter().copied()) {
-            _ if known.contains(&name) => None,
+        match similar(&name, known.iter().copied()) {
+            _ if known.contains(&name.as_str()) => None,
             Some(other) => Some(format!("{missing}; did you mean `{other}`?")),
             None => (!is_open).then_some(missing),
         }
     };
-    used.into_iter().filter_map(hint).map(|line| printable(&line)).collect()
-}
-
-/// Collects the names that a step refers to, each with its field in the outline of a model.
-fn collect_names<'a>(part: &'a Value, names: &mut BTreeSet<(&'a str, &'a str)>) {
-    part.as_array().into_iter().flatten().for_each(|item| collect_names(item, names));
-    let is_message = part["type"].as_str().is_some_and(|kind| kind.ends_with("_MESSAGE"));
-    for (field, value) in part.as_object().into_iter().flatten() {
-        let field = match field.as_str() {
-            "variables" | "output" | "decisionOutput" => continue,
-            "name" if is_message => "messageName",
-            "taskName" => "elementName",
-            "afterElementId" => "elementId",
-            field @ ("elementId"
-            | "elementName"
-            | "jobType"
-            | "messageName"
-            | "signalName"
-            | "processDefinitionId"
-            | "decisionDefinitionId"
-            | "decisionDefinitionName") => field,
-            _ => {
-                collect_names(value, names);
-                continue;
-            }
-        };
-        names.extend(value.as_str().map(|name| (field, name)));
-    }
+    used.filter_map(hint).map(|line| printable(&line)).collect()
 }
 
 fn with_key(key: Option<&str>) -> String {

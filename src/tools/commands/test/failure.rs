@@ -28,7 +28,7 @@ impl Failure {
 impl From<CallError> for Failure {
     fn from(error: CallError) -> Self {
         match error {
-            CallError::Status { status, detail } if status.is_client_error() => Self::Error(detail),
+            CallError::Status { detail, .. } => Self::Error(detail),
             CallError::Rejected { message, .. } => Self::Error(message),
             other => Self::Broken(other),
         }

@@ -62,7 +62,7 @@ pub(super) enum Assertion {
         process_instance_selector: ProcessSelector,
         element_selector: Option<ElementSelector>,
         variable_name: String,
-        satisfies_expression: String,
+        satisfies_expression: Option<String>,
     },
     #[serde(rename = "ASSERT_VARIABLES")]
     Variables {
@@ -114,6 +114,7 @@ pub(super) enum Action {
     },
     MockChildProcess {
         process_definition_id: String,
+        version_tag: Option<String>,
         #[serde(default)]
         variables: Variables,
     },
@@ -156,6 +157,8 @@ pub(super) enum Action {
         process_instance_selector: ProcessSelector,
         element_selector: Option<ElementSelector>,
         variables: Variables,
+        #[serde(default)]
+        create_local_variables: bool,
     },
 }
 

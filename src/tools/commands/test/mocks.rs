@@ -6,7 +6,8 @@ use crate::project::models::Model;
 use beegate_rest_model::Json;
 
 /// A process that sets the variables and ends. The id of its end event is that of the Java library.
-pub(super) fn process(id: &str, variables: &Variables) -> Model {
+pub(super) fn process(id: &str, tag: Option<&str>, variables: &Variables) -> Model {
+    let tag = tag.map(|tag| format!(r#"<zeebe:versionTag value="{}"/>"#, escaped(tag)));
     let output = |(name, value): (&String, &Json)| {
         let source = escaped(&value.to_string());
         format!(r#"<zeebe:output source="={source}" target="{}"/>"#, escaped(name))
@@ -16,6 +17,7 @@ pub(super) fn process(id: &str, variables: &Variables) -> Model {
         r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
             xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="mock">
           <process id="{}" isExecutable="true">
+            <extensionElements>{}</extensionElements>
             <startEvent id="child-start"/>
             <endEvent id="child-end">
               <extensionElements><zeebe:ioMapping>{outputs}</zeebe:ioMapping></extensionElements>
@@ -23,7 +25,8 @@ pub(super) fn process(id: &str, variables: &Variables) -> Model {
             <sequenceFlow id="child-flow" sourceRef="child-start" targetRef="child-end"/>
           </process>
         </definitions>"#,
-        escaped(id)
+        escaped(id),
+        tag.unwrap_or_default()
     );
     model(format!("{id}.bpmn"), xml)
 }

@@ -1,8 +1,9 @@
 //! `beegate test`: runs a project's process tests on a broker of their own.
 //!
-//! `project` finds the models and the JSON cases of Camunda Process Test. `suite` isolates each
-//! case, `runner` takes its steps to `actions` and `assertions`, and `diagnosis` explains a failure.
-//! `command` runs another test runner instead. Both use only the broker's public API.
+//! `project` finds the models and the JSON cases of Camunda Process Test, and `plan` chooses a case's
+//! models. `suite` isolates each case, and `runner` takes its steps to `actions` and `assertions`.
+//! `diagnosis` explains a failure, and `warnings` questions a pass. `command` runs another test
+//! runner instead. Both use only the broker's public API.
 
 mod actions;
 mod assertions;
@@ -17,36 +18,43 @@ mod instruction;
 mod markup;
 mod mocks;
 mod observer;
+mod plan;
 mod project;
 mod report;
 mod runner;
 mod select;
 mod suite;
+mod warnings;
+mod workers;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use clap::Args;
+use ignore::gitignore::GitignoreBuilder;
 use serde_json::json;
 
 use super::dev::CAMUNDA_VERSIONS;
 use crate::error::{CallError, execute};
 use crate::output::{print, print_json, printable, warn};
-use beegate_config::Loader;
+use beegate_config::{Loader, parse_duration};
 use broker::Broker;
-use cases::{Case, CaseFile};
+use cases::Case;
 use coverage::Coverage;
 use project::Project;
 use report::{Explained, Outcome};
 use suite::Suite;
+use workers::Workers;
+
+const STRICT: &str = "--strict allows no warnings";
 
 /// Arguments of `beegate test`.
 #[derive(Args, Debug)]
 pub struct TestArguments {
-    /// Test cases and models, or folders that contain them [default: the working directory].
-    #[arg(value_name = "PATH")]
+    /// Test cases and models, or folders that contain them.
+    #[arg(value_name = "PATH", default_value = ".")]
     paths: Vec<PathBuf>,
 
     /// Runs only the cases whose name contains this text, ignoring case.
@@ -56,6 +64,26 @@ pub struct TestArguments {
     /// Keeps running, and runs the cases again when a file changes.
     #[arg(long, conflicts_with = "command")]
     watch: bool,
+
+    /// Fails on warnings, such as an assertion that cannot fail or an unused mock.
+    #[arg(long)]
+    strict: bool,
+
+    /// A shell command that runs job workers beside the cases. Can be repeated.
+    #[arg(long, value_name = "COMMAND", conflicts_with = "command")]
+    worker: Vec<String>,
+
+    /// How long a worker may take to start, and to finish the jobs of one step.
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "60s")]
+    worker_timeout: Duration,
+
+    /// Leaves models out of the coverage, by a pattern as in .gitignore. Can be repeated.
+    #[arg(long, value_name = "PATTERN")]
+    exclude: Vec<String>,
+
+    /// Hides the global option, which is refused.
+    #[arg(long, global = true, hide = true)]
+    data: Option<String>,
 
     /// The Camunda release to behave like; short for `--set broker.camunda_version=VERSION`.
     #[arg(long, value_name = "VERSION", value_parser = CAMUNDA_VERSIONS)]
@@ -100,34 +128,60 @@ pub(crate) fn run(arguments: &TestArguments, loader: &Loader) -> ExitCode {
     };
     execute(async {
         if !arguments.command.is_empty() {
-            run_command(arguments, &broker).await
-        } else if arguments.watch {
-            watch(arguments, &broker).await
+            return run_command(arguments, &broker).await;
+        }
+        let (project, mut workers) = (arguments.project()?, None);
+        if !arguments.worker.is_empty() {
+            workers =
+                Some(Workers::start(&broker, &arguments.worker, arguments.worker_timeout).await?);
+        }
+        if arguments.watch {
+            watch(arguments, &broker, project.searched, workers).await
         } else {
-            run_cases(arguments, &broker, started).await
+            run_cases(arguments, &broker, &project, workers.as_mut(), started).await
         }
     })
 }
 
 async fn run_command(arguments: &TestArguments, broker: &Broker) -> Result<ExitCode, CallError> {
-    let project = Project::read(&arguments.paths)?;
-    let (code, hits) = command::run(broker, &arguments.command).await?;
-    let coverage = hits.coverage(&project.models);
+    let project = arguments.project()?;
+    let (code, observer) = command::run(broker, &project, &arguments.command).await?;
+    let coverage = observer.hits.coverage();
     print(coverage.text());
+    if project.models.is_empty() {
+        warn(format!(
+            "no coverage: no model is in {}; name their folder before `--`",
+            project.places()
+        ));
+    }
+    if observer.is_unused {
+        warn("warning: the command never called this broker; it may have used another one");
+    }
     let is_covered = finish_coverage(arguments, broker, &coverage).await?;
-    Ok(if code == 0 && !is_covered { ExitCode::FAILURE } else { code.into() })
+    let fails = !is_covered || (arguments.strict && observer.is_unused);
+    Ok(if code == 0 && fails { ExitCode::FAILURE } else { code.into() })
 }
 
-async fn watch(arguments: &TestArguments, broker: &Broker) -> Result<ExitCode, CallError> {
+async fn watch(
+    arguments: &TestArguments,
+    broker: &Broker,
+    mut paths: Vec<PathBuf>,
+    mut workers: Option<Workers>,
+) -> Result<ExitCode, CallError> {
     loop {
-        let stamps = project::stamps(&arguments.paths);
-        match run_cases(arguments, broker, Instant::now()).await {
+        let stamps = project::stamps(&paths);
+        let run = async {
+            let project = arguments.project()?;
+            paths.clone_from(&project.searched);
+            run_cases(arguments, broker, &project, workers.as_mut(), Instant::now()).await
+        };
+        match run.await {
             Err(error @ CallError::Unreachable { .. }) => return Err(error),
             Err(error) => warn(error),
             Ok(_) => {}
         }
         warn("waiting for changes; press Ctrl-C to stop");
-        while project::stamps(&arguments.paths) == stamps {
+        while project::stamps(&paths) == stamps {
             tokio::time::sleep(crate::project::watch::INTERVAL).await;
         }
     }
@@ -136,12 +190,16 @@ async fn watch(arguments: &TestArguments, broker: &Broker) -> Result<ExitCode, C
 async fn run_cases(
     arguments: &TestArguments,
     broker: &Broker,
+    project: &Project,
+    workers: Option<&mut Workers>,
     started: Instant,
 ) -> Result<ExitCode, CallError> {
-    let project = Project::read(&arguments.paths)?;
-    let mut suite = Suite::new(broker, &project);
-    let mut outcomes: Vec<Outcome> = Vec::new();
-    let mut record = |outcome: Outcome| {
+    let mut suite = Suite::new(broker, project, workers);
+    let (mut outcomes, mut warnings) = (Vec::<Outcome>::new(), Vec::new());
+    let mut record = |mut outcome: Outcome| {
+        if arguments.strict && !outcome.warnings.is_empty() {
+            outcome.failure.get_or_insert_with(|| Explained::error(STRICT.to_owned()));
+        }
         if !arguments.json {
             if outcomes.last().is_none_or(|last| last.file != outcome.file) {
                 print(printable(&outcome.file));
@@ -151,14 +209,20 @@ async fn run_cases(
         outcomes.push(outcome);
     };
     for file in &project.files {
+        let name = file.path.display().to_string();
         match &file.cases {
+            Ok(cases) if cases.is_empty() => warnings.push(format!("{name} has no case")),
             Ok(cases) => {
                 for case in cases.iter().filter(|case| arguments.selects(case)) {
                     record(suite.run(file, case).await?);
                 }
             }
-            Err(error) => record(unreadable(file, error)),
+            Err(error) => record(Outcome::error(name, "the file cannot be read", error.clone())),
         }
+    }
+    warnings.extend(suite.check_models(arguments.filter.is_none()).await?);
+    if arguments.strict && !warnings.is_empty() {
+        record(Outcome::error("project".to_owned(), "its files", STRICT.to_owned()));
     }
     if outcomes.is_empty() {
         return Err(CallError::Failed(match &arguments.filter {
@@ -170,37 +234,50 @@ async fn run_cases(
                 .to_owned(),
         }));
     }
-    let coverage = suite.hits.coverage(&project.models);
+    let coverage = suite.hits.coverage();
     let failed = report::failed(&outcomes);
     let passed = outcomes.len() - failed;
+    let count = warnings.len() + outcomes.iter().flat_map(|outcome| &outcome.warnings).count();
     if arguments.json {
-        print_json(
-            &json!({"passed": passed, "failed": failed, "cases": outcomes, "coverage": coverage}),
-        );
+        print_json(&json!({
+            "passed": passed, "failed": failed, "warnings": count,
+            "cases": outcomes, "projectWarnings": warnings, "coverage": coverage,
+        }));
     } else {
+        let count = match count {
+            0 => String::new(),
+            1 => ", 1 warning".to_owned(),
+            count => format!(", {count} warnings"),
+        };
         let seconds = started.elapsed().as_secs_f64();
-        print(format!("{}\n{passed} passed, {failed} failed in {seconds:.2} s", coverage.text()));
+        print(report::warning_lines(&warnings) + &coverage.text());
+        print(format!("\n{passed} passed, {failed} failed{count} in {seconds:.2} s"));
     }
     if let Some(file) = &arguments.junit {
-        write(file, &report::junit(&outcomes))?;
+        write(file, &report::junit(&outcomes, &warnings))?;
     }
     let is_covered = finish_coverage(arguments, broker, &coverage).await?;
     Ok(if failed == 0 && is_covered { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 impl TestArguments {
+    fn project(&self) -> Result<Project, CallError> {
+        let first = &self.paths[0];
+        if self.command.is_empty() && first.extension().is_none() && !first.exists() {
+            let cause = "there is no such folder; a command follows `--`: beegate test -- mvn test";
+            return Err(CallError::file(first, cause));
+        }
+        let invalid = |error| CallError::Failed(format!("--exclude: {error}"));
+        let mut patterns = GitignoreBuilder::new(std::env::current_dir()?);
+        for pattern in &self.exclude {
+            patterns.add_line(None, pattern.trim_start_matches("./")).map_err(invalid)?;
+        }
+        Project::read(&self.paths, &patterns.build().map_err(invalid)?)
+    }
+
     fn selects(&self, case: &Case) -> bool {
         let name = case.name.to_lowercase();
         self.filter.as_ref().is_none_or(|filter| name.contains(&filter.to_lowercase()))
-    }
-}
-
-fn unreadable(file: &CaseFile, error: &str) -> Outcome {
-    Outcome {
-        file: file.path.display().to_string(),
-        name: "the file cannot be read".to_owned(),
-        seconds: 0.0,
-        failure: Some(Explained { actual: error.to_owned(), ..Explained::default() }),
     }
 }
 

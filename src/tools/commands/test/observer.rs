@@ -17,6 +17,7 @@ use tokio::sync::Mutex;
 use super::broker::Broker;
 use super::coverage::Hits;
 use super::diagnosis::{self, Extent};
+use super::project::Project;
 use crate::error::CallError;
 use crate::output::warn;
 
@@ -25,15 +26,20 @@ const PURGE: &str = "/actuator/cluster/purge";
 const BODY_MAX: usize = 1 << 20;
 
 /// What a test suite has left on the broker so far.
-#[derive(Default)]
-pub(super) struct Observer {
-    pub(super) hits: Hits,
+pub(super) struct Observer<'a> {
+    pub(super) hits: Hits<'a>,
+    /// Whether the suite has ended without calling the broker.
+    pub(super) is_unused: bool,
     /// The descriptions of what was open, as lines.
     pub(super) open: Vec<String>,
     purges: usize,
 }
 
-impl Observer {
+impl<'a> Observer<'a> {
+    pub(super) fn new(project: &'a Project) -> Self {
+        Self { hits: Hits::new(project), is_unused: false, open: Vec::new(), purges: 0 }
+    }
+
     /// Adds the broker's current state. `when` is its heading. An error must not fail the tests.
     pub(super) async fn look(&mut self, broker: &Broker, when: &str) {
         if let Err(error) = self.try_look(broker, when).await {
@@ -56,7 +62,7 @@ impl Observer {
 pub(super) async fn serve(
     listener: TcpListener,
     broker: &Broker,
-    observer: &Mutex<Observer>,
+    observer: &Mutex<Observer<'_>>,
 ) -> io::Error {
     let service = service_fn(|request| async move {
         Ok::<_, Infallible>(forward(request, broker, observer).await.unwrap_or_else(|error| {
@@ -83,7 +89,7 @@ pub(super) async fn serve(
 async fn forward(
     request: Request<Incoming>,
     broker: &Broker,
-    observer: &Mutex<Observer>,
+    observer: &Mutex<Observer<'_>>,
 ) -> Result<Response<Full<Bytes>>, CallError> {
     let (head, body) = request.into_parts();
     let body = Limited::new(body, BODY_MAX).collect().await;
@@ -92,7 +98,9 @@ async fn forward(
     let mut observer = observer.lock().await;
     if head.method == Method::POST && head.uri.path() == PURGE {
         observer.purges += 1;
-        let when = format!("Before purge {}", observer.purges);
+        // A purge does not say which test has ended, but the suite's log has times.
+        let time = jiff::Zoned::now().strftime("%T%.3f %Z").to_string();
+        let when = format!("Left by the test that ended at {time} (purge {})", observer.purges);
         observer.look(broker, &when).await;
     }
     let path = head.uri.path_and_query().map_or("/", |path| path.as_str());

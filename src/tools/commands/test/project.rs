@@ -1,130 +1,163 @@
-//! Finds a project's models and test cases, and decides how the models are deployed.
+//! Finds a project's models and test cases.
 
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use super::cases::CaseFile;
+use ignore::gitignore::Gitignore;
+
+use super::cases::{self, CaseFile};
+use super::failure::listed;
 use crate::error::CallError;
-use crate::project::models::{self, Model};
+use crate::project::models::{self, Model, resolved};
 use crate::project::watch::Stamps;
 use beegate_operations::outline::Outline;
 
-/// The size at which a deployment is split. A message may have 4 MB.
-const DEPLOYMENT_BYTES: usize = 3 << 20;
+/// What marks the root folder of a project.
+const MARKERS: [&str; 7] = [
+    ".git",
+    "pom.xml",
+    "build.gradle",
+    "build.gradle.kts",
+    "package.json",
+    "pyproject.toml",
+    "go.mod",
+];
+
+/// The kind and the id of a definition, as in an [`Outline`].
+pub(super) type Id = (&'static str, String);
 
 /// The files of a project.
 #[derive(Debug, Default)]
 pub(super) struct Project {
     pub(super) models: Vec<ModelFile>,
     pub(super) files: Vec<CaseFile>,
+    /// Where the models were looked for.
+    pub(super) searched: Vec<PathBuf>,
+    /// The indexes of the models that define each id.
+    pub(super) definitions: BTreeMap<Id, Vec<usize>>,
 }
 
 #[derive(Debug)]
 pub(super) struct ModelFile {
     pub(super) model: Model,
     pub(super) outline: Outline,
+    /// Its absolute path, without links.
+    pub(super) location: PathBuf,
+    /// Whether it is in the paths of the command line.
+    pub(super) is_named: bool,
+    /// Whether it was found only while looking for a definition that the other models lack.
+    pub(super) is_outside: bool,
+    pub(super) is_excluded: bool,
 }
 
 impl Project {
-    /// Reads the files below `paths`.
-    pub(super) fn read(paths: &[PathBuf]) -> Result<Self, CallError> {
-        let mut project = Self::default();
-        for file in find(paths)? {
-            let model = Model::read(file)?;
-            if is_json(&model.path) {
-                let text = beegate_config::decode(&model.content).unwrap_or_default();
-                project.files.extend(CaseFile::parse(model.path, &text));
-            } else {
-                project.models.push(ModelFile { outline: model.outline(), model });
+    /// Reads the files below `paths`. While a definition is missing, it adds the models around them.
+    pub(super) fn read(paths: &[PathBuf], excluded: &Gitignore) -> Result<Self, CallError> {
+        let mut project = Self { searched: paths.to_vec(), ..Self::default() };
+        for file in
+            models::find_sources(paths, is_json)?.into_iter().filter(|file| is_json(&file.0))
+        {
+            let is_named = paths.contains(&file.0);
+            let Model { path, content, .. } = read(file)?;
+            let file = CaseFile::parse(path, &content, is_named);
+            project
+                .files
+                .extend(file.filter(|file| file.cases.is_ok() || !matches(excluded, &file.path)));
+        }
+        project.add_models(excluded, true)?;
+        for folder in surroundings(paths, project.models.is_empty()) {
+            if project.lacks_a_definition() {
+                project.searched.push(folder);
+                project.add_models(excluded, false)?;
             }
         }
         Ok(project)
     }
 
-    /// The models in order of their distance from a file of cases, nearest first.
-    pub(super) fn models_near(&self, file: &Path) -> Vec<&ModelFile> {
-        let shared = |model: &ModelFile| {
-            let pairs = model.model.path.components().zip(file.components());
-            pairs.take_while(|(a, b)| a == b).count()
-        };
-        let mut models: Vec<&ModelFile> = self.models.iter().collect();
-        models.sort_by_cached_key(|model| Reverse(shared(model)));
-        models
+    /// The files that define an id.
+    pub(super) fn defining(&self, id: &Id) -> impl Iterator<Item = &ModelFile> + use<'_> {
+        self.definitions.get(id).into_iter().flatten().map(|index| &self.models[*index])
+    }
+
+    /// The searched paths, for a message.
+    pub(super) fn places(&self) -> String {
+        listed(self.searched.iter().map(|path| resolved(path).display().to_string()), "")
+    }
+
+    fn add_models(&mut self, excluded: &Gitignore, is_named: bool) -> Result<(), CallError> {
+        let known = BTreeSet::from_iter(self.models.iter().map(|file| file.location.clone()));
+        // One search of all paths gives each file a resource name of its own.
+        for file in models::find_sources(&self.searched, models::has_model_ending)? {
+            let location = resolved(&file.0);
+            if is_json(&file.0) || known.contains(&location) {
+                continue;
+            }
+            let model = read(file)?;
+            let (outline, is_excluded) = (model.outline(), matches(excluded, &model.path));
+            for id in &outline.ids {
+                self.definitions.entry(id.clone()).or_default().push(self.models.len());
+            }
+            let is_outside = !known.is_empty();
+            self.models.push(ModelFile {
+                model,
+                outline,
+                location,
+                is_named,
+                is_outside,
+                is_excluded,
+            });
+        }
+        Ok(())
+    }
+
+    fn lacks_a_definition(&self) -> bool {
+        let cases = self.files.iter().flat_map(|file| file.cases.iter().flatten());
+        let tested = cases.flat_map(|case| cases::names(&case.steps)).filter_map(definition);
+        let references = self.models.iter().flat_map(|file| &file.outline.references);
+        let mut used = tested.chain(references.map(|to| (to.kind, to.id.clone())));
+        self.models.is_empty()
+            || used.any(|id| !id.1.starts_with('=') && !self.definitions.contains_key(&id))
     }
 }
 
-/// Groups models into as few deployments as their ids allow. Of two models with the same id, the
-/// first is deployed later, and so becomes the latest version.
-pub(super) fn deployments(models: &[&ModelFile]) -> Vec<Vec<Model>> {
-    #[derive(Default)]
-    struct Deployment<'a> {
-        models: Vec<Model>,
-        ids: BTreeSet<&'a (&'static str, String)>,
-        bytes: usize,
-    }
-    let mut deployments: Vec<Deployment<'_>> = Vec::new();
-    for ModelFile { model, outline } in models {
-        let excludes = |deployment: &Deployment<'_>| {
-            deployment.bytes + model.content.len() > DEPLOYMENT_BYTES
-                || outline.ids.iter().any(|id| deployment.ids.contains(id))
-        };
-        let index = deployments.iter().rposition(excludes).map_or(0, |last| last + 1);
-        if index == deployments.len() {
-            deployments.push(Deployment::default());
-        }
-        let deployment = &mut deployments[index];
-        deployment.models.push(model.clone());
-        deployment.ids.extend(&outline.ids);
-        deployment.bytes += model.content.len();
-    }
-    deployments.into_iter().rev().map(|deployment| deployment.models).collect()
+/// The definition that a field of a step names.
+pub(super) fn definition((field, name): (&'static str, String)) -> Option<Id> {
+    Some((field.strip_suffix("DefinitionId")?, name))
 }
 
 /// Changes when a file is added, changed or removed.
 pub(super) fn stamps(paths: &[PathBuf]) -> Stamps {
+    let files = models::find_sources(paths, |path| is_json(path) || models::has_model_ending(path));
     // The next run reports what cannot be read.
-    Stamps::of(&find(paths).unwrap_or_default())
+    Stamps::of(&files.unwrap_or_default())
 }
 
-/// The models and JSON files. If `paths` have no models, those of the working directory are added.
-fn find(paths: &[PathBuf]) -> Result<Vec<(PathBuf, String)>, CallError> {
-    let here = [PathBuf::from(".")];
-    let roots = if paths.is_empty() { &here } else { paths };
-    let mut files = models::find_by(roots, |path| is_json(path) || models::has_model_ending(path))?;
-    if !paths.is_empty() && files.iter().all(|(path, _)| is_json(path)) {
-        files.extend(models::find(&here)?);
+/// The working directory and the roots of the project, nearest first.
+fn surroundings(paths: &[PathBuf], lacks_models: bool) -> Vec<PathBuf> {
+    let (here, start) = (resolved(".".as_ref()), resolved(&paths[0]));
+    let repository = start.ancestors().find(|folder| folder.join(".git").exists());
+    let mut roots = Vec::from_iter(start.ancestors().skip(1).map(Path::to_owned));
+    roots.retain(|folder| {
+        repository.is_none_or(|repository| folder.starts_with(repository))
+            && MARKERS.iter().any(|marker| folder.join(marker).exists())
+    });
+    // Within a project, a folder beside the cases gains nothing from being the working directory.
+    let is_elsewhere = !roots.iter().any(|root| here.starts_with(root));
+    if start != here && (start.starts_with(&here) || (lacks_models && is_elsewhere)) {
+        roots.retain(|root| !root.starts_with(&here));
+        roots.insert(0, ".".into());
     }
-    for (path, _) in &mut files {
-        *path = path.strip_prefix(".").unwrap_or(path).to_owned();
-    }
-    Ok(files)
+    roots
+}
+
+fn read((path, name): (PathBuf, String)) -> Result<Model, CallError> {
+    Ok(Model::read((path.strip_prefix(".").unwrap_or(&path).to_owned(), name))?)
+}
+
+fn matches(patterns: &Gitignore, file: &Path) -> bool {
+    file.ancestors().any(|path| patterns.matched(path, path != file).is_ignore())
 }
 
 fn is_json(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_nearest_of_two_models_with_one_id_is_deployed_last() {
-        let file = |path: &str, id: &str| {
-            let xml =
-                format!(r#"<definitions><process id="{id}" isExecutable="true"/></definitions>"#);
-            let model = Model { path: path.into(), name: path.into(), content: xml.into() };
-            ModelFile { outline: model.outline(), model }
-        };
-        let models = vec![file("a/p.bpmn", "p"), file("b/p.bpmn", "p"), file("c/q.bpmn", "q")];
-        let project = Project { models, files: Vec::new() };
-        let order = |cases: &str| {
-            let names =
-                |models: Vec<Model>| Vec::from_iter(models.into_iter().map(|model| model.name));
-            Vec::from_iter(deployments(&project.models_near(cases.as_ref())).into_iter().map(names))
-        };
-        assert_eq!(order("a/test/p.json"), [vec!["b/p.bpmn"], vec!["a/p.bpmn", "c/q.bpmn"]]);
-        assert_eq!(order("b/p.json"), [vec!["a/p.bpmn"], vec!["b/p.bpmn", "c/q.bpmn"]]);
-    }
 }

@@ -8,6 +8,7 @@ use super::assertions;
 use super::broker::Broker;
 use super::failure::Failure;
 use super::instruction::{Action, Behavior, Instruction};
+use super::workers::Workers;
 
 /// How far the clock may jump for one step, in milliseconds: the library's default timeout.
 const PATIENCE: i64 = 10_000;
@@ -18,6 +19,7 @@ const ROUNDS_MAX: usize = 1000;
 pub(super) struct Runner<'a> {
     broker: &'a Broker,
     driver: Driver<'a>,
+    workers: Option<&'a mut Workers>,
     behaviors: Vec<Registered<'a>>,
     /// When the engine's next timer is due, in milliseconds since the epoch.
     next_due: Option<i64>,
@@ -25,41 +27,62 @@ pub(super) struct Runner<'a> {
 
 struct Registered<'a> {
     behavior: &'a Behavior,
-    /// The index of the next action.
-    next: usize,
+    /// The index of its step.
+    step: usize,
+    /// How often it has acted.
+    turns: usize,
     /// False from an action until the conditions stop holding.
     is_armed: bool,
 }
 
 impl<'a> Runner<'a> {
-    pub(super) const fn new(broker: &'a Broker, driver: Driver<'a>) -> Self {
-        Self { broker, driver, behaviors: Vec::new(), next_due: None }
+    pub(super) const fn new(
+        broker: &'a Broker,
+        driver: Driver<'a>,
+        workers: Option<&'a mut Workers>,
+    ) -> Self {
+        Self { broker, driver, workers, behaviors: Vec::new(), next_due: None }
     }
 
     /// Runs the instructions. The error has the index of the one that failed.
-    pub(super) async fn run(mut self, steps: &'a [Instruction]) -> Result<(), (usize, Failure)> {
+    pub(super) async fn run(&mut self, steps: &'a [Instruction]) -> Result<(), (usize, Failure)> {
         // A deployment can start timers.
         self.settle().await.map_err(|failure| (0, failure))?;
         for (index, step) in steps.iter().enumerate() {
-            self.step(step).await.map_err(|failure| (index, failure))?;
+            self.step(index, step).await.map_err(|failure| (index, failure))?;
         }
         Ok(())
     }
 
-    async fn step(&mut self, step: &'a Instruction) -> Result<(), Failure> {
+    /// Whether this step is a behavior that has never acted.
+    pub(super) fn is_unused(&self, step: usize) -> bool {
+        self.behaviors.iter().any(|registered| registered.step == step && registered.turns == 0)
+    }
+
+    async fn step(&mut self, index: usize, step: &'a Instruction) -> Result<(), Failure> {
         let deadline = self.driver.now().saturating_add(PATIENCE);
         loop {
             let outcome = match step {
                 Instruction::Assert(assertion) => assertions::check(self.broker, assertion).await,
                 Instruction::Act(action) => self.driver.execute(action).await,
                 Instruction::Behavior(behavior) => {
-                    self.behaviors.push(Registered { behavior, next: 0, is_armed: true });
+                    self.behaviors.push(Registered {
+                        behavior,
+                        step: index,
+                        turns: 0,
+                        is_armed: true,
+                    });
                     Ok(())
                 }
             };
             match (outcome, self.next_due) {
                 (Ok(()), _) if matches!(step, Instruction::Assert(_)) => return Ok(()),
-                (Ok(()), _) => return self.settle().await,
+                (Ok(()), _) => {
+                    if matches!(step, Instruction::Act(action) if takes_time(action)) {
+                        self.driver.tick().await?;
+                    }
+                    return self.settle().await;
+                }
                 (Err(Failure::Mismatch { .. }), Some(due)) if due <= deadline => {
                     self.driver.set_time(due).await?;
                     self.settle().await?;
@@ -69,10 +92,13 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Lets the engine, the mocked workers and the behaviors work until none has anything to do.
+    /// Lets the engine, the workers and the behaviors work until none has anything to do.
     async fn settle(&mut self) -> Result<(), Failure> {
         for _ in 0..ROUNDS_MAX {
-            let engine = self.broker.idle().await?;
+            let engine = match &mut self.workers {
+                Some(workers) => workers.idle(self.broker, &mut self.driver).await?,
+                None => self.broker.idle().await?,
+            };
             if !engine.idle {
                 let reason = "the engine does not come to rest; a process may loop without waiting";
                 return Err(Failure::Endless(reason.to_owned()));
@@ -81,6 +107,7 @@ impl<'a> Runner<'a> {
             if self.driver.run_workers().await? == 0 && !self.run_behavior().await? {
                 return Ok(());
             }
+            self.driver.tick().await?;
         }
         Err(Failure::Endless(format!(
             "the mocks still have work after {ROUNDS_MAX} rounds; a process may loop endlessly"
@@ -96,9 +123,9 @@ impl<'a> Runner<'a> {
                 holds = holds && is_satisfied(assertions::check(self.broker, condition).await)?;
             }
             registered.is_armed |= !holds;
-            let action = &actions[registered.next];
+            let action = &actions[registered.turns.min(actions.len() - 1)];
             if holds && registered.is_armed && is_satisfied(self.driver.execute(action).await)? {
-                registered.next = (registered.next + 1).min(actions.len() - 1);
+                registered.turns += 1;
                 // In a loop, the next task appears before the conditions can be seen to fail.
                 registered.is_armed = ends_a_task(action);
                 return Ok(true);
@@ -114,6 +141,19 @@ fn is_satisfied(outcome: Result<(), Failure>) -> Result<bool, Failure> {
         Err(Failure::Mismatch { .. }) => Ok(false),
         Err(failure) => Err(failure),
     }
+}
+
+/// Preparations take none, so that an instance starts exactly at the time that a case has set.
+const fn takes_time(action: &Action) -> bool {
+    !matches!(
+        action,
+        Action::SetTime { .. }
+            | Action::IncreaseTime { .. }
+            | Action::MockChildProcess { .. }
+            | Action::MockDmnDecision { .. }
+            | Action::MockJobWorkerCompleteJob { .. }
+            | Action::MockJobWorkerThrowBpmnError { .. }
+    )
 }
 
 const fn ends_a_task(action: &Action) -> bool {

@@ -11,6 +11,9 @@ use beegate_operations::Rest as _;
 use beegate_rest_model::Key;
 use beegate_rest_model::items::{Element, Instance, Item, Job, State, UserTask};
 
+/// The states in which a job with retries can be completed.
+pub(super) const OPEN: [&str; 4] = ["CREATED", "FAILED", "RETRIES_UPDATED", "TIMED_OUT"];
+
 /// The oldest item that has the selector's fields and passes the filter. `what` names its kind.
 pub(super) async fn first<T: Item>(
     broker: &Broker,
@@ -69,8 +72,7 @@ pub(super) async fn scope(
 
 /// The filter for jobs that can be completed.
 pub(super) fn open_jobs() -> Value {
-    let states = ["CREATED", "FAILED", "RETRIES_UPDATED", "TIMED_OUT"];
-    json!({"state": {"$in": states}, "retries": {"$gte": 1}})
+    json!({"state": {"$in": OPEN}, "retries": {"$gte": 1}})
 }
 
 /// An open job, optionally of one kind.

@@ -1,7 +1,7 @@
-//! Runs a project's cases one after another, each on a purged broker with the models deployed.
+//! Runs a project's cases one after another, each on a purged broker with its models deployed.
 
-use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use tonic::Code;
@@ -13,9 +13,12 @@ use super::coverage::Hits;
 use super::diagnosis::{self, Extent};
 use super::failure::Failure;
 use super::instruction::Instruction;
-use super::project::{self, ModelFile, Project};
+use super::plan::{self, Planner};
+use super::project::{ModelFile, Project};
 use super::report::{Explained, Outcome, Step};
 use super::runner::Runner;
+use super::warnings;
+use super::workers::Workers;
 use crate::commands::deploy;
 use crate::error::CallError;
 use crate::output::warn;
@@ -25,25 +28,62 @@ use crate::project::models::{self, Model};
 pub(super) struct Suite<'a> {
     broker: &'a Broker,
     project: &'a Project,
+    planner: Planner<'a>,
+    workers: Option<&'a mut Workers>,
+    /// The models that have been sent to the broker.
+    sent: BTreeSet<&'a Path>,
     /// The models that the broker has rejected.
     rejected: BTreeSet<PathBuf>,
-    pub(super) hits: Hits,
+    /// For each model that lost its id to another, that other one.
+    shadowed: BTreeMap<&'a Path, &'a ModelFile>,
+    pub(super) hits: Hits<'a>,
 }
 
 impl<'a> Suite<'a> {
-    pub(super) fn new(broker: &'a Broker, project: &'a Project) -> Self {
-        Self { broker, project, rejected: BTreeSet::new(), hits: Hits::default() }
+    pub(super) fn new(
+        broker: &'a Broker,
+        project: &'a Project,
+        workers: Option<&'a mut Workers>,
+    ) -> Self {
+        let (planner, hits) = (Planner::new(project), Hits::new(project));
+        let (sent, rejected, shadowed) = Default::default();
+        Self { broker, project, planner, workers, sent, rejected, shadowed, hits }
     }
 
     /// Runs one case of a file.
     pub(super) async fn run(&mut self, file: &CaseFile, case: &Case) -> Result<Outcome, CallError> {
-        let started = Instant::now();
-        let failure = match read(file, case) {
-            Ok(steps) => self.execute(file, case, &steps).await?,
+        let (started, mut warnings) = (Instant::now(), Vec::new());
+        let failure = match read(case, &mut warnings) {
+            Ok(steps) => self.execute(file, case, &steps, &mut warnings).await?,
             Err(failure) => Some(failure),
         };
         let (file, name) = (file.path.display().to_string(), case.name.clone());
-        Ok(Outcome { file, name, seconds: started.elapsed().as_secs_f64(), failure })
+        Ok(Outcome { file, name, seconds: started.elapsed().as_secs_f64(), failure, warnings })
+    }
+
+    /// Warns of the models that were rejected, or that never ran because of another file.
+    pub(super) async fn check_models(
+        &mut self,
+        has_run_all: bool,
+    ) -> Result<Vec<String>, CallError> {
+        let (mut warnings, used) = (Vec::new(), self.sent.clone());
+        for file in self.project.models.iter().filter(|file| !file.is_excluded) {
+            let path = file.model.path.as_path();
+            if !file.is_outside && !self.sent.contains(path) {
+                self.deploy_all(&self.planner.of_model(file).map_err(CallError::Failed)?.models)
+                    .await?;
+            }
+            let is_unused = has_run_all && file.is_named && !used.contains(path);
+            if self.rejected.contains(path) {
+                warnings.push(rejection(file));
+            } else if let Some(other) = self.shadowed.get(path).filter(|_| is_unused) {
+                let (file, other) = (file.model.file(), other.model.file());
+                warnings.push(format!(
+                    "{file} never ran: {other} has its id, and is nearer to the cases"
+                ));
+            }
+        }
+        Ok(warnings)
     }
 
     async fn execute(
@@ -51,14 +91,33 @@ impl<'a> Suite<'a> {
         file: &CaseFile,
         case: &Case,
         steps: &[Instruction],
+        warnings: &mut Vec<String>,
     ) -> Result<Option<Explained>, CallError> {
-        let (broker, models) = (self.broker, self.project.models_near(&file.path));
+        let (broker, location) = (self.broker, models::resolved(&file.path));
+        let plan = match self.planner.of_case(case, &location, self.workers.is_some()) {
+            Ok(plan) => plan,
+            Err(tie) => return Ok(Some(Explained::error(tie))),
+        };
+        self.shadowed.extend(plan.shadowed.iter().map(|&[file, best]| (&*file.model.path, best)));
         broker.purge().await?;
-        let driver = Driver::new(broker, &models).await?;
-        for deployment in project::deployments(&models) {
-            self.deploy(deployment).await?;
+        if let Some(workers) = &mut self.workers {
+            workers.yield_to(broker, case).await?;
         }
-        let Err((index, failure)) = Runner::new(broker, driver).run(steps).await else {
+        let driver = Driver::new(broker, &plan.models).await?;
+        self.deploy_all(&plan.models).await?;
+        let is_rejected = |file: &&ModelFile| self.rejected.contains(&file.model.path);
+        // The other file may be deployed for a second id that it defines.
+        if let Some(file) = plan.shadowed.iter().map(|[_, best]| *best).find(is_rejected) {
+            return Ok(Some(Explained::error(rejection(file))));
+        }
+        let mut runner = Runner::new(broker, driver, self.workers.as_deref_mut());
+        let Err((index, failure)) = runner.run(steps).await else {
+            for (index, step) in steps.iter().enumerate() {
+                let unused = runner.is_unused(index).then(|| "the behavior never acts".to_owned());
+                let warning = warnings::of_step(broker, step, &plan.models).await?.or(unused);
+                warnings.extend(warning.map(|warning| located(case, index, &warning)));
+            }
+            warnings.extend(warnings::of_case(broker, steps).await?);
             self.hits.collect(broker).await?;
             return Ok(None);
         };
@@ -67,17 +126,28 @@ impl<'a> Suite<'a> {
             Failure::Error(error) => (None, error),
             Failure::Endless(error) => {
                 // Its history is huge, and may still grow while it is read.
-                let step = step(case, index);
-                return Ok(Some(Explained { step, actual: error, ..Explained::default() }));
+                return Ok(Some(Explained { step: step(case, index), ..Explained::error(error) }));
             }
             Failure::Broken(error) => return Err(error),
         };
         self.hits.collect(broker).await?;
         let executed = case.steps.get(..=index).unwrap_or_default();
-        let mut cause = diagnosis::misspellings(executed, &models);
-        cause.extend(self.rejections(&models));
+        let mut cause = diagnosis::misspellings(executed, &Vec::from_iter(&self.project.models));
+        if plan.models.is_empty() {
+            cause.push(format!("no model for it is in {}", self.project.places()));
+        }
+        cause.extend(plan.models.iter().copied().filter(is_rejected).map(rejection));
+        cause.extend(plan.ties);
         cause.extend(diagnosis::describe(broker, Extent::All).await?);
         Ok(Some(Explained { step: step(case, index), expected, actual, cause }))
+    }
+
+    async fn deploy_all(&mut self, files: &[&'a ModelFile]) -> Result<(), CallError> {
+        self.sent.extend(files.iter().map(|file| file.model.path.as_path()));
+        for deployment in plan::deployments(files) {
+            self.deploy(deployment).await?;
+        }
+        Ok(())
     }
 
     /// Deploys models. A broken one is reported once, and fails only the cases that need it.
@@ -101,33 +171,31 @@ impl<'a> Suite<'a> {
             self.rejected.extend(broken.iter().map(|model| model.path.clone()));
         }
     }
+}
 
-    fn rejections(&self, models: &[&ModelFile]) -> Vec<String> {
-        let rejected = models.iter().filter(|file| self.rejected.contains(&file.model.path));
-        rejected
-            .map(|file| format!("{} was rejected, and is not deployed", file.model.file()))
-            .collect()
-    }
+fn rejection(file: &ModelFile) -> String {
+    format!("{} was rejected, and is not deployed", file.model.file())
 }
 
 /// Reads all steps before the first one runs, and warns of the fields that have no effect.
-fn read(file: &CaseFile, case: &Case) -> Result<Vec<Instruction>, Explained> {
+fn read(case: &Case, warnings: &mut Vec<String>) -> Result<Vec<Instruction>, Explained> {
     let read = |(index, json)| {
         let mut ignored = Vec::new();
         let instruction = cases::instruction(json, &mut ignored);
         for field in ignored {
-            let (file, name, number) = (file.path.display(), &case.name, index + 1);
-            warn(format!("warning: {file}: {name}: step {number}: the field `{field}` is ignored"));
+            warnings.push(located(case, index, &format!("the field `{field}` is ignored")));
         }
-        instruction.map_err(|actual| Explained {
-            step: step(case, index),
-            actual,
-            ..Explained::default()
-        })
+        instruction
+            .map_err(|error| Explained { step: step(case, index), ..Explained::error(error) })
     };
     case.steps.iter().enumerate().map(read).collect()
 }
 
+fn located(case: &Case, index: usize, warning: &str) -> String {
+    format!("step {}, line {}: {warning}", index + 1, case.lines[index])
+}
+
 fn step(case: &Case, index: usize) -> Option<Step> {
-    Some(Step { number: index + 1, r#type: cases::kind(case.steps.get(index)?) })
+    let r#type = cases::kind(case.steps.get(index)?);
+    Some(Step { number: index + 1, line: case.lines[index], r#type })
 }

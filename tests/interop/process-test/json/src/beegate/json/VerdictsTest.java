@@ -59,7 +59,7 @@ class VerdictsTest {
   }
 
   @ParameterizedTest
-  @TestCaseSource(fileNames = "passing.json")
+  @TestCaseSource(fileNames = {"passing.json", "recorded.json"})
   void passes(TestCase testCase) {
     runner.run(testCase);
   }

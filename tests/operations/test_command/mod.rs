@@ -1,6 +1,10 @@
 //! `beegate test`. The Java library gives the same verdicts on `passing.json` and `failing.json`:
 //! `cargo xtask interop --json-cases` checks that.
 
+mod projects;
+mod warnings;
+mod workers;
+
 use std::process::Command;
 
 use beegate::api::grpc::proto::StreamActivatedJobsRequest;
@@ -41,6 +45,17 @@ fn create(process: &str) -> Value {
     json!({"type": "CREATE_PROCESS_INSTANCE", "processDefinitionSelector": selector})
 }
 
+/// An assertion about the instance of `p`.
+fn assertion(kind: &str, mut fields: Value) -> Value {
+    fields["type"] = format!("ASSERT_{kind}").into();
+    fields["processInstanceSelector"] = json!({"processDefinitionId": "p"});
+    fields
+}
+
+fn has_result(value: i32) -> Value {
+    assertion("VARIABLES", json!({"variables": {"result": value}}))
+}
+
 #[track_caller]
 fn assert_has(text: &str, parts: &[&str]) {
     for part in parts {
@@ -52,7 +67,7 @@ fn assert_has(text: &str, parts: &[&str]) {
 fn every_instruction_can_pass_and_all_that_is_reached_is_covered() {
     let (code, report) = report(CASES, &["passing.json"]);
     let failed = Vec::from_iter(cases(&report).iter().filter(|case| !case["failure"].is_null()));
-    assert_eq!((code, failed.len(), &report["passed"]), (0, 0, &json!(22)), "{failed:#?}");
+    assert_eq!((code, failed.len(), &report["passed"]), (0, 0, &json!(25)), "{failed:#?}");
     let mut missed = Vec::new();
     for model in report["coverage"]["models"].as_array().expect("models") {
         let of = |part: &str| model[part]["missed"].as_array().cloned().unwrap_or_default();
@@ -95,6 +110,8 @@ fn every_instruction_can_fail_and_says_why() {
         "subscription: a message with another key",
         &["`parcel` with key `o-2` reached no instance"],
     );
+    says("instance: not created", &[r#""line":4,"#]);
+    says("variables: a fraction", &["fee = 5, set by `", "MOCK_JOB_WORKER_COMPLETE_JOB"]);
     says("variables: misspelt", &["did you mean `amount`?"]);
     says("variables: another value", &["items[1].count = 2", "items[1].count = 1"]);
     says("decision: another rule", &["Amount = 20", "rule 1 (low) matched"]);
@@ -108,7 +125,7 @@ fn every_instruction_can_fail_and_says_why() {
 #[test]
 fn instructions_beyond_the_library_pass_or_fail_as_their_names_say() {
     let (_, report) = report(CASES, &["newer.json"]);
-    assert_eq!(cases(&report).len(), 9);
+    assert_eq!(cases(&report).len(), 11);
     for case in cases(&report) {
         let must_fail = case["name"].as_str().expect("a name").starts_with("fails:");
         assert_eq!(case["failure"]["step"]["number"] == 2, must_fail, "{case:#}");
@@ -208,21 +225,27 @@ fn a_command_gets_the_broker_and_its_failure_shows_what_was_open() {
     folder.write("works.bpmn", &service("works"));
     folder.write("stuck.bpmn", &failing("stuck"));
     let script = r#"set -e; test -z "$CAMUNDA_CLIENT_ID"
-        test "$CAMUNDA_PROCESSTEST_RUNTIMEMODE" = remote
+        test "$CAMUNDA_PROCESSTEST_RUNTIMEMODE" = remote; test "$CAMUNDA_RUNTIME_MODE" = REMOTE
+        test -z "$CAMUNDA_CLUSTER_ID"; test "$SERVER_SSL_ENABLED" = true
         monitoring=$CAMUNDA_PROCESSTEST_REMOTE_CAMUNDAMONITORINGAPIADDRESS
-        curl -fsS "$monitoring/actuator/health/status"; curl -fsS "$CAMUNDA_REST_ADDRESS/v2/topology"
+        curl -fsS "$CAMUNDA_MONITORING_API_ADDRESS/actuator/health/status" "$CAMUNDA_BASE_URL/topology"
         "$0" deploy stuck.bpmn; "$0" start stuck; curl -fsS -X POST "$monitoring/actuator/cluster/purge"
         "$0" deploy works.bpmn; "$0" start works; "$0" jobs works --complete {}; "$0" start works
         exit "$1""#;
     let binary = beegate().get_program().to_str().expect("UTF-8").to_owned();
     let exit = |code: &str| {
         let mut command = test_in(folder.path(), &["--", "sh", "-c", script, &binary, code]);
+        command.envs([
+            ("CAMUNDA_CLUSTER_ID", "c-1"),
+            ("CAMUNDA_API_KEY", "k"),
+            ("SERVER_SSL_ENABLED", "true"),
+        ]);
         run(command.env("CAMUNDA_CLIENT_ID", "production"))
     };
     let (code, out, err) = exit("7");
     assert_eq!(code, 7, "{out}{err}");
     let (purged, end) = out.split_once("At the end:").expect(&out);
-    assert_has(purged, &["\"partitionsCount\":1", "Before purge 1:", "incident at `step`"]);
+    assert_has(purged, &["\"partitionsCount\":1", "(purge 1):", "incident at `step`"]);
     assert_has(
         end,
         &[
@@ -231,9 +254,13 @@ fn a_command_gets_the_broker_and_its_failure_shows_what_was_open() {
             "100.0%   works",
         ],
     );
-    let (code, out, _) = exit("0");
+    let (code, out, err) = exit("0");
+    assert!(!err.contains("never called"), "{err}");
     assert!(code == 0 && !out.contains("At the end"), "{out}");
     assert_eq!(run(&mut test_in(folder.path(), &["--", "./missing"])).0, 2);
+    let (code, _, err) = run(&mut test_in(folder.path(), &["--strict", "--", "true"]));
+    assert!(code == 1 && err.contains("never called"), "{err}");
+    assert_has(&run(&mut test_in(folder.path(), &["mvn", "test"])).2, &["beegate test -- mvn"]);
 }
 
 #[tokio::test]
@@ -292,4 +319,45 @@ fn a_step_waits_for_work_that_the_engine_spreads_over_many_turns() {
     folder.write("p.json", &case("ends", &[create("p"), ended]));
     let (code, out, err) = run(&mut test_in(folder.path(), &[]));
     assert_eq!(code, 0, "{out}{err}");
+}
+
+#[test]
+fn a_step_that_the_release_lacks_fails_only_its_case() {
+    let folder = Folder::new();
+    folder.write("p.bpmn", &script("p", "1"));
+    let newer = json!({"variableName": "result", "satisfiesExpression": "result = 1"});
+    folder.write("a.json", &case("newer", &[create("p"), assertion("VARIABLE", newer)]));
+    folder.write("b.json", &case("older", &[create("p"), has_result(1)]));
+    let (_, out, _) = run(&mut test_in(folder.path(), &["--camunda", "8.8"]));
+    assert_has(&out, &["FAIL  newer", "ok    older"]);
+}
+
+/// The Java library runs `recorded.json`.
+#[test]
+fn the_recorder_writes_what_the_library_can_read() {
+    let dev = Dev::start(&["--partitions", "1"]);
+    dev.ok(&format!("deploy {CASES}"));
+    let key = dev.instance("order", r#"{"orderId":"o-1","amount":20,"country":"DE","note":null}"#);
+    dev.ok(r#"jobs charge-card --complete {"receipt":{"text":null}}"#);
+    dev.ok("publish parcel --key o-1");
+    let steps = |text: &str| {
+        serde_json::from_str::<Value>(text).expect("JSON")["testCases"][0]["instructions"].take()
+    };
+    let kept = std::fs::read_to_string(format!("{CASES}/recorded.json")).expect("the case");
+    assert_eq!(steps(&dev.ok(&format!("instances test-case {key}"))), steps(&kept));
+    assert_eq!(report(CASES, &["--strict", "recorded.json"]).0, 0);
+}
+
+#[test]
+fn a_loop_that_collects_its_updated_items_can_be_recorded() {
+    let each = r#"<multiInstanceLoopCharacteristics><extensionElements><zeebe:loopCharacteristics
+        inputCollection="=[1]" inputElement="item" outputCollection="all" outputElement="=item"/>
+        </extensionElements></multiInstanceLoopCharacteristics></serviceTask>"#;
+    let (dev, folder) = Dev::with(&[("p.bpmn", service("p").replace("</serviceTask>", each))]);
+    let key = dev.instance("p", "{}");
+    dev.ok(r#"jobs p --complete {"item":10}"#);
+    let recorded = dev.ok(&format!("instances test-case {key}"));
+    assert_has(&recorded, &[r#""item": 10"#]);
+    folder.write("p.json", &recorded);
+    assert_eq!(report(folder.path(), &[]).0, 0);
 }

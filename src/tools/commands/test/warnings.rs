@@ -1,0 +1,162 @@
+//! What makes a passing case worth less than it seems.
+
+use serde_json::json;
+
+use super::broker::Broker;
+use super::instruction::{
+    Action, Assertion, ElementSelector, ExpectedElements, ExpectedSubscription, Instruction,
+    ProcessSelector, TaskExpectation,
+};
+use super::project::ModelFile;
+use crate::error::CallError;
+use crate::features::did_you_mean;
+use beegate_operations::Rest as _;
+use beegate_rest_model::items::{Element, Evaluation, Incident, Job};
+use beegate_rest_model::tree::label;
+
+/// Why a step of a case that has ended had no effect.
+pub(super) async fn of_step(
+    broker: &Broker,
+    step: &Instruction,
+    models: &[&ModelFile],
+) -> Result<Option<String>, CallError> {
+    let (name, is_used) = match step {
+        Instruction::Assert(assertion) if is_empty(assertion) => {
+            return Ok(Some("the assertion has nothing to check".to_owned()));
+        }
+        Instruction::Assert(assertion) => {
+            let reason = unknown_name(assertion, models);
+            return Ok(reason.map(|reason| format!("the assertion cannot fail: {reason}")));
+        }
+        Instruction::Act(
+            Action::MockJobWorkerCompleteJob { job_type, .. }
+            | Action::MockJobWorkerThrowBpmnError { job_type, .. },
+        ) => (job_type, broker.client.first::<Job>(json!({"type": job_type})).await?.is_some()),
+        Instruction::Act(Action::MockChildProcess { process_definition_id: id, .. }) => {
+            let filter = json!({"processDefinitionId": id, "elementId": "child-end"});
+            (id, broker.client.first::<Element>(filter).await?.is_some())
+        }
+        Instruction::Act(Action::MockDmnDecision { decision_definition_id: id, .. }) => {
+            let filter = json!({"decisionDefinitionName": format!("{id}-decision-name")});
+            (id, broker.client.first::<Evaluation>(filter).await?.is_some())
+        }
+        _ => return Ok(None),
+    };
+    Ok((!is_used).then(|| format!("the mock of `{name}` is never used")))
+}
+
+/// What a case that has ended overlooks.
+pub(super) async fn of_case(
+    broker: &Broker,
+    steps: &[Instruction],
+) -> Result<Vec<String>, CallError> {
+    let asserts = |is_wanted: &dyn Fn(&Assertion) -> bool| {
+        steps.iter().any(|step| matches!(step, Instruction::Assert(found) if is_wanted(found)))
+    };
+    let mut warnings = Vec::new();
+    if !asserts(&|_| true) {
+        warnings.push("the case has no assertion".to_owned());
+    }
+    for incident in broker.client.all(json!({"state": "ACTIVE"})).await? {
+        let Incident { process_definition_id: id, element_id, error_message, .. } = incident;
+        let is_expected = asserts(&|assertion| {
+            matches!(assertion, Assertion::Instance {
+                process_instance_selector: selector, has_active_incidents: Some(true), ..
+            } if selector.process_definition_id == id)
+        });
+        if !is_expected {
+            warnings.push(format!("an incident is left open at `{element_id}`: {error_message}"));
+        }
+    }
+    if asserts(&|assertion| matches!(assertion, Assertion::Decision(_))) {
+        for summary in broker.client.all(json!({"state": "FAILED"})).await? {
+            let failure = broker.evaluation(&summary).await?.evaluation_failure;
+            warnings.extend(failure.map(|failure| format!("a decision has failed: {failure}")));
+        }
+    }
+    warnings.dedup();
+    Ok(warnings)
+}
+
+/// Whether it has no more than a selector.
+fn is_empty(assertion: &Assertion) -> bool {
+    match assertion {
+        Assertion::Decision(expected) => {
+            let rules = expected.matched_rules.len() + expected.not_matched_rules.len();
+            expected.output.is_none() && rules == 0 && !expected.no_matched_rules
+        }
+        Assertion::Elements { element_selectors, state, .. } => {
+            element_selectors.is_empty() && !matches!(state, ExpectedElements::ActiveExactly)
+        }
+        Assertion::Instance { state: None, has_active_incidents: None, .. } => true,
+        Assertion::UserTask(task @ TaskExpectation { state: None, priority: None, .. }) => {
+            [&task.assignee, &task.element_id, &task.name] == [&None; 3]
+                && task.due_date.or(task.follow_up_date).is_none()
+                && task.candidate_groups.is_empty()
+        }
+        Assertion::Variable { variable_name, satisfies_expression, .. } => {
+            !satisfies_expression.as_ref().is_some_and(|feel| feel.contains(variable_name))
+        }
+        Assertion::Variables { variable_names, variables, .. } => {
+            variable_names.is_empty() && variables.0.is_empty()
+        }
+        _ => false,
+    }
+}
+
+/// Names what a negative assertion refers to, if that does not exist.
+fn unknown_name(assertion: &Assertion, models: &[&ModelFile]) -> Option<String> {
+    let mut outlines = models.iter().map(|file| &file.outline);
+    match assertion {
+        Assertion::Element {
+            process_instance_selector, element_selector, amount: Some(0), ..
+        } => unknown_element(process_instance_selector, element_selector, models),
+        Assertion::Elements {
+            process_instance_selector: process,
+            element_selectors,
+            state: ExpectedElements::NotActive | ExpectedElements::NotActivated,
+        } => element_selectors.iter().find_map(|element| unknown_element(process, element, models)),
+        Assertion::Subscription {
+            process_instance_selector,
+            message_selector,
+            state: ExpectedSubscription::NotWaiting,
+        } => {
+            let id = ("process", process_instance_selector.process_definition_id.clone());
+            let names = outlines.find(|outline| outline.ids.contains(&id))?.names.iter();
+            let messages = names.filter(|name| name.0 == "messageName").map(|name| name.1.clone());
+            missing(&id.1, "message", &message_selector.message_name, &Vec::from_iter(messages))
+        }
+        Assertion::Decision(expected) => {
+            let id = expected.decision_selector.decision_definition_id.as_ref()?;
+            let table =
+                outlines.flat_map(|outline| &outline.decisions).find(|table| table.id == *id)?;
+            let rule = expected.not_matched_rules.iter().max()?;
+            (rule.get() > table.rules.len()).then(|| format!("`{id}` has no rule {rule}"))
+        }
+        _ => None,
+    }
+}
+
+fn unknown_element(
+    process: &ProcessSelector,
+    selector: &ElementSelector,
+    models: &[&ModelFile],
+) -> Option<String> {
+    let id = &process.process_definition_id;
+    let process =
+        models.iter().flat_map(|file| &file.outline.processes).find(|own| own.id == *id)?;
+    let nodes = process.elements.iter().filter(|element| element.ends.is_none());
+    let (name, known): (_, Vec<_>) = match &selector.element_id {
+        Some(id) => (id.clone(), nodes.map(|node| node.id.clone()).collect()),
+        None => (
+            label(selector.element_name.as_deref(), ""),
+            nodes.map(|node| node.label.clone()).collect(),
+        ),
+    };
+    missing(id, "element", &name, &known)
+}
+
+fn missing(process: &str, kind: &str, name: &str, known: &[String]) -> Option<String> {
+    let exists = known.iter().any(|known| known == name || known.starts_with('='));
+    (!exists).then(|| format!("`{process}` has no {kind} `{name}`{}", did_you_mean(name, known)))
+}

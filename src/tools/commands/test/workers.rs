@@ -1,0 +1,150 @@
+//! `beegate test --worker COMMAND`: real workers beside the cases.
+
+use std::collections::BTreeSet;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use http::Method;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::json;
+
+use super::actions::Driver;
+use super::broker::{Broker, Idle, Process};
+use super::cases::{self, Case};
+use super::failure::{Failure, listed};
+use super::{command, select};
+use crate::error::CallError;
+use beegate_operations::Rest as _;
+use beegate_rest_model::items::Job;
+use beegate_rest_model::workers::Report;
+
+/// Runs `$1`, and ends its process group when standard input closes, even if beegate is killed.
+const SUPERVISOR: &str = r#"exec 3<&0 </dev/null
+    (trap '' TERM; read -r _ <&3; kill -TERM 0; sleep 5; kill -KILL 0) >/dev/null 2>&1 &
+    exec /bin/sh -c "$1" 3<&- >&2"#;
+const POLL: Duration = Duration::from_millis(20);
+/// A command has started once it has asked for no further job type for this long.
+const QUIET: Duration = Duration::from_secs(1);
+
+/// The running commands. Dropping this stops them.
+pub(super) struct Workers {
+    commands: Vec<(String, Process)>,
+    timeout: Duration,
+    /// The job types that the current case handles itself.
+    paused: BTreeSet<String>,
+}
+
+impl Workers {
+    /// Starts the commands in turn, and waits until each asks for jobs.
+    pub(super) async fn start(
+        broker: &Broker,
+        lines: &[String],
+        timeout: Duration,
+    ) -> Result<Self, CallError> {
+        let mut workers = Self { commands: Vec::new(), timeout, paused: BTreeSet::new() };
+        let mut known = 0;
+        for line in lines {
+            let mut shell = Command::new("/bin/sh");
+            shell.args(["-c", SUPERVISOR, "sh", line]).process_group(0).stdin(Stdio::piped());
+            command::connect(&mut shell, &broker.addresses, &broker.addresses.monitoring);
+            workers.commands.push((line.clone(), Process(shell.spawn()?)));
+            let (before, mut changed) = (known, Instant::now());
+            while known == before || changed.elapsed() < QUIET {
+                tokio::time::sleep(POLL).await;
+                let (exit, count) = (workers.exit()?, asked(broker).await?.len());
+                if count > known {
+                    (known, changed) = (count, Instant::now());
+                } else if let Some(reason) = exit.or(workers.overdue(changed))
+                    && known == before
+                {
+                    return Err(CallError::Failed(format!(
+                        "`{line}` has asked for no job: {reason}"
+                    )));
+                }
+            }
+        }
+        Ok(workers)
+    }
+
+    /// Pauses the job types that a case names, so that no worker races with its mocks.
+    pub(super) async fn yield_to(&mut self, broker: &Broker, case: &Case) -> Result<(), CallError> {
+        let names = cases::names(&case.steps).into_iter().filter(|(field, _)| *field == "jobType");
+        let named = BTreeSet::from_iter(names.map(|(_, job_type)| job_type));
+        for job_type in named.symmetric_difference(&self.paused) {
+            let action = if named.contains(job_type) { "pause" } else { "resume" };
+            let job_type = utf8_percent_encode(job_type, NON_ALPHANUMERIC);
+            let IgnoredAny =
+                admin(broker, Method::POST, &format!("job-types/{job_type}/{action}")).await?;
+        }
+        self.paused = named;
+        Ok(())
+    }
+
+    /// Waits until the engine is idle, and no job is open that a worker has asked for.
+    pub(super) async fn idle(
+        &mut self,
+        broker: &Broker,
+        driver: &mut Driver<'_>,
+    ) -> Result<Idle, Failure> {
+        let (started, mut finished) = (Instant::now(), None);
+        loop {
+            let obstacle = self.exit()?.or(self.overdue(started));
+            let (types, engine) = (&asked(broker).await? - &self.paused, broker.idle().await?);
+            let mut jobs: Vec<Job> = broker.client.all(json!({})).await?;
+            let count = jobs.len();
+            jobs.retain(|job| {
+                types.contains(&job.r#type)
+                    && job.retries > 0
+                    && select::OPEN.contains(&&*job.state)
+            });
+            // The engine stays idle only if no worker had a job both before and after it was asked.
+            if !engine.idle || (jobs.is_empty() && finished.replace(count) == Some(count)) {
+                return Ok(engine);
+            } else if jobs.is_empty() {
+                continue;
+            } else if let Some(reason) = obstacle {
+                let types = listed(BTreeSet::from_iter(jobs.iter().map(|job| &job.r#type)), "");
+                return Err(Failure::Error(format!("jobs of {types} are still open: {reason}")));
+            }
+            tokio::time::sleep(POLL).await;
+            // A back-off ends only if the clock runs.
+            if jobs.iter().any(|job| job.state == "FAILED") {
+                driver.set_time(driver.now() + POLL.as_millis() as i64).await?;
+            }
+        }
+    }
+
+    fn exit(&mut self) -> Result<Option<String>, CallError> {
+        for (line, Process(child)) in &mut self.commands {
+            if let Some(status) = child.try_wait()? {
+                return Ok(Some(format!("the worker `{line}` has ended with {status}")));
+            }
+        }
+        Ok(None)
+    }
+
+    fn overdue(&self, since: Instant) -> Option<String> {
+        let timeout = self.timeout;
+        (since.elapsed() > timeout).then(|| format!("--worker-timeout {timeout:?} has passed"))
+    }
+}
+
+/// The job types that workers have polled or streamed.
+async fn asked(broker: &Broker) -> Result<BTreeSet<String>, CallError> {
+    let report: Report = admin(broker, Method::GET, "workers?scope=local").await?;
+    let asked = report.job_types.into_iter().filter(|job_type| job_type.asked_ms_ago.is_some());
+    Ok(asked.map(|job_type| job_type.name.job_type).collect())
+}
+
+async fn admin<T: DeserializeOwned>(
+    broker: &Broker,
+    method: Method,
+    path: &str,
+) -> Result<T, CallError> {
+    let Some(admin) = &broker.addresses.admin else {
+        return Err(CallError::Failed("--worker needs the broker's admin port".to_owned()));
+    };
+    broker.client.http().await?.json(method, &format!("{admin}/{path}"), None, None).await
+}

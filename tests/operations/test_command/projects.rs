@@ -1,0 +1,103 @@
+//! Which files `beegate test` runs.
+
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use serde_json::json;
+
+use super::{assert_has, case, create, has_result, report, test_in};
+use crate::dev_process::{Folder, model, script};
+use crate::process::run;
+
+/// A project whose case expects the result 10.
+fn project(expression: &str) -> Folder {
+    let folder = Folder::new();
+    folder.write("pom.xml", "");
+    folder.write("src/p.bpmn", &script("p", expression));
+    folder.write("test/p.json", &case("fee", &[create("p"), has_result(10)]));
+    folder
+}
+
+#[test]
+fn a_failing_project_never_turns_green() {
+    let (wrong, steps) = (script("p", "99"), case("fee", &[create("p"), has_result(10)]));
+    let models =
+        [&wrong, &script("p", "10 +"), &wrong[..wrong.len() / 2], &wrong.replace("true", "false")];
+    let misspelt = [steps.replace("testCases", "tests"), steps.replace("instructions", "steps")];
+    let files = [&steps, &steps, &steps, &steps, &steps[..40], &misspelt[0], &misspelt[1]];
+    for seed in 0..40 {
+        let (folder, mut random) = (Folder::new(), StdRng::seed_from_u64(seed));
+        let mut pick = |options: &[&str]| (*options.choose(&mut random).expect("some")).to_owned();
+        folder.write("pom.xml", "");
+        folder.write(".gitignore", "generated/");
+        folder.write("other/q.bpmn", &script("q", "1"));
+        folder.write("test/q.json", &case("passes", &[create("q")]));
+        folder.write(&pick(&["src/p.bpmn", "src/Fee.BPMN", "src/z/p.bpmn"]), &pick(&models));
+        folder.write(&pick(&["test/p.json", "test/a/P.TEST.JSON"]), &pick(&files));
+        // An older copy would pass.
+        let old = pick(&["a", "z", ".", "src", "dist", "target", "test/generated"]);
+        folder.write(&format!("{old}/{}", pick(&["a.bpmn", "p copy.bpmn"])), &script("p", "10"));
+        let here = pick(&[".", "test", "src", "other", &old]);
+        let root =
+            if here == "." { "./".to_owned() } else { "../".repeat(here.split('/').count()) };
+        let path =
+            pick(&[&root, &format!("{}/", folder.path())]) + &pick(&["", "test", "src/../test"]);
+        let (code, out, err) = run(&mut test_in(&format!("{}/{here}", folder.path()), &[&path]));
+        assert!(code == 1 && out.contains("1 passed, 1 failed"), "seed {seed}: {out}{err}");
+    }
+}
+
+#[test]
+fn of_two_different_files_neither_wins_silently() {
+    let folder = project("10");
+    folder.write("same/p.bpmn", &script("p", "10"));
+    folder.write("dist/p.bpmn", &script("p", "1"));
+    folder.write("drafts/p.bpmn", &script("p", "2"));
+    let (code, out, _) = run(&mut test_in(folder.path(), &[]));
+    assert!(code == 1 && out.contains("drafts/p.bpmn and same/p.bpmn differ"), "{out}");
+    let (code, all) = report(folder.path(), &["--strict", "--exclude", "drafts/"]);
+    assert_eq!((code, &all["coverage"]["percent"]), (0, &json!(100.0)), "{all:#}");
+
+    let folder = project("99");
+    folder.write("test/p.bpmn", &script("p", "10"));
+    let (code, all) = report(folder.path(), &["--strict"]);
+    assert_eq!((code, &all["coverage"]["percent"]), (1, &json!(50.0)), "{all:#}");
+    assert_has(&all["projectWarnings"].to_string(), &["src/p.bpmn never ran: test/p.bpmn"]);
+}
+
+#[test]
+fn models_are_found_around_the_cases() {
+    let folder = project("10");
+    folder.write("test/helper.bpmn", &script("helper", "1"));
+    assert_eq!(report(folder.path(), &["test"]).0, 0);
+    assert_eq!(report(&format!("{}/test", folder.path()), &[]).0, 0);
+}
+
+#[test]
+fn a_case_gets_the_process_that_is_called() {
+    let folder = project("0");
+    let tagged = |tag: &str, result| {
+        let tag = format!(
+            r#"<extensionElements><zeebe:versionTag value="{tag}"/></extensionElements><startEvent"#
+        );
+        script("child", result).replace("<startEvent", &tag)
+    };
+    folder.write("src/1.bpmn", &tagged("v1", "1"));
+    folder.write("src/2.bpmn", &tagged("v2", "10"));
+    folder.write("src/q.bpmn", &script("q", "10"));
+    let passes = |called: &str| {
+        let called = format!("<zeebe:calledElement {called}/>");
+        folder.write("src/p.bpmn", &model("p", "callActivity", &called));
+        let (code, all) = report(folder.path(), &["--strict"]);
+        assert_eq!(code, 0, "{called}: {all:#}");
+    };
+    passes(r#"processId="q" bindingType="deployment""#);
+    passes(r#"processId='=lower case("Q")'"#);
+    passes(r#"processId="child" bindingType="versionTag" versionTag="v2""#);
+    let mock = json!({
+        "type": "MOCK_CHILD_PROCESS", "processDefinitionId": "child", "versionTag": "v3",
+        "variables": {"result": 3},
+    });
+    folder.write("test/p.json", &case("mocked", &[mock, create("p"), has_result(3)]));
+    passes(r#"processId="child" bindingType="versionTag" versionTag="v3""#);
+}

@@ -1,0 +1,76 @@
+//! Cases that pass without checking what they seem to.
+
+use serde_json::{Value, json};
+
+use super::{CASES, assert_has, assertion, cases, create, report, test_in};
+use crate::dev_process::{Folder, failing, service};
+use crate::process::run;
+
+#[test]
+fn each_warning_is_in_every_report_and_fails_a_strict_run() {
+    let folder = Folder::new();
+    folder.write("p.bpmn", &service("p"));
+    folder.write("stuck.bpmn", &failing("stuck"));
+    let table = std::fs::read_to_string(format!("{CASES}/fee.dmn")).expect("a table");
+    folder.write("fee.dmn", &table.replace("FIRST", "UNIQUE").replace("(100", "[100"));
+    let fee = json!({"decisionDefinitionId": "fee"});
+    let decided = |amount: i32, field: &str, value: Value| {
+        vec![
+            json!({"type": "EVALUATE_DECISION", "decisionDefinitionSelector": fee, "variables": {"amount": amount}}),
+            json!({"type": "ASSERT_DECISION", "decisionSelector": fee, field: value}),
+        ]
+    };
+    let asserted = |kind, fields| vec![create("p"), assertion(kind, fields)];
+    let never = |elements| {
+        asserted(
+            "ELEMENT_INSTANCES",
+            json!({"elementSelectors": elements, "state": "IS_NOT_ACTIVATED"}),
+        )
+    };
+    let message = json!({"messageSelector": {"messageName": "m"}, "state": "IS_NOT_WAITING"});
+    let active = assertion("PROCESS_INSTANCE", json!({"state": "IS_ACTIVE"}));
+    let expected = [
+        ("no element `setp`; did you mean step?", never(json!([{"elementId": "setp"}]))),
+        ("no element `to-step`", never(json!([{"elementId": "to-step"}]))),
+        ("step 2, line 1: the assertion has nothing", never(json!([]))),
+        ("no message `m`", asserted("PROCESS_INSTANCE_MESSAGE_SUBSCRIPTION", message)),
+        ("`varaibles` is ignored", asserted("VARIABLES", json!({"varaibles": {"a": 1}}))),
+        ("`output: null` is ignored", decided(1, "output", Value::Null)),
+        ("no rule 4", decided(1, "notMatchedRules", json!([4]))),
+        ("UNIQUE", decided(100, "matchedRules", json!([1]))),
+        ("no assertion", vec![]),
+        ("an incident is left open at `step`", vec![create("stuck")]),
+        (
+            "`a` is never used",
+            vec![json!({"type": "MOCK_JOB_WORKER_COMPLETE_JOB", "jobType": "a"})],
+        ),
+        (
+            "`b` is never used",
+            vec![json!({"type": "MOCK_CHILD_PROCESS", "processDefinitionId": "b"})],
+        ),
+        (
+            "`c` is never used",
+            vec![json!({"type": "MOCK_DMN_DECISION", "decisionDefinitionId": "c"})],
+        ),
+        (
+            "never acts",
+            vec![
+                json!({"type": "CONDITIONAL_BEHAVIOR", "conditions": [active], "actions": [create("p")]}),
+            ],
+        ),
+    ];
+    let all = expected.iter().map(|(_, steps)| json!({"name": "a case", "instructions": steps}));
+    folder.write("p.json", &json!({"testCases": Vec::from_iter(all)}).to_string());
+
+    let (code, out, err) = run(&mut test_in(folder.path(), &["--junit", "junit.xml"]));
+    assert_eq!(code, 0, "{out}{err}");
+    let junit = std::fs::read_to_string(format!("{}/junit.xml", folder.path())).expect("a report");
+    let (code, strict) = report(folder.path(), &["--strict"]);
+    assert_eq!((code, &strict["failed"]), (1, &json!(expected.len())));
+    assert_has(&out, &[&format!("0 failed, {} warnings", strict["warnings"])]);
+    for ((warning, _), case) in expected.iter().zip(cases(&strict)) {
+        for text in [&out, &junit, &case["warnings"].to_string()] {
+            assert_has(text, &[warning]);
+        }
+    }
+}
