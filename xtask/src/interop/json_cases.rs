@@ -18,6 +18,8 @@ const FOLDER: &str = "tests/interop/process-test/json";
 const MODELS: [&str; 3] = ["order.bpmn", "small.bpmn", "fee.dmn"];
 /// How often `beegate test` is timed. The median counts.
 const TURNS: usize = 5;
+/// How much longer a project of ten times the size may take.
+const GROWTH_MAX: f64 = 13.0;
 
 /// Checks the library's verdicts. It runs under `beegate test --`, whose coverage must outlast the
 /// library's purges.
@@ -80,6 +82,11 @@ pub fn benchmark(binary: &Path) -> Result<()> {
         "| 1,000 | `beegate test` | {thousand:.2} s | {:.1} times 100 cases |",
         thousand / hundred
     );
+    let (few, many) = (modules_seconds(binary, 30)?, modules_seconds(binary, 300)?);
+    let ratio = many / few;
+    println!("| 30, each with a model | `beegate test` | {few:.2} s | |");
+    println!("| 300, each with a model | `beegate test` | {many:.2} s | {ratio:.1} times 30 |");
+    ensure!(ratio <= GROWTH_MAX, "ten times the project takes over {GROWTH_MAX} times as long");
     Ok(())
 }
 
@@ -113,11 +120,31 @@ fn seconds(binary: &Path, passing: &[Value], count: usize) -> Result<f64> {
     }
     let repeated = Vec::from_iter(passing.iter().cycle().take(count));
     fs::write(project.path().join("cases.json"), json!({"testCases": repeated}).to_string())?;
+    median_seconds(binary, project.path())
+}
+
+/// The time for this many modules, each with a model and a case of its own.
+fn modules_seconds(binary: &Path, count: usize) -> Result<f64> {
+    let project = tempfile::tempdir()?;
+    fs::copy(cases().join("fee.dmn"), project.path().join("fee.dmn"))?;
+    for name in ["order.bpmn", "recorded.json"] {
+        let text = fs::read_to_string(cases().join(name))?;
+        for module in 0..count {
+            let own =
+                |text: &str, id| text.replace(&format!("\"{id}\""), &format!("\"{id}{module}\""));
+            let file = project.path().join(format!("{module}-{name}"));
+            fs::write(file, own(&own(&text, "order"), "shipping"))?;
+        }
+    }
+    median_seconds(binary, project.path())
+}
+
+fn median_seconds(binary: &Path, project: &Path) -> Result<f64> {
     let mut times = Vec::new();
     for _ in 0..TURNS {
         let started = Instant::now();
         let status =
-            Command::new(binary).arg("test").arg(project.path()).stdout(Stdio::null()).status()?;
+            Command::new(binary).arg("test").arg(project).stdout(Stdio::null()).status()?;
         times.push(started.elapsed());
         ensure!(status.success(), "`beegate test` exited with {status}");
     }
