@@ -83,11 +83,14 @@ pub fn is_over(tx: &Transaction<'_>, scope: Key) -> bool {
         || tx.state.elements.get(scope).is_some_and(|scope| scope.interrupted)
 }
 
-/// The initial variables of an inner instance. For a repeated name, the last one wins.
+/// The initial variables of an inner instance.
 fn variables(model: &MultiInstance, index: usize, item: Bytes) -> Entries {
     let mut entries = Entries::new();
     // Declared locally, so that the result is not propagated.
-    if let Some(variable) = model.output.as_ref().and_then(|output| output.variable.as_ref()) {
+    if let Some(variable) = model.output.as_ref().and_then(|output| output.variable.as_ref())
+        && model.input_element.as_ref() != Some(variable)
+        && variable != "loopCounter"
+    {
         entries.push((name(variable), expression::bytes(&Value::Null)));
     }
     if let Some(variable) = &model.input_element {
