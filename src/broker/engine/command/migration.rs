@@ -11,7 +11,7 @@ use crate::element;
 use crate::execution::agents;
 use crate::execution::transaction::Transaction;
 use crate::state::{Definition, ElementInstance, MigrationPlan, Phase};
-use beegate_bpmn::{ElementIndex, FlowIndex, Process};
+use beegate_bpmn::{ElementIndex, ElementKind, FlowIndex, Process};
 use beegate_model::intent::process_instance_migration;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{ProcessInstanceMigrationRecord, Record};
@@ -71,6 +71,14 @@ fn refuse<T>(key: Key, rejection: RejectionType, problem: &str) -> Result<T, Ref
     reject(rejection, format!("Expected to migrate process instance '{key}' but {problem}"))
 }
 
+/// Whether it is the id that searches show for the inner instances of an ad-hoc sub-process. A plan
+/// may list them, although they always follow their sub-process.
+fn names_inner_instances(process: &Process, id: &str) -> bool {
+    let outer = id.strip_suffix("#innerInstance").and_then(|outer| process.find(outer));
+    outer
+        .is_some_and(|outer| matches!(process.element(outer).kind, ElementKind::AdHocSubProcess(_)))
+}
+
 fn plan(
     instance: &ElementInstance,
     target: &Arc<Definition>,
@@ -85,7 +93,10 @@ fn plan(
     for mapping in &record.mapping_instructions {
         let (from, to) = (&mapping.source_element_id, &mapping.target_element_id);
         for (side, id, process) in [("source", from, source), ("target", to, &target.process)] {
-            if process.find(id).is_none() && flow(process, id).is_none() {
+            if process.find(id).is_none()
+                && flow(process, id).is_none()
+                && !names_inner_instances(process, id)
+            {
                 let problem = format!(
                     "mapping instructions contain a non-existing {side} element id '{id}'. \
                      Elements provided in mapping instructions must exist in the {side} process \

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::context::Context;
 use super::subscriptions::{self, Wait};
-use super::{jump, message_start, user_task_migration};
+use super::{ad_hoc, jump, message_start, user_task_migration};
 use crate::execution::transaction::Transaction;
 use crate::state::{
     Compensation, Definition, ElementInstance, Event, MessageWait, MigrationPlan, Phase,
@@ -62,6 +62,11 @@ pub fn migrate(
         subscriptions::wait(tx, &context, waits);
         for compensation in compensations {
             tx.emit(Event::CompensationAdded { scope: context.key, compensation });
+        }
+        if let ElementKind::AdHocSubProcess(model) = &context.element().kind
+            && ad_hoc::is_ad_hoc(tx.state, context.key)
+        {
+            ad_hoc::describe_elements(tx, context.key, model);
         }
         if let Some(task) = task {
             user_task_migration::replace_job(tx, task);
