@@ -16,18 +16,61 @@ impl Expression {
     /// Returns a context for each `fromAi` call, with the parameter's name and details.
     #[must_use]
     pub fn agent_parameters(&self) -> Vec<Value> {
+        self.agent_calls().into_iter().filter_map(parameter).collect()
+    }
+
+    /// The first `fromAi` argument that cannot be read from the model, as an error message.
+    #[must_use]
+    pub fn agent_parameter_problem(&self) -> Option<String> {
+        let (name, expected) = self.agent_calls().into_iter().find_map(invalid_argument)?;
+        Some(format!("Expected fromAi() parameter '{name}' to be {expected}."))
+    }
+
+    fn agent_calls(&self) -> Vec<&Call> {
         let mut calls = Vec::new();
         if let Some(expr) = &self.0.expr {
             find(expr, &mut calls);
         }
-        calls.into_iter().filter_map(parameter).collect()
+        calls
     }
 }
 
+/// The name of the first invalid argument, and what it must be.
+fn invalid_argument(call: &Call) -> Option<(&'static str, &'static str)> {
+    if argument(call, 0, "value").and_then(path).is_none() {
+        return Some(("value", "a reference, such as toolCall.city"));
+    }
+    details(call).find_map(|(name, detail)| match (name, detail) {
+        // The parser fills in null for omitted named arguments.
+        (_, Expr::Literal(Value::Null))
+        | ("description" | "type", Expr::Literal(Value::String(_))) => None,
+        ("description" | "type", _) => Some((name, "a string literal")),
+        (_, Expr::Context(_)) if is_constant(detail) => None,
+        _ => Some((name, "a context of literals")),
+    })
+}
+
+fn is_constant(expr: &Expr) -> bool {
+    matches!(expr, Expr::Literal(_) | Expr::Negate(_) | Expr::List(_) | Expr::Context(_))
+        && expr.children().into_iter().all(is_constant)
+}
+
+/// An argument. The parser sorts named ones only if it knows all their names.
+fn argument<'a>(call: &'a Call, position: usize, name: &str) -> Option<&'a Expr> {
+    if call.names.is_empty() {
+        return call.arguments.get(position);
+    }
+    call.arguments.get(call.names.iter().position(|given| given == name)?)
+}
+
+fn details(call: &Call) -> impl Iterator<Item = (&'static str, &Expr)> {
+    (1..).zip(DETAILS).filter_map(|(position, name)| Some((name, argument(call, position, name)?)))
+}
+
 fn parameter(call: &Call) -> Option<Value> {
-    let (value, details) = call.arguments.split_first()?;
+    let value = argument(call, 0, "value")?;
     let mut entries = Context::from_iter([("name".to_owned(), Value::from(path(value)?))]);
-    for (name, detail) in DETAILS.into_iter().zip(details) {
+    for (name, detail) in details(call) {
         // `fromAi` requires these arguments to be constants.
         let value =
             Evaluator::new(&Context::new(), Millis(0), &mut Budget::default()).eval(detail).ok()?;

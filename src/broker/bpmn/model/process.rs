@@ -46,6 +46,15 @@ impl Process {
         self.indices().find(|index| self.element(*index).id == id)
     }
 
+    /// Whether an ad-hoc sub-process can activate the element: no flow or event leads to it.
+    #[must_use]
+    pub fn is_ad_hoc_activity(&self, element: &Element) -> bool {
+        let scope = element.flow_scope.map(|scope| &self.element(scope).kind);
+        matches!(scope, Some(ElementKind::AdHocSubProcess(_)))
+            && element.incoming.is_empty()
+            && !matches!(element.kind, ElementKind::BoundaryEvent(_) | ElementKind::EventSubProcess)
+    }
+
     /// The index of a call activity among those of the process, sorted by id. Records use it in the
     /// path to a called process.
     #[must_use]

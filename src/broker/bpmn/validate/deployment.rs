@@ -47,6 +47,9 @@ pub(crate) fn new_file(
     messages(root, findings);
     for process in processes {
         distinct_events(process, findings);
+        if release >= Release::V8_8 {
+            agent_parameters(process, findings);
+        }
         if chosen.is_none() {
             loose_boundaries(process, findings);
         }
@@ -186,6 +189,16 @@ fn messages(root: Node<'_, '_>, findings: &mut Findings) {
     }
     for message in duplicates(starting).into_iter().filter(|message| !others.contains(message)) {
         findings.add(message, "A message cannot be referred by more than one start event");
+    }
+}
+
+/// An agent learns the parameters of its tools from the model, so they cannot depend on variables.
+fn agent_parameters(process: &Process, findings: &mut Findings) {
+    for tool in process.elements.iter().filter(|element| process.is_ad_hoc_activity(element)) {
+        let inputs = tool.io_mapping.inputs.iter();
+        for problem in inputs.filter_map(|input| input.source.agent_parameter_problem()) {
+            findings.add(&tool.id, problem);
+        }
     }
 }
 

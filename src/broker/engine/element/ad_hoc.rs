@@ -107,14 +107,12 @@ fn all_inside<'a>(
     elements.ok_or_else(|| ids.filter(|id| inside(context, id).is_none()).collect())
 }
 
-/// The activatable element with this id: one that no flow or event leads to.
+/// The activatable element with this id.
 fn inside(context: &Context, id: &str) -> Option<ElementIndex> {
     let process = &context.definition.process;
     process.find(id).filter(|found| {
         let element = process.element(*found);
-        element.flow_scope == Some(context.index)
-            && element.incoming.is_empty()
-            && !matches!(element.kind, ElementKind::BoundaryEvent(_) | ElementKind::EventSubProcess)
+        element.flow_scope == Some(context.index) && process.is_ad_hoc_activity(element)
     })
 }
 
