@@ -74,6 +74,7 @@ fn extension(node: Node<'_, '_>, models: &HashSet<&str>, release: Release) -> Op
     let logic = logic_of(node).map(|logic| logic.tag_name().name());
     let language = node.attribute("expressionLanguage");
     Some(match node.tag_name().name() {
+        "decision" if node.attribute("id").is_none() => "a decision without an id".to_owned(),
         name @ ("conditional" | "filter" | "for" | "some" | "every") => {
             format!("the boxed expression '{name}'")
         }

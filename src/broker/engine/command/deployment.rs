@@ -41,8 +41,8 @@ pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let (candidates, others) = read(tx, &record, tx.config.release).or_else(|problems| {
         let hint = accepting_release(tx, &record).map(|release| {
             format!(
-                "\nCamunda {release} accepts this deployment. Choose it with `--camunda {release}`, \
-                 or with `broker.camunda_version`."
+                "\nCamunda {release} accepts this deployment. Choose it with `--camunda {release}` \
+                 of `beegate dev`, `test` or `check`, or with `broker.camunda_version`."
             )
         });
         let reason = format!(
@@ -63,8 +63,8 @@ pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     if is_duplicate {
         let duplicates = candidates.iter().filter_map(|c| c.duplicate_of.as_deref());
         record.processes_metadata = duplicates.map(|known| metadata(known, true)).collect();
-        for known in others.iter().filter_map(|candidate| candidate.duplicate_of.as_deref()) {
-            resource_files::describe(tx, &mut record, known, true);
+        for known in others.iter().filter_map(OtherCandidate::duplicate) {
+            resource_files::describe(tx, &mut record, &known, true);
         }
     } else {
         let added = add(tx, candidates, deployment_key, &tenant);

@@ -30,6 +30,12 @@ pub struct Candidate {
 }
 
 impl Candidate {
+    /// The version that it repeats, for the response. A script may have a new file name.
+    pub fn duplicate(&self) -> Option<Resource> {
+        let resource_name = self.file.resource_name.clone();
+        Some(Resource { resource_name, ..self.duplicate_of.as_deref()?.clone() })
+    }
+
     /// Whether it is of this kind and has this id, or contains a decision with this id.
     pub fn provides(&self, kind: ResourceKind, id: &str) -> bool {
         self.kind == kind

@@ -134,7 +134,7 @@ fn deployment_rejections_match_the_recordings() {
         &[("x.txt", "hello")],
         "Expected to deploy new resources, but encountered the following errors:\n\n'x.txt': \
          unknown resource type\nCamunda 8.10 accepts this deployment. Choose it with `--camunda \
-         8.10`, or with `broker.camunda_version`.",
+         8.10` of `beegate dev`, `test` or `check`, or with `broker.camunda_version`.",
     );
     check(
         &[("", &simple)],
