@@ -1,15 +1,16 @@
-//! Executes `incidents.txt`, `rejections.txt` and `behaviours.txt`. The first describes their format.
+//! Executes `incidents.txt`, `rejections.txt`, `validation.txt` and `behaviours.txt`. The first
+//! describes their format.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use beegate_model::{CommandKind, Key, Release};
 use beegate_wire::msgpack::Writer;
-use beegate_wire::record::{DeploymentRecord, Record};
+use beegate_wire::record::{DeploymentRecord, Document, Record};
 use bytes::Bytes;
 use serde_json::{Value as Json, json};
 
-use super::notation::{Block, blocks, check_all, file, matches};
+use super::notation::{Block, blocks, check_all, file, matches, process};
 use crate::Response;
 use crate::tests::harness::{Cluster, deployment, document, json as to_json, write};
 
@@ -28,6 +29,7 @@ impl Run {
             config.release = Some(release);
             config.max_call_depth = 3;
             config.max_record_bytes = 8_000;
+            config.secrets = [("KEY".to_owned(), "value".to_owned())].into_iter().collect();
         });
         let missing = cluster.engines[0].state.keys.key(1_000_000);
         Self { cluster, keys: [("missing".to_owned(), missing)].into(), response: None }
@@ -41,6 +43,14 @@ impl Run {
         let instance = self.keys.get("instance").copied().unwrap_or(Key::NONE);
         match verb {
             "deploy" => self.deploy(rest),
+            "model" => self.deploy_files(&[("p.bpmn".to_owned(), process("p", rest))]),
+            "element" => self.step(&["model <startEvent id='s'/> {{s>a}} ", rest].concat()),
+            "tool" => self.step(&format!(
+                "element <adHocSubProcess id='a'><userTask id='b'>[[<z:ioMapping>\
+                 <z:input source='{rest}' target='n'/></z:ioMapping>]]</userTask></adHocSubProcess>"
+            )),
+            "file" => self.deploy_files(&[(first.to_owned(), json.to_owned())]),
+            "delete" => self.step(&format!(r#"DeleteResource - {{"resourceKey": {first}}}"#)),
             "run" => {
                 self.deploy(first);
                 let creation = json!({"bpmnProcessId": "p", "variables": parse(json)});
@@ -77,7 +87,14 @@ impl Run {
             "option" => self.enable(first),
             "name" => drop(self.keys.insert(first.to_owned(), Key(json.parse().expect("a key")))),
             "active" => assert_eq!(self.active().join(" "), rest),
-            "locals" => assert_eq!(self.locals(Key(first.parse().expect("a key"))), parse(json)),
+            "locals" => {
+                let (scope, pointer) = first.split_at(first.find('/').unwrap_or(first.len()));
+                let locals = self.locals(Key(scope.parse().expect("a key")));
+                assert_eq!(locals.pointer(pointer), Some(&parse(json)));
+            }
+            "reply" => assert_eq!(self.reply().pointer(first), Some(&parse(json))),
+            "versions" => assert_eq!(self.versions().join(" "), rest),
+            "fetch" => assert_eq!(to_json(&self.cluster.take(1, first).1.variables), parse(json)),
             "poll" => assert_eq!(self.poll(first), parse(json)),
             "wait" => self.cluster.advance(first.parse().expect("milliseconds")),
             name => {
@@ -145,6 +162,21 @@ impl Run {
         ))
     }
 
+    fn reply(&self) -> Json {
+        let Some(Response::Event { value, .. }) = &self.response else {
+            panic!("not accepted: {}", self.outcome());
+        };
+        to_json(&Document::from_msgpack(value.clone()).expect("a record"))
+    }
+
+    /// The versions of a deployment's processes, decisions, forms and other files.
+    fn versions(&self) -> Vec<String> {
+        let reply = self.reply();
+        let lists = ["processesMetadata", "decisionsMetadata", "formMetadata", "resourceMetadata"];
+        let resources = lists.iter().filter_map(|list| reply[list].as_array()).flatten();
+        resources.map(|resource| resource["version"].to_string()).collect()
+    }
+
     /// Activates jobs, and returns their business ids.
     fn poll(&mut self, job_type: &str) -> Json {
         self.cluster.activate(1, job_type, 10).into_iter().map(|(_, job)| job.business_id).collect()
@@ -159,8 +191,9 @@ impl Run {
         let graph = record.decision_requirements_metadata.first();
         let graph = graph.map(|metadata| metadata.decision_requirements_key);
         let form = record.form_metadata.first().map(|metadata| metadata.form_key);
+        let other = record.resource_metadata.first().map(|metadata| metadata.resource_key);
         self.keys.extend(process.map(|key| ("definition".to_owned(), Key(key))));
-        self.keys.extend(graph.or(form).map(|key| ("resource".to_owned(), Key(key))));
+        self.keys.extend(graph.or(form).or(other).map(|key| ("resource".to_owned(), Key(key))));
     }
 
     /// Names the newest job, task, incident and instance of each element.
@@ -253,7 +286,7 @@ fn encode_into(value: &Json, out: &mut Writer) {
 fn check(row: &Block) {
     let (origin, _) = row.heading.split_once(": ").expect("a condition");
     let (releases, basis) = origin.split_once(' ').expect("a basis");
-    assert!(["source", "recording", "docs", "inferred"].contains(&basis), "{basis}");
+    assert!(["source", "recording", "docs"].contains(&basis), "{basis}");
     let (first, last) = releases.split_once('-').unwrap_or((releases, "8.10"));
     let lines =
         row.lines.iter().filter(|line| !line.starts_with("Camunda: ") && !line.starts_with("=> "));
@@ -278,6 +311,11 @@ fn incidents_are_those_of_camunda() {
 #[test]
 fn rejections_are_those_of_camunda() {
     check_table(include_str!("rejections.txt"));
+}
+
+#[test]
+fn models_are_validated_as_in_camunda() {
+    check_table(include_str!("validation.txt"));
 }
 
 #[test]

@@ -42,8 +42,11 @@ const BPMN: &str = "http://www.omg.org/spec/BPMN/20100524/MODEL";
 const ZEEBE: &str = "http://camunda.org/schema/zeebe/1.0";
 
 /// The file name and content of an entry of `models.txt`. `task@q` gives the process the id `q`
-/// instead of `p`.
+/// instead of `p`, and `task=other.bpmn` renames the file.
 pub fn file(reference: &str) -> (String, String) {
+    if let Some((reference, name)) = reference.split_once('=') {
+        return (name.to_owned(), file(reference).1);
+    }
     let (name, id) = reference.split_once('@').unwrap_or((reference, "p"));
     let model = blocks(include_str!("models.txt")).into_iter().find(|block| block.heading == name);
     let content = model.unwrap_or_else(|| panic!("no model {name}")).lines.join(" ");

@@ -96,6 +96,7 @@ fn read(input: &mut Reader<'_>) -> serde_json::Value {
         Kind::Bool => input.bool().expect("a boolean").into(),
         Kind::Int => input.int().expect("an integer").into(),
         Kind::Float => input.f64().expect("a float").into(),
+        Kind::Bin => String::from_utf8_lossy(&input.bin().expect("bytes")).into(),
         Kind::Str => input.str().expect("text").into(),
         Kind::Array => {
             let len = input.array().expect("an array");
