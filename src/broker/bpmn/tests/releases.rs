@@ -139,7 +139,9 @@ fn a_loop_must_wait_somewhere() {
         let found = rejection(&body, None).unwrap_or_default();
         assert!(found.contains(&format!("straight-through processing loop: {cycle}")), "{found}");
     }
-    for node in [r#"<userTask id="t"/>"#, r#"<exclusiveGateway id="t"/>"#, &calls("other")] {
+    let script = task("scriptTask", r#"<z:script expression="=1" resultVariable="r"/>"#);
+    for node in [&script, r#"<userTask id="t"/>"#, r#"<exclusiveGateway id="t"/>"#, &calls("other")]
+    {
         assert_eq!(rejection(&around(node), None), None);
     }
 }

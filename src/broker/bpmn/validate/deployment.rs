@@ -59,7 +59,7 @@ pub(crate) fn new_file(
     }
     // Elements that failed to parse have placeholders, which could look like a loop.
     if findings.is_empty() {
-        loops::check(processes, findings);
+        loops::check(processes, chosen, findings);
     }
 }
 

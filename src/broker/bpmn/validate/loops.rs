@@ -2,52 +2,65 @@
 
 use std::collections::{HashMap, HashSet};
 
+use beegate_model::Release;
+
 use crate::error::Findings;
-use crate::model::{Element, ElementIndex, ElementKind, Process, Throw};
+use crate::model::{Element, ElementIndex, ElementKind, Process, Throw, Trigger};
 
 /// An element: the index of its process in the file, and its index there.
 type Place = (usize, ElementIndex);
 
-/// Reports the first loop of the processes of a file.
-pub(super) fn check(processes: &[Process], findings: &mut Findings) {
+/// Reports the first loop of each process of a file.
+pub(super) fn check(processes: &[Process], chosen: Option<Release>, findings: &mut Findings) {
     let by_id = processes.iter().enumerate().map(|(at, process)| (&*process.id, at)).collect();
-    let graph = Graph { processes, by_id };
+    let graph = Graph { processes, by_id, chosen };
     let mut finished = HashSet::new();
     for (at, process) in processes.iter().enumerate() {
         // A loop of gateways alone is allowed, so the search does not start at them.
-        for start in process.indices().filter(|index| is_pass_through(process.element(*index))) {
+        for start in
+            process.indices().filter(|index| graph.is_pass_through(process.element(*index)))
+        {
             if let Some(cycle) = graph.cycle_from((at, start), &mut finished) {
                 let ids: Vec<&str> = cycle.iter().map(|it| &*graph.element(*it).id).collect();
                 let message = format!(
                     "Processes are not allowed to contain a straight-through processing loop: {}",
                     ids.join(" > ")
                 );
-                return findings.add(&process.id, message);
+                findings.add(&process.id, message);
+                break;
             }
         }
-    }
-}
-
-/// Whether it is an activity or a throw event that has no work of its own.
-fn is_pass_through(element: &Element) -> bool {
-    match &element.kind {
-        ElementKind::PassTask(_) | ElementKind::CallActivity(_) => true,
-        ElementKind::IntermediateThrowEvent(throw) => !matches!(throw, Throw::Message(_)),
-        _ => false,
     }
 }
 
 struct Graph<'a> {
     processes: &'a [Process],
     by_id: HashMap<&'a str, usize>,
+    chosen: Option<Release>,
 }
 
 impl Graph<'_> {
+    /// Whether it is an activity or an event that needs nothing from outside. Patches of Camunda
+    /// added some kinds, which count only if a release is chosen.
+    fn is_pass_through(&self, element: &Element) -> bool {
+        match &element.kind {
+            ElementKind::PassTask(_) | ElementKind::CallActivity(_) => true,
+            ElementKind::IntermediateThrowEvent(throw) => !matches!(throw, Throw::Message(_)),
+            ElementKind::ScriptTask(_) => self.chosen >= Some(Release::V8_7),
+            ElementKind::IntermediateCatchEvent(Trigger::Link) => {
+                self.chosen >= Some(Release::V8_8)
+            }
+            ElementKind::DecisionTask(_) => self.chosen >= Some(Release::V8_10),
+            _ => false,
+        }
+    }
+
     fn element(&self, (at, index): Place) -> &Element {
         self.processes[at].element(index)
     }
 
-    /// A depth-first search. It skips the elements in `finished`, from which no loop is reachable.
+    /// A depth-first search. It skips the elements in `finished`, from which no new loop is
+    /// reachable.
     fn cycle_from(&self, start: Place, finished: &mut HashSet<Place>) -> Option<Vec<Place>> {
         let mut path = vec![(start, self.successors(start))];
         let mut entered = HashSet::from([start]);
@@ -61,6 +74,8 @@ impl Graph<'_> {
                 Some(next) if entered.insert(next) => path.push((next, self.successors(next))),
                 Some(next) => {
                     let cycle = path.iter().map(|(place, _)| *place).skip_while(|it| *it != next);
+                    // Processes that call into this loop need not report it again.
+                    finished.extend(entered);
                     return Some(cycle.chain([next]).collect());
                 }
             }
@@ -86,7 +101,7 @@ impl Graph<'_> {
             | ElementKind::ExclusiveGateway(_)
             | ElementKind::InclusiveGateway(_)
             | ElementKind::ParallelGateway => {}
-            _ if is_pass_through(element) => {}
+            _ if self.is_pass_through(element) => {}
             _ => return Vec::new(),
         }
         // The end of a sub-process continues behind it.
