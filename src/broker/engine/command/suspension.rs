@@ -71,9 +71,14 @@ pub fn record(instance: &ElementInstance) -> ProcessInstanceRecord {
     }
 }
 
-/// Rejects a command on an element instance if its process instance is suspended.
+/// Rejects a command on an element instance if its process instance is suspended. Commands on a
+/// terminating element pass, because the termination may wait for them.
 pub fn check(tx: &Transaction<'_>, element_instance: Key) -> Result<(), Refusal> {
     let Some(key) = suspension::of(tx.state, element_instance) else { return Ok(()) };
+    let instance = tx.state.elements.get(element_instance);
+    if instance.is_some_and(|instance| instance.phase == Phase::Terminating) {
+        return Ok(());
+    }
     let reason = format!(
         "Expected to process command for process instance with key '{key}', but the process \
          instance is suspended."

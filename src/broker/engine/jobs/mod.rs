@@ -28,7 +28,7 @@ pub fn offer(tx: &mut Transaction<'_>, key: Key) {
 
 fn activatable(tx: &Transaction<'_>, key: Key) -> Option<(Arc<str>, Arc<Definition>)> {
     let job = tx.state.jobs.get(key).filter(|job| job.state == JobState::Activatable)?;
-    if tx.state.suspensions.contains(job.process_instance) {
+    if tx.state.suspensions.contains(job.process_instance) && !job.ignores_suspension() {
         return None;
     }
     Some((job.job_type.clone(), job.definition.clone()))

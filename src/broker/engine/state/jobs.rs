@@ -124,6 +124,12 @@ impl SecretUse {
 }
 
 impl Job {
+    /// Whether it runs during a suspension, because a termination waits for it.
+    #[must_use]
+    pub fn ignores_suspension(&self) -> bool {
+        self.listener == Some(ListenerEvent::Task(TaskEvent::Canceling))
+    }
+
     /// Whether only workers that use leases may activate it, because an earlier one did.
     #[must_use]
     pub fn needs_lease(&self) -> bool {
@@ -264,11 +270,11 @@ impl Jobs {
         Some(job)
     }
 
-    /// Withholds the jobs of a process instance from workers. `jobs` are its current jobs.
+    /// Withholds the jobs of a process instance from workers. `jobs` are its activatable jobs.
     pub fn withhold(&mut self, process_instance: Key, jobs: &[Key]) {
         let mut withheld = BTreeSet::new();
         for job in jobs.iter().filter_map(|key| self.by_key.get(key)) {
-            if job.state == JobState::Activatable {
+            if !job.ignores_suspension() {
                 leave(&mut self.activatable, job);
                 withheld.insert(job.key);
             }
@@ -276,7 +282,7 @@ impl Jobs {
         self.withheld.insert(process_instance, withheld);
     }
 
-    /// Stops withholding the jobs of a process instance, and returns the activatable ones.
+    /// Stops withholding the jobs of a process instance, and returns those that it withheld.
     pub fn release(&mut self, process_instance: Key) -> BTreeSet<Key> {
         let free = self.withheld.remove(&process_instance).unwrap_or_default();
         for job in free.iter().filter_map(|key| self.by_key.get(key)) {
@@ -285,9 +291,14 @@ impl Jobs {
         free
     }
 
+    /// The set that holds a job while it is activatable, if workers must not get it.
+    fn withheld_with(&mut self, job: &Job) -> Option<&mut BTreeSet<Key>> {
+        self.withheld.get_mut(&job.process_instance).filter(|_| !job.ignores_suspension())
+    }
+
     fn enter(&mut self, job: &Job, schedule: &mut Schedule) {
         match job.state {
-            JobState::Activatable => match self.withheld.get_mut(&job.process_instance) {
+            JobState::Activatable => match self.withheld_with(job) {
                 Some(withheld) => drop(withheld.insert(job.key)),
                 None => enter(&mut self.activatable, job),
             },
@@ -308,7 +319,7 @@ impl Jobs {
 
     fn leave(&mut self, job: &Job, schedule: &mut Schedule) {
         match job.state {
-            JobState::Activatable => match self.withheld.get_mut(&job.process_instance) {
+            JobState::Activatable => match self.withheld_with(job) {
                 Some(withheld) => drop(withheld.remove(&job.key)),
                 None => leave(&mut self.activatable, job),
             },

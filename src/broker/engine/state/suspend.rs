@@ -1,5 +1,6 @@
 //! The state changes of suspending and resuming a process instance.
 
+use super::jobs::{Job, JobState};
 use super::partition::State;
 use super::step::Step;
 use super::suspensions::Suspension;
@@ -13,9 +14,14 @@ impl State {
             self.schedule.remove(timer.due, timer.deadline());
         }
         self.suspensions.insert(process_instance, it);
-        let instances = self.elements.of_process_instance(process_instance).into_iter();
-        let jobs: Vec<Key> = instances.filter_map(|key| self.elements.get(key)?.job).collect();
+        let jobs: Vec<Key> = self.activatable_jobs(process_instance).map(|job| job.key).collect();
         self.jobs.withhold(process_instance, &jobs);
+    }
+
+    fn activatable_jobs(&self, process_instance: Key) -> impl Iterator<Item = &Job> {
+        let instances = self.elements.of_process_instance(process_instance).into_iter();
+        let jobs = instances.filter_map(|key| self.jobs.get(self.elements.get(key)?.job?));
+        jobs.filter(|job| job.state == JobState::Activatable)
     }
 
     /// Defers a due timer of a suspended process instance.
@@ -38,7 +44,9 @@ impl State {
                 self.timers.insert(Timer { due: now, ..timer }, &mut self.schedule);
             }
         }
-        let free = self.jobs.release(process_instance);
+        let mut free = self.jobs.release(process_instance);
+        // Stored logs count one step for every activatable job, withheld or not.
+        free.extend(self.activatable_jobs(process_instance).map(|job| job.key));
         self.postponed.extend(it.steps);
         self.postponed.extend(free.into_iter().map(|key| Step::Offer { key }));
     }
