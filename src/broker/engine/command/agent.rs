@@ -68,6 +68,10 @@ fn addressed(tx: &Transaction<'_>, command: &CommandInput, key: Key) -> Result<A
     if !command.access.allows(UPDATE_INSTANCE, process_id) {
         return Err((Forbidden, UPDATE_INSTANCE.missing(process_id)));
     }
+    if let Some(suspended) = suspension::of(state, key) {
+        let problem = format!("the process instance with key '{suspended}' is suspended");
+        return Err((InvalidState, problem));
+    }
     let element = instance.definition.process.element(instance.element);
     let agent = match state.agents.get(command.key).map(|found| &found.agent) {
         _ if command.intent == intents::CREATE => Agent {
@@ -98,8 +102,8 @@ fn addressed(tx: &Transaction<'_>, command: &CommandInput, key: Key) -> Result<A
             other.agent.key
         );
         Err((AlreadyExists, reason))
-    } else if instance.phase != Phase::Active || suspension::of(state, key).is_some() {
-        Err((InvalidState, format!("element instance '{key}' is suspended or not active")))
+    } else if instance.phase != Phase::Active {
+        Err((InvalidState, format!("element instance '{key}' is not active")))
     } else {
         Ok(agent)
     }

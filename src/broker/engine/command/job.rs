@@ -44,10 +44,11 @@ fn reportable<'a>(
     match job.state {
         JobState::Activatable | JobState::Activated => Ok(job),
         state => {
+            let lacks_secret = jobs::secrets::missing(&tx.config.secrets, job).is_some();
             let reason = format!(
                 "Expected to {action} job with key '{}', but it is in state '{}'",
                 job.key,
-                state.name()
+                if lacks_secret { "WAITING_FOR_SECRET_RESOLUTION" } else { state.name() }
             );
             reject(RejectionType::InvalidState, reason)
         }

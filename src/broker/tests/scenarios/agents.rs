@@ -120,6 +120,20 @@ fn it_moves_only_to_an_agent_of_its_type_and_a_cancellation_discards_pending_ite
 }
 
 #[test]
+fn a_suspended_instance_takes_no_reports() {
+    let (mut world, instance) = started(&mapped_task("a", "work", AGENT), &[]);
+    let writer = activations(&mut world).remove(0);
+    let agent = create(&mut world, &writer);
+    world.call(CommandKind::SuspendProcessInstance, instance, json!({})).unwrap();
+    for key in [Key::NONE, agent] {
+        let reason = report(&mut world, key, &writer, &[setup()]).unwrap_err();
+        assert!(reason.contains(&format!("process instance with key '{instance}'")), "{reason}");
+    }
+    world.call(CommandKind::CancelProcessInstance, instance, json!({})).unwrap();
+    assert_eq!(found(&mut world).0["status"], "COMPLETED");
+}
+
+#[test]
 fn invalid_reports_are_rejected_and_element_instances_take_turns() {
     let task = repeated(&mapped_task("a", "work", AGENT), &for_each("[1, 2]", false));
     let (mut world, instance) = started(&task, &[]);
