@@ -3,6 +3,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use beegate_model::{CommandKind, Key, Release};
 use beegate_wire::msgpack::Writer;
@@ -12,6 +13,7 @@ use serde_json::{Value as Json, json};
 
 use super::notation::{Block, blocks, check_all, file, matches, process};
 use crate::Response;
+use crate::api::cluster_variables::VariableChange;
 use crate::tests::harness::{Cluster, deployment, document, json as to_json, write};
 
 /// The state of one row.
@@ -85,6 +87,7 @@ impl Run {
             }
             "inputs" | "outputs" => self.deploy_mappings(verb.trim_end_matches('s'), rest),
             "option" => self.enable(first),
+            "secret-variable" => self.set_secret_variable(&parse(rest)),
             "name" => drop(self.keys.insert(first.to_owned(), Key(json.parse().expect("a key")))),
             "active" => assert_eq!(self.active().join(" "), rest),
             "locals" => {
@@ -131,6 +134,12 @@ impl Run {
             format!("<z:ioMapping>{}</z:ioMapping><z:task", String::from_iter(mappings));
         let (name, model) = file("two-tasks");
         self.deploy_files(&[(name, model.replacen("<z:task", &extension, 1))]);
+    }
+
+    fn set_secret_variable(&mut self, value: &Json) {
+        let (name, value) = ("login".to_owned(), Some(encode(value)));
+        let change = VariableChange { tenant: None, name, value, has_secrets: true };
+        Arc::make_mut(&mut self.cluster.engines[0].config.cluster_wide).variables.apply(&change);
     }
 
     fn enable(&mut self, option: &str) {
