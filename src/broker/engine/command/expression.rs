@@ -69,7 +69,7 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         Ok(found) => found,
         Err(error) => return refused(expression.failure(&error)),
     };
-    record.result = Binary(encode(&found.value));
+    record.result = Binary(encode(&expression.static_text().map_or(found.value, literal)));
     // A branch that was not taken leaves no placeholder.
     let text = String::from_utf8_lossy(&record.result.0);
     let mut names: BTreeSet<_> = secrets.into_iter().map(|used| used.name).collect();
@@ -80,4 +80,13 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let key = tx.new_key();
     tx.emit(Event::KeyUsed { key });
     event(key, ValueType::Expression, intents::EVALUATED, &record)
+}
+
+/// The value of text without a leading `=`.
+fn literal(text: &str) -> Value {
+    match text {
+        "null" => Value::Null,
+        "true" | "false" => Value::Bool(text == "true"),
+        _ => text.parse().map_or_else(|()| Value::string(text), Value::Number),
+    }
 }

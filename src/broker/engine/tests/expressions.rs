@@ -25,6 +25,17 @@ fn expressions_are_evaluated_for_clients() {
     assert_eq!(Reader::new(&found.result.0).int().expect("a number"), 11);
     let (_, found): (_, ExpressionRecord) = done(&evaluate("=a", -1));
     assert_eq!(found.warnings.len(), 1);
+    for (text, formula) in [
+        ("7", "=7"),
+        ("-2.5", "=-2.5"),
+        ("true", "=true"),
+        ("false", "=false"),
+        ("null", "=null"),
+        ("1 + 1", r#"="1 + 1""#),
+    ] {
+        let mut result = |source| done::<ExpressionRecord>(&evaluate(source, -1)).1.result.0;
+        assert_eq!(result(text), result(formula), "{text}");
+    }
     for (expression, scope, kind) in [
         ("=1 +", -1, RejectionType::InvalidArgument),
         ("=assert(1, false)", -1, RejectionType::InvalidArgument),
