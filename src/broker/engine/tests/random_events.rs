@@ -353,7 +353,10 @@ proptest! {
             // A suspension in between does not change the outcome.
             if suspended >> (round % 64) & 1 == 1 {
                 cluster.suspend(instance);
-                prop_assert!(cluster.activate(1, "work", 100).is_empty());
+                for (job, record) in cluster.activate(1, "work", 100) {
+                    prop_assert_eq!(&*record.job_listener_event_type, "CANCELING");
+                    cluster.complete(job, json!({}));
+                }
                 cluster.set_variables(instance, json!({"rounds": round}), false);
                 cluster.advance(1_000);
                 cluster.resume(instance);
