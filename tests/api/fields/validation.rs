@@ -55,7 +55,7 @@ fn invalid_requests() -> Vec<(&'static str, String, Value, &'static str)> {
         ("DELETE", "/v2/cluster-variables/tenants/a~b/n".into(), none.clone(), "tenantId contains illegal"),
         ("POST", "/v2/cluster-variables/global".into(), json!({"name": long, "value": 1}), "name exceeds"),
         ("POST", "/v2/cluster-variables/global".into(), json!({"name": "n", "value": 1, "kind": "X"}), "kind is 'X'"),
-        ("PUT", "/v2/cluster-variables/global/n".into(), json!({"value": 1, "metadata": {"a": []}}), "values of metadata"),
+        ("PUT", "/v2/cluster-variables/global/n".into(), json!({"value": 1, "metadata": {"a": []}}), "value of metadata"),
         ("POST", "/v2/authorizations".into(), authorization(), "No resourceId provided"),
         ("POST", "/v2/authorizations".into(), authorization_with("resourcePropertyName", json!("a")), "Only one of"),
         ("POST", "/v2/authorizations".into(), authorization_with("ownerId", json!(long)), "ownerId exceeds"),
