@@ -84,6 +84,7 @@ pub struct Element {
     pub interrupts: bool,
     pub is_multi_instance: bool,
     pub input_element: Option<String>,
+    pub job_type: Option<String>,
     /// JSON.
     pub example_data: Option<String>,
 }
@@ -256,6 +257,8 @@ fn element(node: Node<'_, '_>) -> Element {
         interrupts: !matches!(interrupts, Some("false" | "0")),
         is_multi_instance: repeat.is_some(),
         input_element: items.and_then(|items| attribute(items, "inputElement")),
+        job_type: below(node, "extensionElements/taskDefinition")
+            .find_map(|task| attribute(task, "type")),
         example_data: example.and_then(|property| attribute(property, "value")),
     }
 }

@@ -18,8 +18,18 @@ const ENDINGS: [&str; 5] = [".bpmn", ".bpmn20.xml", ".dmn", ".form", ".rpa"];
 const XML: &str = ".xml";
 /// Folders of build tools, which hold copies of the project's models or those of other projects.
 const GENERATED: [&str; 2] = ["node_modules", "target"];
-/// Folders that hold build output if they are beside `src`.
-const OUTPUT: [&str; 5] = ["bin", "build", "dist", "obj", "out"];
+/// Folders that hold build output if they are beside `src` or in the root of a project.
+const OUTPUT: [&str; 4] = ["bin", "build", "obj", "out"];
+/// What marks the root folder of a project.
+const MARKERS: [&str; 7] = [
+    ".git",
+    "pom.xml",
+    "build.gradle",
+    "build.gradle.kts",
+    "package.json",
+    "pyproject.toml",
+    "go.mod",
+];
 
 /// Why there are no models.
 #[derive(Debug, thiserror::Error)]
@@ -142,12 +152,15 @@ pub(crate) fn find_sources(
     find_by(paths, is_of_kind, |root| {
         // The rules apply without a repository too, but not from above one.
         let is_in_git = resolved(root).ancestors().any(|folder| folder.join(".git").exists());
-        let mut walker = walker(root);
-        walker.git_ignore(true).require_git(is_in_git).parents(true);
-        walker.filter_entry(|entry| {
+        let mut sources = walker(root);
+        sources.git_ignore(true).require_git(is_in_git).parents(true);
+        sources.filter_entry(|entry| {
             !is_skipped(entry.path(), entry.depth()) && !is_output(entry.path())
         });
-        walker
+        // A rule from above must not hide all of a folder that was named.
+        let has_files = sources.build().flatten().any(|entry| is_file(&entry));
+        sources.parents(has_files).git_ignore(has_files);
+        sources
     })
 }
 
@@ -228,7 +241,13 @@ fn is_skipped(path: &Path, depth: usize) -> bool {
 }
 
 fn is_output(path: &Path) -> bool {
-    OUTPUT.iter().any(|name| path.ends_with(name)) && path.with_file_name("src").is_dir()
+    let is_at_top = |parent: &Path| parent.join("src").is_dir() || is_project_root(parent);
+    ["dist", "bin/Debug", "bin/Release"].iter().any(|end| path.ends_with(end))
+        || (OUTPUT.iter().any(|name| path.ends_with(name)) && path.parent().is_some_and(is_at_top))
+}
+
+pub(crate) fn is_project_root(folder: &Path) -> bool {
+    MARKERS.iter().any(|marker| folder.join(marker).exists())
 }
 
 fn is_file(entry: &DirEntry) -> bool {

@@ -5,7 +5,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use serde_json::json;
 
-use super::{assert_has, case, create, has_result, report, test_in};
+use super::{assert_has, assertion, case, create, has_result, report, test_in};
 use crate::dev_process::{Folder, model, script};
 use crate::process::run;
 
@@ -35,7 +35,8 @@ fn a_failing_project_never_turns_green() {
         folder.write(&pick(&["src/p.bpmn", "src/Fee.BPMN", "src/z/p.bpmn"]), &pick(&models));
         folder.write(&pick(&["test/p.json", "test/a/P.TEST.JSON"]), &pick(&files));
         // An older copy would pass.
-        let old = pick(&["a", "z", ".", "src", "dist", "target", "test/generated"]);
+        let old =
+            pick(&["a", "z", ".", "src", "dist", "target", "test/generated", "test/bin/Debug"]);
         folder.write(&format!("{old}/{}", pick(&["a.bpmn", "p copy.bpmn"])), &script("p", "10"));
         let here = pick(&[".", "test", "src", "other", &old]);
         let root =
@@ -63,6 +64,59 @@ fn of_two_different_files_neither_wins_silently() {
     let (code, all) = report(folder.path(), &["--strict"]);
     assert_eq!((code, &all["coverage"]["percent"]), (1, &json!(50.0)), "{all:#}");
     assert_has(&all["projectWarnings"].to_string(), &["src/p.bpmn never ran: test/p.bpmn"]);
+}
+
+#[test]
+fn skipped_files_are_named_unless_they_are_copies() {
+    let folder = project("10");
+    folder.write(".gitignore", "gen/*");
+    folder.write("dist/p.json", &case("a copy", &[]));
+    assert_eq!(report(folder.path(), &["--strict"]).0, 0);
+    folder.write("gen/q.json", &case("generated", &[create("q")]));
+    folder.write("gen/q.bpmn", &script("q", "1"));
+    let (code, all) = report(folder.path(), &["--strict"]);
+    assert_eq!(code, 1);
+    assert_has(&all["projectWarnings"].to_string(), &["gen/q.json is skipped"]);
+    assert_has(
+        &report(folder.path(), &[".", "gen/q.json"]).1.to_string(),
+        &["gen/q.bpmn is skipped"],
+    );
+    assert_eq!(report(folder.path(), &[".", "gen"]).1["passed"], 2);
+}
+
+#[test]
+fn line_endings_and_mocked_processes_cause_no_tie() {
+    let folder = project("0");
+    let caller = model("p", "callActivity", r#"<zeebe:calledElement processId="q"/>"#);
+    folder.write("src/p.bpmn", &format!("{caller}\n"));
+    folder.write("src/copy.bpmn", &format!("{caller}\r\n"));
+    folder.write("src/q1.bpmn", &script("q", "1"));
+    folder.write("src/q2.bpmn", &script("q", "2"));
+    let mock = json!({"type": "MOCK_CHILD_PROCESS", "processDefinitionId": "q", "variables": {"result": 3}});
+    folder.write("test/p.json", &case("mocked", &[mock, create("p"), has_result(3)]));
+    let (code, all) = report(folder.path(), &[]);
+    assert_eq!(code, 0, "{all:#}");
+}
+
+#[test]
+fn an_unknown_field_of_a_case_and_a_misspelt_variable_are_warnings() {
+    let folder = project("10");
+    let fields = json!({"variableName": "result", "satisfiesExpression": "result != limt"});
+    let steps = [create("p"), assertion("VARIABLE", fields)];
+    let case = json!({"name": "a", "description": "", "instructions": steps, "assertions": []});
+    folder.write("test/p.json", &json!({"testCases": [case]}).to_string());
+    let (code, all) = report(folder.path(), &[]);
+    assert_eq!((code, &all["warnings"]), (0, &json!(2)), "{all:#}");
+    assert_has(&all.to_string(), &["`assertions` is ignored", "'limt'"]);
+}
+
+#[test]
+fn a_command_gets_no_address_of_another_cluster() {
+    let folder = project("10");
+    let names = ["ZEEBE_HOST", "ZEEBE_CLIENT_BROKER_GATEWAYADDRESS", "CAMUNDA_CLIENT_GRPC_ADDRESS"];
+    let mut command = test_in(folder.path(), &["--", "/usr/bin/env"]);
+    let (_, out, _) = run(command.envs(names.map(|name| (name, "production.invalid"))));
+    assert!(out.contains("ZEEBE_ADDRESS=127.0.0.1") && !out.contains("production"), "{out}");
 }
 
 #[test]

@@ -30,6 +30,8 @@ fn a_worker_gets_the_jobs_that_no_case_mocks() {
     let mock =
         json!({"type": "MOCK_JOB_WORKER_COMPLETE_JOB", "jobType": "p", "variables": {"result": 2}});
     let active = assertion("PROCESS_INSTANCE", json!({"state": "IS_ACTIVE"}));
+    let complete = json!({"type": "COMPLETE_JOB", "jobSelector": {"processDefinitionId": "p"}, "variables": {"result": 3}});
+    folder.write("d.json", &case("no type is named", &[create("p"), complete, has_result(3)]));
     folder.write("b.json", &case("mocked", &[create("p"), active, mock, has_result(2)]));
     folder.write("q.bpmn", &service("q"));
     folder.write("c.json", &case("q is not awaited", &[create("q"), create("p"), has_result(1)]));
@@ -39,7 +41,7 @@ fn a_worker_gets_the_jobs_that_no_case_mocks() {
             poll; post "$key/completion" '{"variables": {"result": 1}}'
         done"#;
     let (code, out, err) = run(&mut test_in(folder.path(), &["--strict", "--worker", &worker]));
-    assert!(code == 0 && out.contains("3 passed"), "{out}{err}");
+    assert!(code == 0 && out.contains("4 passed"), "{out}{err}");
 }
 
 #[test]

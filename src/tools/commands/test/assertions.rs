@@ -11,6 +11,7 @@ use super::instruction::{
     ExpectedSubscription, MessageSelector, ProcessSelector, TaskExpectation, Variables,
 };
 use super::select;
+use crate::error::CallError;
 use beegate_broker::similar;
 use beegate_operations::Rest as _;
 use beegate_rest_model::explanation::ExpressionResult;
@@ -282,11 +283,20 @@ fn canonical(value: &Json) -> String {
     text.parse().ok().filter(|_| is_decimal).map_or(text, |exact: f64| (exact + 0.0).to_string())
 }
 
-async fn satisfies(broker: &Broker, name: &str, value: &Json, expression: &str) -> Verdict {
+/// Evaluates an expression that sees only this variable.
+pub(super) async fn evaluate(
+    broker: &Broker,
+    name: &str,
+    value: &Json,
+    expression: &str,
+) -> Result<ExpressionResult, CallError> {
     let feel = format!("={}", expression.trim_start().trim_start_matches('='));
     let request = object! {"expression": feel, "variables": object! {name: value}};
-    let ExpressionResult { result, .. } =
-        broker.client.post("expression/evaluation", request).await?;
+    broker.client.post("expression/evaluation", request).await
+}
+
+async fn satisfies(broker: &Broker, name: &str, value: &Json, expression: &str) -> Verdict {
+    let result = evaluate(broker, name, value, expression).await?.result;
     let actual = format!("it is {} for {name} = {}", shown(&result), shown(value));
     expect(result.read().unwrap_or(false), format!("{expression} is true"), actual)
 }

@@ -1,10 +1,10 @@
 //! Reads files of test cases. A step that cannot be read fails its case, not its file.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
@@ -14,6 +14,8 @@ use beegate_rest_model::{Json, Object, object};
 
 /// The fields of `ASSERT_VARIABLE` that need a language model.
 const MODEL_FIELDS: [&str; 2] = ["satisfiesJudge", "similarTo"];
+/// The fields of a case that are only for people and for Modeler.
+const REMARKS: [&str; 2] = ["description", "metadata"];
 /// The fields of selectors.
 const SELECTING: [&str; 8] = [
     "decisionDefinitionId",
@@ -52,6 +54,8 @@ pub(super) struct Case {
     pub(super) steps: Vec<Json>,
     /// The line on which each step starts.
     pub(super) lines: Vec<usize>,
+    /// Its unknown fields.
+    pub(super) ignored: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -67,6 +71,8 @@ struct CaseFields<'a> {
     name: String,
     #[serde(borrow)]
     instructions: Vec<&'a RawValue>,
+    #[serde(flatten)]
+    others: BTreeMap<String, IgnoredAny>,
 }
 
 #[derive(Deserialize)]
@@ -91,11 +97,14 @@ fn looks_like_cases(path: &Path, text: &str, is_named: bool) -> bool {
     // Other tools name their settings for tests like `tsconfig.test.json`.
     const SETTINGS: [&str; 3] = ["config", "settings", "package"];
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
-    let is_setting = SETTINGS.iter().any(|word| name.contains(&format!("{word}.")));
+    let is_setting =
+        !text.trim().is_empty() && SETTINGS.iter().any(|word| name.contains(&format!("{word}.")));
     let (lower, json) = (text.to_lowercase(), serde_json::from_str::<Object>(text).ok());
     let has = |word: &str| lower.contains(word);
     let is_schema = json.as_ref().is_some_and(|json| json.0.contains_key("$id"));
-    let is_expected = is_named || path.iter().any(|folder| folder == "test-cases");
+    let is_expected = is_named
+        || name.ends_with("test scenarios.json")
+        || path.iter().any(|folder| folder == "test-cases");
     let is_malformed = || serde_json::from_str::<&RawValue>(text).is_err();
     let has_content = (has("\"testcases\"") && has("\"instruction"))
         || json
@@ -112,8 +121,9 @@ fn parse_cases(text: &str) -> Result<Vec<Case>, String> {
     let content: Content<'_> = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let breaks = Vec::from_iter(text.matches('\n').map(str::as_ptr));
     let line = |step: &&RawValue| breaks.partition_point(|end| *end < step.get().as_ptr()) + 1;
-    let case = |CaseFields { name, instructions }| Case {
+    let case = |CaseFields { name, instructions, others }| Case {
         name,
+        ignored: others.into_keys().filter(|field| !REMARKS.contains(&field.as_str())).collect(),
         steps: instructions.iter().map(Json::of).collect(),
         lines: instructions.iter().map(line).collect(),
     };
@@ -341,6 +351,8 @@ mod tests {
         assert_eq!(read("a.json", r#"[{"processDefinitionSelector": {}}]"#), Some(false));
         assert_eq!(read("a.json", r#"{"$schema": "/cpt-test-cases/"}"#), Some(false));
         assert_eq!(read("schema.json", r#"{"$id": "", "processDefinitionSelector": {}}"#), None);
+        assert_eq!(read("ship-package.test.json", ""), Some(false));
+        assert_eq!(read("Order test scenarios.json", ""), Some(false));
         assert_eq!(read("tsconfig.test.json", "{}"), None);
         assert_eq!(read("tsconfig.json", "// a comment"), None);
     }

@@ -21,6 +21,22 @@ use crate::project::models;
 
 /// The file from which Camunda Process Test reads its settings, on the class path.
 const PROPERTIES: &str = "camunda-container-runtime.properties";
+/// The beginnings of further variables that lead a client to a cluster.
+const OTHER_CLUSTER: [&str; 13] = [
+    "CAMUNDA_CLIENT_AUTH_",
+    "CAMUNDA_CLIENT_CLOUD_",
+    "CAMUNDA_CLIENT_GRPC_ADDRESS",
+    "CAMUNDA_CLIENT_REST_ADDRESS",
+    "CAMUNDA_CLIENT_ZEEBE_BASE",
+    "CAMUNDA_CLIENT_ZEEBE_GRPC",
+    "CAMUNDA_CLIENT_ZEEBE_REST",
+    "CAMUNDA_CLUSTER_",
+    "ZEEBE_CLIENT_BROKER_",
+    "ZEEBE_CLIENT_CLOUD_",
+    "ZEEBE_GATEWAY_ADDRESS",
+    "ZEEBE_HOST",
+    "ZEEBE_PORT",
+];
 
 /// Runs the command, and prints what was left open if it fails. Returns its exit code.
 pub(super) async fn run<'a>(
@@ -57,10 +73,7 @@ pub(super) async fn run<'a>(
 pub(super) fn connect(command: &mut Command, addresses: &Addresses, monitoring: &str) {
     // They could send the tests, or their credentials, to a real cluster.
     connection_variables().for_each(|name| _ = command.env_remove(name));
-    remove_variables(
-        command,
-        &["CAMUNDA_CLIENT_AUTH_", "CAMUNDA_CLIENT_CLOUD_", "CAMUNDA_CLUSTER_"],
-    );
+    remove_variables(command, &OTHER_CLUSTER);
     for component in ["CONSOLE", "OPERATE", "OPTIMIZE", "TASKLIST"] {
         command.env_remove(format!("CAMUNDA_{component}_BASE_URL"));
     }

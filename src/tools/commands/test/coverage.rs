@@ -119,7 +119,7 @@ impl<'a> Hits<'a> {
         key: Key,
     ) -> Result<Vec<&'a ModelFile>, CallError> {
         let mut files = Vec::from_iter(self.project.defining(id));
-        if files.iter().any(|file| file.model.content != files[0].model.content) {
+        if files.iter().any(|file| file.differs_from(files[0])) {
             let path = format!("{}-definitions/{key}/xml", id.0);
             let xml = if_served(broker.client.fetch(Method::GET, &path, String::new()).await)?;
             let xml = xml.unwrap_or_default();

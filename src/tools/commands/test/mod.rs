@@ -217,7 +217,10 @@ async fn run_cases(
                     record(suite.run(file, case).await?);
                 }
             }
-            Err(error) => record(Outcome::error(name, "the file cannot be read", error.clone())),
+            Err(error) => {
+                let error = format!("{error}; if it holds no cases, --exclude it");
+                record(Outcome::error(name, "the file cannot be read", error));
+            }
         }
     }
     warnings.extend(suite.check_models(arguments.filter.is_none()).await?);

@@ -87,18 +87,22 @@ impl<'a> Planner<'a> {
             let own = self.project.models.iter().filter(|file| !file.is_outside);
             needs.extend(own.flat_map(|file| &file.outline.ids).map(Need::possibly));
         }
-        self.complete(Vec::new(), needs, location)
+        let mocks = case.steps.iter().filter(|step| cases::kind(step).starts_with("MOCK_"));
+        let mocked = cases::names(&Vec::from_iter(mocks.cloned()));
+        let mocked = Vec::from_iter(mocked.into_iter().filter_map(project::definition));
+        self.complete(Vec::new(), needs, &mocked, location)
     }
 
     /// A model with the files that it refers to.
     pub(super) fn of_model(&self, file: &'a ModelFile) -> Result<Plan<'a>, String> {
-        self.complete(vec![file], self.needs_of(file, false), &file.location)
+        self.complete(vec![file], self.needs_of(file, false), &[], &file.location)
     }
 
     fn complete(
         &self,
         models: Vec<&'a ModelFile>,
         mut needs: Vec<Need>,
+        mocked: &[Id],
         from: &Path,
     ) -> Result<Plan<'a>, String> {
         let (mut plan, mut seen) = (Plan { models, ..Plan::default() }, BTreeSet::new());
@@ -107,14 +111,14 @@ impl<'a> Planner<'a> {
                 if seen.insert(need.clone()) { self.claimants(&need) } else { continue };
             files.sort_by_cached_key(|file| Reverse(claim(file, from)));
             let Some(&best) = files.first() else { continue };
-            files.retain(|file| file.model.content != best.model.content);
+            files.retain(|file| file.differs_from(best));
             if let Some(rival) = files.first().filter(|file| claim(file, from) == claim(best, from))
             {
                 let ((kind, id), best, rival) = (&need.id, best.model.file(), rival.model.file());
                 let tie = format!(
                     "{best} and {rival} differ, and have an equal claim to the {kind} `{id}`; remove or --exclude one"
                 );
-                if need.is_certain {
+                if need.is_certain && !mocked.contains(&need.id) {
                     return Err(tie);
                 }
                 plan.ties.push(tie);

@@ -12,17 +12,6 @@ use crate::project::models::{self, Model, resolved};
 use crate::project::watch::Stamps;
 use beegate_operations::outline::Outline;
 
-/// What marks the root folder of a project.
-const MARKERS: [&str; 7] = [
-    ".git",
-    "pom.xml",
-    "build.gradle",
-    "build.gradle.kts",
-    "package.json",
-    "pyproject.toml",
-    "go.mod",
-];
-
 /// The kind and the id of a definition, as in an [`Outline`].
 pub(super) type Id = (&'static str, String);
 
@@ -31,6 +20,9 @@ pub(super) type Id = (&'static str, String);
 pub(super) struct Project {
     pub(super) models: Vec<ModelFile>,
     pub(super) files: Vec<CaseFile>,
+    /// The files that are ignored or build output, and whose name no other file has.
+    pub(super) skipped_cases: Vec<PathBuf>,
+    pub(super) skipped_models: Vec<PathBuf>,
     /// Where the models were looked for.
     pub(super) searched: Vec<PathBuf>,
     /// The indexes of the models that define each id.
@@ -48,6 +40,15 @@ pub(super) struct ModelFile {
     /// Whether it was found only while looking for a definition that the other models lack.
     pub(super) is_outside: bool,
     pub(super) is_excluded: bool,
+}
+
+impl ModelFile {
+    /// Whether they differ in more than their line endings.
+    pub(super) fn differs_from(&self, other: &Self) -> bool {
+        let [own, other] =
+            [self, other].map(|file| file.model.content.iter().filter(|byte| **byte != b'\r'));
+        own.ne(other)
+    }
 }
 
 impl Project {
@@ -71,7 +72,28 @@ impl Project {
                 project.add_models(excluded, false)?;
             }
         }
+        project.note_skipped(paths, excluded);
         Ok(project)
+    }
+
+    fn note_skipped(&mut self, paths: &[PathBuf], excluded: &Gitignore) {
+        let models = self.models.iter().map(|file| &file.model.path);
+        let found = self.files.iter().map(|file| &file.path).chain(models);
+        let names = BTreeSet::from_iter(found.map(|path| path.file_name()));
+        // What is ignored need not be readable.
+        for entry in paths.iter().flat_map(|root| models::walker(root).build().flatten()) {
+            let path = entry.path().strip_prefix(".").unwrap_or(entry.path());
+            if !path.is_file() || names.contains(&path.file_name()) || matches(excluded, path) {
+                continue;
+            }
+            let has_cases =
+                |content: Vec<u8>| CaseFile::parse(path.into(), &content, false).is_some();
+            if models::has_model_ending(path) {
+                self.skipped_models.push(path.into());
+            } else if is_json(path) && std::fs::read(path).is_ok_and(has_cases) {
+                self.skipped_cases.push(path.into());
+            }
+        }
     }
 
     /// The files that define an id.
@@ -120,6 +142,11 @@ impl Project {
     }
 }
 
+/// Says why a file is not used.
+pub(super) fn skip_notice(path: &Path) -> String {
+    format!("{} is skipped as ignored or as build output; name it, or --exclude it", path.display())
+}
+
 /// The definition that a field of a step names.
 pub(super) fn definition((field, name): (&'static str, String)) -> Option<Id> {
     Some((field.strip_suffix("DefinitionId")?, name))
@@ -139,7 +166,7 @@ fn surroundings(paths: &[PathBuf], lacks_models: bool) -> Vec<PathBuf> {
     let mut roots = Vec::from_iter(start.ancestors().skip(1).map(Path::to_owned));
     roots.retain(|folder| {
         repository.is_none_or(|repository| folder.starts_with(repository))
-            && MARKERS.iter().any(|marker| folder.join(marker).exists())
+            && models::is_project_root(folder)
     });
     // Within a project, a folder beside the cases gains nothing from being the working directory.
     let is_elsewhere = !roots.iter().any(|root| here.starts_with(root));

@@ -14,7 +14,7 @@ use super::diagnosis::{self, Extent};
 use super::failure::Failure;
 use super::instruction::Instruction;
 use super::plan::{self, Planner};
-use super::project::{ModelFile, Project};
+use super::project::{ModelFile, Project, skip_notice};
 use super::report::{Explained, Outcome, Step};
 use super::runner::Runner;
 use super::warnings;
@@ -61,7 +61,7 @@ impl<'a> Suite<'a> {
         Ok(Outcome { file, name, seconds: started.elapsed().as_secs_f64(), failure, warnings })
     }
 
-    /// Warns of the models that were rejected, or that never ran because of another file.
+    /// Warns of rejected models, and of the files that never ran because of another or a rule.
     pub(super) async fn check_models(
         &mut self,
         has_run_all: bool,
@@ -83,6 +83,7 @@ impl<'a> Suite<'a> {
                 ));
             }
         }
+        warnings.extend(self.project.skipped_cases.iter().map(|path| skip_notice(path)));
         Ok(warnings)
     }
 
@@ -101,7 +102,7 @@ impl<'a> Suite<'a> {
         self.shadowed.extend(plan.shadowed.iter().map(|&[file, best]| (&*file.model.path, best)));
         broker.purge().await?;
         if let Some(workers) = &mut self.workers {
-            workers.yield_to(broker, case).await?;
+            workers.yield_to(broker, steps, &plan.models).await?;
         }
         let driver = Driver::new(broker, &plan.models).await?;
         self.deploy_all(&plan.models).await?;
@@ -137,6 +138,7 @@ impl<'a> Suite<'a> {
             cause.push(format!("no model for it is in {}", self.project.places()));
         }
         cause.extend(plan.models.iter().copied().filter(is_rejected).map(rejection));
+        cause.extend(self.project.skipped_models.first().map(|path| skip_notice(path)));
         cause.extend(plan.ties);
         cause.extend(diagnosis::describe(broker, Extent::All).await?);
         Ok(Some(Explained { step: step(case, index), expected, actual, cause }))
@@ -179,6 +181,8 @@ fn rejection(file: &ModelFile) -> String {
 
 /// Reads all steps before the first one runs, and warns of the fields that have no effect.
 fn read(case: &Case, warnings: &mut Vec<String>) -> Result<Vec<Instruction>, Explained> {
+    warnings
+        .extend(case.ignored.iter().map(|field| format!("the case's field `{field}` is ignored")));
     let read = |(index, json)| {
         let mut ignored = Vec::new();
         let instruction = cases::instruction(json, &mut ignored);

@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use super::assertions;
 use super::broker::Broker;
 use super::instruction::{
     Action, Assertion, ElementSelector, ExpectedElements, ExpectedSubscription, Instruction,
@@ -11,6 +12,8 @@ use super::project::ModelFile;
 use crate::error::CallError;
 use crate::features::did_you_mean;
 use beegate_operations::Rest as _;
+use beegate_rest_model::Json;
+use beegate_rest_model::explanation::Warning;
 use beegate_rest_model::items::{Element, Evaluation, Incident, Job};
 use beegate_rest_model::tree::label;
 
@@ -23,6 +26,13 @@ pub(super) async fn of_step(
     let (name, is_used) = match step {
         Instruction::Assert(assertion) if is_empty(assertion) => {
             return Ok(Some("the assertion has nothing to check".to_owned()));
+        }
+        Instruction::Assert(Assertion::Variable {
+            variable_name,
+            satisfies_expression: Some(feel),
+            ..
+        }) => {
+            return unknown_variable(broker, variable_name, feel).await;
         }
         Instruction::Assert(assertion) => {
             let reason = unknown_name(assertion, models);
@@ -102,6 +112,23 @@ fn is_empty(assertion: &Assertion) -> bool {
         }
         _ => false,
     }
+}
+
+/// Names another variable that an expression reads, and that is therefore always null.
+async fn unknown_variable(
+    broker: &Broker,
+    name: &str,
+    feel: &str,
+) -> Result<Option<String>, CallError> {
+    let warnings = match assertions::evaluate(broker, name, &Json::of(&()), feel).await {
+        // The expression refuses null as the variable's value.
+        Err(CallError::Status { .. }) => return Ok(None),
+        evaluated => evaluated?.warnings,
+    };
+    let mut texts =
+        warnings.into_iter().map(|(Warning::Object { message } | Warning::Text(message))| message);
+    let unknown = texts.find(|text| text.starts_with("No variable found"));
+    Ok(unknown.map(|text| format!("the expression sees only `{name}`: {text}")))
 }
 
 /// Names what a negative assertion refers to, if that does not exist.

@@ -12,8 +12,9 @@ use serde_json::json;
 
 use super::actions::Driver;
 use super::broker::{Broker, Idle, Process};
-use super::cases::{self, Case};
 use super::failure::{Failure, listed};
+use super::instruction::{Action, Instruction};
+use super::project::ModelFile;
 use super::{command, select};
 use crate::error::CallError;
 use beegate_operations::Rest as _;
@@ -68,10 +69,19 @@ impl Workers {
         Ok(workers)
     }
 
-    /// Pauses the job types that a case names, so that no worker races with its mocks.
-    pub(super) async fn yield_to(&mut self, broker: &Broker, case: &Case) -> Result<(), CallError> {
-        let names = cases::names(&case.steps).into_iter().filter(|(field, _)| *field == "jobType");
-        let named = BTreeSet::from_iter(names.map(|(_, job_type)| job_type));
+    /// Pauses the job types that a case handles, so that no worker races with its steps.
+    pub(super) async fn yield_to(
+        &mut self,
+        broker: &Broker,
+        steps: &[Instruction],
+        models: &[&ModelFile],
+    ) -> Result<(), CallError> {
+        let actions = steps.iter().flat_map(|step| match step {
+            Instruction::Act(action) => std::slice::from_ref(action),
+            Instruction::Behavior(behavior) => &behavior.actions,
+            Instruction::Assert(_) => &[],
+        });
+        let named = BTreeSet::from_iter(actions.flat_map(|action| job_types(action, models)));
         for job_type in named.symmetric_difference(&self.paused) {
             let action = if named.contains(job_type) { "pause" } else { "resume" };
             let job_type = utf8_percent_encode(job_type, NON_ALPHANUMERIC);
@@ -129,6 +139,30 @@ impl Workers {
         let timeout = self.timeout;
         (since.elapsed() > timeout).then(|| format!("--worker-timeout {timeout:?} has passed"))
     }
+}
+
+/// The types of the jobs that an action may handle.
+fn job_types(action: &Action, models: &[&ModelFile]) -> Vec<String> {
+    let selector = match action {
+        Action::MockJobWorkerCompleteJob { job_type, .. }
+        | Action::MockJobWorkerThrowBpmnError { job_type, .. } => return vec![job_type.clone()],
+        Action::CompleteJob { job_selector, .. }
+        | Action::ThrowBpmnErrorFromJob { job_selector, .. } => job_selector,
+        Action::CompleteJobAdHocSubProcess(completion) => &completion.job_selector,
+        Action::CompleteJobUserTaskListener(completion) => &completion.job_selector,
+        _ => return Vec::new(),
+    };
+    if let Some(job_type) = &selector.job_type {
+        return vec![job_type.clone()];
+    }
+    models
+        .iter()
+        .flat_map(|file| &file.outline.processes)
+        .filter(|process| selector.process_definition_id.iter().all(|id| *id == process.id))
+        .flat_map(|process| &process.elements)
+        .filter(|element| selector.element_id.iter().all(|id| *id == element.id))
+        .filter_map(|element| element.job_type.clone())
+        .collect()
 }
 
 /// The job types that workers have polled or streamed.
