@@ -192,7 +192,12 @@ impl Cluster {
             let (_, body) = http_request("GET", rest, "/v2/topology", START_LIMIT)?;
             let topology: serde_json::Value = serde_json::from_str(&body)?;
             let brokers = topology["brokers"].as_array().map_or(0, Vec::len);
-            Ok(brokers == usize::from(self.shape.brokers))
+            // That is the view of the gateway in its process. A new gateway gets the broker's own.
+            let log = fs::read_to_string(self.broker_log(node))?;
+            let has_added =
+                |other| log.contains(&format!("cluster::member] event=member_added id={other} "));
+            let mut others = (0..self.shape.brokers).filter(|other| *other != node);
+            Ok(brokers == usize::from(self.shape.brokers) && others.all(has_added))
         };
         crate::until(&format!("broker {node} knows all brokers"), START_LIMIT, knows_all).map(drop)
     }
