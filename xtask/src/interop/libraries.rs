@@ -1,10 +1,10 @@
 //! The tours of Camunda's client libraries: Java (old and new), Go with zbctl, and Node.
 //!
-//! They are built in the cache and run in parallel; each uses its own process and job names.
+//! They are built in the cache; each uses its own process and job names.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
@@ -35,17 +35,8 @@ pub struct Libraries {
 
 struct Java {
     home: PathBuf,
-    /// Tour names and their build directories.
-    tours: Vec<(&'static str, PathBuf)>,
-    /// The tours of the older versions.
-    others: Vec<(&'static str, PathBuf)>,
-}
-
-/// A running tour.
-struct Running {
-    name: &'static str,
-    child: Child,
-    log: PathBuf,
+    /// The build directories of the tours.
+    tours: Vec<PathBuf>,
 }
 
 impl Libraries {
@@ -62,7 +53,7 @@ impl Libraries {
             for (name, module, version) in JAVA_VERSIONS {
                 let chosen = ["-pl", module, &format!("-Dlibrary.version={version}")];
                 let built = compiled(JAVA_FOLDER, name, &chosen, None)?;
-                java.others.push((name, built.join(module)));
+                java.tours.push(built.join(module));
             }
         }
         Ok(libraries)
@@ -73,40 +64,27 @@ impl Libraries {
         self.node.as_deref()
     }
 
-    /// Runs the tours in parallel, then those of the older versions. Tours guess keys, and with all
-    /// running at once they would hit each other's.
+    /// Runs the tours one after another. They guess the keys of incidents and user tasks, and would
+    /// otherwise hit each other's.
     pub fn run(&self, target: &Target) -> Result<()> {
-        let mut running = Vec::new();
-        if let Some(java) = &self.java {
-            running = java.start(&java.tours, target)?;
+        let mut commands = Vec::new();
+        if let Some(Java { home, tours }) = &self.java {
+            commands.extend(tours.iter().map(|folder| program(home, folder, "beegate.tour.Main")));
         }
         if let Some(folder) = &self.go {
             let mut command = Command::new(folder.join("go-client"));
             command.env("BEEGATE_TOUR_ZBCTL", folder.join("zbctl"));
-            running.push(Running::start("go-client", command, target)?);
+            commands.push(command);
         }
         if let Some(folder) = &self.node {
             let mut command = Command::new("node");
             command.arg(folder.join("main.js"));
-            running.push(Running::start("node-client", command, target)?);
+            commands.push(command);
         }
-        wait_for_all(running)?;
-        self.java.as_ref().map_or(Ok(()), |java| wait_for_all(java.start(&java.others, target)?))
-    }
-}
-
-/// Waits for every tour, even after one has failed.
-fn wait_for_all(running: Vec<Running>) -> Result<()> {
-    let results: Vec<_> = running.into_iter().map(Running::wait).collect();
-    results.into_iter().collect()
-}
-
-impl Java {
-    fn start(&self, tours: &[(&'static str, PathBuf)], target: &Target) -> Result<Vec<Running>> {
-        let start = |(name, folder): &(&'static str, PathBuf)| {
-            Running::start(name, program(&self.home, folder, "beegate.tour.Main"), target)
-        };
-        tours.iter().map(start).collect()
+        commands.iter_mut().try_for_each(|command| {
+            point(command, target);
+            run(command)
+        })
     }
 }
 
@@ -119,32 +97,6 @@ fn program(home: &Path, folder: &Path, class: &str) -> Command {
     command.arg("-Dorg.slf4j.simpleLogger.defaultLogLevel=error");
     command.arg("-cp").arg(path).arg(class);
     command
-}
-
-impl Running {
-    fn start(name: &'static str, mut command: Command, target: &Target) -> Result<Self> {
-        let log = cache()?.join(format!("interop-{name}.log"));
-        let out = File::create(&log).with_context(|| format!("cannot write {}", log.display()))?;
-        point(&mut command, target);
-        command.current_dir(root()).stdout(out.try_clone()?).stderr(out);
-        let child = command.spawn().with_context(|| format!("cannot run {command:?}"))?;
-        Ok(Self { name, child, log })
-    }
-
-    fn wait(mut self) -> Result<()> {
-        let status = self.child.wait()?;
-        print!("{}", fs::read_to_string(&self.log)?);
-        ensure!(status.success(), "the tour of {} exited with {status}", self.name);
-        Ok(())
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        // It still runs only if another tour failed to start. An error means that it has exited.
-        self.child.kill().ok();
-        self.child.wait().ok();
-    }
 }
 
 /// The Java home, if both Java and Maven are installed.
@@ -163,14 +115,14 @@ pub(super) fn java_and_maven() -> Result<Option<PathBuf>> {
 fn java() -> Result<Option<Java>> {
     let Some(home) = java_and_maven()? else { return Ok(None) };
     let built = compiled(JAVA_FOLDER, "java-client", &["-pl", &JAVA_MODULES.join(",")], None)?;
-    let tours = JAVA_MODULES.map(|module| (module, built.join(module)));
-    Ok(Some(Java { home, tours: tours.into(), others: Vec::new() }))
+    let tours = JAVA_MODULES.map(|module| built.join(module));
+    Ok(Some(Java { home, tours: tours.into() }))
 }
 
 /// The command that runs a class with the newest Java client, or `None` without Java or Maven.
 pub(super) fn newest_java(class: &str) -> Result<Option<Command>> {
-    let Some(Java { home, tours, .. }) = java()? else { return Ok(None) };
-    let (_, folder) = tours.last().context("no Java client")?;
+    let Some(Java { home, tours }) = java()? else { return Ok(None) };
+    let folder = tours.last().context("no Java client")?;
     Ok(Some(program(&home, folder, class)))
 }
 

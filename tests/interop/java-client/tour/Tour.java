@@ -140,7 +140,7 @@ final class Tour {
       command.send().join();
       throw new AssertionError(what + ": it was not rejected");
     } catch (RuntimeException error) {
-      found = told(error);
+      found = messageOf(error);
     }
     String code = (onRest ? Integer.toString(refusal.rest) : refusal.grpc.toString()) + " ";
     if (!found.startsWith(code) || !found.contains(words)) {
@@ -150,7 +150,7 @@ final class Tour {
   }
 
   /** The gateway's error message. Over REST, the 8.5 library wraps its exception. */
-  private static String told(RuntimeException thrown) {
+  private static String messageOf(RuntimeException thrown) {
     var error = thrown instanceof CompletionException ? thrown.getCause() : thrown;
     if (error instanceof ClientStatusException status) {
       return status.getStatusCode() + " " + status.getStatus().getDescription();
@@ -183,8 +183,8 @@ final class Tour {
         if (error.getStatusCode() != Refusal.NOT_FOUND.grpc) {
           throw error;
         }
-      } catch (ProblemException error) {
-        if (error.code() != Refusal.NOT_FOUND.rest) {
+      } catch (ProblemException | CompletionException error) {
+        if (!messageOf(error).startsWith(Refusal.NOT_FOUND.rest + " ")) {
           throw error;
         }
       }
