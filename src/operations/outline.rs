@@ -92,6 +92,7 @@ pub struct Element {
 #[derive(Debug, Default)]
 pub struct Decision {
     pub id: String,
+    pub name: Option<String>,
     /// A literal expression.
     pub expression: Option<String>,
     /// The input expressions of a table.
@@ -194,6 +195,7 @@ impl Outline {
         let texts = |node, path| Vec::from_iter(below(node, path).map(|part| text(part, "text")));
         self.decisions.push(Decision {
             id: id(xml),
+            name: attribute(xml, "name"),
             expression: texts(xml, "literalExpression").pop(),
             inputs: texts(xml, "decisionTable/input/inputExpression"),
             rules: below(xml, "decisionTable/rule").map(|rule| texts(rule, "inputEntry")).collect(),

@@ -29,6 +29,8 @@ fn each_warning_is_in_every_report_and_fails_a_strict_run() {
     };
     let message = json!({"messageSelector": {"messageName": "m"}, "state": "IS_NOT_WAITING"});
     let active = assertion("PROCESS_INSTANCE", json!({"state": "IS_ACTIVE"}));
+    let mut by_name = decided(1, "notMatchedRules", json!([5]));
+    by_name[1]["decisionSelector"] = json!({"decisionDefinitionName": "Order fee"});
     let expected = [
         ("no element `setp`; did you mean step?", never(json!([{"elementId": "setp"}]))),
         ("no element `to-step`", never(json!([{"elementId": "to-step"}]))),
@@ -37,6 +39,7 @@ fn each_warning_is_in_every_report_and_fails_a_strict_run() {
         ("`varaibles` is ignored", asserted("VARIABLES", json!({"varaibles": {"a": 1}}))),
         ("`output: null` is ignored", decided(1, "output", Value::Null)),
         ("no rule 4", decided(1, "notMatchedRules", json!([4]))),
+        ("no rule 5", by_name),
         ("UNIQUE", decided(100, "matchedRules", json!([1]))),
         ("no assertion", vec![]),
         ("an incident is left open at `step`", vec![create("stuck")]),

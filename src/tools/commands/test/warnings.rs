@@ -154,9 +154,13 @@ fn unknown_name(assertion: &Assertion, models: &[&ModelFile]) -> Option<String> 
             missing(&id.1, "message", &message_selector.message_name, &Vec::from_iter(messages))
         }
         Assertion::Decision(expected) => {
-            let id = expected.decision_selector.decision_definition_id.as_ref()?;
-            let table =
-                outlines.flat_map(|outline| &outline.decisions).find(|table| table.id == *id)?;
+            let selector = &expected.decision_selector;
+            let mut tables = outlines.flat_map(|outline| &outline.decisions);
+            let table = tables.find(|table| match &selector.decision_definition_id {
+                Some(id) => table.id == *id,
+                None => table.name == selector.decision_definition_name,
+            })?;
+            let id = &table.id;
             let rule = expected.not_matched_rules.iter().max()?;
             (rule.get() > table.rules.len()).then(|| format!("`{id}` has no rule {rule}"))
         }
