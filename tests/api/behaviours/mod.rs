@@ -132,7 +132,10 @@ async fn mismatch(to: SocketAddr, row: &str, keys: &mut Keys) -> Option<String> 
     }
 }
 
-async fn check(table: &str, configure: fn(&mut Config)) {
+/// Reads the table at run time, so that a new row needs no compilation.
+async fn check(file: &str, configure: fn(&mut Config)) {
+    let path = format!("{}/tests/api/behaviours/{file}", env!("CARGO_MANIFEST_DIR"));
+    let table = std::fs::read_to_string(path).expect("the table");
     let configure = |config: &mut Config| {
         config.broker.partitions = 3;
         config.broker.camunda_version = CamundaVersion::V8_10;
@@ -151,54 +154,54 @@ async fn check(table: &str, configure: fn(&mut Config)) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn identities_are_those_of_camunda() {
-    check(include_str!("identities.txt"), |_| ()).await;
+    check("identities.txt", |_| ()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn batches_are_those_of_camunda() {
-    check(include_str!("batches.txt"), |_| ()).await;
+    check("batches.txt", |_| ()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn searches_are_those_of_camunda() {
-    check(include_str!("searches.txt"), |_| ()).await;
+    check("searches.txt", |_| ()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn decisions_are_those_of_camunda() {
-    check(include_str!("decisions.txt"), |_| ()).await;
+    check("decisions.txt", |_| ()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn statistics_are_those_of_camunda() {
-    check(include_str!("statistics.txt"), |_| ()).await;
+    check("statistics.txt", |_| ()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waits_are_those_of_camunda() {
     // Subscriptions and signals reach other partitions only after the response.
-    check(include_str!("waits.txt"), |config| config.broker.partitions = 1).await;
+    check("waits.txt", |config| config.broker.partitions = 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn variables_are_those_of_camunda() {
-    check(include_str!("variables.txt"), |_| ()).await;
+    check("variables.txt", |_| ()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn definitions_are_those_of_camunda() {
     // A deletion reaches other partitions only after the response.
-    check(include_str!("definitions.txt"), |config| config.broker.partitions = 1).await;
+    check("definitions.txt", |config| config.broker.partitions = 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn documents_are_those_of_camunda() {
-    check(include_str!("documents.txt"), |_| ()).await;
+    check("documents.txt", |_| ()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_options_reach_the_engine() {
-    check(include_str!("options.txt"), |config| {
+    check("options.txt", |config| {
         config.broker.input_mappings = MappingMode::Ordered;
         config.broker.unique_business_ids = true;
     })
@@ -207,5 +210,5 @@ async fn the_options_reach_the_engine() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn agents_are_those_of_camunda() {
-    check(include_str!("agents.txt"), |_| ()).await;
+    check("agents.txt", |_| ()).await;
 }

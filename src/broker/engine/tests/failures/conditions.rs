@@ -1,5 +1,4 @@
-//! Executes `incidents.txt`, `rejections.txt`, `validation.txt` and `behaviours.txt`. The first
-//! describes their format.
+//! Executes the tables of commands and their outcomes. `incidents.txt` describes their format.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -308,26 +307,20 @@ fn check(row: &Block) {
     }
 }
 
-fn check_table(table: &'static str) {
-    check_all(blocks(table).into_iter().map(|row| (row.heading.to_owned(), row)), check);
+/// Reads the table at run time, so that a new row needs no compilation.
+fn check_table(name: &str) {
+    let path = format!("{}/tests/failures/{name}.txt", env!("CARGO_MANIFEST_DIR"));
+    let rows = blocks(std::fs::read_to_string(path).expect("the table").leak());
+    check_all(rows.into_iter().map(|row| (row.heading.to_owned(), row)), check);
 }
 
-#[test]
-fn incidents_are_those_of_camunda() {
-    check_table(include_str!("incidents.txt"));
+macro_rules! tables {
+    ($($name:ident),*) => {$(
+        #[test]
+        fn $name() {
+            check_table(stringify!($name));
+        }
+    )*};
 }
 
-#[test]
-fn rejections_are_those_of_camunda() {
-    check_table(include_str!("rejections.txt"));
-}
-
-#[test]
-fn models_are_validated_as_in_camunda() {
-    check_table(include_str!("validation.txt"));
-}
-
-#[test]
-fn behaviours_are_those_of_camunda() {
-    check_table(include_str!("behaviours.txt"));
-}
+tables!(incidents, rejections, validation, behaviours, instances, deployments, agents, variables);
