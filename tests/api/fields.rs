@@ -87,7 +87,7 @@ async fn every_grpc_field_reaches_the_broker_or_is_refused_by_name() {
 /// The walk encodes requests with beegate's proto, so that has to equal the official one.
 #[test]
 fn the_proto_has_every_rpc_field_and_constant_of_the_official_one() {
-    let (table, service) = (Table::grpc(), walk::service());
+    let (table, service) = (Table::grpc(), crate::grpc::service());
     let rpcs = service.methods().map(|rpc| {
         let messages = json!({ "request": rpc.input().name(), "response": rpc.output().name() });
         (rpc.name().to_owned(), messages)

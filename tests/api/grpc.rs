@@ -6,6 +6,7 @@ mod fleet;
 mod options;
 mod recorded;
 
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use base64::Engine as _;
@@ -19,7 +20,7 @@ use beegate::wire::Address;
 use bytes::{Buf, BufMut, Bytes};
 use harness::{TEST_TIMEOUT, eventually};
 use prost::Message as _;
-use prost_reflect::{DescriptorPool, DynamicMessage};
+use prost_reflect::{DescriptorPool, DynamicMessage, ServiceDescriptor};
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 use tonic::codec::{Codec, CompressionEncoding, DecodeBuf, Decoder, EncodeBuf, Encoder};
@@ -143,12 +144,17 @@ fn without_newer_fields(value: &mut Value) {
     }
 }
 
+/// The description of the gateway's rpcs.
+pub fn service() -> ServiceDescriptor {
+    static POOL: LazyLock<DescriptorPool> =
+        LazyLock::new(|| DescriptorPool::decode(pb::FILE_DESCRIPTOR_SET).expect("descriptors"));
+    POOL.get_service_by_name("gateway_protocol.Gateway").expect("the service")
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_recorded_call_gets_its_recorded_response() {
     let stage = stage(|config| config.cluster.leader_wait = Duration::ZERO).await;
-    let file = beegate::api::grpc::proto::FILE_DESCRIPTOR_SET;
-    let pool = DescriptorPool::decode(file).unwrap();
-    let service = pool.get_service_by_name("gateway_protocol.Gateway").unwrap();
+    let service = service();
     let mut rpcs = std::collections::BTreeSet::new();
     for exchange in exchanges() {
         let name = exchange["name"].as_str().unwrap();

@@ -166,7 +166,7 @@ fn metrics_are_well_formed_and_count_requests() {
 
 /// A metric with a client-controlled label, the job type. The JVM gateway has it too.
 const POLLS: &str = "zeebe_long_polling_queued_current";
-/// The prefixes of the only others. `tests/workers` checks their limits.
+/// The prefixes of the only others. `tests/operations/jobs` checks their limits.
 const WORKERS: [&str; 2] = ["beegate_worker_", "beegate_job_type_"];
 
 #[test]

@@ -49,10 +49,11 @@ fn binary() -> PathBuf {
     test.ancestors().nth(2).expect("the profile directory").join("beegate")
 }
 
-/// A command for the binary, with an empty environment.
+/// A command for the binary, with an empty environment and without the machine's certificate
+/// authorities, which take longer to read than most commands take to run.
 pub fn beegate() -> Command {
     let mut command = Command::new(binary());
-    command.env_clear();
+    command.env_clear().env("SSL_CERT_FILE", "/dev/null");
     command
 }
 

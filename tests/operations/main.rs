@@ -13,6 +13,7 @@ mod explanations;
 mod exposition;
 mod idle;
 mod installation;
+mod jobs;
 mod jvm_metrics;
 mod large_payloads;
 mod library;

@@ -248,7 +248,8 @@ async fn header_bombs_are_not_expanded() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn incomplete_requests_time_out() {
-    let process = Process::start(&["abuse.header_timeout=500ms", "abuse.body_timeout=1s"]).await;
+    let settings = ["abuse.header_timeout=500ms", "abuse.body_timeout=1s"];
+    let process = Process::start(&settings).await;
     let prefixes: [&[u8]; 4] = [
         b"",
         &PREFACE[..10],
@@ -256,14 +257,16 @@ async fn incomplete_requests_time_out() {
         &[PREFACE, &frame(SETTINGS, 0, 0, &[]), &frame(HEADERS, 0, 1, &headers("Topology"))]
             .concat(),
     ];
-    for prefix in prefixes {
+    futures::future::join_all(prefixes.map(async |prefix| {
+        let process = Process::start(&settings).await;
         attack(&process, &["slow_headers"], || async {
             let mut raw = Raw::connect(&process.grpc).await;
             raw.send(prefix).await;
             raw.ended().await
         })
         .await;
-    }
+    }))
+    .await;
     // If the body never arrives, only the call fails and the connection stays open.
     let mut raw = Raw::greeted(&process.grpc).await;
     raw.send(&frame(HEADERS, END_HEADERS, 1, &headers("CreateProcessInstance"))).await;

@@ -59,7 +59,7 @@ async fn frame_floods_close_the_connection() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn incomplete_requests_time_out() {
-    let settings = ["abuse.header_timeout=500ms", "abuse.body_timeout=1s", "limits.connections=8"];
+    let settings = ["abuse.header_timeout=500ms", "abuse.body_timeout=1s", "limits.connections=4"];
     let process = Process::start(&settings).await;
     // A silent client occupies a connection slot only until the timeout.
     let prefixes: [&[u8]; 5] = [
@@ -69,14 +69,16 @@ async fn incomplete_requests_time_out() {
         &[PREFACE, &frame(SETTINGS, 0, 0, &[]), &frame(HEADERS, 0, 1, &get(TOPOLOGY))].concat(),
         b"GET /v2/topology HT",
     ];
-    for prefix in prefixes {
+    futures::future::join_all(prefixes.map(async |prefix| {
+        let process = Process::start(&settings).await;
         attack_on("rest", &process, &["slow_headers"], || async {
             let mut raw = Raw::connect(&process.rest).await;
             raw.send(prefix).await;
             raw.ended().await
         })
         .await;
-    }
+    }))
+    .await;
     // A slow body is counted against the request, not the connection.
     let counted = process.metric(&series("rest", "slow_headers")).await;
     let mut raw = Raw::connect(&process.rest).await;

@@ -1,17 +1,17 @@
 //! A gateway with its embedded broker, started from a configuration file, and clients of both APIs.
 
 use beegate::actors::gateway::Gateway;
-use beegate::api::grpc::proto::FILE_DESCRIPTOR_SET;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use beegate::broker::{self, BrokerHandle};
 use beegate::config::{Config, Layers};
 use harness::{TEST_TIMEOUT, eventually, ports, soon};
 use prost::Message as _;
-use prost_reflect::{DescriptorPool, DynamicMessage, ServiceDescriptor};
+use prost_reflect::DynamicMessage;
 use serde_json::{Value, json};
 use tonic::{Code, Status, Streaming};
 
 use crate::grpc::Raw;
+pub use crate::grpc::service;
 use crate::http::Request;
 use crate::setup::{self, Frontends, StopOnDrop};
 use beegate::api::grpc::proto as pb;
@@ -47,11 +47,6 @@ pub fn load(text: &str) -> Config {
     config.idempotency.enabled = loaded.idempotency.enabled;
     config.rest.reads_from = loaded.rest.reads_from;
     config
-}
-
-pub fn service() -> ServiceDescriptor {
-    let pool = DescriptorPool::decode(FILE_DESCRIPTOR_SET).expect("descriptors");
-    pool.get_service_by_name("gateway_protocol.Gateway").expect("the service")
 }
 
 /// A gateway and its frontends.

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use beegate::api::grpc::proto::FILE_DESCRIPTOR_SET;
 use harness::{eventually, soon};
 use prost::Message as _;
-use prost_reflect::{DescriptorPool, DynamicMessage, ServiceDescriptor};
+use prost_reflect::DynamicMessage;
 use serde_json::{Value, json};
 use tonic::Code;
 
@@ -49,7 +48,7 @@ pub async fn rest(cluster: &Cluster) -> Report {
 }
 
 pub async fn grpc(cluster: &Cluster) -> Report {
-    let (table, service) = (Table::grpc(), service());
+    let (table, service) = (Table::grpc(), crate::grpc::service());
     let mut client = tonic::client::Grpc::new(cluster.frontends.channel().await);
     let send = async |name: &str, body: &Value| {
         let method = service.methods().find(|method| method.name() == name).expect("an rpc");
@@ -82,11 +81,6 @@ pub async fn grpc(cluster: &Cluster) -> Report {
         }
     };
     walk(cluster, &table, send).await
-}
-
-pub fn service() -> ServiceDescriptor {
-    let pool = DescriptorPool::decode(FILE_DESCRIPTOR_SET).unwrap();
-    pool.get_service_by_name("gateway_protocol.Gateway").unwrap()
 }
 
 /// Some fields override others, so a value must arrive in one round, not in all. A field that is

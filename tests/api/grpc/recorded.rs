@@ -2,17 +2,12 @@
 //! tenant and version rules of every rpc.
 
 use beegate::model::ClusterView;
-use prost_reflect::{MethodDescriptor, ServiceDescriptor};
+use prost_reflect::MethodDescriptor;
 use serde_json::json;
 
 use super::*;
 
 const SOME_KEY: &str = "2251799813685249";
-
-fn service() -> ServiceDescriptor {
-    let pool = DescriptorPool::decode(pb::FILE_DESCRIPTOR_SET).unwrap();
-    pool.get_service_by_name("gateway_protocol.Gateway").unwrap()
-}
 
 fn method(rpc: &str) -> MethodDescriptor {
     service().methods().find(|method| method.name() == rpc).expect(rpc)

@@ -5,9 +5,8 @@ use std::fs;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use beegate::api::grpc::proto as pb;
 use prost::Message as _;
-use prost_reflect::{DescriptorPool, DynamicMessage, SerializeOptions};
+use prost_reflect::{DynamicMessage, SerializeOptions};
 
 use harness::TEST_TIMEOUT;
 
@@ -190,8 +189,7 @@ fn rest_responds_exactly_as_recorded() {
 
 /// The messages of a call, and its final status.
 async fn call(fixture: &Fixture, step: &Value) -> (Vec<Value>, Status) {
-    let pool = DescriptorPool::decode(pb::FILE_DESCRIPTOR_SET).expect("descriptors");
-    let service = pool.get_service_by_name("gateway_protocol.Gateway").expect("the service");
+    let service = crate::grpc::service();
     let rpc = step["rpc"].as_str().expect("an rpc");
     let method = service.methods().find(|method| method.name() == rpc).expect("known");
     let mut request = step["request"].clone();

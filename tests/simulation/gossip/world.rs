@@ -53,7 +53,7 @@ pub struct Node {
     generation: u32,
     properties: Properties,
     /// The start time and highest incarnation that it has seen for each other member.
-    seen: BTreeMap<MemberId, (Millis, i64)>,
+    seen: Vec<Option<(Millis, i64)>>,
     /// Requests that it has not responded to yet.
     pending: BTreeMap<ReplyToken, (usize, u32, RequestToken, Millis)>,
 }
@@ -66,7 +66,6 @@ pub struct World {
     pub config: SwimConfig,
     pub rng: StdRng,
     seed: u64,
-    index: BTreeMap<MemberId, usize>,
     contact_points: Vec<Address>,
     packets: BTreeMap<(Millis, u64), Packet>,
     next_number: u64,
@@ -77,6 +76,10 @@ pub struct World {
     pub removals: usize,
     /// Suspicions by any member since the counter was reset.
     pub suspicions: usize,
+}
+
+fn number(member: &MemberId) -> usize {
+    member.as_str().parse().expect("the number of a node")
 }
 
 impl World {
@@ -91,7 +94,7 @@ impl World {
             events: None,
             generation: 0,
             properties: Properties::new(),
-            seen: BTreeMap::new(),
+            seen: vec![None; size],
             pending: BTreeMap::new(),
         };
         Self {
@@ -101,7 +104,6 @@ impl World {
             config: SwimConfig::default(),
             rng: StdRng::seed_from_u64(seed),
             seed,
-            index: (0..size).map(|n| (MemberId::new(n.to_string()), n)).collect(),
             contact_points: (0..size.min(3)).map(address).collect(),
             packets: BTreeMap::new(),
             next_number: 0,
@@ -162,7 +164,7 @@ impl World {
     pub fn stop(&mut self, n: usize) {
         let node = &mut self.nodes[n];
         node.swim = None;
-        node.seen.clear();
+        node.seen.fill(None);
         node.pending.clear();
         self.record(format!("{} stop {n}", self.now.0));
     }
@@ -326,7 +328,7 @@ impl World {
         self.removals += usize::from(what == "removed");
         self.suspicions += usize::from(member.state == Some(MemberState::Suspect));
         if what == "removed" {
-            self.nodes[n].seen.remove(&member.id);
+            self.nodes[n].seen[number(&member.id)] = None;
         }
         self.record(format!(
             "{} {n} sees {} {what} {:?} {}",
@@ -338,17 +340,17 @@ impl World {
     fn check(&mut self, n: usize) {
         let Some(swim) = &self.nodes[n].swim else { return };
         let mut problem = None;
-        let mut seen = BTreeMap::new();
+        let mut seen = vec![None; self.nodes.len()];
         for known in swim.members() {
             let member = &known.member;
             let now = (member.timestamp, member.incarnation);
-            let before = self.nodes[n].seen.get(&member.id).copied().unwrap_or(now);
+            let subject = number(&member.id);
+            let before = self.nodes[n].seen[subject].unwrap_or(now);
             if now.0 == before.0 && now.1 < before.1 {
                 problem = Some(format!("{n} sees the incarnation of {} fall", member.id));
             }
-            seen.insert(member.id.clone(), now);
-            let subject = self.index.get(&member.id).map(|n| &self.nodes[*n]);
-            let truth = subject.and_then(|node| node.swim.as_ref()).map(Swim::own);
+            seen[subject] = Some(now);
+            let truth = self.nodes[subject].swim.as_ref().map(Swim::own);
             if truth.is_some_and(|truth| member.incarnation > truth.incarnation) {
                 problem = Some(format!("{n} holds {} ahead of itself", member.id));
             }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
+use std::sync::LazyLock;
 
 use actix_web::http::Method;
 use actix_web::http::header::{self, HeaderMap, HeaderValue};
@@ -12,8 +13,9 @@ use super::super::endpoint::{Action, Body, Endpoint};
 use super::super::router::Router;
 use super::super::v2::ENDPOINTS;
 
-fn document() -> Value {
-    super::document::generate("")
+fn document() -> &'static Value {
+    static DOCUMENT: LazyLock<Value> = LazyLock::new(|| super::document::generate(""));
+    &DOCUMENT
 }
 
 /// Resolves a `$ref`; returns any other value unchanged.
@@ -33,7 +35,7 @@ fn ids_are_unique_and_every_body_has_a_schema() {
     let document = document();
     let mut ids = BTreeSet::new();
     for endpoint in ENDPOINTS {
-        let described = operation(&document, endpoint);
+        let described = operation(document, endpoint);
         assert!(described.is_object(), "{} {}", endpoint.method, endpoint.path);
         let id = described["operationId"].as_str().expect("an id");
         assert!(ids.insert(id.to_owned()), "{id} is a duplicate");
@@ -77,7 +79,7 @@ fn every_reference_resolves() {
         }
     }
     let document = document();
-    check(&document, &document);
+    check(document, document);
 }
 
 /// Fails unless every field of `value` is in the schema.
@@ -111,18 +113,18 @@ fn check_fields(document: &Value, schema: &Value, value: &Value, at: &str) {
 /// Fails unless the document describes this response of an endpoint.
 pub(in crate::http) fn check_response(endpoint: &Endpoint, status: u64, body: &Value) {
     let document = document();
-    let described = operation(&document, endpoint);
+    let described = operation(document, endpoint);
     let id = described["operationId"].as_str().expect("an operation");
     let response = &described["responses"][status.to_string()];
     assert!(!response.is_null(), "{id} has no response {status}");
-    let contents = resolved(&document, response)["content"].as_object();
+    let contents = resolved(document, response)["content"].as_object();
     let contents = contents.unwrap_or_else(|| panic!("{id} has no body for {status}"));
     let kind = match (body["timestamp"].is_string(), body["type"] == "about:blank") {
         (false, true) => "application/problem+json",
         _ => "application/json",
     };
     let schema = &contents.get(kind).unwrap_or_else(|| panic!("{id} {status} {kind}"))["schema"];
-    check_fields(&document, schema, body, &format!("{id} {status}"));
+    check_fields(document, schema, body, &format!("{id} {status}"));
 }
 
 fn headers(kind: &'static str) -> HeaderMap {

@@ -393,9 +393,10 @@ proptest! {
         cluster.deploy(&everything());
         let mut client =
             Client { cluster, jobs: Vec::new(), instances: Vec::new(), held: Vec::new() };
+        let mut followers = client.cluster.followers();
         for action in actions {
             client.perform(action);
-            client.cluster.check_replay();
+            client.cluster.check_followers(&mut followers);
         }
         client.cluster.check_restart();
         client.wind_down();

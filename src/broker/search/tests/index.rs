@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use rusqlite::Connection;
+use rusqlite::config::DbConfig;
 use serde_json::Value as Json;
 
 use crate::search::query::Condition;
@@ -32,6 +33,8 @@ impl Index {
         let database = EMPTY.with_borrow_mut(Vec::pop).unwrap_or_else(|| {
             let database = Connection::open_in_memory().unwrap();
             schema::prepare(&database).unwrap().unwrap();
+            // Otherwise SQLite plans a cached statement again for each set of values.
+            database.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true).unwrap();
             Rc::new(database)
         });
         database.execute_batch("BEGIN").unwrap();

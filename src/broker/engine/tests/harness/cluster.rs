@@ -231,10 +231,21 @@ impl Cluster {
 
     /// Replays all events into fresh engines and compares.
     pub fn check_replay(&self) {
-        for (engine, log) in self.engines.iter().zip(&self.logs) {
-            let mut replayed = Engine::new(engine.config.clone());
-            log.iter().for_each(|batch| replayed.replay(batch.clone()));
-            assert!(replayed.state == engine.state, "replaying the history gives another state");
+        self.check_followers(&mut self.followers());
+    }
+
+    /// A new engine for each partition, with the number of batches that it has replayed.
+    pub fn followers(&self) -> Vec<(Engine, usize)> {
+        self.engines.iter().map(|engine| (Engine::new(engine.config.clone()), 0)).collect()
+    }
+
+    /// Like [`Self::check_replay`], but replays only what the followers lack.
+    pub fn check_followers(&self, followers: &mut [(Engine, usize)]) {
+        let partitions = self.engines.iter().zip(&self.logs);
+        for ((engine, log), (follower, replayed)) in partitions.zip(followers) {
+            log[*replayed..].iter().for_each(|batch| follower.replay(batch.clone()));
+            *replayed = log.len();
+            assert!(follower.state == engine.state, "replaying the history gives another state");
         }
     }
 

@@ -4,7 +4,7 @@ use beegate::api::grpc::proto as pb;
 use harness::process::{Process, complete};
 use serde_json::json;
 
-use crate::support::{Worker, connected, create, get, poll, registered, send, stream, until};
+use super::support::{Worker, connected, create, get, poll, registered, send, stream, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn workers_are_listed_with_their_clients_and_jobs_and_stay_after_they_leave() {

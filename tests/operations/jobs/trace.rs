@@ -4,7 +4,7 @@ use beegate::api::grpc::proto as pb;
 use harness::process::{Process, creation};
 use serde_json::{Value, json};
 
-use crate::support::{Worker, poll};
+use super::support::{Worker, poll};
 
 /// The example of the W3C recommendation.
 const TRACEPARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";

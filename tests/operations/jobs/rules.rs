@@ -5,7 +5,7 @@ use harness::process::{Process, creation};
 use harness::{Retry, eventually};
 use serde_json::{Value, json};
 
-use crate::support::{
+use super::support::{
     DEPLOYED, QUIET, Worker, change, connected, create, get, poll, registered, send, stream, until,
 };
 
@@ -85,7 +85,7 @@ async fn a_tenants_pause_leaves_the_other_tenants_of_a_worker_alone() {
     change(&gateway, "POST", "one-task-job/pause?tenant=a", json!({})).await;
     let mut client = gateway.client().await;
     for tenant_id in tenant_ids {
-        let content = include_bytes!("../interop/resources/one_task.bpmn").as_slice().into();
+        let content = include_bytes!("../../interop/resources/one_task.bpmn").as_slice().into();
         let resources = vec![pb::Resource { name: "one.bpmn".to_owned(), content }];
         let deployment = pb::DeployResourceRequest { resources, tenant_id: tenant_id.clone() };
         client.deploy_resource(deployment).await.unwrap();

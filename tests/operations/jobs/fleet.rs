@@ -7,7 +7,7 @@ use harness::eventually;
 use harness::process::{Broker, Process, complete};
 use serde_json::{Value, json};
 
-use crate::support::{
+use super::support::{
     DEPLOYED, QUIET, Worker, change, connected, create, get, poll, send, stream, until,
 };
 

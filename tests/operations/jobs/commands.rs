@@ -2,7 +2,7 @@
 
 use harness::process::{Process, address, beegate, run};
 
-use crate::support::{Worker, connected, stream};
+use super::support::{Worker, connected, stream};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_list_workers_as_plain_text_and_change_rules() {

@@ -7,7 +7,7 @@ use harness::mock::{self, Request, Response};
 use harness::process::{Process, complete, creation, take};
 use serde_json::{Value, json};
 
-use crate::support::{DEPLOYED, change, create, get, send, until};
+use super::support::{DEPLOYED, change, create, get, send, until};
 
 const FAST: &str = "[workers.backlog]\ninterval = \"50ms\"";
 

@@ -9,7 +9,7 @@ use harness::process::Process;
 use serde_json::json;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::support::{DEPLOYED, QUIET, Worker, change, create, registered, send, stream, until};
+use super::support::{DEPLOYED, QUIET, Worker, change, create, registered, send, stream, until};
 
 /// A streaming worker that reads its jobs and leaves their completion to the test.
 pub struct Holder {

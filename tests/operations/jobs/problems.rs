@@ -10,7 +10,7 @@ use harness::mock::{self, Response};
 use harness::process::{Broker, Process, address, beegate, run, take};
 use serde_json::{Value, json};
 
-use crate::support::{Worker, change, create, get, poll, send, until};
+use super::support::{Worker, change, create, get, poll, send, until};
 
 fn find<'a>(body: &'a Value, kind: &str) -> Option<&'a Value> {
     body["problems"].as_array().unwrap().iter().find(|problem| problem["kind"] == kind)
