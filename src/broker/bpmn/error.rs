@@ -48,7 +48,7 @@ impl From<beegate_xml::XmlError> for BpmnError {
 /// The finding for an attribute with invalid FEEL.
 pub(crate) fn unparsable(text: &str, error: &FeelError) -> String {
     let excerpt: String = text.trim().trim_start_matches('=').trim().chars().take(200).collect();
-    format!("Failed to parse expression '{excerpt}': {error}")
+    format!("failed to parse expression '{excerpt}': {error}")
 }
 
 /// The finding for static text where an expression is required.

@@ -51,8 +51,8 @@ fn invalid_models() -> Vec<(String, &'static [&'static str])> {
         (FILE.into(), &["DOCTYPE is disallowed."]),
         (unsupported, &["- Element: mine"]),
         (unexecutable, &["Must contain at least one executable process"]),
-        (condition("x", "=a &gt; &gt; 1"), &["- Element: f2", "Failed to parse expression"]),
-        (condition("x", &"=(".repeat(20_000)), &["- Element: f2", "Failed to parse expression"]),
+        (condition("x", "=a &gt; &gt; 1"), &["- Element: f2", "failed to parse expression"]),
+        (condition("x", &"=(".repeat(20_000)), &["- Element: f2", "failed to parse expression"]),
     ]
 }
 

@@ -100,6 +100,19 @@ pub enum Timer {
     Cycle(Expression),
 }
 
+impl Timer {
+    /// The reason for rejecting a deployment because the timer's expression has this problem.
+    #[must_use]
+    pub fn rejection(&self, problem: impl std::fmt::Display) -> String {
+        let kind = match self {
+            Self::Duration(_) => "duration",
+            Self::Date(_) => "date",
+            Self::Cycle(_) => "cycle",
+        };
+        format!("Invalid timer {kind} expression ({problem})")
+    }
+}
+
 impl Trigger {
     /// The event type's name in records.
     #[must_use]

@@ -197,11 +197,7 @@ fn condition(
     definition: Node<'_, '_>,
 ) -> Option<Condition> {
     let text = definition.bpmn_children("condition").next().and_then(|condition| condition.text());
-    let Some(text) = text.map(str::trim).filter(|text| !text.is_empty()) else {
-        reader.findings.add(&definition.path(), "Must have a condition");
-        return None;
-    };
-    let expression = reader.dynamic(node.label(), text)?;
+    let expression = reader.dynamic(node.label(), text.unwrap_or_default().trim())?;
     let filter = definition.extensions().find(|e| e.tag_name().name() == "conditionalFilter");
     let events = filter.and_then(|filter| filter.filled("variableEvents"));
     let wanted = |event: &str| events.is_none_or(|events| events.contains(event));
@@ -411,7 +407,7 @@ fn timer(
     let expression = reader.expression(node.label(), text)?;
     let (timer, error) = timer_of(name, expression);
     if let Some(error) = error {
-        reader.findings.add(node.label(), format!("Invalid timer expression: {error}"));
+        reader.findings.add(node.label(), timer.rejection(error));
     }
     Some(timer)
 }

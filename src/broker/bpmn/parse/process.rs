@@ -187,7 +187,7 @@ impl<'r, 'a, 'input> Reader<'r, 'a, 'input> {
             self.findings.add(flow, "The condition must not be empty");
             return None;
         }
-        self.dynamic(flow, text)
+        self.dynamic(&format!("{flow} > conditionExpression"), text)
     }
 
     fn elements(

@@ -173,8 +173,8 @@ fn every_finding_is_reported() {
     insta::assert_snapshot!(text, @r"
 - Element: f1
     - ERROR: Attribute 'targetRef' refers to 'missing', which does not exist
-- Element: f2
-    - ERROR: Failed to parse expression 'a >': expected an expression, found the end of the expression at column 4
+- Element: f2 > conditionExpression
+    - ERROR: failed to parse expression 'a >': expected an expression, found the end of the expression at column 4
 - Element: g
     - ERROR: The default flow 'nope' does not exist
 - Element: t > extensionElements > taskDefinition
@@ -182,7 +182,7 @@ fn every_finding_is_reported() {
 - Element: c
     - ERROR: Must have exactly one 'zeebe:calledElement' extension element
 - Element: w
-    - ERROR: Invalid timer expression: '10s' is not a duration of the form 'PnYnMnDTnHnMnS'
+    - ERROR: Invalid timer duration expression ('10s' is not a duration of the form 'PnYnMnDTnHnMnS')
 - Element: lost
     - ERROR: Must be attached to an activity
 - Element: end
@@ -199,7 +199,7 @@ fn a_condition_is_an_expression() {
     );
     assert_eq!(
         text,
-        "- Element: fa\n    - ERROR: Expected expression but found static value 'paid'. An expression must start with '=' (e.g. '=paid').\n"
+        "- Element: fa > conditionExpression\n    - ERROR: Expected expression but found static value 'paid'. An expression must start with '=' (e.g. '=paid').\n"
     );
 }
 

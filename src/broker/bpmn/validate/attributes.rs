@@ -158,15 +158,25 @@ fn form(node: Node<'_, '_>, report: Report<'_>) {
     }
 }
 
+fn priority(text: &str) -> Option<String> {
+    if text.is_empty() || text.trim_start().starts_with('=') {
+        return None;
+    }
+    Some(match text.trim().parse::<i32>() {
+        Ok(0..=100) => return None,
+        Ok(_) => format!("Priority must be a number between 0 and 100, but was '{text}'."),
+        Err(_) => format!(
+            "Expected static value to be a valid Number between 0 and 100, but found '{text}'."
+        ),
+    })
+}
+
 /// Checks attributes whose value is not an expression.
 fn static_values(node: Node<'_, '_>, report: Report<'_>) {
     let fixed = |name| node.filled(name).filter(|text| !text.trim_start().starts_with('='));
     match node.tag_name().name() {
         "priorityDefinition" => {
-            let is_valid = |text: &&str| text.trim().parse().is_ok_and(|it: u8| it <= 100);
-            if let Some(text) = fixed("priority").filter(|text| !is_valid(text)) {
-                report(format!("Priority must be a number between 0 and 100, but was '{text}'."));
-            }
+            node.attribute("priority").and_then(priority).into_iter().for_each(report)
         }
         "jobPriorityDefinition" => {
             if let Some(text) = fixed("priority").filter(|it| it.trim().parse::<i32>().is_err()) {
@@ -179,7 +189,8 @@ fn static_values(node: Node<'_, '_>, report: Report<'_>) {
                 |text: &&str| lacks_offset(text) || parse_due_date(&Value::string(text)).is_err();
             for text in dates.filter(is_invalid) {
                 report(format!(
-                    "Expected a date and time in ISO 8601 with an offset, but found '{text}'."
+                    "Expected static value to be a valid DateTime String with an offset, but \
+                     found '{text}'."
                 ));
             }
         }

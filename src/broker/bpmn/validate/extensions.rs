@@ -54,8 +54,8 @@ fn at_most_once(tag: &str) -> impl Iterator<Item = &'static str> {
             "userTask assignmentDefinition formDefinition taskHeaders taskSchedule \
              priorityDefinition taskListeners"
         }
-        "businessRuleTask" => "taskHeaders calledDecision jobPriorityDefinition",
-        "scriptTask" => "taskHeaders script jobPriorityDefinition",
+        "businessRuleTask" => "taskDefinition taskHeaders calledDecision jobPriorityDefinition",
+        "scriptTask" => "taskDefinition taskHeaders script jobPriorityDefinition",
         "endEvent" | "intermediateThrowEvent" => "taskDefinition",
         "callActivity" => "calledElement",
         "adHocSubProcess" => "adHoc agentDefinition",

@@ -93,7 +93,7 @@ pub fn read(
         };
         Candidate { duplicate_of: latest.filter(same).cloned(), ..found }
     });
-    Some(found.map_err(|problem| format!("\n'{}': {problem}", file.resource_name)))
+    Some(found.map_err(|problem| format!("\n{problem}")))
 }
 
 fn candidate(kind: ResourceKind, file: &DeploymentResource, id: &str) -> Candidate {
@@ -155,7 +155,7 @@ fn read_decisions(
 ) -> Result<Candidate, String> {
     let files: Vec<&[u8]> = library.iter().map(|file| &file[..]).collect();
     let graph = DecisionRequirements::parse_as(&file.resource.0, &files, release);
-    let graph = graph.map_err(|error| error.to_string())?;
+    let graph = graph.map_err(|error| format!("'{}': {error}", file.resource_name))?;
     let decisions = graph.decisions.iter().map(|decision| decision.id.clone()).collect();
     Ok(Candidate { decisions, library, ..candidate(ResourceKind::Decisions, file, &graph.id) })
 }
@@ -171,14 +171,14 @@ fn name(kind: ResourceKind) -> &'static str {
 
 /// Reads the id and the version tag of a form or a script.
 fn read_json(file: &DeploymentResource, kind: ResourceKind) -> Result<Candidate, String> {
-    let what = name(kind);
+    let (what, path) = (name(kind), &file.resource_name);
     let json: serde_json::Value = serde_json::from_slice(&file.resource.0)
-        .map_err(|error| format!("Failed to parse {what} JSON: {error}"))?;
+        .map_err(|error| format!("Failed to parse {what} JSON. '{path}': {error}"))?;
     let text = |name: &str| json.get(name).and_then(serde_json::Value::as_str);
     let id = text("id")
-        .ok_or_else(|| format!("Expected the {what} id to be present, but none given"))?;
+        .ok_or_else(|| format!("'{path}': Expected the {what} id to be present, but none given"))?;
     if id.trim().is_empty() {
-        return Err(format!("Expected the {what} id to be filled, but it is blank"));
+        return Err(format!("'{path}': Expected the {what} id to be filled, but it is blank"));
     }
     let version_tag = text("versionTag").map(str::to_owned);
     Ok(Candidate { version_tag, ..candidate(kind, file, id) })

@@ -23,14 +23,9 @@ pub fn check(tx: &Transaction<'_>, process: &Process) -> Result<(), (ElementInde
             Trigger::Message(message) => element::event_name(tx, &message.name).map(drop),
             Trigger::Signal(name) => element::event_name(tx, name).map(drop),
             Trigger::Timer(timer) => {
-                element::timer_firing(tx, timer).map(drop).map_err(|failure| {
-                    let kind = if matches!(timer, beegate_bpmn::Timer::Cycle(_)) {
-                        "cycle"
-                    } else {
-                        "date"
-                    };
-                    let message = format!("Invalid timer {kind} expression ({})", failure.message);
-                    Failure { message, ..failure }
+                element::timer_firing(tx, timer).map(drop).map_err(|failure| Failure {
+                    message: timer.rejection(&failure.message),
+                    ..failure
                 })
             }
             _ => Ok(()),
