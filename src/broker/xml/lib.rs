@@ -14,7 +14,7 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use roxmltree::{Document, ParsingOptions};
 
 pub use error::XmlError;
-pub use limits::check_limits;
+pub use limits::{check_limits, excess_length};
 pub use schema::Schema;
 
 /// Maximum size of a resource, which is the maximum message size.

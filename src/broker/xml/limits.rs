@@ -1,4 +1,4 @@
-//! Limits on attributes and namespaces.
+//! Limits on attributes, names and namespaces.
 //!
 //! The parser compares each attribute of an element with all others, and each namespace in scope
 //! with all others. It has no limits of its own, so the text is scanned before it is parsed.
@@ -13,6 +13,8 @@ const MAX_IN_SCOPE: usize = 64;
 const MAX_DECLARATIONS: usize = 10_000;
 /// Maximum length of a declaration's name and value, in bytes.
 const MAX_DECLARATION: usize = 1_000;
+/// Camunda's default for the length of an id, a name or a job type, in UTF-16 code units.
+const MAX_NAME_LENGTH: usize = 32 * 1024;
 
 /// Markup that may contain `<` and has no attributes: its start and its end.
 const SKIPPED: [(&str, &str); 3] = [("!--", "-->"), ("![CDATA[", "]]>"), ("?", "?>")];
@@ -27,6 +29,18 @@ pub fn check_limits(text: &str) -> Result<(), XmlError> {
     scanner.document().map_err(|message| {
         let line = text[..text.len() - scanner.rest.len()].matches('\n').count() as u32 + 1;
         XmlError { line, message }
+    })
+}
+
+/// The finding for a text that is too long for Camunda. `kind` is `id`, `name` or
+/// `worker-type`, as in Camunda's settings.
+#[must_use]
+pub fn excess_length(subject: &str, kind: &str, text: &str) -> Option<String> {
+    (text.encode_utf16().count() > MAX_NAME_LENGTH).then(|| {
+        format!(
+            "{subject} must not be longer than the configured max-{kind}-length of \
+             {MAX_NAME_LENGTH} characters"
+        )
     })
 }
 

@@ -32,6 +32,9 @@ pub(crate) fn new_file(
     let hosts = root.descendants().filter_map(|node| node.attribute("attachedToRef"));
     let hosts: HashSet<&str> = hosts.collect();
     for node in parts.flat_map(|part| part.descendants()) {
+        if release >= Release::V8_9 {
+            lengths(node, findings);
+        }
         if node.zeebe().is_some() {
             let mut report = |message: String| findings.add(&node.path(), message);
             attributes::check(node, chosen, &mut report);
@@ -61,6 +64,15 @@ pub(crate) fn new_file(
     if findings.is_empty() {
         loops::check(processes, chosen, findings);
     }
+}
+
+fn lengths(node: Node<'_, '_>, findings: &mut Findings) {
+    let limited =
+        [("id", "IDs", "id"), ("name", "Names", "name"), ("type", "Worker types", "worker-type")];
+    let problems = limited.into_iter().filter_map(|(attribute, subject, kind)| {
+        beegate_xml::excess_length(subject, kind, node.attribute(attribute)?)
+    });
+    problems.for_each(|problem| findings.add(&node.path(), problem));
 }
 
 /// Rejects elements that the release does not have yet.

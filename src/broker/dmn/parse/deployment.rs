@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use beegate_model::Release;
+use beegate_xml::excess_length;
 use roxmltree::Node;
 
 use super::logic::logic_of;
@@ -21,6 +22,9 @@ pub(super) fn problems<'a, 'input>(
     let all = || root.descendants().filter(move |node| node.tag_name().namespace() == namespace);
     let ids: HashSet<&str> = root.children().filter_map(|node| node.attribute("id")).collect();
     let mut found: Vec<_> = all().filter_map(|node| Some((node, invalid(node, &ids)?))).collect();
+    if release.is_none_or(|release| release >= Release::V8_9) {
+        found.extend(all().filter_map(|node| Some((node, too_long(node)?))));
+    }
     if let Some(release) = release {
         let required = all().filter(|node| node.tag_name().name() == "requiredKnowledge");
         let required: HashSet<&str> = required.filter_map(target).collect();
@@ -47,6 +51,19 @@ fn is_imported(reference: Node<'_, '_>) -> bool {
     let own = reference.document().root_element().attribute("namespace");
     let namespace = reference.attribute("href").and_then(|href| href.rsplit_once('#'));
     namespace.is_some_and(|(namespace, _)| !namespace.is_empty() && Some(namespace) != own)
+}
+
+fn too_long(node: Node<'_, '_>) -> Option<String> {
+    let owner = match node.tag_name().name() {
+        "definitions" => "DRG".to_owned(),
+        "decision" => "decision".to_owned(),
+        part @ ("input" | "output" | "rule") => format!("decision {part}"),
+        _ => return None,
+    };
+    let limited = [("id", "ID", "id"), ("name", "name", "name"), ("label", "name", "name")];
+    limited.into_iter().find_map(|(attribute, what, kind)| {
+        excess_length(&format!("The {what} of a {owner}"), kind, node.attribute(attribute)?)
+    })
 }
 
 fn invalid(node: Node<'_, '_>, ids: &HashSet<&str>) -> Option<String> {

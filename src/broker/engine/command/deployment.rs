@@ -18,7 +18,7 @@ use crate::trigger::start_event;
 use beegate_bpmn::{Binding, Element, ElementIndex, ElementKind, Form, Process, UserTask};
 use beegate_feel::Expression;
 use beegate_model::intent::deployment;
-use beegate_model::{Key, PartitionId, RejectionType, Release, ValueType};
+use beegate_model::{Key, RejectionType, Release, ValueType};
 use beegate_wire::record::{Binary, DeploymentRecord, DeploymentResource, ProcessMetadata, Record};
 
 /// A process found in one of the resources.
@@ -75,10 +75,10 @@ pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         }
         // Distribute the resources that processes refer to first.
         if !resources.is_empty() {
-            distribute(tx, &RemoteCommand::AddResources(resources));
+            tx.distribute(&RemoteCommand::AddResources(resources));
         }
         if !added.is_empty() {
-            distribute(tx, &RemoteCommand::AddDefinitions(added));
+            tx.distribute(&RemoteCommand::AddDefinitions(added));
         }
     }
     let resources = keys(&record);
@@ -120,23 +120,22 @@ fn read(
             Some(Ok(found)) => {
                 resource_files::check_unique(&others, &found, &mut problems);
                 others.push(found);
-                continue;
             }
-            Some(Err(problem)) => {
-                problems.push_str(&problem);
-                continue;
-            }
-            None => {}
-        }
-        match parse(resource, release).and_then(|found| check_starts(tx, resource, found)) {
-            Ok(processes) => {
-                for (process, checksum) in processes {
-                    check_unique(&candidates, &process, resource, &mut problems);
-                    candidates.push(candidate(tx, record, resource, process, checksum));
+            Some(Err(problem)) => problems.push_str(&problem),
+            None => match parse(tx, resource, release) {
+                Ok(processes) => {
+                    let checksum = Md5::digest(&resource.resource.0).into();
+                    for process in processes {
+                        check_unique(&candidates, &process, resource, &mut problems);
+                        candidates.push(candidate(tx, record, resource, process, checksum));
+                    }
                 }
-            }
-            Err(problem) => problems.push_str(&problem),
+                Err(problem) => problems.push_str(&problem),
+            },
         }
+    }
+    if release.is_none_or(|release| release >= Release::V8_9) {
+        check_lengths(&record.resources, &others, &mut problems);
     }
     if problems.is_empty() {
         check_bindings(&candidates, &others, &mut problems);
@@ -144,37 +143,36 @@ fn read(
     if problems.is_empty() { Ok((candidates, others)) } else { Err(problems) }
 }
 
+/// Parses a BPMN file, and checks that its start events can be subscribed.
 fn parse(
-    resource: &DeploymentResource,
-    release: Option<Release>,
-) -> Result<Vec<(Process, [u8; 16])>, String> {
-    let name = &resource.resource_name;
-    let content: &[u8] = &resource.resource.0;
-    if resource_files::is_bpmn(resource) {
-        let checksum: [u8; 16] = Md5::digest(content).into();
-        let processes = beegate_bpmn::parse_as(content, release)
-            .map_err(|error| format!("\n'{name}': {error}"))?;
-        return Ok(processes.into_iter().map(|process| (process, checksum)).collect());
-    }
-    Err(format!("\n\n'{name}': unknown resource type"))
-}
-
-fn check_starts(
     tx: &Transaction<'_>,
     resource: &DeploymentResource,
-    processes: Vec<(Process, [u8; 16])>,
-) -> Result<Vec<(Process, [u8; 16])>, String> {
-    for (process, _) in &processes {
+    release: Option<Release>,
+) -> Result<Vec<Process>, String> {
+    let name = &resource.resource_name;
+    if !resource_files::is_bpmn(resource) {
+        return Err(format!("\n\n'{name}': unknown resource type"));
+    }
+    let processes = beegate_bpmn::parse_as(&resource.resource.0, release)
+        .map_err(|error| format!("\n'{name}': {error}"))?;
+    for process in &processes {
         start_event::check(tx, process).map_err(|(event, failure)| {
-            format!(
-                "\n'{}': - Element: {}\n    - ERROR: {}\n",
-                resource.resource_name,
-                process.element(event).id,
-                failure.message
-            )
+            let id = &process.element(event).id;
+            format!("\n'{name}': - Element: {id}\n    - ERROR: {}\n", failure.message)
         })?;
     }
     Ok(processes)
+}
+
+/// Checks the names and ids that are not in a model.
+fn check_lengths(files: &[DeploymentResource], others: &[OtherCandidate], problems: &mut String) {
+    let names = files.iter().map(|file| ("Resource names", "name", &*file.resource_name));
+    let ids = others.iter().filter_map(|other| Some(("The ID of a form", "id", other.form_id()?)));
+    for (subject, kind, text) in names.chain(ids) {
+        if let Some(problem) = beegate_bpmn::excess_length(subject, kind, text) {
+            problems.push_str(&format!("\n'{text:.40}…': {problem}"));
+        }
+    }
 }
 
 /// A link to a version: the kind of its target (`None` for a process), its id and its binding.
@@ -304,14 +302,6 @@ fn add(
         added.push(definition);
     }
     added
-}
-
-fn distribute(tx: &mut Transaction<'_>, command: &RemoteCommand) {
-    for partition in (1..=tx.config.partitions).map(PartitionId) {
-        if partition != tx.config.partition {
-            tx.send(partition, command.clone());
-        }
-    }
 }
 
 fn metadata(definition: &Definition, is_duplicate: bool) -> ProcessMetadata {

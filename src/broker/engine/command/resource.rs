@@ -6,7 +6,7 @@ use crate::execution::transaction::Transaction;
 use crate::partitions::deletion;
 use crate::state::{Event, RemoteCommand, Resource, ResourceKind};
 use beegate_model::intent::resource_deletion;
-use beegate_model::{Key, PartitionId, RejectionType, ValueType};
+use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{
     Binary, Record, ResourceDeletionRecord, from_properties, property_bytes,
 };
@@ -63,11 +63,7 @@ fn delete_other(
 ) -> Processed {
     record.tenant_id = resource.tenant.to_string();
     tx.emit(Event::ResourceDeleted { key: resource.key });
-    for partition in (1..=tx.config.partitions).map(PartitionId) {
-        if partition != tx.config.partition {
-            tx.send(partition, RemoteCommand::DeleteResource(resource.key));
-        }
-    }
+    tx.distribute(&RemoteCommand::DeleteResource(resource.key));
     let key = tx.new_key();
     tx.emit(Event::KeyUsed { key });
     event(key, ValueType::ResourceDeletion, resource_deletion::DELETING, &record)

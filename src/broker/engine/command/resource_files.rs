@@ -36,6 +36,11 @@ impl Candidate {
         Some(Resource { resource_name, ..self.duplicate_of.as_deref()?.clone() })
     }
 
+    /// Its id, if it is a form.
+    pub fn form_id(&self) -> Option<&str> {
+        (self.kind == ResourceKind::Form).then_some(&self.id)
+    }
+
     /// Whether it is of this kind and has this id, or contains a decision with this id.
     pub fn provides(&self, kind: ResourceKind, id: &str) -> bool {
         self.kind == kind

@@ -225,6 +225,15 @@ impl<'a> Transaction<'a> {
         self.send_unreliable(to, PartitionMessage::Command { sequence, command });
     }
 
+    /// Sends a command to all other partitions.
+    pub fn distribute(&mut self, command: &RemoteCommand) {
+        for partition in (1..=self.config.partitions).map(PartitionId) {
+            if partition != self.config.partition {
+                self.send(partition, command.clone());
+            }
+        }
+    }
+
     /// Sends a message to another partition, without retries.
     pub fn send_unreliable(&mut self, to: PartitionId, message: PartitionMessage) {
         self.out.push(Output::ToPartition { to, message });

@@ -79,11 +79,7 @@ pub fn not_found(resource: Key) -> String {
 fn finish(tx: &mut Transaction<'_>, deletion: Deletion) {
     let Deletion { key, definition, request, value, .. } = deletion;
     start_event::delete_definition(tx, definition);
-    for partition in (1..=tx.config.partitions).map(PartitionId) {
-        if partition != tx.config.partition {
-            tx.send(partition, RemoteCommand::DeleteDefinition(definition));
-        }
-    }
+    tx.distribute(&RemoteCommand::DeleteDefinition(definition));
     let response = Response::Event {
         key,
         value_type: ValueType::ResourceDeletion,

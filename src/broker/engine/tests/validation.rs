@@ -7,7 +7,8 @@ use super::models::{
     catch, element, end, error, flows, gateway, io, mapped_task, message, on_error, on_message,
     on_timer, process, process_with, start, task,
 };
-use beegate_model::{CommandKind, Key};
+use crate::Response;
+use beegate_model::{CommandKind, Key, Release};
 
 /// Asserts that a model is rejected at deployment, but can be loaded if it is stored.
 #[track_caller]
@@ -100,4 +101,45 @@ fn a_condition_can_follow_an_event_based_gateway() {
     let (job, _) = cluster.take(1, "work");
     cluster.complete(job, json!({}));
     cluster.check_empty();
+}
+
+#[test]
+fn ids_and_names_have_at_most_32768_characters_from_8_9_on() {
+    let bpmn = |body: &str| ("p.bpmn", process("p", &[&start("s"), body].concat()));
+    let dmn = |attribute: &str| {
+        let xml = "<definitions xmlns='https://www.omg.org/spec/DMN/20191111/MODEL/' id='g' \
+            name='g' namespace='g'><decision id='d' name='d'><decisionTable><input label='i'>\
+            <inputExpression><text>n</text></inputExpression></input><output id='o'/><rule id='r'>\
+            <inputEntry><text>1</text></inputEntry><outputEntry><text>1</text></outputEntry></rule>\
+            </decisionTable></decision></definitions>";
+        let (name, _) = attribute.split_once('=').unwrap();
+        ("d.dmn", xml.replace(attribute, &format!("{name}='LONG'")))
+    };
+    let property = "<zeebe:properties><zeebe:property name='LONG'/></zeebe:properties>";
+    for ((name, content), subject) in [
+        (bpmn("<bpmn:task id='LONG'/>"), "IDs"),
+        (bpmn("<bpmn:task id='t' name='LONG'/>"), "Names"),
+        (bpmn(&element("userTask", "t", property)), "Names"),
+        (bpmn(&task("t", "LONG")), "Worker types"),
+        (dmn("id='g'"), "The ID of a DRG"),
+        (dmn("name='d'"), "The name of a decision"),
+        (dmn("label='i'"), "The name of a decision input"),
+        (dmn("id='o'"), "The ID of a decision output"),
+        (dmn("id='r'"), "The ID of a decision rule"),
+        (("f.form", r#"{"id": "LONG"}"#.to_owned()), "The ID of a form"),
+        (("LONG.form", r#"{"id": "f"}"#.to_owned()), "Resource names"),
+    ] {
+        let deploy = |release, length| {
+            let long = "x".repeat(length);
+            let name = name.replace("LONG", &long[".form".len()..]);
+            let record = deployment(&[(&name, &content.replace("LONG", &long))]);
+            let mut cluster = Cluster::configured(1, |config| config.release = Some(release));
+            cluster.call(1, CommandKind::Deploy, Key::NONE, &record)
+        };
+        for (release, length) in [(Release::V8_8, 32_769), (Release::V8_9, 32_768)] {
+            assert!(matches!(deploy(release, length), Response::Event { .. }), "{subject}");
+        }
+        let expected = format!("{subject} must not be longer than");
+        assert!(rejected(&deploy(Release::V8_9, 32_769)).1.contains(&expected), "{subject}");
+    }
 }
