@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::access::Authority;
 use super::cluster::{Node, configuration, member, siblings};
 use super::commands::management::{Kind, Management};
-use super::commands::{CommandApi, Context, batches};
+use super::commands::{CommandApi, Context, batches, history};
 use super::controls::{self, Controls};
 use super::data::DataDirectory;
 use super::error::BrokerError;
@@ -292,6 +292,7 @@ impl<P: Processor> Server<P> {
         task::spawn(member::follow(Arc::clone(&context.node), jobs, reactions));
         let batches = batches::run(Arc::clone(&context));
         task::spawn(stop.clone().run_until_cancelled_owned(batches));
+        task::spawn(stop.clone().run_until_cancelled_owned(history::run(Arc::clone(&context))));
         if let Some(search) = context.search.clone() {
             let rebuilds = rebuild::run(search, context.node.partitions.clone(), self.engines);
             task::spawn(stop.clone().run_until_cancelled_owned(rebuilds));

@@ -2,6 +2,7 @@
 //! database has.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -9,7 +10,7 @@ use super::context::Context;
 use crate::reply;
 use beegate_engine::{Access, Response};
 use beegate_model::intent::resource_deletion;
-use beegate_model::{ErrorCode, Key, PartitionId, RecordType, RejectionType, ValueType};
+use beegate_model::{ErrorCode, Key, PartitionId, RecordType, RejectionType, ValueType, event};
 use beegate_net::Responder;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;
@@ -17,6 +18,21 @@ use beegate_wire::record::{Record as _, ResourceDeletionRecord, property_bytes, 
 use beegate_wire::sbe::{CommandReply, ExecuteCommandRequest, Message as _, Reply};
 
 const FLAG: &str = "deleteHistory";
+/// Delay after the log or the search database was unavailable.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Deletes the history of processes as they finish draining, until the future is dropped.
+pub async fn run(context: Arc<Context>) {
+    let Some(search) = &context.search else { return };
+    let mut draining = search.draining.subscribe();
+    draining.mark_changed();
+    while draining.changed().await.is_ok() {
+        while let Err(reason) = search.delete_drained(context.time.now()).await {
+            event!(Debug, "batch_operations_wait", cause = quoted(reason));
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+}
 
 /// Whether a command is a resource deletion with `deleteHistory`.
 #[must_use]
@@ -73,11 +89,13 @@ async fn deleted(
         return Ok(payload);
     }
     let Some(search) = &context.search else { return Ok(payload) };
-    let started =
-        search.delete_history(context.time.now(), Key(resource.resource_key), caller).await;
-    let started = started.map_err(|reason| {
-        format!("The resource was deleted, but not its history, because {reason}")
-    })?;
+    let kept = |reason| format!("The resource was deleted, but not its history, because {reason}");
+    let key = Key(resource.resource_key);
+    // Only an accepted deletion shows that the caller is permitted.
+    if response.record_type == RecordType::Event && search.is_draining(key).await.map_err(kept)? {
+        return search.delete_later(key).await.map(|()| payload).map_err(kept);
+    }
+    let started = search.delete_history(context.time.now(), key, caller).await.map_err(kept)?;
     let Some(started) = started else { return Ok(payload) };
     let batch = [
         ("batchOperationKey", property_bytes(&started.key.0)),

@@ -7,7 +7,7 @@ mod cluster_variables;
 mod command_api;
 mod context;
 mod directory;
-mod history;
+pub mod history;
 pub mod management;
 
 pub use command_api::CommandApi;

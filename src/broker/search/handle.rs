@@ -1,10 +1,11 @@
 //! The handle of the search database: catches up with the logs, feeds the writer and runs queries.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
 use rusqlite::Connection;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{Notify, oneshot, watch};
 
 use super::database::Database;
 use super::readers::{FOR_LOOKUPS, Readers};
@@ -16,8 +17,11 @@ use crate::partition::Replay;
 use crate::partition::entry::Entry;
 use crate::partition::store::StoreError;
 use crate::unavailable::Unavailable;
-use beegate_engine::Record;
-use beegate_model::{PartitionId, event};
+use beegate_engine::{Change, Record};
+use beegate_model::{Key, PartitionId, event};
+
+/// The entries of the draining processes whose history is to be deleted.
+pub(super) const DRAINING: &str = "draining-definitions";
 
 /// The handle of the search database.
 #[derive(Debug)]
@@ -32,6 +36,8 @@ pub struct Search {
     pub(super) retention: Retention,
     /// Signals that batch operations may have work.
     pub(super) batches: Notify,
+    /// The draining processes whose history is to be deleted. Also signals that one may be done.
+    pub draining: watch::Sender<BTreeSet<Key>>,
     /// The deletions of entries that no log needs any more.
     pub(super) obsolete: Vec<Entry>,
     thread: Option<JoinHandle<()>>,
@@ -49,6 +55,8 @@ impl Search {
         (replays, entries): (Vec<Replay>, Vec<Entry>),
     ) -> Result<Self, StoreError> {
         let obsolete = mirror::obsolete(&entries, replays.iter().flat_map(|it| &it.records));
+        let draining = entries.iter().filter(|entry| entry.table == DRAINING);
+        let draining = draining.filter_map(|entry| entry.id.parse().ok().map(Key)).collect();
         let writes = catch_up(&database, replays)?;
         let Database { path, writer, mut readers, turns, release, .. } = database;
         let searches = Readers::new(readers.split_off(FOR_LOOKUPS), turns.clone());
@@ -74,6 +82,7 @@ impl Search {
             metadata,
             retention,
             batches: Notify::new(),
+            draining: watch::Sender::new(draining),
             obsolete,
             thread: Some(thread),
         };
@@ -116,7 +125,12 @@ impl Search {
 
     /// Queues the records of a partition.
     pub fn publish(&self, partition: PartitionId, records: Vec<Record>) {
+        let has_deletion =
+            records.iter().any(|record| matches!(record.change, Change::ProcessDeleted(..)));
         self.write(Write::Records(partition, records));
+        if has_deletion {
+            self.draining.send_modify(|_| ());
+        }
     }
 
     /// Notes that all records of a partition up to this position are published. The receiver is
@@ -131,6 +145,7 @@ impl Search {
     /// Deletes all data.
     pub fn clear(&self) {
         self.write(Write::Clear);
+        self.draining.send_modify(BTreeSet::clear);
     }
 
     /// Runs a query that sees everything that was published before this call.

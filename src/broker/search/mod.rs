@@ -18,6 +18,7 @@ pub mod constants;
 mod database;
 mod deployments;
 mod directory_tables;
+mod draining;
 mod execution;
 pub mod explain;
 pub mod filter;

@@ -21,11 +21,16 @@ async fn definition_states(broker: &BrokerHandle) -> Vec<Json> {
     definitions.iter().map(|definition| definition["state"].clone()).collect()
 }
 
-/// A broker of 8.10 with an instance on each of two partitions, and the key of their process.
-async fn running() -> (BrokerHandle, i64) {
+fn start_in(data: &str) -> BrokerHandle {
     let (mut config, cluster) = broker_config();
     config.camunda_version = CamundaVersion::V8_10;
-    let broker = start(&config, &cluster).unwrap();
+    data.clone_into(&mut config.data);
+    start(&config, &cluster).unwrap()
+}
+
+/// A broker of 8.10 with an instance on each of two partitions, and the key of their process.
+async fn running(data: &str) -> (BrokerHandle, i64) {
+    let broker = start_in(data);
     deploy(&broker).await;
     create(&broker, 1, "o-1").await;
     create(&broker, 2, "o-2").await;
@@ -43,7 +48,7 @@ async fn cancel_one(broker: &BrokerHandle) {
 
 #[tokio::test]
 async fn a_process_is_draining_until_its_last_instance_ends() {
-    let (broker, resource_key) = running().await;
+    let (broker, resource_key) = running("").await;
     let record = ResourceDeletionRecord { resource_key, ..ResourceDeletionRecord::default() };
     send_to(&broker, 1, CommandKind::DeleteResource, -1, record.to_bytes()).await;
     for state in ["DRAINING", "DELETED"] {
@@ -61,22 +66,24 @@ async fn a_process_is_draining_until_its_last_instance_ends() {
 }
 
 #[tokio::test]
-async fn the_history_can_be_deleted_later_and_takes_the_definition_with_it() {
-    let (broker, resource_key) = running().await;
+async fn the_history_is_deleted_after_the_last_instance_even_across_a_restart() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().to_str().unwrap();
+    let (broker, resource_key) = running(data).await;
     let record = ResourceDeletionRecord { resource_key, ..ResourceDeletionRecord::default() };
     let with_history = [("deleteHistory", property_bytes(&true))];
     let with_history = with_properties(&record.to_bytes(), &with_history).unwrap();
-    let delete =
-        async || try_at(&broker, 1, CommandKind::DeleteResource, -1, with_history.clone()).await;
-    assert_eq!(delete().await.record_type, RecordType::Event);
-    assert_eq!(definition_states(&broker).await, ["DRAINING"]);
+    let delete = async |broker: &BrokerHandle| {
+        try_at(broker, 1, CommandKind::DeleteResource, -1, with_history.clone()).await
+    };
+    assert_eq!(delete(&broker).await.record_type, RecordType::Event);
     cancel_one(&broker).await;
-    cancel_one(&broker).await;
+    broker.stop();
 
-    let response = delete().await;
-    assert_eq!(response.record_type, RecordType::Event, "{}", response.rejection_reason);
-    let outcome = ResourceDeletionRecord::from_bytes(&response.value).unwrap();
-    assert_eq!(outcome.batch_operation_type, "DELETE_PROCESS_INSTANCE");
+    let broker = start_in(data);
+    assert_eq!(definition_states(&broker).await, ["DRAINING"]);
+    assert_eq!(found(&broker, "process-instances", json!({})).await.len(), 2);
+    cancel_one(&broker).await;
     let deleted = async {
         while !found(&broker, "process-instances", json!({})).await.is_empty() {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -84,6 +91,6 @@ async fn the_history_can_be_deleted_later_and_takes_the_definition_with_it() {
     };
     tokio::time::timeout(TIMEOUT, deleted).await.expect("the instances are deleted");
     assert_eq!(definition_states(&broker).await, Vec::<Json>::new());
-    assert_eq!(delete().await.rejection_type, RejectionType::NotFound);
+    assert_eq!(delete(&broker).await.rejection_type, RejectionType::NotFound);
     broker.stop();
 }
