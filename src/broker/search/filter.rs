@@ -311,7 +311,7 @@ fn listed(list: &str, kind: Kind, requested: &Json) -> Result<Condition, Invalid
 }
 
 /// The column that the versions of a definition share.
-fn version_id(table: &Table) -> Option<&'static str> {
+pub fn version_id(table: &Table) -> Option<&'static str> {
     match table.name {
         "process-definitions" => Some("processDefinitionId"),
         "decision-definitions" => Some("decisionDefinitionId"),

@@ -5,7 +5,7 @@ use rusqlite::{Connection, params_from_iter};
 use serde_json::{Map, Value as Json, json};
 
 use super::columns::{Kind, Table, Visibility};
-use super::filter::{LATEST, condition};
+use super::filter::{LATEST, condition, version_id};
 use super::limits;
 use super::query::{Condition, Order, QueryResult, SearchRequest, cursor};
 use super::tables::{CLUSTER_VARIABLES, VARIABLES};
@@ -73,10 +73,10 @@ pub fn search(
     let Rows { table, from, within } = rows;
     let filter = request.filter.take().unwrap_or_default();
     let requested = Condition::and([within, condition(table, &filter)?]);
-    // A cluster finds the latest versions by an aggregation, which it can only page forward.
+    // A cluster finds the latest versions by an aggregation.
     let is_aggregated = filter.get(LATEST) == Some(&Json::Bool(true));
-    if is_aggregated {
-        request.page_only_forward();
+    if is_aggregated && let Some(id) = version_id(table) {
+        request.page_by_groups([id, "tenantId"]);
     }
     let order = request.order(table)?;
     let sql = format!("SELECT count(*) FROM {} t WHERE {}", from.sql, requested.sql);

@@ -203,8 +203,10 @@ pub struct Order {
 }
 
 impl SearchRequest {
-    /// Ignores `page.from` and `page.before`.
-    pub fn page_only_forward(&mut self) {
+    /// Pages like an aggregation: only forward, and by default in the order of its fields.
+    pub fn page_by_groups(&mut self, fields: [&str; 2]) {
+        let ascending = fields.map(|field| Sort { field: field.to_owned(), order: None });
+        self.sort.get_or_insert_default().extend(ascending);
         if let Some(page) = &mut self.page {
             (page.from, page.before) = (None, None);
         }
