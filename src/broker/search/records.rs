@@ -352,7 +352,13 @@ fn user_task(
         .set("customHeaders", json(&task.headers))
         .set("priority", task.priority)
         .set("tags", list(&owner.tags))
-        .put(database)
+        .put(database)?;
+    if step.intent == "ASSIGNED" && !task.assignee.is_empty() {
+        let sql = "UPDATE \"user-tasks\" SET assignments = \
+            json_patch(coalesce(assignments, '{}'), json_object(?, ?)) WHERE userTaskKey = ?";
+        database.prepare_cached(sql)?.execute(params![&*task.assignee, at.0, task.key.0])?;
+    }
+    Ok(())
 }
 
 fn incident_changed(

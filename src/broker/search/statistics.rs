@@ -215,27 +215,30 @@ pub fn usage(
     tenant: Option<&str>,
     with_tenants: bool,
 ) -> QueryResult<Json> {
-    let sql = "SELECT tenant, sum(kind = 1), sum(kind = 2), count(DISTINCT assignee) FROM (\
-        SELECT tenantId AS tenant, 1 AS kind, NULL AS assignee, startDate AS date \
-        FROM \"process-instances\" WHERE parentProcessInstanceKey IS NULL UNION ALL \
-        SELECT tenantId, 2, NULL, evaluationDate FROM \"decision-instances\" \
-        GROUP BY decisionEvaluationKey UNION ALL \
-        SELECT tenantId, 3, assignee, creationDate FROM \"user-tasks\" WHERE assignee IS NOT NULL) \
-        WHERE date BETWEEN ?1 AND ?2 AND (?3 IS NULL OR tenant = ?3) GROUP BY tenant";
-    let mut select = database.prepare_cached(sql)?;
-    let found = select.query_map(rusqlite::params![from, to, tenant], |row| {
-        let counts: [i64; 3] = [row.get(1)?, row.get(2)?, row.get(3)?];
-        Ok((row.get::<_, String>(0)?, counts))
-    })?;
-    let found = found.collect::<rusqlite::Result<Vec<_>>>()?;
-    let to_json = |counts: [i64; 3]| json!({"processInstances": counts[0], "decisionInstances": counts[1], "assignees": counts[2]});
-    let all = found.iter().fold([0; 3], |all, (_, one)| [0, 1, 2].map(|at| all[at] + one[at]));
-    let mut response = to_json(all);
-    response["activeTenants"] = found.len().into();
-    let tenants = found
-        .into_iter()
-        .filter(|_| with_tenants)
-        .map(|(tenant, counts)| (tenant, to_json(counts)));
-    response["tenants"] = tenants.collect::<Map<_, _>>().into();
+    // Tasks of earlier releases have only their current assignee.
+    const USES: &str = "(SELECT tenantId AS tenant, 'process' AS kind, NULL AS assignee, \
+        startDate AS date FROM \"process-instances\" WHERE parentProcessInstanceKey IS NULL \
+        UNION ALL SELECT tenantId, 'decision', NULL, evaluationDate FROM \"decision-instances\" \
+        GROUP BY decisionEvaluationKey \
+        UNION ALL SELECT tenantId, 'task', coalesce(a.key, assignee), coalesce(a.value, creationDate) \
+        FROM \"user-tasks\" LEFT JOIN json_each(assignments) a WHERE coalesce(a.key, assignee) IS NOT NULL)";
+    let total = format!(
+        "SELECT count(*) FILTER (WHERE kind = 'process'), count(*) FILTER (WHERE kind = 'decision'), \
+         count(DISTINCT assignee), tenant FROM {USES} \
+         WHERE date BETWEEN ?1 AND ?2 AND (?3 IS NULL OR tenant = ?3)"
+    );
+    let counts = |row: &rusqlite::Row<'_>| -> rusqlite::Result<Json> {
+        Ok(json!({
+            "processInstances": row.get::<_, i64>(0)?,
+            "decisionInstances": row.get::<_, i64>(1)?,
+            "assignees": row.get::<_, i64>(2)?,
+        }))
+    };
+    let mut by_tenant = database.prepare_cached(&format!("{total} GROUP BY tenant"))?;
+    let tenants = by_tenant.query_map((from, to, tenant), |row| Ok((row.get(3)?, counts(row)?)))?;
+    let tenants = tenants.collect::<rusqlite::Result<Map<_, _>>>()?;
+    let mut response = database.prepare_cached(&total)?.query_row((from, to, tenant), counts)?;
+    response["activeTenants"] = tenants.len().into();
+    response["tenants"] = if with_tenants { tenants.into() } else { json!({}) };
     Ok(response)
 }

@@ -272,6 +272,8 @@ pub static USER_TASKS: Table = Table {
         json("tags"),
         business_id!("userTaskKey"),
         text("tenantId"),
+        // For usage metrics: each assignee so far, with the time of the last assignment.
+        json("assignments").visibility(Visibility::Private),
     ],
     indices: &["processInstanceKey"],
 };

@@ -119,3 +119,27 @@ async fn only_the_history_of_granted_tenants_can_be_deleted_with_a_process() {
         assert_eq!(batch.unwrap().is_some(), definition["tenantId"] == "a");
     }
 }
+
+#[tokio::test]
+async fn latest_versions_are_ordered_by_tenant_and_an_assignee_of_two_counts_once() {
+    let assigned = r#"<zeebe:userTask/><zeebe:assignmentDefinition assignee="ann"/>"#;
+    let process = super::waits::MODEL.replace("<zeebe:userTask/>", assigned);
+    let mut fixture = Fixture::new(10);
+    for tenant in ["b", "a"] {
+        fixture.deploy_for(tenant, &process.replace(r#"id="all""#, r#"id="order""#));
+        fixture.create_for(tenant, "o-1");
+    }
+    let latest = json!({"filter": {"isLatestVersion": true}});
+    let latest = fixture.items("process-definitions/search", latest).await;
+    let tenants = Vec::from_iter(latest.iter().map(|definition| &definition["tenantId"]));
+    assert_eq!(tenants, [DEFAULT_TENANT, "a", "b"]);
+
+    let path = "system/usage-metrics?startTime=2020-01-01T00:00:00Z&endTime=2200-01-01T00:00:00Z\
+        &withTenants=true";
+    let each = json!({"processInstances": 1, "decisionInstances": 0, "assignees": 1});
+    let expected = json!({
+        "processInstances": 2, "decisionInstances": 0, "assignees": 1,
+        "activeTenants": 2, "tenants": {"a": each, "b": each},
+    });
+    assert_eq!(fixture.query(path, Json::Null).await, ApiResponse::Json(expected));
+}
