@@ -117,7 +117,7 @@ pub static ROUTES: &[Route] = &[
     Route::get("process-instances/{processInstanceKey}/statistics/element-instances",
         READ_INSTANCE, Query(statistics::instance_elements), Custom(describe::element_counts)),
     Route::get("process-instances/{processInstanceKey}/statistics/wait-states",
-        READ_INSTANCE, Query(statistics::wait_states), Custom(describe::wait_counts)),
+        READ_INSTANCE.on(&PROCESS_INSTANCES), Query(statistics::wait_states), Custom(describe::wait_counts)),
     Route::post("incidents/statistics/process-instances-by-error",
         READ_INSTANCE, Query(statistics::by_error), Custom(describe::by_error)),
     Route::post("incidents/statistics/process-instances-by-definition",

@@ -29,10 +29,12 @@ static WAIT_STATES: Table = derived(
     ],
 );
 
-/// All wait states. As in 8.10, those of boundary events and event-based gateways are omitted.
+/// All wait states. As in 8.10, those of boundary events and event-based gateways are omitted, and
+/// the job of an ad-hoc sub-process has the element type `SUB_PROCESS`.
 const ALL: &str = "\
     SELECT 'job-' || j.jobKey AS place, 'JOB' AS waitStateType, j.processInstanceKey, \
-      j.elementInstanceKey, j.elementId, coalesce(e.type, 'PROCESS') AS elementType, j.tenantId, \
+      j.elementInstanceKey, j.elementId, iif(j.kind = 'AD_HOC_SUB_PROCESS', 'SUB_PROCESS', \
+      coalesce(e.type, 'PROCESS')) AS elementType, j.tenantId, \
       j.processDefinitionId AS bpmnProcessId, json_object('waitStateType', 'JOB', \
       'jobKey', CAST(j.jobKey AS TEXT), 'jobType', j.type, 'jobKind', j.kind, \
       'listenerEventType', nullif(j.listenerEventType, 'UNSPECIFIED'), 'retries', j.retries) AS details \
@@ -42,7 +44,7 @@ const ALL: &str = "\
       u.elementId, 'USER_TASK', u.tenantId, u.processDefinitionId, json_object('waitStateType', 'USER_TASK', \
       'taskKey', CAST(u.userTaskKey AS TEXT), \
       'dueDate', strftime('%Y-%m-%dT%H:%M:%fZ', u.dueDate / 1000.0, 'unixepoch')) \
-    FROM \"user-tasks\" u WHERE u.completionDate IS NULL \
+    FROM \"user-tasks\" u WHERE u.completionDate IS NULL AND u.state IS NOT 'CREATING' \
     UNION ALL SELECT 'message-' || m.messageSubscriptionKey, 'MESSAGE', m.processInstanceKey, \
       m.elementInstanceKey, e.elementId, e.type, m.tenantId, m.processDefinitionId, \
       json_object('waitStateType', 'MESSAGE', 'messageName', m.messageName, 'correlationKey', m.correlationKey) \

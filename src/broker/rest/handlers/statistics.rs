@@ -4,10 +4,12 @@ use rusqlite::Connection;
 use serde_json::{Map, Value as Json};
 
 use crate::rest::call::Call;
+use crate::rest::entity::Entity;
 use crate::rest::request::{ApiResponse, ApiResult};
 use crate::search::job_statistics::{self, Grouping, window};
 use crate::search::paging::{self, Rows};
 use crate::search::query::Invalid;
+use crate::search::tables::PROCESS_INSTANCES;
 use crate::search::{filter, statistics, waits};
 
 /// Searches computed rows. `rows` removes the fields that it applies from the filter, and the others
@@ -64,6 +66,7 @@ pub fn instance_elements(database: &Connection, call: &Call) -> ApiResult {
 
 /// The waiting instances of each element in a process instance.
 pub fn wait_states(database: &Connection, call: &Call) -> ApiResult {
+    Entity::of(&PROCESS_INSTANCES, call)?.read(database)?;
     Ok(ApiResponse::Json(waits::counts(database, call.key()?)?))
 }
 
