@@ -100,7 +100,7 @@ pub(super) const TABLE: &[Builtin] = &[
         let [value] = args else { return Ok(None) };
         this.budget.hold(value)?;
         let mut writer = Writer::default();
-        value.write(&mut writer, |value| value.iso_text().or_else(|| value.variable_text()));
+        value.write(&mut writer, Value::iso_text);
         string(this, msgpack_to_json(&writer.finish()).ok().as_deref())
     })
     .since(Release::V8_9),

@@ -42,7 +42,7 @@ pub(super) const TABLE: &[Builtin] = &[
         };
         Ok(match interval {
             Value::Duration(_) | Value::Months(_) => {
-                interval.variable_text().map(|interval| format!("R{repetitions}/{interval}").into())
+                interval.iso_text().map(|interval| format!("R{repetitions}/{interval}").into())
             }
             _ => None,
         })

@@ -38,36 +38,32 @@ impl Value {
         Quoted(self)
     }
 
-    /// Formats a temporal value for a variable. This is the JVM's format, which differs from that
-    /// of `string`.
+    /// Formats a temporal value for a variable.
     pub(crate) fn variable_text(&self) -> Option<String> {
+        match self {
+            Value::Time(time, None) => {
+                let mut out = String::new();
+                write_short_time(&mut out, *time).ok().map(|()| out)
+            }
+            Value::Time(..) | Value::Duration(_) | Value::Months(_) => Some(self.to_string()),
+            _ => self.iso_text(),
+        }
+    }
+
+    /// Formats a temporal value in the JVM's form of ISO 8601, which differs from that of `string`.
+    pub(crate) fn iso_text(&self) -> Option<String> {
         let mut out = String::new();
         match self {
             Value::Date(date) => write_date(&mut out, *date),
-            Value::Time(time, zone) => {
-                write_iso(&mut out, None, *time, zone.as_ref(), write_short_time)
-            }
+            Value::Time(time, zone) => write_iso(&mut out, None, *time, zone.as_ref()),
             Value::DateTime(at, zone) => {
-                write_iso(&mut out, Some(at.date()), at.time(), zone.as_ref(), write_short_time)
+                write_iso(&mut out, Some(at.date()), at.time(), zone.as_ref())
             }
             Value::Duration(duration) => write_hours(&mut out, *duration),
             Value::Months(months) => write_period(&mut out, *months),
             _ => return None,
         }
         .ok()?;
-        Some(out)
-    }
-
-    /// Formats a time or a date and time in ISO 8601, with seconds:
-    /// `2024-01-01T10:00:00+01:00[Europe/Berlin]`.
-    pub(crate) fn iso_text(&self) -> Option<String> {
-        let (date, time, zone) = match self {
-            Value::Time(time, zone) => (None, *time, zone),
-            Value::DateTime(at, zone) => (Some(at.date()), at.time(), zone),
-            _ => return None,
-        };
-        let mut out = String::new();
-        write_iso(&mut out, date, time, zone.as_ref(), write_time).ok()?;
         Some(out)
     }
 }
@@ -90,19 +86,18 @@ fn write_fraction(out: &mut impl fmt::Write, nanos: u32) -> fmt::Result {
     write!(out, ".{}", digits.trim_end_matches('0'))
 }
 
-/// `2024-01-01T10:00+01:00[Europe/Berlin]`.
-fn write_iso<W: fmt::Write>(
-    out: &mut W,
+/// `2024-01-01T10:00:00+01:00[Europe/Berlin]`.
+fn write_iso(
+    out: &mut impl fmt::Write,
     date: Option<civil::Date>,
     time: civil::Time,
     zone: Option<&Zone>,
-    write_clock: fn(&mut W, civil::Time) -> fmt::Result,
 ) -> fmt::Result {
     if let Some(date) = date {
         write_date(out, date)?;
         out.write_char('T')?;
     }
-    write_clock(out, time)?;
+    write_time(out, time)?;
     let Some(zone) = zone else { return Ok(()) };
     write_offset(out, zone)?;
     match zone.name().filter(|_| date.is_some()) {

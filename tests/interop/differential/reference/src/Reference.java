@@ -10,23 +10,37 @@ import java.io.ByteArrayInputStream;
 import java.io.InputStream;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.time.LocalDateTime;
+import java.time.OffsetTime;
+import java.time.Period;
+import java.time.ZonedDateTime;
+import java.time.format.DateTimeFormatter;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.function.Function;
 import org.camunda.dmn.Audit;
 import org.camunda.dmn.DmnEngine;
 import org.camunda.feel.api.FeelEngineApi;
 import org.camunda.feel.api.FeelEngineBuilder;
+import org.camunda.feel.syntaxtree.Val;
+import org.camunda.feel.syntaxtree.ValDayTimeDuration;
 import org.camunda.feel.syntaxtree.ValFunction;
 import org.camunda.feel.syntaxtree.ValRange;
+import org.camunda.feel.syntaxtree.ValTime;
+import org.camunda.feel.syntaxtree.ValYearMonthDuration;
+import org.camunda.feel.valuemapper.JavaCustomValueMapper;
 import scala.jdk.javaapi.CollectionConverters;
 
 /** Reads one JSON case per line, and prints what Camunda's libraries make of it. */
 public final class Reference {
   private static final ObjectMapper JSON = new ObjectMapper();
-  private static final FeelEngineApi FEEL = FeelEngineBuilder.create().build();
+  private static final FeelEngineApi FEEL =
+      FeelEngineBuilder.create().withCustomValueMapper(new ZonedTimes()).build();
   private static final DmnEngine DMN = new DmnEngine.Builder().build();
 
   public static void main(String[] arguments) throws Exception {
@@ -140,7 +154,26 @@ public final class Reference {
       }
       case scala.collection.Seq<?> list ->
           CollectionConverters.asJava(list).stream().map(Reference::variable).toList();
+      case ValTime time -> time.value().format();
+      case OffsetTime time -> time.format(DateTimeFormatter.ISO_TIME);
+      case LocalDateTime local -> local.format(DateTimeFormatter.ISO_DATE_TIME);
+      case ZonedDateTime zoned -> zoned.format(DateTimeFormatter.ISO_DATE_TIME);
+      case Duration days -> new ValDayTimeDuration(days).toString();
+      case Period months -> new ValYearMonthDuration(months).toString();
       default -> value.toString();
     };
+  }
+
+  /** Keeps the region of a time, which the default mapper turns into an offset. */
+  private static final class ZonedTimes extends JavaCustomValueMapper {
+    @Override
+    public Optional<Val> toValue(Object value, Function<Object, Val> inner) {
+      return Optional.empty();
+    }
+
+    @Override
+    public Optional<Object> unpackValue(Val value, Function<Val, Object> inner) {
+      return value instanceof ValTime ? Optional.of(value) : Optional.empty();
+    }
   }
 }
