@@ -271,8 +271,10 @@ fn cluster_variables_keep_their_metadata_and_expressions_see_those_of_their_tena
         assert_eq!(secret.status, 200, "{secret:?}");
         let found = Request::new("GET", &format!("{path}/s")).send(to).await.json();
         assert_eq!(found["kind"], "SECRET_REFERENCE");
-        for (tenant, expected) in [("a", "[1]"), ("b", "null")] {
-            let body = format!(r#"{{"expression":"=camunda.vars.env.n","tenantId":"{tenant}"}}"#);
+        let path = "/v2/cluster-variables/tenants/%3Cdefault%3E";
+        assert_eq!(post(to, path, r#"{"name":"n","value":2}"#).await.status, 200);
+        for (tenant, expected) in [(r#""a""#, "[1]"), (r#""b""#, "null"), ("null", "null")] {
+            let body = format!(r#"{{"expression":"=camunda.vars.env.n","tenantId":{tenant}}}"#);
             let evaluated = post(to, "/v2/expression/evaluation", &body).await;
             assert_eq!(evaluated.status, 200, "{evaluated:?}");
             assert_eq!(evaluated.json()["result"].to_string(), expected);

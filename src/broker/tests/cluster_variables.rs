@@ -23,8 +23,11 @@ pub fn variable(tenant: Option<&str>, value: &Json) -> bytes::Bytes {
 }
 
 pub async fn evaluated(broker: &BrokerHandle, partition: u16, expression: &str) -> Json {
-    let record =
-        ExpressionRecord { expression: expression.to_owned(), ..ExpressionRecord::default() };
+    let record = ExpressionRecord {
+        expression: expression.to_owned(),
+        tenant_id: "<default>".to_owned(),
+        ..ExpressionRecord::default()
+    };
     let outcome = send_to(broker, partition, Kind::EvaluateExpression, -1, record.to_bytes()).await;
     let record = ExpressionRecord::from_bytes(&outcome.value).expect("a record");
     serde_json::from_str(&msgpack_to_json(&record.result.0).expect("a value")).expect("JSON")

@@ -8,13 +8,13 @@ use crate::api::CommandInput;
 use crate::element;
 use crate::execution::transaction::Transaction;
 use crate::state::{Definition, Event, entries};
+use crate::trigger::condition::reads;
 use beegate_bpmn::{ElementIndex, Trigger};
-use beegate_feel::Scope;
 use beegate_model::intent::conditional_evaluation;
 use beegate_model::{Key, RejectionType, ValueType};
 use beegate_wire::record::{ConditionalEvaluationRecord, Record, StartedProcessInstance};
 
-/// CONDITIONAL_EVALUATION EVALUATE: the newest version of each process, or the one with this key.
+/// CONDITIONAL_EVALUATION EVALUATE: the newest version of each process, or only of one.
 pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut record = ConditionalEvaluationRecord::from_bytes(&command.value)?;
     let variables = entries(&record.variables)?;
@@ -39,11 +39,7 @@ pub fn starts(
     record: &ConditionalEvaluationRecord,
 ) -> Result<Vec<(Arc<Definition>, ElementIndex)>, Refusal> {
     let (tenant, key) = (&record.tenant_id, record.process_definition_key);
-    let definitions: Vec<Arc<Definition>> = match key {
-        ..=-1 => tx.state.definitions.all_latest(tenant).cloned().collect(),
-        key => tx.state.definitions.get(Key(key), tenant).cloned().into_iter().collect(),
-    };
-    if key >= 0 && definitions.is_empty() {
+    if key >= 0 && tx.state.definitions.get(Key(key), tenant).is_none() {
         let reason = format!(
             "Expected to evaluate conditional for process definition key '{key}', but no such \
              process was found."
@@ -51,11 +47,12 @@ pub fn starts(
         return reject(RejectionType::NotFound, reason);
     }
     let variables = entries(&record.variables)?;
-    let command_scope = CommandScope { tx, variables: &variables, scope: Key::NONE };
-    Ok(definitions
-        .into_iter()
+    let command_scope = CommandScope { tx, variables: &variables, scope: Key::NONE, tenant };
+    let latest = tx.state.definitions.all_latest(tenant);
+    Ok(latest
+        .filter(|definition| key < 0 || definition.key.0 == key)
         .flat_map(|definition| {
-            let events = fulfilled(&definition, &command_scope);
+            let events = fulfilled(definition, &command_scope);
             events.into_iter().map(move |event| (definition.clone(), event))
         })
         .collect())
@@ -65,9 +62,12 @@ pub fn starts(
 fn fulfilled(definition: &Definition, command_scope: &CommandScope<'_>) -> Vec<ElementIndex> {
     let holds = |(event, trigger): (ElementIndex, &Trigger)| {
         let Trigger::Condition(condition) = trigger else { return None };
-        let scope: &dyn Scope = command_scope;
-        let value = condition.expression.evaluate(scope, command_scope.tx.now).ok()?;
-        (value.as_bool() == Some(true)).then_some(event)
+        let CommandScope { tx, variables, .. } = command_scope;
+        let result = condition.expression.evaluate_explained(command_scope, tx.now).ok()?;
+        // A condition that misses variables applies only if the request has at least one of its own.
+        let applies =
+            result.warnings.is_empty() || variables.iter().any(|(name, _)| reads(condition, name));
+        (applies && result.value.as_bool() == Some(true)).then_some(event)
     };
     definition.process.triggered_starts().filter_map(holds).collect()
 }

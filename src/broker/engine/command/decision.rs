@@ -27,7 +27,8 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         return reject(code, reason);
     };
     let variables = entries(&record.variables)?;
-    let scope = CommandScope { tx, variables: &variables, scope: Key::NONE };
+    let tenant = &record.tenant_id;
+    let scope = CommandScope { tx, variables: &variables, scope: Key::NONE, tenant };
     let (evaluation, traces) = decision::evaluate(tx, &found, &scope);
     let intent = match evaluation.failed_decision_id.is_empty() {
         true => decision_evaluation::EVALUATED,

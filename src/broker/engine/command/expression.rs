@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::outcome::{Processed, check_size, event, reject};
+use super::outcome::{Processed, Refusal, check_size, event, reject};
 use super::variables_scope::CommandScope;
 use crate::api::CommandInput;
 use crate::api::cluster_variables::ClusterVariables;
@@ -20,21 +20,6 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let mut record = ExpressionRecord::from_bytes(&command.value)?;
     let mut variables = entries(&record.variables)?;
     check_size(tx, &record.variables)?;
-    let scope = Key(record.scope_key);
-    if scope.0 >= 0 && tx.state.elements.get(scope).is_none() {
-        let reason = format!(
-            "Expected to evaluate an expression in the scope with key '{scope}', but no such scope \
-             was found"
-        );
-        return reject(RejectionType::NotFound, reason);
-    }
-    let hides_secrets = element::hides_camunda(tx, scope)
-        || variables.iter().any(|(name, _)| &*name.0 == ClusterVariables::NAME);
-    // Without a scope, the command's tenant selects the cluster variables. Its own variables win.
-    if scope.0 < 0 && !record.tenant_id.is_empty() {
-        let of_tenant = tx.config.cluster_wide.variables.of(&record.tenant_id).cloned();
-        variables.splice(..0, of_tenant.map(|all| (Name(ClusterVariables::NAME.into()), all)));
-    }
     let refused = |why: String| reject(RejectionType::InvalidArgument, why);
     if record.expression.trim().is_empty() {
         return refused("The expression must not be blank or empty".to_owned());
@@ -48,12 +33,11 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
             ));
         }
     };
-    let command_scope = CommandScope { tx, variables: &variables, scope };
-    let tenant = tx
-        .state
-        .elements
-        .get(scope)
-        .map_or(&*record.tenant_id, |instance| &instance.definition.tenant);
+    let scope = Key(record.scope_key);
+    let tenant = tenant_of(tx, scope, &record.tenant_id)?;
+    let hides_secrets = element::hides_camunda(tx, scope)
+        || variables.iter().any(|(name, _)| &*name.0 == ClusterVariables::NAME);
+    let command_scope = CommandScope { tx, variables: &variables, scope, tenant };
     let mut secrets = secrets::of_expression(tx.config, tenant, &expression, &[]);
     secrets.retain(|_| !hides_secrets);
     if !secrets.is_empty() {
@@ -64,7 +48,7 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         secrets::add_placeholders(tx.config, &mut camunda, [&expression]);
         variables.push((Name(ClusterVariables::NAME.into()), encode(&Value::context(camunda))));
     }
-    let command_scope = CommandScope { tx, variables: &variables, scope };
+    let command_scope = CommandScope { tx, variables: &variables, scope, tenant };
     let found = match expression.evaluate_within(&command_scope, tx.now, &mut tx.budget()) {
         Ok(found) => found,
         Err(error) => return refused(expression.failure(&error)),
@@ -80,6 +64,17 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let key = tx.new_key();
     tx.emit(Event::KeyUsed { key });
     event(key, ValueType::Expression, intents::EVALUATED, &record)
+}
+
+/// The tenant of the scope, which must be the one that the command names, if any.
+fn tenant_of<'a>(tx: &'a Transaction<'_>, scope: Key, named: &'a str) -> Result<&'a str, Refusal> {
+    let reason = match tx.state.elements.get(scope).map(|instance| &*instance.definition.tenant) {
+        Some(tenant) if named.is_empty() || named == tenant => return Ok(tenant),
+        None if scope.0 < 0 => return Ok(named),
+        Some(_) => format!("No scope found with key '{scope}' for tenant '{named}'"),
+        None => format!("No scope found with key '{scope}'"),
+    };
+    reject(RejectionType::NotFound, reason)
 }
 
 /// The value of text without a leading `=`.

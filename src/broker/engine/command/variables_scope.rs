@@ -1,5 +1,6 @@
 //! The variables of a command, as a FEEL scope.
 
+use crate::api::cluster_variables::ClusterVariables;
 use crate::element;
 use crate::execution::transaction::Transaction;
 use crate::state::Entries;
@@ -13,13 +14,19 @@ pub struct CommandScope<'a> {
     pub variables: &'a Entries,
     /// The element instance, or none.
     pub scope: Key,
+    /// The tenant whose cluster variables are visible without an element instance.
+    pub tenant: &'a str,
 }
 
 impl Scope for CommandScope<'_> {
     fn variable(&self, name: &str) -> Result<Option<Value>, FeelError> {
         let found = self.variables.iter().rev().find(|(known, _)| *known.0 == *name);
-        match found {
-            Some((_, bytes)) => Value::from_msgpack(&mut Reader::new(bytes)).map(Some),
+        let cluster = || {
+            let applies = name == ClusterVariables::NAME && self.scope.0 < 0;
+            applies.then(|| self.tx.config.cluster_wide.variables.of(self.tenant))?
+        };
+        match found.map(|(_, bytes)| bytes).or_else(cluster) {
+            Some(bytes) => Value::from_msgpack(&mut Reader::new(bytes)).map(Some),
             None => element::visible(self.tx, self.scope).variable(name),
         }
     }

@@ -10,7 +10,7 @@ use crate::jobs::secrets;
 use crate::state::{IncidentKind, Name, Phase};
 use crate::variables::scope;
 use beegate_feel::{Evaluation, Expression, FeelError, Number, Scope, Value};
-use beegate_model::{DEFAULT_TENANT, Key};
+use beegate_model::Key;
 use beegate_wire::msgpack::{Reader, Writer};
 
 /// The variables visible in a scope, as FEEL sees them.
@@ -54,7 +54,8 @@ impl Visible<'_> {
     /// the secrets of input mappings.
     fn camunda(&self) -> Result<Option<Value>, FeelError> {
         let instance = self.tx.state.elements.get(self.scope);
-        let tenant = instance.map_or(DEFAULT_TENANT, |instance| &instance.definition.tenant);
+        // Without an instance there is no tenant, so only global variables are visible.
+        let tenant = instance.map_or("", |instance| &instance.definition.tenant);
         let cluster = self.tx.config.cluster_wide.variables.of(tenant);
         let cluster = cluster.map(|bytes| self.decode(bytes)).transpose()?;
         let Some(key) = instance.map(|instance| instance.process_instance) else {

@@ -2,12 +2,13 @@
 //! changes.
 
 use std::borrow::Cow;
+use std::cmp::Reverse;
 
 use crate::state::{ConditionWait, Event, Name, Step};
 use crate::variables::references::paths;
 
 use crate::execution::transaction::Transaction;
-use beegate_bpmn::Condition;
+use beegate_bpmn::{Condition, ElementKind};
 use beegate_model::Key;
 
 /// Subscribes to a condition, which may already be true.
@@ -29,9 +30,7 @@ pub fn affected<'a>(
         let Some(condition) = model(tx, wait) else { return false };
         let changes = |(name, exists): (&Name, bool)| {
             let wanted = if exists { condition.on_update } else { condition.on_create };
-            wanted
-                && paths(condition.expression.text())
-                    .any(|path| path.split('.').next() == Some(&*name.0))
+            wanted && reads(&condition, name)
         };
         names.clone().any(changes)
             && state.elements.enclosing(wait.scope).any(|scope| scope == changed)
@@ -40,9 +39,23 @@ pub fn affected<'a>(
     waits.filter(is_affected).cloned().collect()
 }
 
-/// Queues one check of each condition, those of outer scopes first.
+/// Whether a condition refers to a variable.
+pub fn reads(condition: &Condition, name: &Name) -> bool {
+    paths(condition.expression.text()).any(|path| path.split('.').next() == Some(&*name.0))
+}
+
+/// Queues one check of each condition, in Camunda's order: outer scopes first, and in each its
+/// event sub-processes, then its boundary events from the last to the first.
 pub fn check(tx: &mut Transaction<'_>, mut waits: Vec<ConditionWait>) {
-    waits.sort_by_key(|wait| (wait.owner, wait.event));
+    let elements = &tx.state.elements;
+    waits.sort_by_cached_key(|wait| {
+        let is_boundary = elements.get(wait.owner).is_some_and(|owner| {
+            let event = owner.definition.process.element(wait.event);
+            matches!(event.kind, ElementKind::BoundaryEvent(_))
+        });
+        let depth = elements.enclosing(wait.owner).count();
+        (depth, wait.owner, is_boundary.then_some(Reverse(wait.event)), wait.event)
+    });
     waits.dedup();
     for wait in waits {
         tx.push(Step::CheckCondition { wait: Box::new(wait) });
