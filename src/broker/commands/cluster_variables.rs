@@ -5,11 +5,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::context::Context;
-use crate::metadata::{Change, ClusterVariable, DirectoryError, Item};
+use crate::metadata::{Change, ClusterVariable, DirectoryError, EntityType, Item};
 use crate::reply;
 use beegate_engine::{ClusterWide, Response};
 use beegate_model::intent::cluster_variable as intents;
-use beegate_model::{ErrorCode, Key, PartitionId, ValueType};
+use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
 use beegate_net::Responder;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::msgpack_to_json;
@@ -34,6 +34,7 @@ pub async fn change(
     context: Arc<Context>,
     partition: PartitionId,
     (operation, intent): (Operation, u8),
+    needs_tenant: bool,
     value: Bytes,
     responder: Responder,
 ) {
@@ -56,7 +57,14 @@ pub async fn change(
         value_type,
         intent,
     };
-    let change = operation(Item::Variable(variable));
+    let item = Item::Variable(variable);
+    if let Some(id) = tenant.as_ref().filter(|id| needs_tenant && lacks_tenant(&context, id, &item))
+    {
+        let reason = format!("Tenant with ID '{id}' does not exist.");
+        let response = rejected((RejectionType::NotFound, reason));
+        return responder.reply(reply::response(partition, response));
+    }
+    let change = operation(item);
     let response = match context.metadata.change(change.clone()).await {
         Ok(_) => {
             // The stored value, so that concurrent changes cannot overtake each other.
@@ -75,6 +83,12 @@ pub async fn change(
         Err(error) => rejected(error.rejection(&change)),
     };
     responder.reply(reply::response(partition, response));
+}
+
+/// Whether a variable's tenant is unknown. A stored variable stays changeable without its tenant.
+fn lacks_tenant(context: &Context, id: &str, variable: &Item) -> bool {
+    let directory = context.metadata.current();
+    !directory.contains(&EntityType::Tenant.with_id(id)) && directory.stored(variable).is_none()
 }
 
 /// The variable in a record.

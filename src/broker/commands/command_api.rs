@@ -15,7 +15,7 @@ use crate::limits::Limits;
 use crate::partition::{Partition, Submission};
 use crate::reply;
 use beegate_engine::{CommandInput, RequestId, Response};
-use beegate_model::{CommandKind, ErrorCode, Key, ValueType};
+use beegate_model::{CommandKind, ErrorCode, Key, Tenants, ValueType};
 use beegate_net::{Handler, Message, Responder};
 use beegate_runtime::task;
 use beegate_wire::DecodeError;
@@ -82,6 +82,8 @@ impl Handler for CommandApi {
             Err(refusal) => return responder.reply(refusal.to_bytes()),
         };
         let (context, partition) = (Arc::clone(&self.context), self.partition.id());
+        // Tenants that a gateway grants need no entry in the directory.
+        let needs_tenant = authority.enforces() || input.access.tenants == Tenants::Default;
         if let Some(refusal) = refusal(authority, &mut input) {
             return responder.reply(reply::response(partition, refusal));
         }
@@ -99,6 +101,7 @@ impl Handler for CommandApi {
                 context,
                 partition,
                 operation,
+                needs_tenant,
                 input.value,
                 responder,
             ));

@@ -81,8 +81,7 @@ class Session:
             operation = call.operation
             if 501 in self.statuses[operation.name]:
                 continue
-            # The embedded broker accepts tenants that were never created, unlike a cluster.
-            if call.ids and operation.name != "create_tenant_cluster_variable":
+            if call.ids:
                 first = operation.ids[0]
                 missing = "1-1" if "evaluation_instance" in first else MISSING_KEY if "key" in first else "missing"
                 # Without a documented 404, the result is empty or the request is refused.
