@@ -63,6 +63,21 @@ async fn a_batch_operation_is_suspended_resumed_and_canceled() {
 }
 
 #[tokio::test]
+async fn a_suspended_batch_operation_does_not_hold_up_a_later_one() {
+    let mut fixture = Fixture::new(10);
+    fixture.create("o-1");
+    let (now, search) = (Millis(fixture.now), &fixture.search);
+    let all = json!({"filter": {"processDefinitionId": "order"}});
+    let first = key_of(&fixture.query("process-instances/cancellation", all.clone()).await);
+    let early = search.apply_action(now, first, BatchAction::Resume, Access::UNRESTRICTED).await;
+    assert_eq!(early, Err(ActionError::InvalidState("ACTIVE".to_owned())));
+    search.apply_action(now, first, BatchAction::Suspend, Access::UNRESTRICTED).await.unwrap();
+    fixture.query("process-instances/suspension", all).await;
+    let items = search.next_items(1).await.expect("items");
+    assert_eq!(items[0].change, crate::search::Change::Suspend);
+}
+
+#[tokio::test]
 async fn an_invalid_batch_operation_is_refused_before_it_starts() {
     let fixture = Fixture::new(10);
     let refused = async |path: &str, body: Json| match fixture.query(path, body).await {
