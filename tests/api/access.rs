@@ -1,5 +1,6 @@
 //! Tenants and permissions on the embedded broker, through both frontends.
 
+mod behaviours;
 mod cases;
 mod data;
 mod logins;

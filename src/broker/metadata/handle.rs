@@ -131,7 +131,14 @@ impl Metadata {
             key = transaction.next_key();
             authorization.key = key;
         }
-        let entries = rules::entries(&self.current(), &change)?;
+        let mut entries = rules::entries(&self.current(), &change)?;
+        if let Change::Create(Item::User(user)) = &change {
+            entries.extend(rules::read_self(
+                &self.current(),
+                &user.username,
+                transaction.next_key(),
+            ));
+        }
         transaction.commit(entries).await?;
         Ok(key)
     }

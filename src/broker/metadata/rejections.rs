@@ -101,7 +101,8 @@ fn of_membership(
             );
         }
         DirectoryError::NotFound => return of_container(owner, "update"),
-        DirectoryError::Dangling(_) if is_tenant => "doesn't exist".to_owned(),
+        DirectoryError::Dangling(_) if is_tenant && adds => "doesn't exist".to_owned(),
+        DirectoryError::Dangling(_) if is_tenant => "doesn't exists".to_owned(),
         DirectoryError::Dangling(_) => {
             return format!(
                 "Expected to {verb} an entity with ID '{id}' and type '{}' {place}, but the entity \

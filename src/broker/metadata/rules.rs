@@ -2,10 +2,11 @@
 
 use super::directory::Directory;
 use super::entity::{Entity, EntityType};
+use super::identities::{Authorization, Scope};
 use super::item::{Collection, Item};
 use crate::partition::entry::Entry;
 use crate::unavailable::Unavailable;
-use beegate_model::DEFAULT_TENANT;
+use beegate_model::{DEFAULT_TENANT, Key};
 
 /// A change of one item.
 #[derive(Clone, Debug)]
@@ -89,6 +90,20 @@ pub fn entries(directory: &Directory, change: &Change) -> Result<Vec<Entry>, Dir
         }
         (Change::Delete(_), Some(_)) => delete(directory, item),
     }
+}
+
+/// The authorization to read itself that a new user gets, unless it has one.
+pub fn read_self(directory: &Directory, username: &str, key: Key) -> Option<Entry> {
+    let authorization = Authorization {
+        key,
+        owner: EntityType::User.with_id(username),
+        resource_type: "USER".to_owned(),
+        scope: Scope::Id(username.to_owned()),
+        permissions: vec!["READ".to_owned()],
+    };
+    // As a stored resource id, `*` would cover all users.
+    (username != "*" && !directory.has_overlap(&authorization))
+        .then(|| Item::Authorization(authorization).to_entry())
 }
 
 fn put(directory: &Directory, item: &Item) -> Result<Vec<Entry>, DirectoryError> {

@@ -76,6 +76,16 @@ async fn the_grants_of_an_owner_follow_its_authorizations() {
     assert_eq!((count("ann"), count("bob")), (1, 0));
 }
 
+#[tokio::test]
+async fn a_user_whose_name_is_the_wildcard_gets_no_authorization() {
+    let metadata = Metadata::new(None, &[]);
+    for (name, count) in [("ann", 1), ("*", 0)] {
+        let user = User { username: name.to_owned(), ..User::default() };
+        metadata.change(Change::Create(Item::User(user))).await.unwrap();
+        assert_eq!(metadata.current().grants_of(&EntityType::User.with_id(name)).count(), count);
+    }
+}
+
 /// A copy would make each change cost as much as the whole directory.
 #[tokio::test]
 async fn a_change_after_a_check_of_permissions_copies_nothing() {

@@ -122,6 +122,11 @@ impl Rule {
         Self { entity: Some(table), ..self }
     }
 
+    fn is_command(&self) -> bool {
+        matches!(self.rows, RowFilter::Processes(permission) | RowFilter::Rows(permission, ..)
+            if is_checked_by_engine(permission))
+    }
+
     /// Checks the permissions that do not depend on data.
     ///
     /// # Errors
@@ -132,7 +137,6 @@ impl Rule {
         let is_allowed = self.any_of.iter().any(|permission| access.allows(*permission, id));
         match self.any_of.last() {
             Some(_) if is_allowed => Ok(()),
-            Some(last) if last.resource == "BATCH" => Err(ApiError::Forbidden(last.missing(""))),
             Some(last) => Err(denied(*last)),
             None => Ok(()),
         }
@@ -145,26 +149,32 @@ impl Rule {
     /// Its key is malformed, or it exists and is hidden from the caller.
     pub fn check_entity(&self, database: &Connection, call: &Call) -> ApiResult<()> {
         let Some(table) = self.entity else { return Ok(()) };
-        let Entity { column, id, .. } = Entity::of(table, call)?;
+        let entity = Entity::of(table, call)?;
         let access = &call.request.access;
         // Without enforced permissions, another tenant's entity is not found.
         if access.grants.is_none() {
             return Ok(());
         }
-        match Visible::new(access, self.rows).hides(database, table, column, &id)? {
-            // A deletion is a command, so Camunda's engine refuses it.
-            Some(Hidden::Permission(permission)) if permission.action.starts_with("DELETE") => {
-                Err(ApiError::Forbidden(permission.missing("")))
-            }
+        match Visible::new(access, self.rows).hides(database, table, entity.column, &entity.id)? {
             Some(Hidden::Permission(permission)) => Err(denied(permission)),
+            Some(Hidden::Tenant) if self.is_command() => Err(entity.not_found()),
             Some(Hidden::Tenant) => Err(ApiError::Forbidden("Tenant access was denied".to_owned())),
             None => Ok(()),
         }
     }
 }
 
-/// Camunda's refusal of a query.
-fn denied(Permission { resource, action }: Permission) -> ApiError {
+/// Whether the requests that need a permission are commands in Camunda, although routes here.
+fn is_checked_by_engine(Permission { resource, action }: Permission) -> bool {
+    action.starts_with("DELETE_") || (matches!(resource, "BATCH" | "USER") && action != "READ")
+}
+
+/// Camunda's refusal, which its engine words differently from its queries.
+fn denied(permission: Permission) -> ApiError {
+    if is_checked_by_engine(permission) {
+        return ApiError::Forbidden(permission.missing(""));
+    }
+    let Permission { resource, action } = permission;
     ApiError::Forbidden(format!(
         "Unauthorized to perform operation '{action}' on resource '{resource}'"
     ))

@@ -75,7 +75,8 @@ async fn the_default_roles_exist_once_after_a_restart_and_a_purge() {
         let expected =
             ["admin", "app-integrations", "connectors", "readonly-admin", "rpa", "task-worker"];
         assert_eq!(sorted(&roles["items"], "roleId"), expected);
-        let all = system.user("ann").must("POST /v2/authorizations/search", "{}").await;
+        let of_roles = json!({"filter": {"ownerType": "ROLE"}});
+        let all = system.user("ann").must("POST /v2/authorizations/search", of_roles).await;
         all["page"]["totalItems"].clone()
     };
     let system = System::start(&config).await;
@@ -90,7 +91,7 @@ async fn the_default_roles_exist_once_after_a_restart_and_a_purge() {
     let own =
         system.user("robot").must("POST /v2/authentication/me/authorizations/search", "{}").await;
     assert_eq!(own["authorizationsEnabled"], true);
-    assert_eq!(sorted(&own["items"], "resourceType"), ["PROCESS_DEFINITION", "RESOURCE"]);
+    assert_eq!(sorted(&own["items"], "resourceType"), ["PROCESS_DEFINITION", "RESOURCE", "USER"]);
     system.broker.controls().purge().await.expect("purged");
     assert_eq!(defaults(&system).await, count);
     assert_eq!(status(&system.user("robot")).await, 401);
@@ -282,5 +283,7 @@ async fn a_gateway_in_mode_cluster_enforces_what_the_broker_stores() {
     ann.grant("GROUP", "team", "DOCUMENT CREATE *").await;
     assert_eq!(upload().await, 201);
     ann.must("DELETE /v2/tenants/a/roles/starter", "").await;
-    assert!(!is_starter(&pat).await);
+    let creation = json!({"processDefinitionId": "plain", "tenantId": "a"});
+    assert_eq!(pat.call("POST /v2/process-instances", creation).await.status, 404);
+    assert!(pat.search("process-instances", json!({})).await.is_empty());
 }

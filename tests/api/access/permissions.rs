@@ -62,7 +62,8 @@ async fn a_read_shows_only_what_the_caller_may_read() {
         let elsewhere = granted(&ann, &needs, Some("other"), route.call(&pat, &values)).await;
         // An identity must exist to be granted, so a search then finds that one.
         let shows_granted = u64::from(elsewhere.body.contains(r#":"other""#));
-        for (seen, permitted) in [(without, 0), (elsewhere, shows_granted)] {
+        let shows_caller = u64::from(name == "POST /v2/users/search");
+        for (seen, permitted) in [(without, 0), (elsewhere, shows_granted + shows_caller)] {
             let is_empty = seen == nothing || seen.json()["page"]["totalItems"] == permitted;
             if seen.status != 403 && !is_empty {
                 faults.push(format!("{name} without the permission: {seen:?}"));

@@ -1,6 +1,8 @@
-//! The check that every command passes before it is executed: the tenant, then the permission.
+//! The check that every command passes before it is executed: its tenant and its permission.
 //!
 //! Processors check neither. The permissions are those of Camunda 8.10.
+
+mod user_task;
 
 use std::collections::BTreeSet;
 
@@ -11,7 +13,7 @@ use crate::api::CommandInput;
 use crate::api::access::{Access, CREATE_INSTANCE, Permission, UPDATE_INSTANCE};
 use crate::element;
 use crate::execution::transaction::Transaction;
-use crate::state::{Address, Definition, ResourceKind, UserTask};
+use crate::state::{Address, Definition, ResourceKind};
 use crate::trigger::signal;
 use beegate_model::{CommandKind as Kind, DEFAULT_TENANT, Key, RejectionType};
 use beegate_wire::DecodeError;
@@ -185,10 +187,14 @@ impl<'a> Check<'a> {
         }
     }
 
+    fn named_tenant(&self) -> Result<&'a str, DecodeError> {
+        Ok(self.property("tenantId", Reader::str)?.unwrap_or(DEFAULT_TENANT))
+    }
+
     /// The tenant that the record names, which must be the caller's. `permission` describes the
     /// operation in the rejection.
     fn tenant(&self, permission: Permission) -> Result<&'a str, Denial> {
-        let tenant = self.property("tenantId", Reader::str)?.unwrap_or(DEFAULT_TENANT);
+        let tenant = self.named_tenant()?;
         if self.access.tenants.contains(tenant) {
             return Ok(tenant);
         }
@@ -202,8 +208,31 @@ impl<'a> Check<'a> {
 
     /// A command that creates something in the tenant that it names.
     fn creates(&self, permission: Permission, id: &str) -> Checked {
-        self.tenant(permission)?;
-        self.require(permission, id)
+        self.require(permission, id)?;
+        self.tenant(permission).map(drop)
+    }
+
+    /// A command that uses something in the tenant that it names.
+    fn uses(&self, permission: Permission, id: &str) -> Checked {
+        self.require(permission, id)?;
+        let (tenant, Permission { resource, action }) = (self.named_tenant()?, permission);
+        if self.access.tenants.contains(tenant) {
+            return Ok(());
+        }
+        let reason = format!(
+            "Expected to perform operation '{action}' on resource '{resource}', but no resource was \
+             found for tenant '{tenant}'"
+        );
+        Err(Denial::Rejected(RejectionType::NotFound, reason))
+    }
+
+    /// Refuses a command for a definition in another tenant, whether or not that has it. `id` is
+    /// empty if the command has only a key.
+    fn foreign_definition(&self, permission: Permission, id: &str, reason: String) -> Checked {
+        if !id.is_empty() {
+            self.require(permission, id)?;
+        }
+        Err(Denial::Rejected(RejectionType::NotFound, reason))
     }
 
     /// A command on something that exists in a tenant.
@@ -243,14 +272,27 @@ impl<'a> Check<'a> {
     }
 
     fn creation(&self) -> Checked {
-        self.tenant(CREATE_INSTANCE)?;
-        if self.access.grants.is_none() {
+        let is_member = self.access.tenants.contains(self.named_tenant()?);
+        if is_member && self.access.grants.is_none() {
             return Ok(());
         }
         let record = ProcessInstanceCreationRecord::from_bytes(self.value)?;
+        let (id, key) = (record.bpmn_process_id.as_str(), record.process_definition_key);
+        if !is_member {
+            let reason = format!(
+                "Expected to create an instance of process with key '{key}', but no such process \
+                 was found"
+            );
+            return self.foreign_definition(CREATE_INSTANCE, id, reason);
+        }
         // Permissions are the same for all versions, so a version tag does not matter.
-        let definition = creation::find(self.tx, &record, "").map_err(|_| Denial::NotFound)?;
-        self.process(definition, CREATE_INSTANCE)
+        let found = creation::find(self.tx, &record, "").ok().or_else(|| {
+            self.tx.state.draining().find(|draining| match id {
+                "" => draining.key == Key(key),
+                id => draining.process_id() == id && *draining.tenant == *record.tenant_id,
+            })
+        });
+        self.process(found.ok_or(Denial::NotFound)?, CREATE_INSTANCE)
     }
 
     /// A poll returns only the jobs that the caller may update. If permissions are enforced, it is
@@ -277,48 +319,13 @@ impl<'a> Check<'a> {
         Err(Denial::Rejected(RejectionType::Unauthorized, reason))
     }
 
-    /// `UPDATE_USER_TASK` on the process allows every change. Narrower permissions allow one.
     fn user_task(&self, kind: Kind) -> Checked {
         let task = self.tx.state.user_tasks.get(self.key).ok_or(Denial::NotFound)?;
-        let denial = match self.process(&task.definition, Permission::process("UPDATE_USER_TASK")) {
-            Err(denial @ Denial::Rejected(..)) => denial,
-            decided => return decided,
-        };
-        let on_process =
-            |action| self.access.allows(Permission::process(action), task.definition.process_id());
-        let allowed = match kind {
-            Kind::CompleteUserTask => {
-                on_process("COMPLETE_USER_TASK") || self.on_task(task, "COMPLETE")
-            }
-            Kind::ClaimUserTask => on_process("CLAIM_USER_TASK") || self.on_task(task, "CLAIM"),
-            // Whoever may claim a task may give it back.
-            Kind::AssignUserTask
-                if self.text("assignee")?.is_empty()
-                    && self.access.username() == Some(task.assignee.as_str()) =>
-            {
-                let claim = Permission::new("USER_TASK", "CLAIM");
-                self.on_task(task, "UPDATE")
-                    || on_process("CLAIM_USER_TASK")
-                    || self.access.allows(claim, &task.key.to_string())
-                    || self.access.allows_by(claim, "assignee")
-            }
-            _ => self.on_task(task, "UPDATE"),
-        };
-        if allowed { Ok(()) } else { Err(denial) }
-    }
-
-    /// Whether the caller has a permission on a task, by its key or by one of its properties.
-    fn on_task(&self, task: &UserTask, action: &'static str) -> bool {
-        let (access, permission) = (self.access, Permission::new("USER_TASK", action));
-        let is_caller = |name: &String| access.username() == Some(name.as_str());
-        let is_member = |group: &String| access.grants.iter().any(|it| it.groups.contains(group));
-        let properties = [
-            ("assignee", is_caller(&task.assignee)),
-            ("candidateUsers", task.candidate_users.iter().any(is_caller)),
-            ("candidateGroups", task.candidate_groups.iter().any(is_member)),
-        ];
-        access.allows(permission, &task.key.to_string())
-            || properties.iter().any(|(name, holds)| *holds && access.allows_by(permission, name))
+        if !self.access.tenants.contains(&task.definition.tenant) {
+            return Err(Denial::NotFound);
+        }
+        user_task::check(self.access, task, kind, self.text("assignee")?)
+            .map_err(|reason| Denial::Rejected(RejectionType::Forbidden, reason))
     }
 
     /// A correlation needs a permission on each process that would receive the message.
@@ -365,8 +372,14 @@ impl<'a> Check<'a> {
 
     fn decision(&self) -> Checked {
         let permission = Permission::new("DECISION_DEFINITION", "CREATE_DECISION_INSTANCE");
-        self.tenant(permission)?;
         let record = DecisionEvaluationRecord::from_bytes(self.value)?;
+        if !self.access.tenants.contains(&record.tenant_id) {
+            let reason = format!(
+                "Expected to evaluate a decision with key '{}', but no such decision was found",
+                record.decision_key
+            );
+            return self.foreign_definition(permission, &record.decision_id, reason);
+        }
         let found = decision::find(self.tx, &record).ok_or(Denial::NotFound)?;
         self.require(permission, &found.decision().id)
     }
@@ -374,10 +387,10 @@ impl<'a> Check<'a> {
     /// Tenant and scope are optional. A scope reveals the variables of an instance.
     fn expression(&self) -> Checked {
         let permission = Permission::new("EXPRESSION", "EVALUATE");
-        if !self.text("tenantId")?.is_empty() {
-            self.tenant(permission)?;
+        match self.text("tenantId")? {
+            "" => self.require(permission, "")?,
+            _ => self.uses(permission, "")?,
         }
-        self.require(permission, "")?;
         match self.key_in("scopeKey")? {
             Key(..0) => Ok(()),
             scope => self.element(scope, Permission::process("READ_PROCESS_INSTANCE")),
@@ -386,10 +399,12 @@ impl<'a> Check<'a> {
 
     fn cluster_variable(&self, action: &'static str) -> Checked {
         let permission = Permission::new("CLUSTER_VARIABLE", action);
-        if self.text("scope")? == "TENANT" {
-            self.tenant(permission)?;
+        let name = self.text("name")?;
+        match (self.text("scope")?, action) {
+            ("TENANT", "CREATE") => self.creates(permission, name),
+            ("TENANT", _) => self.uses(permission, name),
+            _ => self.require(permission, name),
         }
-        self.require(permission, self.text("name")?)
     }
 
     /// With permissions, they alone decide who manages a tenant. Without, its own callers do.
@@ -402,5 +417,7 @@ impl<'a> Check<'a> {
             self.tenant(permission)?;
         }
         self.require(permission, if id.is_empty() { "" } else { self.text(id)? })
+            // Camunda's reason has no id here.
+            .map_err(|_| Denial::Rejected(RejectionType::Forbidden, permission.missing("")))
     }
 }
