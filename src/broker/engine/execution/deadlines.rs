@@ -13,7 +13,8 @@ use beegate_model::Key;
 pub fn fire(tx: &mut Transaction<'_>) {
     for due in tx.state.schedule.due(tx.now, tx.config.max_due) {
         match due {
-            Deadline::JobTimeout(key) | Deadline::JobBackoff(key) => jobs::reactivate(tx, key),
+            Deadline::JobTimeout(key) => jobs::unlock(tx, key),
+            Deadline::JobBackoff(key) => jobs::reactivate(tx, key),
             Deadline::Timer(key) => timer(tx, key),
             Deadline::MessageExpiry(key) => tx.emit(Event::MessageExpired { key }),
             Deadline::Resend(to) => remote::resend(tx, to),

@@ -123,9 +123,15 @@ pub fn reactivate(tx: &mut Transaction<'_>, key: Key) {
 
 /// Makes a job activatable again after its push failed.
 pub fn push_failed(tx: &mut Transaction<'_>, key: Key) {
-    let job = tx.state.jobs.get(key).filter(|job| job.state == JobState::Activated);
-    let Some(job_type) = job.map(|job| job.job_type.clone()) else { return };
+    if tx.state.jobs.get(key).is_some_and(|job| job.state == JobState::Activated) {
+        unlock(tx, key);
+    }
+}
+
+/// Takes a job from its worker. It is only announced, because a push could choose the same stream.
+pub fn unlock(tx: &mut Transaction<'_>, key: Key) {
     tx.emit(Event::JobActivatable { key });
-    // Announced, not pushed again: the stream that just refused it would be the next choice.
-    tx.jobs_available(&job_type);
+    if let Some((job_type, _)) = activatable(tx, key) {
+        tx.jobs_available(&job_type);
+    }
 }

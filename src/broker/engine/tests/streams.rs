@@ -60,14 +60,11 @@ fn a_job_that_was_not_accepted_is_announced() {
 }
 
 #[test]
-fn a_pushed_job_that_times_out_is_pushed_again() {
+fn a_pushed_job_that_times_out_is_only_announced() {
     let mut cluster = streaming(vec![stream(1, "w1")]);
     cluster.create(1, "p", json!({}));
     cluster.advance(10_000);
-    assert_eq!(cluster.pushed.len(), 2);
-    cluster.input(1, Input::StreamsChanged { streams: Vec::new() });
-    cluster.advance(10_000);
-    assert_eq!(cluster.pushed.len(), 2);
+    assert_eq!(cluster.pushed.len(), 1);
     assert_eq!(cluster.available, ["work"]);
 }
 

@@ -99,7 +99,8 @@ fn a_pushed_job_has_its_secrets() {
     let mut world = World::new();
     deploy(&mut world, &[("=camunda.secrets.A", "x")]);
     create(&mut world, json!({}));
-    activate(&mut world, "work", false);
+    let (key, _) = activate(&mut world, "work", false).remove(0);
+    world.call(CommandKind::FailJob, key, json!({"retries": 1, "retryBackoff": 1000})).unwrap();
     let stream = JobStream {
         id: StreamId(1),
         job_type: "work".into(),
