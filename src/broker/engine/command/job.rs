@@ -154,14 +154,12 @@ pub fn fail(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     job_event(job, record.variables, intents::FAILED)
 }
 
-/// Maximum stored size of an error message. Stack traces can be huge, and many jobs fail.
-const MESSAGE_BYTES: usize = 10_000;
+/// Maximum stored length of an error message. Stack traces can be huge, and many jobs fail.
+const MESSAGE_CHARACTERS: usize = 10_000;
 
 fn shortened(mut message: String) -> String {
-    if message.len() > MESSAGE_BYTES {
-        let end = (0..=MESSAGE_BYTES).rfind(|at| message.is_char_boundary(*at)).unwrap_or(0);
-        message.truncate(end);
-        message.push('…');
+    if let Some((end, _)) = message.char_indices().nth(MESSAGE_CHARACTERS) {
+        message.replace_range(end.., "...");
         message.shrink_to_fit();
     }
     message
@@ -244,33 +242,30 @@ fn updatable<'a>(
     Ok(job)
 }
 
-fn check_retries(key: Key, retries: i32) -> Result<(), Refusal> {
+fn check_retries(key: Key, retries: i32) -> Result<(), String> {
     if retries > 0 {
         return Ok(());
     }
-    let reason = format!(
+    Err(format!(
         "Expected to update retries for job with key '{key}' with a positive amount of retries, \
          but the amount given was '{retries}'"
-    );
-    reject(RejectionType::InvalidArgument, reason)
+    ))
 }
 
-fn check_active(job: &Job) -> Result<(), Refusal> {
+fn check_active(job: &Job) -> Result<(), String> {
     if job.state == JobState::Activated {
         return Ok(());
     }
-    let reason = format!(
-        "Expected to update the timeout of job with key '{}', but it is not active",
-        job.key
-    );
-    reject(RejectionType::InvalidState, reason)
+    let key = job.key;
+    Err(format!("Expected to update the timeout of job with key '{key}', but it is not active"))
 }
 
 /// JOB UPDATE_RETRIES.
 pub fn update_retries(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = JobRecord::from_bytes(&command.value)?;
     let key = updatable(tx, command, &record)?.key;
-    check_retries(key, record.retries)?;
+    check_retries(key, record.retries)
+        .or_else(|reason| reject(RejectionType::InvalidArgument, reason))?;
     let changes = Changes { retries: Some(record.retries), ..Changes::default() };
     updated(tx, key, changes, intents::RETRIES_UPDATED)
 }
@@ -279,7 +274,7 @@ pub fn update_retries(tx: &mut Transaction<'_>, command: &CommandInput) -> Proce
 pub fn update_timeout(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = JobRecord::from_bytes(&command.value)?;
     let job = updatable(tx, command, &record)?;
-    check_active(job)?;
+    check_active(job).or_else(|reason| reject(RejectionType::InvalidState, reason))?;
     let changes = Changes { timeout: Some(record.timeout), ..Changes::default() };
     updated(tx, job.key, changes, intents::TIMEOUT_UPDATED)
 }
@@ -288,19 +283,18 @@ pub fn update_timeout(tx: &mut Transaction<'_>, command: &CommandInput) -> Proce
 pub fn update(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let record = JobRecord::from_bytes(&command.value)?;
     let job = updatable(tx, command, &record)?;
-    let changes = |name: &str| record.changed_attributes.iter().any(|changed| changed == name);
-    let (retries, timeout) = (changes("retries"), changes("timeout"));
-    if retries {
-        check_retries(job.key, record.retries)?;
-    }
-    if timeout {
-        check_active(job)?;
-    }
+    let lists = |name: &str| record.changed_attributes.iter().any(|changed| changed == name);
     let changes = Changes {
-        retries: retries.then_some(record.retries),
-        timeout: timeout.then_some(record.timeout),
-        priority: changes("priority").then_some(record.priority),
+        retries: lists("retries").then_some(record.retries),
+        timeout: lists("timeout").then_some(record.timeout),
+        priority: lists("priority").then_some(record.priority),
     };
+    let mut problems = Vec::new();
+    problems.extend(changes.retries.and_then(|retries| check_retries(job.key, retries).err()));
+    problems.extend(changes.timeout.and_then(|_| check_active(job).err()));
+    if !problems.is_empty() {
+        return reject(RejectionType::InvalidArgument, problems.join(", "));
+    }
     updated(tx, job.key, changes, intents::UPDATED)
 }
 

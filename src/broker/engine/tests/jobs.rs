@@ -18,6 +18,20 @@ fn with_job() -> (Cluster, Key) {
 }
 
 #[test]
+fn an_error_message_is_cut_after_10_000_characters() {
+    let longest = "é".repeat(10_000);
+    for kind in [CommandKind::FailJob, CommandKind::ThrowError] {
+        for (rest, end) in [("", ""), ("x", "...")] {
+            let (mut cluster, job) = with_job();
+            let record =
+                JobRecord { error_message: longest.clone() + rest, ..JobRecord::default() };
+            let (_, stored) = done::<JobRecord>(&cluster.call(1, kind, job, &record));
+            assert_eq!(stored.error_message.strip_prefix(&longest), Some(end));
+        }
+    }
+}
+
+#[test]
 fn type_and_retries_may_be_expressions_and_headers_are_passed_on() {
     let mut cluster = Cluster::new(1);
     let task = r#"<bpmn:serviceTask id="t"><bpmn:extensionElements>
