@@ -79,7 +79,11 @@ fn collect(value: &Value, path: &[String], uses: &mut Vec<SecretUse>) {
             let found = |name: &str| SecretUse { path: path.to_vec(), name: name.to_owned() };
             uses.extend(secret_placeholders(text).map(found));
         }
-        Value::List(items) => items.iter().for_each(|item| collect(item, path, uses)),
+        Value::List(items) => {
+            for (index, item) in items.iter().enumerate() {
+                collect(item, &[path, &[index.to_string()]].concat(), uses);
+            }
+        }
         Value::Context(entries) => {
             for (key, field) in entries.iter() {
                 collect(field, &[path, &[key.to_string()]].concat(), uses);
@@ -122,12 +126,16 @@ pub fn inject(
     Ok(variables)
 }
 
-/// Replaces the placeholders at the common path of `uses`; `None` if one would be left there.
+/// Replaces the placeholders at the common path of `uses`; `None` if one of them is not found
+/// and any placeholder is left there.
 fn replace(config: &EngineConfig, document: &Bytes, uses: &[SecretUse]) -> Option<Bytes> {
     let mut input = Reader::new(document);
+    let unchanged = |value: &[u8]| {
+        (!String::from_utf8_lossy(value).contains(SECRET_PREFIX)).then(|| document.clone())
+    };
     'path: for name in &uses[0].path {
         if input.kind().ok()? != Kind::Map {
-            break;
+            return unchanged(&input.raw().ok()?);
         }
         for _ in 0..input.map().ok()? {
             if input.str().ok()? == name {
@@ -139,20 +147,27 @@ fn replace(config: &EngineConfig, document: &Bytes, uses: &[SecretUse]) -> Optio
         return Some(document.clone());
     }
     let (start, value) = (input.position(), input.raw().ok()?);
-    let Ok(text) = Reader::new(&value).str() else {
-        return (!String::from_utf8_lossy(&value).contains(SECRET_PREFIX))
-            .then(|| document.clone());
-    };
+    let Ok(text) = Reader::new(&value).str() else { return unchanged(&value) };
+    let (mut found, mut has_others) = (BTreeSet::new(), false);
     let mut parts = text.split(SECRET_PREFIX);
     let mut resolved = parts.next()?.to_owned();
     for part in parts {
         let names = uses.iter().map(|used| used.name.as_str());
-        let name = names.filter(|name| part.starts_with(name)).max_by_key(|name| name.len())?;
+        let name = names.filter(|name| part.starts_with(name)).max_by_key(|name| name.len());
+        let Some(name) = name else {
+            has_others = true;
+            resolved.extend([SECRET_PREFIX, part]);
+            continue;
+        };
+        found.insert(name);
         resolved.extend([config.secrets.expose(name)?, &part[name.len()..]]);
         if resolved.len() > config.max_record_bytes {
             // The job gets an incident for its size.
             break;
         }
+    }
+    if has_others && found.len() < uses.len() {
+        return None;
     }
     let mut output = Writer::default();
     output.raw(&document[..start]);
