@@ -93,7 +93,11 @@ fn addressed(tx: &Transaction<'_>, command: &CommandInput, key: Key) -> Result<A
     } else if (agent.process_instance, &agent.element_id)
         != (instance.process_instance, &element.id)
     {
-        Err((InvalidArgument, "it belongs to another element or process instance".to_owned()))
+        let problem = format!(
+            "it belongs to '{}' in process instance '{}', not to '{}' in '{}'",
+            agent.element_id, agent.process_instance, element.id, instance.process_instance
+        );
+        Err((InvalidArgument, problem))
     } else if let Some(other) = state.agents.of(key).find(|other| other.agent.key != agent.key) {
         // Connectors read the key from this text to continue after a retry.
         let reason = format!(
@@ -135,7 +139,9 @@ fn check_writer(
 /// Applies a report, and returns the result for each of its items.
 fn append(tx: &mut Transaction<'_>, mut agent: Agent, report: Report, creates: bool) -> Vec<Json> {
     let Report { element_instance, job, lease, status, items: reported } = report;
-    agent.status = status.unwrap_or(agent.status);
+    // Unlike items, the status of an outdated activation could not be discarded later.
+    let is_current = tx.state.jobs.get(job).is_some_and(|job| job.lease == lease);
+    agent.status = status.filter(|_| is_current).unwrap_or(agent.status);
     if !agent.element_instances.contains(&element_instance) {
         agent.element_instances.push(element_instance);
     }

@@ -22,6 +22,10 @@ const CONFIGURATION: [&str; 5] = ["model", "provider", "systemPrompt", "tools", 
 
 /// Maximum size of a lease token, of which each item has a copy.
 const LEASE_BYTES: usize = 256;
+/// Maximum length of the id of an item.
+const ID_CHARACTERS: usize = 256;
+/// The number that stands for no limit or no count.
+const ABSENT: i64 = -1;
 
 /// A valid request.
 pub struct Report {
@@ -114,22 +118,34 @@ pub fn read(json: &[u8], creates: bool) -> Result<Report, String> {
 impl Item {
     fn tokens(&self) -> [(&'static str, i64); 5] {
         let count = |name| self.metrics.as_ref()?.get(name)?.as_i64();
-        TOKENS.map(|name| (name, count(name).unwrap_or(0).max(0)))
+        TOKENS.map(|name| (name, count(name).filter(|count| *count != ABSENT).unwrap_or(0)))
     }
 
     fn check(&self, creates: bool) -> Result<(), String> {
-        require(!self.history_item_id.trim().is_empty(), "historyItemId is blank")?;
+        let is_filled = |text: &str| !text.trim().is_empty();
+        let has_text = |value: &Json| value.as_str().is_some_and(is_filled);
+        require(is_filled(&self.history_item_id), "historyItemId is blank")?;
+        require(
+            self.history_item_id.chars().count() <= ID_CHARACTERS,
+            &format!("historyItemId has more than {ID_CHARACTERS} characters"),
+        )?;
+        require(self.model.as_deref().is_none_or(is_filled), "model is blank")?;
+        require(self.provider.as_deref().is_none_or(is_filled), "provider is blank")?;
+        let mut tools = self.tools.iter().flatten();
+        require(tools.all(|tool| tool.get("name").is_some_and(has_text)), "a tool has no name")?;
+        let mut limits = self.limits.iter().flat_map(Object::values).filter_map(Json::as_i64);
+        require(limits.all(|limit| limit >= ABSENT), "limits must be -1 or more")?;
         require(self.loop_iteration > 0, "loopIteration must be positive")?;
         let roles = ["CONFIGURATION", "USER", "ASSISTANT", "TOOL_RESULT"];
         let roles = if creates { &roles[..2] } else { &roles };
         require(roles.contains(&&*self.role), &format!("role must be one of {roles:?}"))?;
-        let has_tokens = self.tokens().iter().any(|(_, count)| *count > 0);
+        let has_tokens = self.tokens().iter().any(|(_, count)| *count != 0);
         require(!(creates && has_tokens), "a new agent instance cannot have used tokens")?;
         require(self.system_prompt != Some(Vec::new()), "systemPrompt is empty")?;
         let is_complete = |block: &Json| match block["contentType"].as_str() {
-            Some("TEXT") => block["text"].is_string(),
+            Some("TEXT") => has_text(&block["text"]),
             Some("OBJECT") => !block["object"].is_null(),
-            Some("DOCUMENT") => block["documentReference"].is_object(),
+            Some("DOCUMENT") => has_text(&block["documentReference"]["documentId"]),
             _ => false,
         };
         let mut blocks = self.content.iter().chain(self.system_prompt.iter().flatten());
@@ -167,7 +183,7 @@ impl Item {
             "tools": each(&self.tools, &["name", "description", "elementId"]),
             "model": self.model,
             "provider": self.provider,
-            "limits": self.limits.as_ref().map(|given| with(given, &limits, json!(-1))),
+            "limits": self.limits.as_ref().map(|given| with(given, &limits, json!(ABSENT))),
             "systemPrompt": self.system_prompt,
         });
         let given = fields.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
@@ -182,7 +198,8 @@ impl Item {
         let model_calls = i64::from(self.role == "ASSISTANT");
         let tool_calls = model_calls * self.tool_calls.as_ref().map_or(0, Vec::len) as i64;
         let calls = [("modelCalls", model_calls), ("toolCalls", tool_calls)];
-        let metrics = [&self.tokens()[..], &calls].concat();
+        let tokens = self.tokens().map(|(name, count)| (name, count.max(0)));
+        let metrics = [&tokens[..], &calls].concat();
         Ok(ReportedItem { id: self.history_item_id, configuration, content, metrics })
     }
 }

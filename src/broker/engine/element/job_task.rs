@@ -33,9 +33,8 @@ pub fn new_job(tx: &Transaction<'_>, context: &Context, task: &JobTask) -> Resul
         headers.to_mut().retain(|(name, _)| name != LINKED_RESOURCES);
         headers.to_mut().push((LINKED_RESOURCES.to_owned(), links));
     }
-    if task.agent_type.is_some() && tx.config.follows_8_10() {
-        let key = derived_key(context.definition.key, &context.element().id);
-        headers.to_mut().push((AGENT_DEFINITION.to_owned(), key.to_string()));
+    if let Some(header) = agent_header(tx, context) {
+        headers.to_mut().push(header);
     }
     let inputs = &context.element().io_mapping.inputs;
     let mut secrets = jobs::secrets::of_inputs(tx.config, &context.definition.tenant, inputs);
@@ -43,6 +42,14 @@ pub fn new_job(tx: &Transaction<'_>, context: &Context, task: &JobTask) -> Resul
         secrets = Box::default();
     }
     Ok(Job { priority, secrets, ..job(context, &job_type, retries, &headers) })
+}
+
+/// The header for all jobs of an element that defines an agent.
+pub fn agent_header(tx: &Transaction<'_>, context: &Context) -> Option<(String, String)> {
+    let element = context.element();
+    (element.agent_type().is_some() && tx.config.follows_8_10()).then(|| {
+        (AGENT_DEFINITION.to_owned(), derived_key(context.definition.key, &element.id).to_string())
+    })
 }
 
 /// Evaluates the type and the retries of a task's or a listener's job.

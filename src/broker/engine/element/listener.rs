@@ -26,7 +26,8 @@ pub fn next(
     let Some(listener) = listeners.get(done) else { return Ok(false) };
     let (job_type, retries) =
         job_task::type_and_retries(tx, context, &listener.job_type, &listener.retries)?;
-    let headers = headers(job_task::headers_of(element), listener);
+    let mut headers = headers(job_task::headers_of(element), listener);
+    headers.extend(job_task::agent_header(tx, context));
     let job = job_task::job(context, &job_type, retries, &headers);
     job_task::create(tx, Job { listener: Some(event), ..job });
     Ok(true)

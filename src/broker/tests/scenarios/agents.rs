@@ -2,9 +2,9 @@
 
 use serde_json::{Value as Json, json};
 
-use super::models::{flows, for_each, mapped_task, process, repeated, start};
+use super::models::{end, flows, for_each, mapped_task, process, repeated, start};
 use super::rules::{activate, complete, started};
-use super::world::World;
+use super::world::{TENANT, World};
 use beegate_model::intent::agent_instance::{CREATE, UPDATE};
 use beegate_model::{CommandKind, Key, ValueType};
 
@@ -80,6 +80,7 @@ fn only_the_activation_that_completes_the_job_is_committed() {
     assert!(conflict.ends_with(&format!("with agent instance with key '{agent}'.")), "{conflict}");
     report(&mut world, agent, &second, &turn(json!({"model": "large"}))).unwrap();
     report(&mut world, agent, &second, &[setup()]).unwrap();
+    report(&mut world, agent, &merged(&first, json!({"status": "IDLE"})), &[]).unwrap();
     let (pending, statuses) = found(&mut world);
     assert_eq!(
         json!([pending["status"], pending["definition"]["model"], statuses]),
@@ -120,6 +121,40 @@ fn it_moves_only_to_an_agent_of_its_type_and_a_cancellation_discards_pending_ite
 }
 
 #[test]
+fn the_jobs_of_its_listeners_name_the_agent_definition_too() {
+    let listeners = r#"<zeebe:executionListeners>
+        <zeebe:executionListener eventType="beforeAll" type="work"/>
+        <zeebe:executionListener eventType="start" type="work"/></zeebe:executionListeners>"#;
+    let task = mapped_task("a", "work", &[AGENT, listeners].concat());
+    let (mut world, _) = started(&repeated(&task, &for_each("[1]", false)), &[]);
+    for _ in 0..3 {
+        complete(&mut world, "work", json!({}));
+    }
+    world.check();
+    let key = &world.index.items("agent-definitions", "1")[0]["agentDefinitionKey"];
+    let jobs = world.index.items("jobs", "1");
+    let keys = jobs.iter().map(|job| &job["customHeaders"]["io.camunda.zeebe:agentDefinitionKey"]);
+    assert_eq!(Vec::from_iter(keys), [key; 3]);
+}
+
+#[test]
+fn a_caught_error_discards_the_users_first_item_but_not_the_first_configuration() {
+    let catcher = r#"<bpmn:boundaryEvent id="caught" attachedToRef="a">
+        <bpmn:errorEventDefinition/></bpmn:boundaryEvent>"#;
+    let (mut world, _) = started(
+        &(mapped_task("a", "work", AGENT) + catcher + &end("lost") + &flows("caught>lost")),
+        &[],
+    );
+    let writer = activations(&mut world).remove(0);
+    let ignored = json!({"model": "other", "metrics": {"durationMs": 3, "inputTokens": -1}});
+    report(&mut world, Key::NONE, &writer, &[setup(), item("question", "USER", ignored)]).unwrap();
+    let error = json!({"errorCode": "LOST", "jobLeaseToken": writer["jobLeaseToken"]});
+    world.call(CommandKind::ThrowError, Key(writer["jobKey"].as_i64().unwrap()), error).unwrap();
+    let (ended, statuses) = found(&mut world);
+    assert_eq!(json!([ended["definition"]["model"], statuses]), json!(["small", "CD"]));
+}
+
+#[test]
 fn a_suspended_instance_takes_no_reports() {
     let (mut world, instance) = started(&mapped_task("a", "work", AGENT), &[]);
     let writer = activations(&mut world).remove(0);
@@ -150,6 +185,18 @@ fn invalid_reports_are_rejected_and_element_instances_take_turns() {
         (json!({}), json!({"loopIteration": 0}), "positive"),
         (json!({}), json!({"producedAt": "today"}), "producedAt"),
         (json!({}), json!({"content": [{"contentType": "TEXT"}]}), "content block"),
+        (json!({}), json!({"content": [{"contentType": "TEXT", "text": " "}]}), "content block"),
+        (
+            json!({}),
+            json!({"content": [{"contentType": "DOCUMENT", "documentReference": {}}]}),
+            "content block",
+        ),
+        (json!({}), json!({"metrics": {"inputTokens": -2}}), "used tokens"),
+        (json!({}), json!({"historyItemId": "x".repeat(257)}), "more than 256"),
+        (json!({}), json!({"model": " "}), "model is blank"),
+        (json!({}), json!({"provider": ""}), "provider is blank"),
+        (json!({}), json!({"tools": [{"description": "Counts."}]}), "no name"),
+        (json!({}), json!({"limits": {"maxTokens": -2}}), "-1 or more"),
     ] {
         let rejected =
             report(&mut world, Key::NONE, &merged(first, of_request), &[merged(&setup(), of_item)]);
@@ -160,4 +207,10 @@ fn invalid_reports_are_rejected_and_element_instances_take_turns() {
     complete(&mut world, "work", json!({"jobLeaseToken": first["jobLeaseToken"]}));
     report(&mut world, agent, second, &[]).unwrap();
     assert_eq!(found(&mut world).0["elementInstanceKeys"].as_array().unwrap().len(), 2);
+
+    let creation = json!({"bpmnProcessId": "p", "tenantId": TENANT});
+    world.call(CommandKind::CreateProcessInstance, Key::NONE, creation).unwrap();
+    let stranger = activations(&mut world).remove(0);
+    let reason = report(&mut world, agent, &stranger, &[]).unwrap_err();
+    assert!(reason.contains(&format!("to 'a' in process instance '{instance}'")), "{reason}");
 }
