@@ -139,7 +139,7 @@ impl Element {
         }
     }
 
-    /// Whether it is an error catch event. An error's variables stay local to such an event.
+    /// Whether it is an error catch event. An error's variables are set on such an event.
     #[must_use]
     pub fn catches_errors(&self) -> bool {
         matches!(self.trigger(), Some(Trigger::Error(_)))
