@@ -149,15 +149,16 @@ impl Rules<'_> {
         }
         self.forbid("activate", "an element that could not be found", unknown.iter())?;
         let (ids, what) = if let Some(ids) = quoted(after_gateway.iter()) {
-            (ids, "events belonging to an event-based gateway".to_owned())
+            (ids, "events belonging to an event-based gateway is not supported".to_owned())
         } else if let Some((ids, types)) = quoted(other.iter()).zip(quoted(types.iter())) {
-            (ids, format!("elements with type {types}"))
+            let supported = "Supported element types are: activities, gateways, intermediate \
+                             events and end events";
+            (ids, format!("elements with type {types} is not supported. {supported}"))
         } else {
             return Ok(());
         };
-        let problem = format!(
-            "for elements that are unsupported: {ids}. The activation of {what} is not supported."
-        );
+        let problem =
+            format!("for elements that are unsupported: {ids}. The activation of {what}.");
         self.refuse_instructions("activate", &problem)
     }
 

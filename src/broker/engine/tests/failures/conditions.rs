@@ -11,9 +11,9 @@ use bytes::Bytes;
 use serde_json::{Value as Json, json};
 
 use super::notation::{Block, blocks, check_all, file, matches, process};
-use crate::Response;
 use crate::api::cluster_variables::VariableChange;
 use crate::tests::harness::{Cluster, deployment, document, json as to_json, write};
+use crate::{Change, Response};
 
 /// The state of one row.
 struct Run {
@@ -95,6 +95,12 @@ impl Run {
                 assert_eq!(locals.pointer(pointer), Some(&parse(json)));
             }
             "reply" => assert_eq!(self.reply().pointer(first), Some(&parse(json))),
+            "rejected" => {
+                assert_eq!(self.outcome().split(':').next(), Some(first));
+                self.response = None;
+            }
+            "record" => self.cluster.engines[0].config.keep_records = true,
+            "terminations" => assert_eq!(self.terminations().join(" "), rest),
             "versions" => assert_eq!(self.versions().join(" "), rest),
             "fetch" => assert_eq!(to_json(&self.cluster.take(1, first).1.variables), parse(json)),
             "poll" => assert_eq!(self.poll(first), parse(json)),
@@ -161,6 +167,23 @@ impl Run {
         }));
         ids.sort();
         ids
+    }
+
+    /// The recorded terminations: `(a` where that of `a` begins, and `a)` where it ends.
+    fn terminations(&mut self) -> Vec<String> {
+        let describe = |change| {
+            let (open, instance, close) = match change {
+                Change::ElementStepped { element_ref, intent: "ELEMENT_TERMINATING" } => {
+                    ("(", element_ref, "")
+                }
+                Change::ElementEnded { element_ref, completed: false } => ("", element_ref, ")"),
+                _ => return None,
+            };
+            let id = &instance.definition.process.element(instance.element).id;
+            Some(format!("{open}{id}{close}"))
+        };
+        let records = self.cluster.engines[0].take_records();
+        records.into_iter().filter_map(|record| describe(record.change)).collect()
     }
 
     fn locals(&self, scope: Key) -> Json {
