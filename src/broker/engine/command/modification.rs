@@ -82,7 +82,14 @@ fn activation(
                  These variables should be set before or after the modification.",
             );
         }
-        check_size(tx, &given.variables)?;
+        if check_size(tx, &given.variables).is_err() {
+            let reason = format!(
+                "Unable to modify process instance with key '{}' as the size exceeds the maximum \
+                 batch size. Split the modification into several commands.",
+                rules.instance.key
+            );
+            return reject(RejectionType::InvalidArgument, reason);
+        }
         variables.push((scope, entries(&given.variables)?));
     }
     let problem = match element::target_scope(tx.state, rules.instance.key, ancestor, element) {

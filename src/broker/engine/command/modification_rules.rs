@@ -30,6 +30,10 @@ fn quoted<T: Display>(items: impl Iterator<Item = T>) -> Option<String> {
     items.reduce(|list, item| list + ", " + &item)
 }
 
+fn is_blank(id: &str) -> bool {
+    id.trim().is_empty()
+}
+
 fn describe(instruction: &MoveInstruction) -> String {
     let target = &instruction.target_element_id;
     match (instruction.source_element_id.as_str(), instruction.source_element_instance_key) {
@@ -72,7 +76,7 @@ impl Rules<'_> {
         ] {
             let found = request.terminate_instructions.iter().filter_map(|instruction| {
                 let (key, id) = (instruction.element_instance_key, &instruction.element_id);
-                ([key > 0, !id.is_empty()] == [is_given; 2]).then(|| format!("({key}, {id})"))
+                ([key > 0, !is_blank(id)] == [is_given; 2]).then(|| format!("({key}, {id})"))
             });
             self.forbid("terminate", fault, found)?;
         }
@@ -84,19 +88,19 @@ impl Rules<'_> {
             self.forbid("move", fault, moves.iter().filter(has_fault).map(describe))
         };
         forbid("either or both the source or target element id missing", |given| {
-            given.target_element_id.is_empty()
-                || (given.source_element_id.is_empty() && given.source_element_instance_key <= 0)
+            is_blank(&given.target_element_id)
+                || (is_blank(&given.source_element_id) && given.source_element_instance_key <= 0)
         })?;
         let mut seen = BTreeSet::new();
         let ids = moves.iter().map(|given| &given.source_element_id);
-        if let Some(ids) = quoted(ids.filter(|id| !id.is_empty() && !seen.insert(*id))) {
+        if let Some(ids) = quoted(ids.filter(|id| !is_blank(id) && !seen.insert(*id))) {
             return self.refuse(&format!(
                 "it contains multiple move instructions with identical source element ids: {ids}"
             ));
         }
         forbid(
             "both source element instance key and source element id, but only one of them is allowed",
-            |given| !given.source_element_id.is_empty() && given.source_element_instance_key > 0,
+            |given| !is_blank(&given.source_element_id) && given.source_element_instance_key > 0,
         )?;
         forbid(
             "multiple ancestor scope options set. Only one of the following can be specified: \

@@ -99,6 +99,9 @@ impl Run {
                 assert_eq!(self.outcome().split(':').next(), Some(first));
                 self.response = None;
             }
+            "limit" => {
+                self.cluster.engines[0].config.max_document_bytes = first.parse().expect("bytes");
+            }
             "record" => self.cluster.engines[0].config.keep_records = true,
             "terminations" => assert_eq!(self.terminations().join(" "), rest),
             "versions" => assert_eq!(self.versions().join(" "), rest),
