@@ -13,8 +13,9 @@ use beegate_model::Key;
 pub fn fire(tx: &mut Transaction<'_>) {
     for due in tx.state.schedule.due(tx.now, tx.config.max_due) {
         match due {
-            Deadline::JobTimeout(key) => jobs::unlock(tx, key),
-            Deadline::JobBackoff(key) => jobs::reactivate(tx, key),
+            // Earlier releases push the job again (camunda/camunda#46641).
+            Deadline::JobTimeout(key) if tx.config.release.is_none_or(|release| release >= Release::V8_8) => jobs::unlock(tx, key),
+            Deadline::JobTimeout(key) | Deadline::JobBackoff(key) => jobs::reactivate(tx, key),
             Deadline::Timer(key) => timer(tx, key),
             Deadline::MessageExpiry(key) => tx.emit(Event::MessageExpired { key }),
             Deadline::Resend(to) => remote::resend(tx, to),
