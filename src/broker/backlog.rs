@@ -62,9 +62,9 @@ pub fn size(record: &Record) -> usize {
         }
         Change::Detail(detail) => match &**detail {
             Detail::Signal { variables, .. } => variables.as_msgpack().len(),
-            Detail::MessageWait { delivery: Some(message), .. } => {
-                message.variables.as_msgpack().len()
-            }
+            Detail::Command { value, .. } => value.len(),
+            Detail::MessageWait { delivery: Some(message), .. }
+            | Detail::Correlation { delivery: message, .. } => message.variables.as_msgpack().len(),
             Detail::Collection { parts, .. } => parts[0].len() + size_of_val(&**parts),
             _ => 0,
         },

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use crate::api::supervisor::Supervisor;
 use crate::api::{EngineConfig, EngineStats, IncidentView, Input, Output, UserTaskView};
 use crate::execution::transaction::Transaction;
-use crate::execution::{deadlines, executor, overload};
+use crate::execution::{deadlines, executor, notes, overload};
 use crate::jobs::streams::Streams;
 use crate::partitions::remote;
 use crate::records;
-use crate::records::change::Record;
+use crate::records::change::{Operation, Record};
 use crate::state::{Event, EventBatch, Incident, State, UserTask, WrittenValues};
 use crate::{command, jobs};
-use beegate_model::Millis;
+use beegate_model::{Key, Millis};
 
 /// The engine of one partition.
 #[derive(Debug)]
@@ -56,7 +56,14 @@ impl Engine {
             Input::Command(command) => command.operation_reference,
             _ => None,
         };
+        let batch_operation = match &input {
+            Input::Command(command) if config.keep_details => notes::batch_operation(command),
+            _ => None,
+        };
         let mut tx = Transaction::new(config, state, streams, records, out, now);
+        if let Some(batch) = batch_operation {
+            tx.emit(Event::BatchItemExecuted { batch });
+        }
         match input {
             Input::Command(command) => command::execute(&mut tx, command),
             Input::FromPartition { from, message } => remote::receive(&mut tx, from, message),
@@ -72,7 +79,7 @@ impl Engine {
             executor::run(&mut tx, step);
         }
         let batch = EventBatch { operation_reference, ..tx.finish() };
-        refer(&mut records[first..], operation_reference);
+        refer(&mut records[first..], operation_reference, batch_operation);
         if !batch.events.is_empty() {
             history.push(batch);
         }
@@ -211,6 +218,10 @@ impl Engine {
     /// Applies the events of an earlier run.
     pub fn replay(&mut self, batch: EventBatch) {
         let first = self.records.len();
+        let batch_operation = match batch.events.first() {
+            Some(Event::BatchItemExecuted { batch }) => Some(*batch),
+            _ => None,
+        };
         for event in batch.events {
             if self.config.keep_records {
                 records::apply(&self.config, &mut self.state, batch.at, event, &mut self.records);
@@ -218,10 +229,15 @@ impl Engine {
                 self.state.apply(event);
             }
         }
-        refer(&mut self.records[first..], batch.operation_reference);
+        refer(&mut self.records[first..], batch.operation_reference, batch_operation);
     }
 }
 
-fn refer(records: &mut [Record], operation_reference: Option<i64>) {
-    records.iter_mut().for_each(|record| record.operation_reference = operation_reference);
+fn refer(records: &mut [Record], client: Option<i64>, batch: Option<Key>) {
+    if client.is_some() || batch.is_some() {
+        let operation = Arc::new(Operation { client, batch });
+        for record in records {
+            record.operation_reference = Some(Arc::clone(&operation));
+        }
+    }
 }

@@ -44,14 +44,16 @@ pub use codec::{CodecError, Restoration, write as write_history};
 pub use command::authorize;
 pub use engine::Engine;
 pub use records::change::{
-    Awaited, CallPath, Change, Deployment, Detail, ElementRef, JobStep, Record, derived_key,
+    Awaited, CallPath, Change, Deployment, Detail, ElementRef, JobStep, Operation, Record,
+    derived_key,
 };
 pub use records::explanation::{Cause, DecisionTrace, FlowChoice, Origin, Read, Trace};
 pub use records::trigger::{StartStep, TriggerStep};
 pub use records::user_task::TaskStep;
 pub use state::{
-    Agent, AgentChange, ByContent, CommitStatus, Definition, Entries, Event, EventBatch,
-    HistoryItem, Incident, Job, JobState, ListenerEvent, Message, MessageWait, Name, Owner,
-    PartitionMessage, RemoteCommand, Resource, ResourceKind, Subscription, UserTask,
+    Agent, AgentChange, ByContent, CommitStatus, ConditionWait, Definition, Delivery, Entries,
+    Event, EventBatch, HistoryItem, Incident, Job, JobState, ListenerEvent, Message, MessageWait,
+    Name, Owner, PartitionMessage, RemoteCommand, Resource, ResourceKind, Subscription, UserTask,
+    VariableSource,
 };
 pub use trigger::message::partition_of_correlation_key;

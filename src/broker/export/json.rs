@@ -3,19 +3,22 @@
 use serde_json::{Value, json};
 
 use super::deployed::{self, Content};
+use super::values::{in_instance, in_process, json_string, object, of_record, with_owner};
 use crate::version::VERSION;
+use beegate_bpmn::Element;
 use beegate_engine::{
-    Change, Detail, ElementRef, Incident, Job, JobStep, Name, Owner, Record, StartStep,
-    Subscription, TaskStep, TriggerStep, derived_key,
+    Change, ConditionWait, Delivery, Detail, ElementRef, Incident, Job, JobStep, Name, Owner,
+    Record, StartStep, Subscription, TaskStep, TriggerStep, VariableSource, derived_key,
 };
-use beegate_model::{Key, Millis, PartitionId};
-use beegate_wire::msgpack::json::msgpack_to_json;
-use beegate_wire::record::{DecisionEvaluationRecord, Document, EvaluatedDecision};
+use beegate_model::{Key, Millis, PartitionId, ValueType};
+use beegate_wire::record::{DecisionEvaluationRecord, Document, Record as _};
 
 /// Converts a record, without positions. Some changes produce no record, and variables produce
 /// several.
 pub fn records(partition: PartitionId, record: &Record) -> Vec<Value> {
-    let envelope = |(value_type, intent, key, value): Content| {
+    let operation = record.operation_reference.as_deref();
+    let (client, batch) = operation.map_or((None, None), |named| (named.client, named.batch));
+    let envelope = |(value_type, intent, key, value): Content<'_>| {
         json!({
             "sourceRecordPosition": -1,
             "key": key.0,
@@ -29,14 +32,15 @@ pub fn records(partition: PartitionId, record: &Record) -> Vec<Value> {
             "rejectionReason": "",
             "brokerVersion": VERSION,
             "authorizations": {},
-            "operationReference": record.operation_reference.unwrap_or(-1),
+            "operationReference": client.unwrap_or(-1),
+            "batchOperationReference": batch.map_or(-1, |key| key.0),
             "value": value,
         })
     };
     content(record.at, &record.change).into_iter().map(envelope).collect()
 }
 
-fn content(at: Millis, change: &Change) -> Vec<Content> {
+fn content(at: Millis, change: &Change) -> Vec<Content<'_>> {
     vec![match change {
         Change::ProcessDeployed(it) => deployed::process(it),
         Change::Deployed(it) => deployed::deployment(it),
@@ -52,13 +56,14 @@ fn content(at: Millis, change: &Change) -> Vec<Content> {
         Change::ElementMigrated(element_ref) => element(element_ref, "ELEMENT_MIGRATED"),
         Change::BusinessIdAssigned(element_ref) => {
             let value = json!({
-                "processInstanceKey": element_ref.key.0,
                 "businessId": element_ref.names.as_ref().map_or("", |names| &names.business_id),
-                "processDefinitionKey": element_ref.definition.key.0,
-                "bpmnProcessId": element_ref.definition.process_id(),
-                "tenantId": &*element_ref.definition.tenant,
             });
-            ("PROCESS_INSTANCE_BUSINESS_ID", "ASSIGNED", element_ref.key, value)
+            (
+                "PROCESS_INSTANCE_BUSINESS_ID",
+                "ASSIGNED",
+                element_ref.key,
+                in_instance(value, element_ref),
+            )
         }
         Change::Suspended { element_ref, resumed } => {
             element(element_ref, if *resumed { "RESUMED" } else { "SUSPENDED" })
@@ -72,18 +77,21 @@ fn content(at: Millis, change: &Change) -> Vec<Content> {
             (value_type, intent, *key, value)
         }
         Change::VariablesSet { origin, .. } if origin.is_exported => return Vec::new(),
-        Change::VariablesSet { scope, entries, are_new, .. } => {
+        Change::VariablesSet { scope, entries, are_new, origin } => {
             let set = |((name, value), is_new): (&(Name, bytes::Bytes), &bool)| {
                 let intent = if *is_new { "CREATED" } else { "UPDATED" };
-                variable(scope, intent, name, &json_string(value))
+                variable(scope, intent, name, &json_string(value), origin.source)
             };
             return entries.iter().zip(are_new).map(set).collect();
         }
         Change::VariablesMigrated { scope, names } => {
-            return names.iter().map(|name| variable(scope, "MIGRATED", name, "null")).collect();
+            return names
+                .iter()
+                .map(|name| variable(scope, "MIGRATED", name, "null", VariableSource::Unknown))
+                .collect();
         }
         Change::Job { job, step, owner, variables } => {
-            return Vec::from_iter(job_record(job, *step, owner, variables.as_ref()));
+            return Vec::from_iter(job_record(at, job, *step, owner, variables.as_ref()));
         }
         Change::Detail(detail) => return detail_records(detail),
         Change::Trigger(step) => trigger(at, step),
@@ -94,12 +102,13 @@ fn content(at: Millis, change: &Change) -> Vec<Content> {
         Change::IncidentMigrated { incident, element_ref } => {
             incident_record(incident, element_ref, "MIGRATED")
         }
-        Change::Subscription { subscription, state, message } => {
-            subscription_record(subscription, state, *message)
+        Change::Subscription { subscription, state, message: None } => {
+            subscription_record(subscription, state, None)
         }
         Change::DecisionEvaluated { key, record } => decision(*key, record),
         Change::ProcessDeleted(_)
         | Change::ResourceDeleted(_)
+        | Change::Subscription { message: Some(_), .. }
         | Change::Agent(_)
         | Change::GatewayEvaluated { .. }
         | Change::NullEvaluated { .. }
@@ -113,27 +122,21 @@ fn content(at: Millis, change: &Change) -> Vec<Content> {
     }]
 }
 
-fn variable(scope: &ElementRef, intent: &'static str, name: &Name, value: &str) -> Content {
+fn variable(
+    scope: &ElementRef,
+    intent: &'static str,
+    name: &Name,
+    value: &str,
+    source: VariableSource,
+) -> Content<'static> {
     let value = json!({
         "name": &*name.0,
         "value": value,
+        "source": {"type": source},
         "scopeKey": scope.key.0,
-        "processInstanceKey": scope.process_instance.0,
-        "rootProcessInstanceKey": scope.root.0,
-        "processDefinitionKey": scope.definition.key.0,
-        "bpmnProcessId": scope.definition.process_id(),
-        "tenantId": &*scope.definition.tenant,
+        "elementInstanceKey": scope.key.0,
     });
-    ("VARIABLE", intent, derived_key(scope.key, &name.0), value)
-}
-
-/// Converts a value to a JSON string.
-fn json_string(bytes: &bytes::Bytes) -> String {
-    msgpack_to_json(bytes).unwrap_or_else(|_| "null".to_owned())
-}
-
-fn object(bytes: &bytes::Bytes) -> Value {
-    serde_json::from_str(&json_string(bytes)).unwrap_or_else(|_| json!({}))
+    ("VARIABLE", intent, derived_key(scope.key, &name.0), in_instance(value, scope))
 }
 
 fn optional_object(variables: Option<&Document>) -> Value {
@@ -148,11 +151,27 @@ fn with_path(mut value: Value, element_ref: &ElementRef) -> Value {
     value
 }
 
-fn detail_records(detail: &Detail) -> Vec<Content> {
+fn detail_records(detail: &Detail) -> Vec<Content<'_>> {
     vec![match detail {
-        Detail::Collection { scope, name, parts } => {
-            variable(scope, "UPDATED", name, &json_string(&parts.concat().into()))
+        Detail::Command { value_type, intent, key, value, scope } => {
+            (value_type.name(), &**intent, *key, command(*value_type, value, scope.as_ref()))
         }
+        Detail::Canceling(instance) => element(instance, "CANCELING"),
+        Detail::ProcessDeletion { definition, begins, ends } => {
+            return deployed::process_deletion(definition, *begins, *ends);
+        }
+        Detail::ResourceDeletion(resource) => return deployed::resource_deletion(resource),
+        Detail::ConditionWait { intent, wait, owner } => condition_record(wait, owner, intent),
+        Detail::Correlation { intent, subscription, delivery } => {
+            subscription_record(subscription, intent, Some(delivery))
+        }
+        Detail::Collection { scope, name, parts } => variable(
+            scope,
+            "UPDATED",
+            name,
+            &json_string(&parts.concat().into()),
+            VariableSource::Unknown,
+        ),
         Detail::Signal { key, tenant, name, variables } => {
             let variables = object(variables.as_msgpack());
             let value = json!({"signalName": name, "variables": variables, "tenantId": tenant});
@@ -161,15 +180,13 @@ fn detail_records(detail: &Detail) -> Vec<Content> {
         Detail::SignalWait { intent, wait, definition, owner } => {
             let value = json!({
                 "signalName": wait.name,
-                "bpmnProcessId": definition.process_id(),
-                "processDefinitionKey": definition.key.0,
                 "catchEventId": definition.process.element(wait.event).id,
+                "bpmnElementType": definition.process.element(wait.event).bpmn_element_type(),
                 "catchEventInstanceKey": owner.as_ref().map_or(-1, |owner| owner.key.0),
                 "processInstanceKey": owner.as_ref().map_or(-1, |owner| owner.process_instance.0),
                 "rootProcessInstanceKey": owner.as_ref().map_or(-1, |owner| owner.root.0),
-                "tenantId": wait.tenant,
             });
-            ("SIGNAL_SUBSCRIPTION", *intent, wait.key, value)
+            ("SIGNAL_SUBSCRIPTION", *intent, wait.key, in_process(value, definition))
         }
         Detail::Escalation { key, thrower, code, catch_event } => {
             let value = json!({
@@ -184,20 +201,17 @@ fn detail_records(detail: &Detail) -> Vec<Content> {
         }
         Detail::MessageWait { intents, wait, owner, delivery } => {
             let value = json!({
-                "bpmnProcessId": owner.definition.process_id(),
-                "processDefinitionKey": owner.definition.key.0,
-                "processInstanceKey": owner.process_instance.0,
-                "rootProcessInstanceKey": owner.root.0,
                 "businessId": owner.names.as_ref().map_or("", |names| &names.business_id),
                 "elementInstanceKey": owner.key.0,
                 "elementId": owner.definition.process.element(wait.event).id,
+                "elementType": owner.definition.process.element(wait.event).bpmn_element_type(),
                 "messageName": wait.id.name,
                 "correlationKey": wait.correlation_key,
                 "interrupting": wait.interrupting,
                 "messageKey": delivery.as_ref().map_or(-1, |delivery| delivery.message.0),
                 "variables": optional_object(delivery.as_ref().map(|delivery| &delivery.variables)),
-                "tenantId": owner.definition.tenant,
             });
+            let value = in_instance(value, owner);
             let key = derived_key(owner.key, &format!("message {}", wait.id.name));
             let record = |&intent| ("PROCESS_MESSAGE_SUBSCRIPTION", intent, key, value.clone());
             return intents.iter().map(record).collect();
@@ -205,38 +219,61 @@ fn detail_records(detail: &Detail) -> Vec<Content> {
     }]
 }
 
-fn element(element_ref: &ElementRef, intent: &'static str) -> Content {
+fn condition_record(
+    wait: &ConditionWait,
+    owner: &ElementRef,
+    intent: &'static str,
+) -> Content<'static> {
+    let process = &owner.definition.process;
+    let event = process.element(wait.event);
+    let value = json!({
+        "elementInstanceKey": owner.key.0,
+        "scopeKey": wait.scope.0,
+        "catchEventId": event.id,
+        "elementType": event.bpmn_element_type(),
+        "condition": wait.condition(process).map(|model| format!("={}", model.expression.text())),
+        "interrupting": wait.interrupts(process),
+    });
+    let key = derived_key(owner.key, &format!("condition {}", event.id));
+    ("CONDITIONAL_SUBSCRIPTION", intent, key, in_instance(value, owner))
+}
+
+fn element(element_ref: &ElementRef, intent: &'static str) -> Content<'static> {
     let element = element_ref.definition.process.element(element_ref.element);
+    let event_type =
+        if element_ref.compensates { "COMPENSATION" } else { element.bpmn_event_type() };
     let (parent_element, parent) = element_ref.caller.unwrap_or((Key(-1), Key(-1)));
     let value = json!({
-        "bpmnProcessId": element_ref.definition.process_id(),
         "version": element_ref.definition.version,
-        "processDefinitionKey": element_ref.definition.key.0,
-        "processInstanceKey": element_ref.process_instance.0,
         "elementId": element_ref.element_id(),
         "flowScopeKey": element_ref.scope.map_or(-1, |scope| scope.0),
         "bpmnElementType": element_ref.element_type(),
-        "bpmnEventType": element.bpmn_event_type(),
+        "bpmnEventType": event_type,
         "parentProcessInstanceKey": parent.0,
         "parentElementInstanceKey": parent_element.0,
-        "tenantId": &*element_ref.definition.tenant,
-        "rootProcessInstanceKey": element_ref.root.0,
         "businessId": element_ref.names.as_ref().map_or("", |names| &names.business_id),
         "tags": element_ref.names.as_ref().map_or(&[][..], |names| &names.tags),
     });
-    ("PROCESS_INSTANCE", intent, element_ref.key, with_path(value, element_ref))
+    (
+        "PROCESS_INSTANCE",
+        intent,
+        element_ref.key,
+        with_path(in_instance(value, element_ref), element_ref),
+    )
 }
 
 fn job_record(
+    at: Millis,
     job: &Job,
     step: JobStep,
     owner: &Owner,
     variables: Option<&Document>,
-) -> Option<Content> {
+) -> Option<Content<'static>> {
     let it = job.to_record(Document::empty());
     let intent = match step {
         JobStep::Created => "CREATED",
         JobStep::Activated => "ACTIVATED",
+        JobStep::TimedOut if job.deadline > Some(at) => "YIELDED",
         JobStep::TimedOut => "TIMED_OUT",
         JobStep::Recurred => "RECURRED_AFTER_BACKOFF",
         JobStep::RetriesUpdated => "RETRIES_UPDATED",
@@ -249,33 +286,13 @@ fn job_record(
         JobStep::Completed => "COMPLETED",
         JobStep::Canceled => "CANCELED",
     };
-    let mut value = json!({
-        "type": it.job_type,
-        "customHeaders": object(&it.custom_headers.0),
-        "variables": optional_object(variables),
-        "worker": it.worker,
-        "retries": it.retries,
-        "retryBackoff": it.retry_backoff,
-        "recurringTime": it.recurring_time,
-        "deadline": it.deadline,
-        "timeout": -1,
-        "errorMessage": it.error_message,
-        "errorCode": it.error_code,
-        "elementId": it.element_id,
-        "elementInstanceKey": it.element_instance_key,
-        "bpmnProcessId": it.bpmn_process_id,
-        "processDefinitionVersion": it.process_definition_version,
-        "processDefinitionKey": it.process_definition_key,
-        "processInstanceKey": it.process_instance_key,
-        "jobKind": &*it.job_kind,
-        "jobListenerEventType": &*it.job_listener_event_type,
-        "changedAttributes": [],
-        "priority": it.priority,
-        "tags": owner.tags,
-        "businessId": owner.business_id,
-        "rootProcessInstanceKey": owner.root.0,
-        "tenantId": it.tenant_id,
-    });
+    let process = &job.definition.process;
+    let element = process.find(&job.element_id).map(|index| process.element(index));
+    let mut value = with_owner(of_record(&it.to_bytes()), owner);
+    value["variables"] = optional_object(variables);
+    value["priority"] = job.priority.into();
+    value["jobLeaseToken"] = json!(job.lease);
+    value["elementType"] = element.map_or("UNSPECIFIED", Element::bpmn_element_type).into();
     if !job.secrets.is_empty() {
         value["secretReferences"] = Value::from_iter(job.secrets.iter().map(|used| {
             json!({"storeId": "default", "secretReference": used.name, "path": used.pointer()})
@@ -288,7 +305,8 @@ fn job_record(
     let batch = json!({
         "type": it.job_type,
         "worker": it.worker,
-        "timeout": -1,
+        "timeout": it.deadline.saturating_sub(at.0),
+        "withLease": !job.lease.is_empty(),
         "maxJobsToActivate": 1,
         "jobKeys": [job.key.0],
         "jobs": [value],
@@ -298,54 +316,27 @@ fn job_record(
     Some(("JOB_BATCH", intent, derived_key(job.key, &it.deadline.to_string()), batch))
 }
 
-fn user_task(step: &TaskStep) -> Content {
-    let it = &step.record;
-    let value = json!({
-        "userTaskKey": it.user_task_key,
-        "assignee": it.assignee,
-        "candidateGroupsList": it.candidate_groups_list,
-        "candidateUsersList": it.candidate_users_list,
-        "dueDate": it.due_date,
-        "followUpDate": it.follow_up_date,
-        "formKey": it.form_key,
-        "externalFormReference": it.external_form_reference,
-        "changedAttributes": it.changed_attributes,
-        "action": it.action,
-        "tags": step.owner.tags,
-        "businessId": step.owner.business_id,
-        "rootProcessInstanceKey": step.owner.root.0,
-        "customHeaders": object(&it.custom_headers.0),
-        "creationTimestamp": it.creation_timestamp,
-        "elementId": it.element_id,
-        "elementInstanceKey": it.element_instance_key,
-        "bpmnProcessId": it.bpmn_process_id,
-        "processDefinitionVersion": it.process_definition_version,
-        "processDefinitionKey": it.process_definition_key,
-        "processInstanceKey": it.process_instance_key,
-        "priority": it.priority,
-        "variables": object(it.variables.as_msgpack()),
-        "tenantId": it.tenant_id,
-    });
+fn user_task(step: &TaskStep) -> Content<'static> {
+    let value = with_owner(of_record(&step.record.to_bytes()), &step.owner);
     ("USER_TASK", step.intent, step.task.key, value)
 }
 
-fn trigger(at: Millis, step: &TriggerStep) -> Content {
+fn trigger(at: Millis, step: &TriggerStep) -> Content<'static> {
     match step {
-        TriggerStep::Timer { intent, timer, definition, process_instance } => {
+        TriggerStep::Timer { intent, timer, definition, process_instance, root } => {
             // The count includes this firing; -1 means unlimited.
             let repetitions =
                 timer.repetition.map_or(1, |it| it.left.map_or(-1, |left| i64::from(left) + 1));
             let value = json!({
-                "processDefinitionKey": definition.key.0,
                 "processInstanceKey": process_instance.map_or(-1, |key| key.0),
                 "elementInstanceKey": process_instance.map_or(-1, |_| timer.owner.0),
-                "bpmnProcessId": definition.process_id(),
                 "targetElementId": definition.process.element(timer.event).id,
+                "elementType": definition.process.element(timer.event).bpmn_element_type(),
+                "rootProcessInstanceKey": root.map_or(-1, |key| key.0),
                 "dueDate": timer.due.0,
                 "repetitions": repetitions,
-                "tenantId": &*definition.tenant,
             });
-            ("TIMER", intent, timer.key, value)
+            ("TIMER", intent, timer.key, in_process(value, definition))
         }
         TriggerStep::Message { intent, message } => {
             let deadline = message.expires.unwrap_or(at).0;
@@ -353,6 +344,7 @@ fn trigger(at: Millis, step: &TriggerStep) -> Content {
                 "name": &*message.address.name,
                 "correlationKey": &*message.address.correlation_key,
                 "messageId": message.message_id,
+                "businessId": message.business_id,
                 "timeToLive": deadline.saturating_sub(at.0).max(0),
                 "deadline": deadline,
                 "variables": object(message.variables.as_msgpack()),
@@ -367,6 +359,7 @@ fn trigger(at: Millis, step: &TriggerStep) -> Content {
             let (value_type, intent, key, mut value) = start_subscription(&step);
             value["processInstanceKey"] = process_instance.0.into();
             value["correlationKey"] = (&*message.address.correlation_key).into();
+            value["businessId"] = json!(message.business_id);
             value["messageKey"] = message.key.0.into();
             value["variables"] = object(message.variables.as_msgpack());
             (value_type, intent, key, value)
@@ -374,110 +367,82 @@ fn trigger(at: Millis, step: &TriggerStep) -> Content {
     }
 }
 
-fn start_subscription(step: &StartStep) -> Content {
+fn start_subscription(step: &StartStep) -> Content<'static> {
     let StartStep { intent, definition, event, name } = step;
     let event = &definition.process.element(*event).id;
     let value = json!({
-        "processDefinitionKey": definition.key.0,
-        "bpmnProcessId": definition.process_id(),
         "startEventId": event,
         "processInstanceKey": -1,
         "messageName": &**name,
         "correlationKey": "",
         "messageKey": -1,
+        "businessId": "",
         "variables": {},
-        "tenantId": &*definition.tenant,
     });
-    ("MESSAGE_START_EVENT_SUBSCRIPTION", intent, derived_key(definition.key, event), value)
+    (
+        "MESSAGE_START_EVENT_SUBSCRIPTION",
+        intent,
+        derived_key(definition.key, event),
+        in_process(value, definition),
+    )
 }
 
-fn incident_record(incident: &Incident, element_ref: &ElementRef, intent: &'static str) -> Content {
+fn incident_record(
+    incident: &Incident,
+    element_ref: &ElementRef,
+    intent: &'static str,
+) -> Content<'static> {
     let value = json!({
         "errorType": incident.kind.name(),
         "errorMessage": incident.message,
-        "bpmnProcessId": element_ref.definition.process_id(),
-        "processDefinitionKey": element_ref.definition.key.0,
-        "processInstanceKey": element_ref.process_instance.0,
-        "rootProcessInstanceKey": element_ref.root.0,
         "elementId": element_ref.element_id(),
         "elementInstanceKey": element_ref.key.0,
         "jobKey": incident.job.map_or(-1, |job| job.0),
         "variableScopeKey": incident.variable_scope.0,
-        "tenantId": &*element_ref.definition.tenant,
     });
-    ("INCIDENT", intent, incident.key, with_path(value, element_ref))
+    ("INCIDENT", intent, incident.key, with_path(in_instance(value, element_ref), element_ref))
 }
 
-fn subscription_record(it: &Subscription, state: &'static str, message: Option<Key>) -> Content {
+fn subscription_record(
+    it: &Subscription,
+    state: &'static str,
+    delivery: Option<&Delivery>,
+) -> Content<'static> {
     let value = json!({
         "processInstanceKey": it.process_instance.0,
         "elementInstanceKey": it.id.element_instance.0,
         "bpmnProcessId": &*it.process_id,
         "messageName": &*it.address.name,
         "correlationKey": &*it.address.correlation_key,
-        "messageKey": message.map_or(-1, |message| message.0),
+        "messageKey": delivery.map_or(-1, |delivery| delivery.message.0),
         "interrupting": it.interrupting,
-        "variables": {},
+        "businessId": it.business_id.as_deref().unwrap_or_default(),
+        "variables": optional_object(delivery.map(|delivery| &delivery.variables)),
         "tenantId": &*it.address.tenant,
     });
     ("MESSAGE_SUBSCRIPTION", state, it.key, value)
 }
 
-fn decision(key: Key, it: &DecisionEvaluationRecord) -> Content {
-    let failed = !it.failed_decision_id.is_empty();
-    let value = json!({
-        "decisionKey": it.decision_key,
-        "decisionId": it.decision_id,
-        "decisionName": it.decision_name,
-        "decisionVersion": it.decision_version,
-        "decisionRequirementsId": it.decision_requirements_id,
-        "decisionRequirementsKey": it.decision_requirements_key,
-        "decisionOutput": json_string(&it.decision_output.0),
-        "variables": {},
-        "bpmnProcessId": it.bpmn_process_id,
-        "processDefinitionKey": it.process_definition_key,
-        "processInstanceKey": it.process_instance_key,
-        "elementId": it.element_id,
-        "elementInstanceKey": it.element_instance_key,
-        "evaluatedDecisions": it.evaluated_decisions.iter().map(evaluated).collect::<Vec<_>>(),
-        "evaluationFailureMessage": it.evaluation_failure_message,
-        "failedDecisionId": it.failed_decision_id,
-        "tenantId": it.tenant_id,
-    });
-    ("DECISION_EVALUATION", if failed { "FAILED" } else { "EVALUATED" }, key, value)
+fn decision(key: Key, evaluation: &DecisionEvaluationRecord) -> Content<'static> {
+    let mut value = of_record(&evaluation.to_bytes());
+    let decisions = value["evaluatedDecisions"].as_array_mut().into_iter().flatten();
+    for (decision, number) in decisions.zip(1..) {
+        decision["decisionEvaluationInstanceKey"] = format!("{key}-{number}").into();
+    }
+    let intent = if evaluation.failed_decision_id.is_empty() { "EVALUATED" } else { "FAILED" };
+    ("DECISION_EVALUATION", intent, key, value)
 }
 
-fn evaluated(it: &EvaluatedDecision) -> Value {
-    let inputs = it.evaluated_inputs.iter().map(|input| {
-        json!({
-            "inputId": input.input_id,
-            "inputName": input.input_name,
-            "inputValue": json_string(&input.input_value.0),
-        })
-    });
-    let rules = it.matched_rules.iter().map(|rule| {
-        let outputs = rule.evaluated_outputs.iter().map(|output| {
-            json!({
-                "outputId": output.output_id,
-                "outputName": output.output_name,
-                "outputValue": json_string(&output.output_value.0),
-            })
-        });
-        json!({
-            "ruleId": rule.rule_id,
-            "ruleIndex": rule.rule_index,
-            "evaluatedOutputs": outputs.collect::<Vec<_>>(),
-        })
-    });
-    json!({
-        "decisionId": it.decision_id,
-        "decisionName": it.decision_name,
-        "decisionKey": it.decision_key,
-        "decisionVersion": it.decision_version,
-        "decisionType": it.decision_type,
-        "decisionOutput": json_string(&it.decision_output.0),
-        "evaluatedInputs": inputs.collect::<Vec<_>>(),
-        "matchedRules": rules.collect::<Vec<_>>(),
-        "tenantId": it.tenant_id,
-    })
+/// The record of a command, with the fields of the element instance that it addresses.
+fn command(value_type: ValueType, record: &bytes::Bytes, scope: Option<&ElementRef>) -> Value {
+    let mut value = of_record(record);
+    let Some(scope) = scope else { return value };
+    value["tenantId"] = json!(scope.definition.tenant);
+    if value_type == ValueType::ProcessInstanceCreation {
+        let labels = scope.names.clone().unwrap_or_default();
+        value["version"] = scope.definition.version.into();
+        value["tags"] = labels.tags.into();
+        value["businessId"] = labels.business_id.into();
+    }
+    if value.get("processInstanceKey").is_some() { in_instance(value, scope) } else { value }
 }

@@ -15,6 +15,7 @@ mod subscribers;
 mod target;
 #[cfg(test)]
 mod tests;
+mod values;
 mod worker;
 
 use std::collections::BTreeMap;

@@ -37,6 +37,8 @@ pub fn template(value_type: &str) -> (String, Value) {
                     "value": {"properties": {
                         "customHeaders": unsearched,
                         "variables": unsearched,
+                        "activateInstructions": unsearched,
+                        "activateElements": unsearched,
                         "errorMessage": {"type": "text"},
                         "evaluationFailureMessage": {"type": "text"},
                         "resource": {"type": "binary"},

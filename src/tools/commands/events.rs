@@ -21,7 +21,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest record, in bytes.
 const RECORD_MAX: usize = 64 << 20;
 /// The value types that every partition records for a deployment.
-const DEFINITIONS: [&str; 5] = ["PROCESS", "DECISION", "DECISION_REQUIREMENTS", "FORM", "RESOURCE"];
+const DEFINITIONS: [&str; 6] =
+    ["PROCESS", "DECISION", "DECISION_REQUIREMENTS", "FORM", "RESOURCE", "RESOURCE_DELETION"];
 
 /// Arguments of `beegate events`.
 #[derive(Args, Debug, Default)]
@@ -220,7 +221,9 @@ fn describe_event(
             let step = match intent {
                 "CREATED" => "waits for a worker".to_owned(),
                 "ACTIVATED" | "UPDATED" => format!("is taken by '{}'", of("worker")),
-                "TIMED_OUT" | "RECURRED_AFTER_BACKOFF" => "can be taken again".to_owned(),
+                "TIMED_OUT" | "YIELDED" | "RECURRED_AFTER_BACKOFF" => {
+                    "can be taken again".to_owned()
+                }
                 "RETRIES_UPDATED" => format!("has {} retries", value["retries"]),
                 "FAILED" => {
                     format!("has failed, {} retries left: {}", value["retries"], of("errorMessage"))

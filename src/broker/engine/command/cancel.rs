@@ -4,7 +4,9 @@ use super::outcome::{Processed, event, reject};
 use super::suspension;
 use crate::api::CommandInput;
 use crate::element;
+use crate::execution::notes;
 use crate::execution::transaction::Transaction;
+use crate::state::Note;
 use beegate_model::intent::process_instance;
 use beegate_model::{RejectionType, ValueType};
 
@@ -21,6 +23,7 @@ pub fn cancel(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         return reject(RejectionType::InvalidState, reason);
     }
     let record = suspension::record(instance);
+    notes::add(tx, || Note::Canceling { process_instance: key });
     element::terminate(tx, key, None);
     event(key, ValueType::ProcessInstance, process_instance::ELEMENT_TERMINATING, &record)
 }

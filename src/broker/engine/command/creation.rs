@@ -7,6 +7,7 @@ use super::outcome::{Outcome, Processed, Refusal, check_size, reject};
 use super::{business_id, dry_run};
 use crate::api::{CommandInput, Response};
 use crate::element::{self, Launch, NotActivatable};
+use crate::execution::notes;
 use crate::execution::transaction::Transaction;
 use crate::state::{Definition, Entries, Event, Labels, entries};
 use beegate_bpmn::ElementIndex;
@@ -21,6 +22,8 @@ use beegate_wire::record::{
 const TAGS_MAX: usize = 10;
 /// Maximum length of a tag.
 const TAG_CHARS_MAX: usize = 100;
+/// The exported record of a creation.
+const CREATED: (ValueType, &str) = (ValueType::ProcessInstanceCreation, "CREATED");
 
 /// A validated creation command.
 struct Creation {
@@ -35,6 +38,7 @@ pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let Creation { mut record, definition, launch, variables } = validate(tx, command)?;
     let names = launch.names.clone();
     let process_instance = element::start_process(tx, &definition, variables, launch);
+    notes::command(tx, CREATED, process_instance, || record.to_bytes());
     record.process_instance_key = process_instance.0;
     definition.process_id().clone_into(&mut record.bpmn_process_id);
     record.process_definition_key = definition.key.0;
@@ -53,6 +57,7 @@ pub fn create(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
 pub fn create_with_result(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let Creation { record, definition, launch, variables } = validate(tx, command)?;
     let process_instance = element::start_process(tx, &definition, variables, launch);
+    notes::command(tx, CREATED, process_instance, || record.to_bytes());
     tx.emit(Event::ResultAwaited {
         process_instance,
         request: command.request,

@@ -40,8 +40,8 @@ use dry_run::on_empty_partition;
 use outcome::{Outcome, Processed, Refusal, reject};
 
 use crate::api::{CommandInput, EngineConfig, Response};
-use crate::execution::overload;
 use crate::execution::transaction::Transaction;
+use crate::execution::{notes, overload};
 use crate::records::explanation::Cause;
 use beegate_model::{CommandKind, ErrorCode, PartitionId, RejectionType, ValueType};
 
@@ -55,6 +55,7 @@ pub fn execute(tx: &mut Transaction<'_>, command: CommandInput) {
         Ok(Outcome::Done(response)) => response,
         Err(refusal) => refused(command, refusal),
     };
+    notes::response(tx, &response);
     tx.reply(request, response);
 }
 

@@ -7,7 +7,7 @@ use crate::element;
 use crate::execution::transaction::Transaction;
 use crate::state::{UserTask, UserTaskChange, VariableUpdate, entries};
 use beegate_bpmn::TaskEvent;
-use beegate_model::RejectionType;
+use beegate_model::{CommandKind, RejectionType};
 use beegate_wire::record::{Document, Record, UserTaskRecord};
 
 /// The attributes that an update can change, as the command names them.
@@ -99,7 +99,8 @@ fn assigned(
 ) -> Processed {
     let after = UserTask { assignee, ..task.clone() };
     let new = UserTaskChange::new(TaskEvent::Assigning, after);
-    change(tx, command, task, UserTaskChange { action, ..new })
+    let is_claim = command.intent == CommandKind::ClaimUserTask.intent();
+    change(tx, command, task, UserTaskChange { action, is_claim, ..new })
 }
 
 /// USER_TASK UPDATE: the attributes that the command names.

@@ -3,6 +3,7 @@
 use super::outcome::{Processed, check_size, event, reject};
 use super::user_task;
 use crate::api::CommandInput;
+use crate::execution::notes;
 use crate::execution::transaction::Transaction;
 use crate::state::{Event, VariableUpdate, entries};
 use crate::variables::scope;
@@ -37,6 +38,7 @@ pub fn update(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         return user_task::update_variables(tx, command, task, update, record.variables);
     }
     scope::update(tx, scope, update, variables);
+    notes::command(tx, (ValueType::VariableDocument, "UPDATED"), scope, || record.to_bytes());
     let key = tx.new_key();
     tx.emit(Event::KeyUsed { key });
     event(key, ValueType::VariableDocument, variable_document::UPDATED, &record)

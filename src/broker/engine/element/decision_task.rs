@@ -31,6 +31,7 @@ pub fn run(
         bpmn_process_id: context.definition.process_id().to_owned(),
         process_definition_key: context.definition.key.0,
         process_instance_key: context.process_instance.0,
+        element_id: context.element().id.clone(),
         element_instance_key: context.key.0,
         ..record.clone()
     };

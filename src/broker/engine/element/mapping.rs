@@ -2,11 +2,11 @@
 
 use super::context::{Context, Failure};
 use super::{combined_mapping, expression, trace};
-use crate::execution::overload;
 use crate::execution::transaction::Transaction;
-use crate::state::{Entries, IncidentKind, Name, Part};
+use crate::execution::{notes, overload};
+use crate::state::{Entries, IncidentKind, Name, Part, VariableSource};
 use crate::variables::scope;
-use beegate_bpmn::Mapping;
+use beegate_bpmn::{ElementKind, Mapping};
 use beegate_feel::{Context as FeelContext, Value};
 use beegate_model::Key;
 use beegate_wire::msgpack::Reader;
@@ -38,7 +38,7 @@ pub fn apply_outputs(tx: &mut Transaction<'_>, context: &Context) -> Result<(), 
     {
         return Err(Failure::new(IncidentKind::Unknown, reason));
     }
-    scope::propagate_from(tx, context.key, target, entries);
+    propagate(tx, context, target, entries);
     Ok(())
 }
 
@@ -56,7 +56,17 @@ pub fn store_results(tx: &mut Transaction<'_>, context: &Context, variables: Ent
             scope::propagate_from(tx, context.key, target, carried);
         }
     }
-    scope::propagate(tx, context.key, variables);
+    propagate(tx, context, context.key, variables);
+}
+
+fn propagate(tx: &mut Transaction<'_>, context: &Context, target: Key, results: Entries) {
+    let set = |tx: &mut Transaction<'_>| scope::propagate_from(tx, context.key, target, results);
+    match &context.element().kind {
+        ElementKind::UserTask(task) if task.native => {
+            notes::with_source(tx, VariableSource::UserTaskCompletion, set)
+        }
+        _ => set(tx),
+    }
 }
 
 /// What a mapping to a nested target does with the other fields of an existing variable.

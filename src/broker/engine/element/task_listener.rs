@@ -6,8 +6,8 @@ use super::listener as execution_listener;
 use super::{job_task, lifecycle, user_task};
 use crate::api::Response;
 use crate::api::cluster_wide::TaskListener;
-use crate::execution::incident;
 use crate::execution::transaction::Transaction;
+use crate::execution::{incident, notes};
 use crate::state::{
     Entries, Event, Job, ListenerEvent, TASK_ATTRIBUTES, UserTask, UserTaskChange, VariableUpdate,
     entries,
@@ -21,6 +21,7 @@ use beegate_wire::record::{JobResult, Record, UserTaskRecord, VariableDocumentRe
 /// Changes a task, after its listeners.
 pub fn change(tx: &mut Transaction<'_>, task: UserTask, change: UserTaskChange) {
     let key = task.key;
+    note_variables(tx, &change, "UPDATING");
     store(tx, task, change);
     call_next(tx, key);
 }
@@ -191,6 +192,7 @@ fn deny(
     let message = format!("{what} was denied by Task Listener. Reason to deny: '{reason}'");
     refuse(tx, &task, change, message);
     tx.emit(Event::UserTaskChangeDenied { task: Box::new(task), job, reason });
+    note_variables(tx, change, "UPDATE_DENIED");
 }
 
 /// The record of the command that began a change, if it sets variables.
@@ -204,6 +206,12 @@ fn variable_record(change: &UserTaskChange) -> Option<VariableDocumentRecord> {
         update_semantics: semantics.into(),
         variables: change.variables.clone(),
     })
+}
+
+fn note_variables(tx: &mut Transaction<'_>, change: &UserTaskChange, intent: &str) {
+    let Some(record) = variable_record(change) else { return };
+    let scope = change.after.element_instance;
+    notes::command(tx, (ValueType::VariableDocument, intent), scope, || record.to_bytes());
 }
 
 /// Rejects the request that waits for a change, if there is one.
@@ -269,6 +277,7 @@ fn finish(tx: &mut Transaction<'_>, before: &UserTask, change: &UserTaskChange) 
                 scope::update(tx, element_instance, update, variables);
             }
             tx.emit(Event::UserTaskChanged { task: Box::new(after.clone()) });
+            note_variables(tx, change, "UPDATED");
             respond(tx, &after, change);
         }
     }

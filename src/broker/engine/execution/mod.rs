@@ -5,6 +5,7 @@ pub mod deadlines;
 pub mod decision;
 pub mod executor;
 pub mod incident;
+pub mod notes;
 pub mod overload;
 pub mod supervision;
 pub mod suspension;

@@ -8,11 +8,11 @@ use crate::records::explanation::{DecisionTrace, FlowChoice, Origin, Trace};
 use crate::records::trigger::TriggerStep;
 use crate::records::user_task::TaskStep;
 use crate::state::{
-    AgentChange, Definition, Delivery, Entries, Incident, Job, Labels, Message, MessageWait, Name,
-    Owner, Resource, SignalWait, Subscription,
+    AgentChange, ConditionWait, Definition, Delivery, Entries, Incident, Job, Labels, Message,
+    MessageWait, Name, Owner, Resource, SignalWait, Subscription,
 };
 use beegate_bpmn::{Element, ElementIndex, FlowIndex};
-use beegate_model::{Key, Millis};
+use beegate_model::{Key, Millis, ValueType};
 use beegate_wire::record::{DecisionEvaluationRecord, Document};
 
 /// A change with its position and time.
@@ -24,9 +24,24 @@ pub struct Record {
     /// The engine's time.
     pub at: Millis,
     /// The operation reference of the command that caused it.
-    pub operation_reference: Option<i64>,
+    pub operation_reference: Option<Arc<Operation>>,
     /// The change.
     pub change: Change,
+}
+
+impl Record {
+    pub(crate) const fn new(position: u64, at: Millis, change: Change) -> Self {
+        Self { position, at, operation_reference: None, change }
+    }
+}
+
+/// The operation that a command belongs to.
+#[derive(Debug)]
+pub struct Operation {
+    /// The reference that the client chose.
+    pub client: Option<i64>,
+    /// The key of the batch operation.
+    pub batch: Option<Key>,
 }
 
 /// The identifying data of an element instance.
@@ -46,6 +61,8 @@ pub struct ElementRef {
     pub path: Option<Arc<CallPath>>,
     /// The containing sub-process or process.
     pub scope: Option<Key>,
+    /// Whether a compensation throw event activated it.
+    pub compensates: bool,
     /// For a called process: the call activity and its process instance.
     pub caller: Option<(Key, Key)>,
     /// Whether it is the body of a multi-instance activity.
@@ -98,6 +115,24 @@ pub struct CallPath {
 #[derive(Debug)]
 #[allow(missing_docs, reason = "the fields are explained by their names and types")]
 pub enum Detail {
+    /// A command took effect. `value` is its MsgPack record.
+    Command {
+        value_type: ValueType,
+        intent: Box<str>,
+        key: Key,
+        value: Bytes,
+        scope: Option<ElementRef>,
+    },
+    /// A client cancels a process instance.
+    Canceling(ElementRef),
+    /// The deletion of a process began, or ended because it has no instance left, or both.
+    ProcessDeletion { definition: Arc<Definition>, begins: bool, ends: bool },
+    /// Another resource was deleted.
+    ResourceDeletion(Arc<Resource>),
+    /// A condition subscription changed.
+    ConditionWait { intent: &'static str, wait: ConditionWait, owner: ElementRef },
+    /// The correlation of a message to a subscription began or ended.
+    Correlation { intent: &'static str, subscription: Subscription, delivery: Delivery },
     /// A signal was broadcast.
     Signal { key: Key, tenant: Arc<str>, name: Arc<str>, variables: Document },
     /// A signal subscription changed. That of a process's start event has no owner.

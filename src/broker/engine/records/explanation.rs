@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::state::State;
+use crate::state::{State, VariableSource};
 use beegate_bpmn::FlowIndex;
 use beegate_feel::Value;
 use beegate_model::{CommandKind, Key};
@@ -31,6 +31,8 @@ pub struct Origin {
     pub next_key: Option<Key>,
     /// Whether exporters already have the value: an output collection at the end of its activity.
     pub is_exported: bool,
+    /// The source for exporters. Unlike the rest, it is logged while they need it.
+    pub source: VariableSource,
 }
 
 /// An outgoing flow of an exclusive or inclusive gateway.

@@ -10,14 +10,16 @@ pub mod job;
 pub mod trigger;
 pub mod user_task;
 
-use self::change::{Awaited, Change, Deployment, ElementRef, JobStep, Record};
+use std::sync::Arc;
+
+use self::change::{Awaited, Change, Deployment, Detail, ElementRef, JobStep, Record};
 use self::explanation::Origin;
 use self::trigger::TriggerStep;
 use self::user_task::TaskStep;
 use crate::api::EngineConfig;
 use crate::state::{
-    ConditionWait, ElementInstance, Entity, Event, JobState, Name, Part, Repetition, SignalWait,
-    State, Timer,
+    ConditionWait, Definition, ElementInstance, Entity, Event, JobState, Name, Part, Repetition,
+    SignalWait, State, Timer,
 };
 use beegate_bpmn::{ElementIndex, ElementKind};
 use beegate_model::{Key, Millis};
@@ -29,6 +31,7 @@ impl State {
             let owner = self.elements.get(key).map_or(Key::NONE, |caller| caller.process_instance);
             (key, owner)
         });
+        let scope = instance.scope.map(|scope| self.flow_scope(scope));
         ElementRef {
             key: instance.key,
             element: instance.element,
@@ -36,7 +39,8 @@ impl State {
             process_instance: instance.process_instance,
             root: self.root_of(caller.map_or(instance.process_instance, |(_, parent)| parent)),
             path: None,
-            scope: instance.scope.map(|scope| self.flow_scope(scope)),
+            scope,
+            compensates: scope != instance.scope,
             caller,
             is_body: instance.part == Part::Body,
             is_inner_instance: matches!(instance.part, Part::Flow(_)),
@@ -76,26 +80,31 @@ pub fn apply(
     if !config.keep_details {
         return apply_for_search(state, at, event, records);
     }
-    details::add_job_variables(&event, records);
-    let (first, mut added) = (records.len(), Vec::from_iter(details::of_event(state, &event)));
+    details::amend(&event, records);
+    let (first, mut added) =
+        (records.len(), Vec::from_iter(details::of_event(state, &event, records)));
+    let (deleted, begins) = match &event {
+        Event::DefinitionDeleted { key } => (state.definitions.of_any_tenant(*key).cloned(), true),
+        other => (left_definition(state, other).cloned(), false),
+    };
     apply_for_search(state, at, event, records);
     for record in &mut records[first..] {
         details::complete(state, &mut record.change, &mut added);
     }
-    let (position, changes) =
-        (state.position, added.into_iter().map(Into::into).map(Change::Detail));
-    records.extend(changes.map(|change| Record {
-        position,
-        at,
-        operation_reference: None,
-        change,
+    added.extend(deleted.map(|definition| {
+        let ends = state.elements.instances_of(definition.key).is_none();
+        Detail::ProcessDeletion { definition, begins, ends }
     }));
+    let record = |change| Record::new(state.position, at, change);
+    records.extend(added.into_iter().map(Arc::new).map(Change::Detail).map(record));
+    if records.len() > first {
+        details::precede_activation(records);
+    }
 }
 
 fn apply_for_search(state: &mut State, at: Millis, event: Event, records: &mut Vec<Record>) {
     let position = state.position + 1;
-    let mut push =
-        |change| records.push(Record { position, at, operation_reference: None, change });
+    let mut push = |change| records.push(Record::new(position, at, change));
     change(state, &event).into_iter().for_each(&mut push);
     job::changes(state, &event, &mut push);
     TriggerStep::all_of(state, &event, |step| push(Change::Trigger(Box::new(step))));
@@ -104,7 +113,7 @@ fn apply_for_search(state: &mut State, at: Millis, event: Event, records: &mut V
         Event::InstanceMigrated { process_instance, .. } => Some(*process_instance),
         _ => None,
     };
-    let left = left_definition(state, &event);
+    let left = left_definition(state, &event).map(|definition| definition.key);
     state.apply(event);
     if let Some(change) = collection.and_then(|(key, is_new)| collection_set(state, key, is_new)) {
         push(change);
@@ -118,7 +127,7 @@ fn apply_for_search(state: &mut State, at: Millis, event: Event, records: &mut V
 }
 
 /// The deleted definition that an event takes a process instance from.
-fn left_definition(state: &State, event: &Event) -> Option<Key> {
+fn left_definition<'a>(state: &'a State, event: &Event) -> Option<&'a Arc<Definition>> {
     let (Event::ElementCompleted { key }
     | Event::ElementTerminated { key }
     | Event::InstanceMigrated { process_instance: key, .. }) = event
@@ -126,8 +135,8 @@ fn left_definition(state: &State, event: &Event) -> Option<Key> {
         return None;
     };
     let definition =
-        state.elements.get(*key).filter(|instance| instance.scope.is_none())?.definition.key;
-    state.definitions.of_any_tenant(definition).is_none().then_some(definition)
+        &state.elements.get(*key).filter(|instance| instance.scope.is_none())?.definition;
+    state.definitions.of_any_tenant(definition.key).is_none().then_some(definition)
 }
 
 /// The records of a migrated element instance and of what belongs to it.
@@ -390,12 +399,7 @@ pub fn all(state: &State, at: Millis, records: &mut Vec<Record>) {
     let position = state.position;
     let triggers = TriggerStep::pending(state).map(|step| Change::Trigger(Box::new(step)));
     let changes = state.entities().filter_map(change).chain(triggers).chain(later_states(state));
-    records.extend(changes.map(|change| Record {
-        position,
-        at,
-        operation_reference: None,
-        change,
-    }));
+    records.extend(changes.map(|change| Record::new(position, at, change)));
 }
 
 /// The changes that follow the creation of an entity in [`all`], to reach its current state.

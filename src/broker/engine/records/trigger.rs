@@ -19,6 +19,8 @@ pub enum TriggerStep {
         definition: Arc<Definition>,
         /// Its process instance; `None` for the start event of a process.
         process_instance: Option<Key>,
+        /// The root of that instance, for exporters.
+        root: Option<Key>,
     },
     /// A message was published or has expired.
     Message {
@@ -115,6 +117,6 @@ impl TriggerStep {
             None => (state.definitions.of_any_tenant(timer.owner)?, None),
         };
         let (timer, definition) = (timer.clone(), definition.clone());
-        Some(Self::Timer { intent, timer, definition, process_instance })
+        Some(Self::Timer { intent, timer, definition, process_instance, root: None })
     }
 }

@@ -77,6 +77,7 @@ fn changed(state: &State, task: &UserTask) -> Option<TaskStep> {
         (Some(old), Some(new)) if old.event == new.event => {
             (old.after != new.after).then_some("CORRECTED")?
         }
+        (_, Some(new)) if new.is_claim => "CLAIMING",
         (_, Some(new)) => new.event.name(),
         (Some(done), None) if done.event == TaskEvent::Creating => "CREATED",
         (Some(done), None) => {

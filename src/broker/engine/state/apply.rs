@@ -20,6 +20,7 @@ impl State {
             | Event::Escalated { key, .. }
             | Event::SignalBroadcast { key, .. }
             | Event::DecisionEvaluated { key, .. } => self.keys.used(key),
+            Event::Noted { .. } | Event::BatchItemExecuted { .. } => {}
             Event::ClockSet { key, pinned } => {
                 self.keys.used(key);
                 self.pinned_clock = pinned;
@@ -297,6 +298,12 @@ impl State {
             }
             Event::SignalWaitEnded { owner, key } => self.signals.remove(owner, key),
             Event::ConditionAwaited { wait } => self.conditions.insert(wait),
+            Event::ConditionTriggered { wait } => {
+                let owner = self.elements.get(wait.owner);
+                if owner.is_some_and(|owner| wait.interrupts(&owner.definition.process)) {
+                    self.conditions.remove(wait.process_instance, wait.owner, wait.event);
+                }
+            }
             Event::ConditionWaitEnded { process_instance, owner, event } => {
                 self.conditions.remove(process_instance, owner, event);
             }

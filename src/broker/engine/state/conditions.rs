@@ -55,6 +55,16 @@ impl ConditionWait {
         }
     }
 
+    /// Whether it ends when it is triggered. `process` is that of the owner.
+    #[must_use]
+    pub fn interrupts(&self, process: &Process) -> bool {
+        match &process.element(self.event).kind {
+            ElementKind::BoundaryEvent(boundary) => boundary.interrupting,
+            ElementKind::StartEvent(start) => start.interrupting,
+            _ => true,
+        }
+    }
+
     /// The subscription as one of `event` in another process, with the condition from `source`.
     #[must_use]
     pub fn migrated(self, source: &Process, event: ElementIndex) -> Self {

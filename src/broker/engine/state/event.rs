@@ -278,6 +278,8 @@ pub enum Event {
     },
     /// An element instance waits for a condition.
     ConditionAwaited { wait: ConditionWait },
+    /// A condition became true, which ends an interrupting wait.
+    ConditionTriggered { wait: ConditionWait },
     /// A condition subscription was closed.
     ConditionWaitEnded {
         process_instance: Key,
@@ -365,4 +367,34 @@ pub enum Event {
     StepThrottled { step: Box<Step> },
     /// The oldest throttled steps were postponed, so that they run with the next tick.
     StepsReleased { count: usize },
+
+    /// A fact for exporters. The state stays as it is.
+    Noted { note: Box<Note> },
+    /// A command of a batch operation caused this input's events. The event exists for their records.
+    BatchItemExecuted { batch: Key },
+}
+
+/// A fact that no other event holds.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "the fields are explained by their names and types")]
+pub enum Note {
+    /// The source of the variables that were set after a position.
+    VariableSource { source: VariableSource, after: u64 },
+    /// A command took effect. `value` is its MsgPack record.
+    Command { value_type: u8, intent: Box<str>, scope: Key, value: Bytes },
+    /// A client cancels a process instance.
+    Canceling { process_instance: Key },
+}
+
+/// What set a variable, as far as Camunda distinguishes it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+pub enum VariableSource {
+    /// The command that sets variables.
+    Api,
+    /// The result of a user task, after its output mappings.
+    UserTaskCompletion,
+    /// Anything else.
+    #[default]
+    Unknown,
 }

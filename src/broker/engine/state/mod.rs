@@ -44,7 +44,7 @@ pub use definitions::Definition;
 pub use deletion::Deletion;
 pub use elements::{ElementInstance, Entry, Labels, Occurrence, Part, Phase};
 pub use entity::Entity;
-pub use event::{Event, EventBatch};
+pub use event::{Event, EventBatch, Note, VariableSource};
 pub use incidents::{Incident, IncidentKind};
 pub use jobs::{Job, JobState, ListenerEvent, SecretUse};
 pub use loops::Loop;

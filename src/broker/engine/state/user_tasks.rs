@@ -75,6 +75,9 @@ pub struct UserTaskChange {
     /// Set if the change is a command that sets variables on the task's element instance.
     #[serde(default)]
     pub variable_update: Option<VariableUpdate>,
+    /// Whether an assignment is a claim.
+    #[serde(default)]
+    pub is_claim: bool,
 }
 
 /// Where a command sets its variables.
@@ -109,6 +112,7 @@ impl UserTaskChange {
             request: None,
             listeners_done: 0,
             variable_update: None,
+            is_claim: false,
         }
     }
 

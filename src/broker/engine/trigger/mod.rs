@@ -70,7 +70,10 @@ pub fn condition(tx: &mut Transaction<'_>, wait: &ConditionWait) {
     if tx.state.elements.enclosing(wait.owner).skip(1).any(is_interrupted) {
         return;
     }
-    if element::holds(tx, wait.scope, &expression) {
+    let owner = tx.state.elements.get(wait.owner);
+    let is_active = owner.is_some_and(|owner| owner.phase == Phase::Active);
+    if is_active && element::holds(tx, wait.scope, &expression) {
+        tx.emit(Event::ConditionTriggered { wait: wait.clone() });
         trigger_owner(tx, wait.owner, wait.event, Entries::new());
     }
 }

@@ -5,8 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
+use crate::execution::notes;
 use crate::execution::transaction::Transaction;
-use crate::state::{ConditionWait, Entries, Event, Loop, Name, State, VariableUpdate, document};
+use crate::state::{
+    ConditionWait, Entries, Event, Loop, Name, State, VariableSource, VariableUpdate, document,
+};
 use crate::trigger::condition;
 use beegate_model::Key;
 use beegate_wire::msgpack::{Kind, Reader};
@@ -74,10 +77,10 @@ pub fn visible(state: &State, scope: Key) -> Entries {
 
 /// Sets the variables of a client's command.
 pub fn update(tx: &mut Transaction<'_>, scope: Key, update: VariableUpdate, entries: Entries) {
-    match update {
+    notes::with_source(tx, VariableSource::Api, |tx| match update {
         VariableUpdate::Local => set_local(tx, scope, entries),
         VariableUpdate::Propagate => propagate(tx, scope, entries),
-    }
+    });
 }
 
 /// Sets local variables of a scope.

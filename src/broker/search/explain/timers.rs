@@ -8,7 +8,7 @@ use beegate_engine::TriggerStep;
 
 /// Adds, updates or removes the timer of a record, if it has one.
 pub fn write(database: &Connection, step: &TriggerStep) -> rusqlite::Result<()> {
-    let TriggerStep::Timer { intent, timer, definition, process_instance } = step else {
+    let TriggerStep::Timer { intent, timer, definition, process_instance, .. } = step else {
         return Ok(());
     };
     if matches!(*intent, "TRIGGERED" | "CANCELED") {

@@ -2,15 +2,17 @@
 
 use serde_json::{Value as Json, json};
 
+use super::elements::{DECISIONS, compensated};
 use super::models::{
-    boundary, catch, element, escalation, event_sub_process, flows, message, on_escalation,
+    boundary, catch, element, escalation, event_sub_process, flows, io, message, on_escalation,
     on_message, on_signal, process, process_with, repeated, signal, start, sub_process, task,
     throw,
 };
-use super::records::exported;
+use super::records::{exported, intents};
 use super::rules::{complete, started};
-use super::world::World;
-use beegate_model::CommandKind;
+use super::world::{TENANT, World};
+use beegate_engine::Input;
+use beegate_model::{CommandKind, Key, PartitionId, Release};
 
 /// The intent and one field of each record of a type.
 fn of_type(records: &[Json], value_type: &str, field: &str) -> Json {
@@ -43,6 +45,13 @@ fn signals_escalations_and_the_instances_side_of_subscriptions() {
     let records = exported(&mut world);
     for (value_type, field, expected) in [
         ("ESCALATION", "throwElementId", json!([["ESCALATED", "up"], ["NOT_ESCALATED", "lost"]])),
+        (
+            "MESSAGE_SUBSCRIPTION",
+            "messageName",
+            json!(
+                ["CREATED", "CORRELATING", "CORRELATED", "DELETED"].map(|intent| [intent, "late"])
+            ),
+        ),
         ("SIGNAL", "signalName", json!([["BROADCASTED", "go"]])),
         ("SIGNAL_SUBSCRIPTION", "catchEventId", json!([["CREATED", "c"], ["DELETED", "c"]])),
         (
@@ -98,4 +107,127 @@ fn a_short_output_collection_is_exported_after_each_result() {
     let long = Vec::from_iter(1..=99);
     assert_eq!(updates(2, "for i in 1..99 return i")[0], json!([long, null]).to_string());
     assert_eq!(updates(1001, "1").len(), 1);
+}
+
+#[test]
+fn a_creation_and_its_variables_precede_the_activation() {
+    let (mut world, instance) = started(&task("a", "work"), &[]);
+    let records = exported(&mut world);
+    let types = Vec::from_iter(records[2..6].iter().map(|record| &record["valueType"]));
+    assert_eq!(types, ["VARIABLE", "VARIABLE", "PROCESS_INSTANCE_CREATION", "PROCESS_INSTANCE"]);
+    let expected = json!({
+        "bpmnProcessId": "p", "version": 1, "processDefinitionKey": records[0]["key"],
+        "processInstanceKey": instance.0, "rootProcessInstanceKey": instance.0,
+        "variables": {"key": "k", "items": [1, 2]}, "startInstructions": [], "tags": [],
+        "businessId": "", "tenantId": TENANT,
+    });
+    assert_eq!(records[4]["value"], expected);
+
+    let job = world.view().jobs[0].clone();
+    let poll =
+        json!({"type": "work", "timeout": 1000, "maxJobsToActivate": 1, "tenantIds": [TENANT]});
+    world.call(CommandKind::ActivateJobs, Key::NONE, poll).unwrap();
+    world.input(Input::PushFailed { key: job.key });
+    let ended = json!([{"elementInstanceKey": job.element_instance.0}]);
+    world.modify(instance, json!({"terminateInstructions": ended})).unwrap();
+    let records = exported(&mut world);
+    assert_eq!(of_type(&records, "JOB_BATCH", "timeout"), json!([["ACTIVATED", 1000]]));
+    assert_eq!(of_type(&records, "JOB", "elementType")[0], json!(["YIELDED", "SERVICE_TASK"]));
+    assert_eq!(
+        of_type(&records, "PROCESS_INSTANCE_MODIFICATION", "tenantId"),
+        json!([["MODIFIED", TENANT]])
+    );
+}
+
+#[test]
+fn sources_claims_and_batch_references_are_exported_and_replayed() {
+    let extensions = "<zeebe:userTask/>".to_owned() + &io(&[], &[("=local", "mapped")]);
+    let (mut world, _) = started(&element("userTask", "a", &extensions), &[]);
+    exported(&mut world);
+    let task = world.view().tasks[0].task.clone();
+    world.set_local(task.element_instance, json!({"direct": 1})).unwrap();
+    let claim = json!({"assignee": "demo", "batchOperationReference": 7});
+    world.call(CommandKind::ClaimUserTask, task.key, claim).unwrap();
+    world
+        .call(CommandKind::CompleteUserTask, task.key, json!({"variables": {"local": 2}}))
+        .unwrap();
+    let records = exported(&mut world);
+    let sources =
+        ["API", "UNKNOWN", "USER_TASK_COMPLETION"].map(|name| json!(["CREATED", {"type": name}]));
+    assert_eq!(of_type(&records, "VARIABLE", "source"), json!(sources));
+    let updates = json!([["UPDATING", {"direct": 1}], ["UPDATED", {"direct": 1}]]);
+    assert_eq!(of_type(&records, "VARIABLE_DOCUMENT", "variables"), updates);
+    let of_batch = records.iter().filter(|record| record["batchOperationReference"] == 7);
+    assert_eq!(Vec::from_iter(of_batch.map(|record| &record["intent"])), ["CLAIMING", "ASSIGNED"]);
+
+    let replayed = world.replay();
+    assert!(replayed.is_sorted_by_key(|record| record.position));
+    let convert = |record| crate::export::json::records(PartitionId(1), record);
+    assert!(Vec::from_iter(replayed.iter().flat_map(convert)).ends_with(&records));
+}
+
+#[test]
+fn a_triggered_condition_is_deleted_only_if_it_does_not_interrupt() {
+    let condition = "<bpmn:conditionalEventDefinition><bpmn:condition>=go</bpmn:condition></bpmn:conditionalEventDefinition>";
+    for (interrupts, count) in [(true, 2), (false, 3)] {
+        let body = [
+            task("a", "work"),
+            boundary("b", "a", interrupts, condition),
+            task("c", "more"),
+            flows("b>c"),
+        ];
+        let (mut world, instance) = started(&body.concat(), &[]);
+        world.set_local(instance, json!({"go": true})).unwrap();
+        world.call(CommandKind::CancelProcessInstance, instance, json!({})).unwrap();
+        let steps = ["CREATED", "TRIGGERED", "DELETED"].map(|intent| [intent, "=go"]);
+        assert_eq!(
+            of_type(&exported(&mut world), "CONDITIONAL_SUBSCRIPTION", "condition"),
+            json!(steps[..count])
+        );
+    }
+}
+
+#[test]
+fn a_deleted_process_drains_and_decisions_precede_their_file() {
+    let mut world = World::of_release(Some(Release::V8_10));
+    let model = process("p", &(start("s") + &task("a", "work") + &flows("s>a")));
+    world.deploy(&[("p.bpmn", &model), DECISIONS]);
+    let instance = world.start("p");
+    let deployed = exported(&mut world);
+    for (value_type, steps) in [
+        ("PROCESS", "PROCESS DRAINING"),
+        ("DECISION_REQUIREMENTS", "DECISION DELETED, DECISION_REQUIREMENTS DELETED"),
+    ] {
+        let created = deployed.iter().find(|record| record["valueType"] == value_type).unwrap();
+        world
+            .call(CommandKind::DeleteResource, Key::NONE, json!({"resourceKey": created["key"]}))
+            .unwrap();
+        let expected = format!("RESOURCE_DELETION DELETING, {steps}, RESOURCE_DELETION DELETED");
+        assert_eq!(intents(&mut world).join(", "), expected);
+    }
+    world.call(CommandKind::CancelProcessInstance, instance, json!({})).unwrap();
+    let steps = intents(&mut world);
+    assert_eq!(steps[0], "PROCESS_INSTANCE CANCELING");
+    assert_eq!(steps[steps.len() - 2..], ["PROCESS DELETING", "PROCESS DELETED"]);
+}
+
+#[test]
+fn an_evaluation_names_its_task() {
+    let called = r#"<zeebe:calledDecision decisionId="one" resultVariable="result"/>"#;
+    let (mut world, _) = started(&element("businessRuleTask", "a", called), &[DECISIONS]);
+    let records = exported(&mut world);
+    let last = records.last().unwrap();
+    assert_eq!(last["value"]["elementId"], "a");
+    let decision = &last["value"]["evaluatedDecisions"][0];
+    assert_eq!(decision["decisionOutput"], "1");
+    assert_eq!(decision["decisionEvaluationInstanceKey"], format!("{}-1", last["key"]));
+}
+
+#[test]
+fn a_compensation_handler_has_that_event_type() {
+    let undo = throw("t", "<bpmn:compensateEventDefinition/>");
+    let body = [element("task", "a", ""), undo, flows("a>t"), compensated("a", "a")];
+    let mut records = exported(&mut started(&body.concat(), &[]).0);
+    records.retain(|record| record["value"]["elementId"] == "undo-a");
+    assert_eq!(of_type(&records, "PROCESS_INSTANCE", "bpmnEventType")[0][1], "COMPENSATION");
 }

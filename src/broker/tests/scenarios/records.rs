@@ -18,7 +18,7 @@ pub fn exported(world: &mut World) -> Vec<Json> {
 }
 
 /// The value type and intent of each exported record since the last call.
-fn intents(world: &mut World) -> Vec<String> {
+pub fn intents(world: &mut World) -> Vec<String> {
     let text = |it: &Json| it.as_str().unwrap().to_owned();
     exported(world).iter().map(|it| text(&it["valueType"]) + " " + &text(&it["intent"])).collect()
 }
@@ -193,6 +193,7 @@ fn a_migration_is_recorded_for_everything_that_it_moves() {
         "PROCESS_INSTANCE",
         "USER_TASK",
         "PROCESS_MESSAGE_SUBSCRIPTION",
+        "PROCESS_INSTANCE_MIGRATION",
         "MESSAGE_SUBSCRIPTION",
     ];
     assert_eq!(all.iter().map(|it| &it["valueType"]).collect::<Vec<_>>(), expected);
@@ -243,7 +244,7 @@ fn the_records_of_a_command_have_its_operation_reference() {
     world.call(CommandKind::CancelProcessInstance, instance, json!({})).unwrap();
     let references: Vec<_> =
         exported(&mut world).iter().map(|it| it["operationReference"].as_i64()).collect();
-    assert_eq!(references, [Some(3); 5]);
+    assert_eq!(references, [Some(3); 6]);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use beegate_engine::{
     Access, Awaited, CommandInput, Engine, EngineConfig, EventBatch, Input, JobState, Output,
     Record, RequestId, Response, Restoration, Tenants, write_history,
 };
-use beegate_model::{CommandKind, Key, Millis, PartitionId, ValueType};
+use beegate_model::{CommandKind, Key, Millis, PartitionId, Release, ValueType};
 use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack};
 use beegate_wire::record::{
     Binary, DeploymentRecord, DeploymentResource, ProcessInstanceCreationRecord, Record as _,
@@ -30,9 +30,10 @@ pub struct World {
     log: Vec<EventBatch>,
     pub now: Millis,
     requests: u64,
+    release: Option<Release>,
 }
 
-fn new_engine() -> Engine {
+fn new_engine(release: Option<Release>) -> Engine {
     let config = EngineConfig::new(PartitionId(1), 1);
     let secrets = [("A", "first-value"), ("AB", "second-value"), ("api-key", "camunda.secrets.A")];
     let secrets = secrets.into_iter().map(|(name, value)| (name.into(), value.into())).collect();
@@ -41,6 +42,7 @@ fn new_engine() -> Engine {
         keep_records: true,
         keep_details: true,
         secrets,
+        release,
         ..config
     })
 }
@@ -60,8 +62,13 @@ fn record(mut properties: Json) -> Bytes {
 
 impl World {
     pub fn new() -> Self {
+        Self::of_release(None)
+    }
+
+    pub fn of_release(release: Option<Release>) -> Self {
         Self {
-            engine: new_engine(),
+            engine: new_engine(release),
+            release,
             index: Index::new(),
             history: History::default(),
             records: Vec::new(),
@@ -254,13 +261,18 @@ impl World {
 
     /// Replaces the engine with one that is restored from the snapshot and the log.
     pub fn restart(&mut self) {
-        let mut restoration = Restoration::new(new_engine());
+        self.replay();
+    }
+
+    /// Restarts, and returns the replayed records.
+    pub fn replay(&mut self) -> Vec<Record> {
+        let mut restoration = Restoration::new(new_engine(self.release));
         if let Some(snapshot) = &self.snapshot {
             restoration.snapshot(snapshot).unwrap();
         }
         restoration.history(&write_history(&self.log).unwrap()).unwrap();
         self.engine = restoration.finish();
-        self.engine.take_records();
+        self.engine.take_records()
     }
 
     /// Takes the records that `check` has seen.
