@@ -59,8 +59,9 @@ pub fn catch_events(context: &Context) -> Vec<ElementIndex> {
     if matches!(element.kind, ElementKind::EventBasedGateway) {
         events.extend(element.outgoing.iter().map(|flow| process.flow(*flow).target));
     }
-    events.extend(context.part.boundary_events(element));
+    // Camunda's order, which decides between events that are ready at once.
     events.extend(context.part.event_sub_processes(element));
+    events.extend(context.part.boundary_events(element).iter().rev());
     events
 }
 
