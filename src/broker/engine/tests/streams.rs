@@ -5,7 +5,7 @@ use serde_json::json;
 use super::harness::{Cluster, creation, json as to_json};
 use super::models::{flows, for_each, one_task, process, repeated, start, task};
 use crate::{Access, Input, JobStream, StreamId};
-use beegate_model::CommandKind;
+use beegate_model::{CommandKind, Release};
 
 fn stream(id: u64, worker: &str) -> JobStream {
     JobStream {
@@ -57,6 +57,15 @@ fn a_job_that_was_not_accepted_is_announced() {
     cluster.complete(key, json!({}));
     cluster.input(1, Input::PushFailed { key });
     assert!(cluster.activate(1, "work", 1).is_empty());
+}
+
+#[test]
+fn before_8_8_a_job_that_times_out_is_pushed_again() {
+    let mut cluster = streaming(vec![stream(1, "w1")]);
+    cluster.engines[0].config.release = Some(Release::V8_7);
+    cluster.create(1, "p", json!({}));
+    cluster.advance(10_000);
+    assert_eq!(cluster.pushed.len(), 2);
 }
 
 #[test]
