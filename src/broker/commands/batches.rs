@@ -163,13 +163,14 @@ async fn send(
         Some(BrokerCaller { subject, tenants }) => AuthInfo::of(subject, &tenants.assigned()),
         None => AuthInfo::unrestricted(),
     };
+    let batch = [("batchOperationReference", property_bytes(&item.batch.0))];
     let command = ExecuteCommandRequest {
         partition: u16::try_from(partition).unwrap_or_default(),
         key: key.0,
         value_type: kind.value_type().to_wire(),
         intent: kind.intent(),
         operation_reference: item.reference.unwrap_or(-1),
-        value,
+        value: with_properties(&value, &batch).map_err(|error| failed(&error))?,
         authorization: authorization.for_release(Release::NEWEST).clone(),
     };
     let payload = context.execute(partition, &command).await;

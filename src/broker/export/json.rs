@@ -254,12 +254,8 @@ fn element(element_ref: &ElementRef, intent: &'static str) -> Content<'static> {
         "businessId": element_ref.names.as_ref().map_or("", |names| &names.business_id),
         "tags": element_ref.names.as_ref().map_or(&[][..], |names| &names.tags),
     });
-    (
-        "PROCESS_INSTANCE",
-        intent,
-        element_ref.key,
-        with_path(in_instance(value, element_ref), element_ref),
-    )
+    let value = with_path(in_instance(value, element_ref), element_ref);
+    ("PROCESS_INSTANCE", intent, element_ref.key, value)
 }
 
 fn job_record(
@@ -379,12 +375,8 @@ fn start_subscription(step: &StartStep) -> Content<'static> {
         "businessId": "",
         "variables": {},
     });
-    (
-        "MESSAGE_START_EVENT_SUBSCRIPTION",
-        intent,
-        derived_key(definition.key, event),
-        in_process(value, definition),
-    )
+    let key = derived_key(definition.key, event);
+    ("MESSAGE_START_EVENT_SUBSCRIPTION", intent, key, in_process(value, definition))
 }
 
 fn incident_record(

@@ -22,6 +22,8 @@ use beegate_model::{BrokerCaller, Key, Millis};
 pub struct Item {
     /// Its id among the items of all batch operations.
     pub id: String,
+    /// The key of its batch operation.
+    pub batch: Key,
     /// The key of the process instance, incident or job.
     pub key: Key,
     /// The change to apply.
@@ -51,13 +53,15 @@ pub enum Outcome {
 /// A database error.
 pub fn pending(database: &Connection, limit: usize) -> rusqlite::Result<Vec<Item>> {
     let sql = "SELECT i.place, i.itemKey, o.change, o.operationReference, (SELECT j.jobKey FROM incidents n \
-        JOIN jobs j ON j.jobKey = n.jobKey WHERE n.incidentKey = i.itemKey AND j.retries < 1), o.creator \
+        JOIN jobs j ON j.jobKey = n.jobKey WHERE n.incidentKey = i.itemKey AND j.retries < 1), o.creator, \
+        o.batchOperationKey \
         FROM \"batch-operations\" o CROSS JOIN \"batch-operation-items\" i \
         ON i.batchOperationKey = o.batchOperationKey WHERE o.state = 'ACTIVE' AND i.state = 'ACTIVE' LIMIT ?";
     let mut select = database.prepare_cached(sql)?;
     let found = select.query_map(params![limit as i64], |row| {
         Ok(Item {
             id: row.get(0)?,
+            batch: Key(row.get(6)?),
             key: Key(row.get(1)?),
             change: parse(row, 2)?,
             creator: parse(row, 5)?,

@@ -183,3 +183,21 @@ async fn a_snapshot_replaces_only_the_events_that_were_exported() {
     std::fs::write(&file, exported).unwrap();
     assert_eq!(created_jobs(&file), 41);
 }
+
+#[tokio::test]
+async fn the_records_of_a_batch_operation_have_its_key() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("events.jsonl");
+    let (mut config, cluster) = broker_config();
+    config.export_to = vec![format!("file:{}", file.display()).into()];
+    let broker = start(&config, &cluster).unwrap();
+    deploy(&broker).await;
+    create(&broker, 2, "o-1").await;
+    let orders = serde_json::json!({"filter": {"processDefinitionId": "order"}});
+    let batch = batches::all(&broker, "process-instances/cancellation", orders).await;
+    broker.stop();
+    let text = std::fs::read_to_string(&file).unwrap();
+    let line = text.lines().find(|line| line.contains("ELEMENT_TERMINATED")).unwrap();
+    let record: Value = serde_json::from_str(line).unwrap();
+    assert_eq!(batch["batchOperationKey"], record["batchOperationReference"].to_string());
+}
