@@ -49,7 +49,8 @@ pub fn store_results(tx: &mut Transaction<'_>, context: &Context, variables: Ent
     if !element.io_mapping.outputs.is_empty() {
         return scope::set_local(tx, context.key, variables);
     }
-    if context.triggered && !element.catches_errors() {
+    let is_boundary = matches!(element.kind, ElementKind::BoundaryEvent(_));
+    if context.triggered && !(is_boundary && element.catches_errors()) {
         // The event's variables were set locally when the event was activated.
         let carried = tx.state.variables.local_entries(context.key);
         if let Some(target) = context.scope {
