@@ -23,11 +23,15 @@ pub struct Rules<'a> {
     pub instance: &'a ElementInstance,
 }
 
-/// The different items, each in quotes; `None` if there are none.
+/// The items, each in quotes; `None` if there are none.
+fn listed(items: impl Iterator<Item = String>) -> Option<String> {
+    items.map(|item| format!("'{item}'")).reduce(|list, item| list + ", " + &item)
+}
+
+/// The same without repetitions.
 fn quoted<T: Display>(items: impl Iterator<Item = T>) -> Option<String> {
     let mut seen = BTreeSet::new();
-    let items = items.map(|item| format!("'{item}'")).filter(|item| seen.insert(item.clone()));
-    items.reduce(|list, item| list + ", " + &item)
+    listed(items.map(|item| item.to_string()).filter(|item| seen.insert(item.clone())))
 }
 
 fn is_blank(id: &str) -> bool {
@@ -85,7 +89,9 @@ impl Rules<'_> {
 
     fn check_moves(self, moves: &[MoveInstruction]) -> Checked {
         let forbid = |fault, has_fault: fn(&&MoveInstruction) -> bool| {
-            self.forbid("move", fault, moves.iter().filter(has_fault).map(describe))
+            let found = listed(moves.iter().filter(has_fault).map(describe));
+            let Some(found) = found else { return Ok(()) };
+            self.refuse_instructions("move", &format!("with {fault}: {found}"))
         };
         forbid("either or both the source or target element id missing", |given| {
             is_blank(&given.target_element_id)
