@@ -48,6 +48,7 @@ pub fn modify(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     let ended: Vec<Key> = ended.collect();
     check_terminations(rules, &ended, &activations)?;
     check_subscriptions(tx, instance, &activations)?;
+    let mut created = Vec::new();
     for (activation, instruction) in activations.into_iter().zip(&mut record.activate_instructions)
     {
         let Activation { element, ancestor, target: Target { scope, .. }, variables } = activation;
@@ -55,10 +56,18 @@ pub fn modify(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         let found = element::target_scope(tx.state, key, ancestor, element);
         let found = found.or_else(|_| element::target_scope(tx.state, key, Some(scope), element));
         let Ok(target_scope) = found else { continue };
-        let scopes = element::activate_at(tx, target_scope, element, variables);
-        instruction.ancestor_scope_keys = scopes.into_iter().map(|scope| scope.0).collect();
+        let Some(new) = element::activate_at(tx, target_scope, element, variables) else {
+            continue;
+        };
+        let scopes = tx.state.elements.enclosing(new).skip(1);
+        instruction.ancestor_scope_keys = scopes.map(|scope| scope.0).collect();
+        created.push(new);
     }
     element::terminate_by_modification(tx, &ended);
+    // The new elements have kept their scopes alive. They run only after all instructions.
+    for key in created {
+        element::prepare(tx, key);
+    }
     let value_type = ValueType::ProcessInstanceModification;
     event(command.key, value_type, process_instance_modification::MODIFIED, &record)
 }

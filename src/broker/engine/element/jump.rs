@@ -167,14 +167,14 @@ pub fn target_scope(
     Ok(Target { scope, missing })
 }
 
-/// Activates an element after setting `variables`, which are keyed by the element of their scope.
-/// Returns the keys of its scopes, innermost first.
+/// Creates an element instance after setting `variables`, which are keyed by the element of their
+/// scope. The caller prepares it.
 pub fn begin(
     tx: &mut Transaction<'_>,
     target_scope: Target,
     element: ElementIndex,
     mut variables: Vec<(ElementIndex, Entries)>,
-) -> Vec<Key> {
+) -> Option<Key> {
     let Target { mut scope, missing } = target_scope;
     let mut take = |target: ElementIndex| -> Entries {
         let of_target = variables.iter_mut().filter(|(scope, _)| *scope == target);
@@ -191,15 +191,10 @@ pub fn begin(
             Level::Flow(_) => ad_hoc::begin_inner(tx, scope, Vec::new(), Entries::new()),
             Level::Whole(next) | Level::Iteration(next) => enter(tx, next, scope, take(next)),
         };
-        let Some(entered) = entered else { return Vec::new() };
-        scope = entered;
+        scope = entered?;
     }
-    let scopes = tx.state.elements.enclosing(scope).collect();
-    if let Some(container) = tx.state.elements.get(scope) {
-        let instance = Box::new(ElementInstance::inside(container, element));
-        lifecycle::begin(tx, instance, Vec::new(), take(element));
-    }
-    scopes
+    let instance = Box::new(ElementInstance::inside(tx.state.elements.get(scope)?, element));
+    Some(lifecycle::create(tx, instance, Vec::new(), take(element)))
 }
 
 /// Activates a sub-process without starting anything in it.
@@ -209,12 +204,9 @@ fn enter(
     scope: Key,
     variables: Entries,
 ) -> Option<Key> {
-    let new = ElementInstance::inside(tx.state.elements.get(scope)?, element);
-    let key = tx.new_key();
-    let instance = Box::new(ElementInstance { key, ..new });
-    let context = Context::of(&instance);
-    tx.emit(Event::ElementActivating { instance, consumed: Vec::new() });
-    scope::set_local(tx, key, variables);
+    let instance = Box::new(ElementInstance::inside(tx.state.elements.get(scope)?, element));
+    let key = lifecycle::create(tx, instance, Vec::new(), variables);
+    let context = Context::of(tx.state.elements.get(key)?);
     subscribe_entered(tx, key);
     tx.emit(Event::ElementActivated { key });
     if let ElementKind::AdHocSubProcess(model) = &context.element().kind {

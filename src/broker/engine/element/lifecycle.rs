@@ -42,8 +42,20 @@ pub fn activate(
     begin(tx, instance, consumed, carried.unwrap_or_default());
 }
 
-/// Assigns a new instance its key and local variables, and activates it.
+/// Creates an instance and activates it.
 pub fn begin(
+    tx: &mut Transaction<'_>,
+    instance: Box<ElementInstance>,
+    consumed: Vec<FlowIndex>,
+    variables: Entries,
+) -> Key {
+    let key = create(tx, instance, consumed, variables);
+    prepare(tx, key);
+    key
+}
+
+/// Assigns a new instance its key and local variables, and leaves it activating.
+pub fn create(
     tx: &mut Transaction<'_>,
     mut instance: Box<ElementInstance>,
     consumed: Vec<FlowIndex>,
@@ -56,7 +68,6 @@ pub fn begin(
     }
     tx.emit(Event::ElementActivating { instance, consumed });
     scope::set_local(tx, key, variables);
-    prepare(tx, key);
     key
 }
 

@@ -126,7 +126,9 @@ pub fn enter(tx: &mut Transaction<'_>, context: &Context) {
                 match jump::target_scope(tx.state, context.key, None, element) {
                     // A nested element needs its enclosing sub-processes activated.
                     Ok(target_scope) if inside => {
-                        jump::begin(tx, target_scope, element, Vec::new());
+                        if let Some(key) = jump::begin(tx, target_scope, element, Vec::new()) {
+                            lifecycle::prepare(tx, key);
+                        }
                     }
                     _ => begin(tx, element, context.key),
                 }

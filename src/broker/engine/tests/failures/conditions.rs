@@ -173,11 +173,15 @@ impl Run {
     }
 
     /// The recorded terminations: `(a` where that of `a` begins, and `a)` where it ends.
+    /// Activations among them appear as `+a`.
     fn terminations(&mut self) -> Vec<String> {
         let describe = |change| {
             let (open, instance, close) = match change {
                 Change::ElementStepped { element_ref, intent: "ELEMENT_TERMINATING" } => {
                     ("(", element_ref, "")
+                }
+                Change::ElementStepped { element_ref, intent: "ELEMENT_ACTIVATED" } => {
+                    ("+", element_ref, "")
                 }
                 Change::ElementEnded { element_ref, completed: false } => ("", element_ref, ")"),
                 _ => return None,
