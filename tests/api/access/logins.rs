@@ -261,6 +261,32 @@ async fn tokens_get_rights_by_name_client_group_and_mapping_rule() {
 }
 
 #[tokio::test]
+async fn a_mapping_rule_has_the_roles_and_tenants_of_its_stored_groups() {
+    let signer = Signer::ecdsa("k1", "ES256");
+    let provider = Provider::start(&signer, false).await;
+    let issuer = format!("{}/realm", provider.url);
+    let system = System::start(&format!(
+        "{ENFORCED}admin_clients = [\"ops\"]\n[multi_tenancy]\nenabled = true\n\
+         [authentication]\nmode = \"oidc\"\nissuer = \"{issuer}\"\nclient_id_claim = \"client_id\"\n"
+    ))
+    .await;
+    let client = |id: &str| {
+        let claims = json!({"iss": issuer, "aud": "zeebe-api", "exp": 4_000_000_000_u32, "client_id": id, "site": "north"});
+        system.front.with(format!("Bearer {}", signer.token(&claims)))
+    };
+    let (admin, app) = (client("ops"), client("app"));
+    prepare(&admin, "clients/ops").await;
+    let rule =
+        json!({"mappingRuleId": "m", "name": "M", "claimName": "site", "claimValue": "north"});
+    admin.must("POST /v2/mapping-rules", rule).await;
+    admin.must("POST /v2/groups", json!({"groupId": "north", "name": "North"})).await;
+    admin.must("PUT /v2/roles/starter/groups/north", "").await;
+    assert!(!is_starter(&app).await);
+    admin.must("PUT /v2/groups/north/mapping-rules/m", "").await;
+    assert!(is_starter(&app).await);
+}
+
+#[tokio::test]
 async fn a_gateway_in_mode_cluster_enforces_what_the_broker_stores() {
     let users = user("ann", &[]) + &user("pat", &[]);
     let system = System::start(&format!(
