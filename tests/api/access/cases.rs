@@ -4,7 +4,7 @@
 //! [`CASES`] or [`EXEMPT`] covers it.
 
 use super::data::{FORM, SECRET, Values};
-use super::system::{Client, Outcome, service};
+use super::system::{Client, Outcome};
 
 /// A request for the data of [`Values`].
 #[derive(Clone, Copy, Debug)]
@@ -284,7 +284,7 @@ fn matches(pattern: &str, route: &str) -> bool {
 
 fn names() -> Vec<String> {
     let rest = beegate::api::http::routes().map(|(method, path)| format!("{method} {path}"));
-    let service = service();
+    let service = crate::grpc::service();
     let mut names = Vec::new();
     for name in rest.chain(service.methods().map(|rpc| format!("rpc {}", rpc.name()))) {
         if !names.contains(&name) {

@@ -10,8 +10,7 @@ use prost_reflect::DynamicMessage;
 use serde_json::{Value, json};
 use tonic::{Code, Status, Streaming};
 
-use crate::grpc::Raw;
-pub use crate::grpc::service;
+use crate::grpc::{Raw, service};
 use crate::http::Request;
 use crate::setup::{self, Frontends, StopOnDrop};
 use beegate::api::grpc::proto as pb;

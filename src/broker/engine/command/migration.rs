@@ -60,8 +60,8 @@ pub fn migrate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
     if let Some(problem) = agents::migration_problem(tx.state, key, &target, &plan) {
         return refuse(key, RejectionType::InvalidState, &problem);
     }
-    if let Err(problem) = element::migrate(tx, key, &instances, &target, plan) {
-        return refuse(key, RejectionType::InvalidState, &problem);
+    if let Err((rejection, problem)) = element::migrate(tx, key, &instances, &target, plan) {
+        return refuse(key, rejection, &problem);
     }
     let value_type = ValueType::ProcessInstanceMigration;
     event(command.key, value_type, process_instance_migration::MIGRATED, &record)

@@ -12,7 +12,7 @@ use crate::state::{
     RemoteCommand, SubscriptionId,
 };
 use beegate_bpmn::{Boundary, ElementIndex, ElementKind, Process, Trigger};
-use beegate_model::Key;
+use beegate_model::{Key, RejectionType};
 
 /// The catch events that an element instance has as `index` of `definition`.
 pub fn catch_events(
@@ -28,14 +28,15 @@ pub fn catch_events(
 /// and new events of the target are subscribed.
 ///
 /// # Errors
-/// The reason, as the end of a rejection sentence. The state is then unchanged.
+/// The type of the rejection and the end of its sentence. The state is then unchanged.
 pub fn migrate(
     tx: &mut Transaction<'_>,
     process_instance: Key,
     instances: &[Key],
     definition: &Arc<Definition>,
     plan: MigrationPlan,
-) -> Result<(), String> {
+) -> Result<(), (RejectionType, String)> {
+    let conflict = |reason| (RejectionType::InvalidState, reason);
     let retained: BTreeSet<ElementIndex> = plan.elements.values().copied().collect();
     let mut migrated = Vec::new();
 
@@ -43,12 +44,12 @@ pub fn migrate(
         let Some(index) = plan.elements.get(&instance.element).copied() else { continue };
         let target = Context { index, definition: definition.clone(), ..Context::of(instance) };
 
-        let waits = new_waits(tx, instance, &target, &retained)?;
+        let waits = new_waits(tx, instance, &target, &retained).map_err(conflict)?;
         let compensations = compensations(tx, instance, &target, &plan)?;
-        let task = user_task_migration::convert(tx, instance, &target)?;
+        let task = user_task_migration::convert(tx, instance, &target).map_err(conflict)?;
         migrated.push((target, waits, compensations, task));
     }
-    message_start::migrate_lock(tx, process_instance, definition)?;
+    message_start::migrate_lock(tx, process_instance, definition).map_err(conflict)?;
     for key in instances {
         subscriptions::stop_waiting(tx, *key, |event| !plan.elements.contains_key(&event));
         if !tx.state.compensations.of_scope(*key).is_empty() {
@@ -148,7 +149,7 @@ fn compensations(
     instance: &ElementInstance,
     target: &Context,
     plan: &MigrationPlan,
-) -> Result<Vec<Compensation>, String> {
+) -> Result<Vec<Compensation>, (RejectionType, String)> {
     let (from, to) = (&instance.definition.process, &target.definition.process);
     let mut migrated = Vec::new();
     for done in tx.state.compensations.of_scope(instance.key) {
@@ -157,10 +158,11 @@ fn compensations(
         let Some((source, mapped)) = found else { continue };
         let (source_id, mapped_id) = (&from.element(source).id, &to.element(mapped).id);
         let (Some(event), Some(handler)) = (boundary(to, mapped), handler(to, mapped)) else {
-            return Err(format!(
+            let reason = format!(
                 "the compensation boundary event with id '{source_id}' is mapped to an element \
                  with id '{mapped_id}' that is not a compensation boundary event."
-            ));
+            );
+            return Err((RejectionType::InvalidArgument, reason));
         };
         // A multi-instance body holds the compensations of its inner instances under its own index.
         let is_own = done.activity == instance.element;
@@ -169,10 +171,11 @@ fn compensations(
             .find(|activity| to.element(*activity).flow_scope == Some(target.index));
         let depth = |process, event| jump::scopes(process, event).count();
         let Some(activity) = activity.filter(|_| depth(from, source) == depth(to, mapped)) else {
-            return Err(format!(
+            let reason = format!(
                 "the flow scope of the compensation boundary event with id '{source_id}' is \
                  changed. The flow scope of an element cannot be changed during migration."
-            ));
+            );
+            return Err((RejectionType::InvalidState, reason));
         };
         let activity = if is_own { target.index } else { activity };
         migrated.push(Compensation { done: done.done, activity, handler });

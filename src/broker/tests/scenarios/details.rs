@@ -231,3 +231,23 @@ fn a_compensation_handler_has_that_event_type() {
     records.retain(|record| record["value"]["elementId"] == "undo-a");
     assert_eq!(of_type(&records, "PROCESS_INSTANCE", "bpmnEventType")[0][1], "COMPENSATION");
 }
+
+#[test]
+fn a_denied_update_and_an_evaluation_of_conditions_are_exported() {
+    let extensions = r#"<zeebe:userTask/><zeebe:taskListeners>
+        <zeebe:taskListener eventType="updating" type="check"/></zeebe:taskListeners>"#;
+    let (mut world, _) = started(&element("userTask", "a", extensions), &[]);
+    let scope = world.view().tasks[0].task.element_instance;
+    world.set_local(scope, json!({"n": 1})).unwrap();
+    let job = world.view().jobs[0].key;
+    world.call(CommandKind::CompleteJob, job, json!({"result": {"denied": true}})).unwrap();
+    let evaluation = json!({"tenantId": TENANT, "variables": {"n": 2}});
+    world.call(CommandKind::EvaluateConditional, Key::NONE, evaluation).unwrap();
+    let records = exported(&mut world);
+    let updates = json!([["UPDATING", {"n": 1}], ["UPDATE_DENIED", {"n": 1}]]);
+    assert_eq!(of_type(&records, "VARIABLE_DOCUMENT", "variables"), updates);
+    assert_eq!(
+        of_type(&records, "CONDITIONAL_EVALUATION", "variables"),
+        json!([["EVALUATED", {"n": 2}]])
+    );
+}
