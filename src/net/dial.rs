@@ -12,6 +12,7 @@ use super::resolve::Resolver;
 use super::sockets::{self, TcpStream};
 use super::stream::Stream;
 use super::transport::Transport;
+use beegate_runtime::clock::instant;
 use beegate_wire::address::Address;
 use beegate_wire::frame::{
     FrameDecoder, FrameEncoder, FrameError, Handshake, HandshakeError, ProtocolVersion,
@@ -90,12 +91,14 @@ impl Endpoint {
     /// # Errors
     /// See [`DialError`].
     pub async fn dial(&self, address: &Address) -> Result<Connection<Stream>, DialError> {
-        let after = self.options().connect_timeout;
+        let (began, after) = (instant(), self.options().connect_timeout);
         let timeout = |_| DialError::Timeout { address: address.clone(), after };
         let dialed = tokio::time::timeout(after, self.dial_unlimited(address)).await;
         dialed.map_err(timeout).and_then(|dialed| dialed).inspect_err(|error| {
             self.resolver().evict(address);
-            if matches!(error, DialError::Tls { .. } | DialError::Closed { .. }) {
+            let keeps_closing =
+                matches!(error, DialError::Closed { .. }) && self.is_closed_again(began);
+            if keeps_closing || matches!(error, DialError::Tls { .. }) {
                 self.warn_incompatible(error);
             }
         })

@@ -21,6 +21,8 @@ use beegate_wire::frame::cluster_preamble;
 
 /// Minimum interval between warnings about incompatible peers.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a closed handshake is remembered: longer than the pauses between two attempts.
+const CLOSED_MEMORY: Duration = Duration::from_secs(60);
 
 /// Limits of an endpoint's connections.
 #[derive(Clone, Copy, Debug)]
@@ -49,6 +51,8 @@ struct Inner {
     traffic: Arc<Traffic>,
     /// When an incompatible peer was last logged.
     last_warning: Mutex<Option<Instant>>,
+    /// When a peer last closed a handshake.
+    last_closed: Mutex<Option<Instant>>,
 }
 
 impl Endpoint {
@@ -61,8 +65,16 @@ impl Endpoint {
         let next_id = AtomicI64::new(1);
         let traffic = Arc::<Traffic>::default();
         let (resolver, last_warning) = (Resolver::new(traffic.lookups()), Mutex::new(None));
-        let inner =
-            Inner { preamble, advertised, next_id, options, resolver, traffic, last_warning };
+        let inner = Inner {
+            preamble,
+            advertised,
+            next_id,
+            options,
+            resolver,
+            traffic,
+            last_warning,
+            last_closed: Mutex::new(None),
+        };
         Self { inner: Arc::new(inner), tls: None, compression: Compression::None }
     }
 
@@ -127,10 +139,41 @@ impl Endpoint {
         }
     }
 
+    /// Records that a peer closed a handshake, and returns whether that also happened shortly before
+    /// it `began`. A peer that stops closes its pending handshakes too, but refuses the next ones.
+    pub(super) fn is_closed_again(&self, began: Instant) -> bool {
+        let previous = self.inner.last_closed.lock().replace(instant());
+        previous.is_some_and(|closed| (closed..closed + CLOSED_MEMORY).contains(&began))
+    }
+
     /// Returns the next message id, counted across all connections (cluster-protocol §1.4). Command
     /// connections have their own counters.
     #[must_use]
     pub fn next_message_id(&self) -> i64 {
         self.inner.next_id.fetch_add(1, Ordering::Relaxed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn only_a_peer_that_keeps_closing_handshakes_causes_a_warning() {
+        let socket = harness::ports::address();
+        let listener = tokio::net::TcpListener::bind(socket).await.unwrap();
+        let peer = Address::new("127.0.0.1", socket.port());
+        let options =
+            EndpointOptions { connect_timeout: harness::TEST_TIMEOUT, frame_bytes_max: 1024 };
+        let endpoint = Endpoint::new("cluster", peer.clone(), options);
+        for is_logged in [false, true] {
+            let close_both = async {
+                drop([listener.accept().await.unwrap(), listener.accept().await.unwrap()]);
+            };
+            let (first, second, ()) =
+                tokio::join!(endpoint.dial(&peer), endpoint.dial(&peer), close_both);
+            assert!(first.is_err() && second.is_err());
+            assert_eq!(endpoint.inner.last_warning.lock().is_some(), is_logged);
+        }
     }
 }
