@@ -53,7 +53,7 @@ const PURE: &[&str] = &[
     "broker/bpmn",
     "broker/dmn",
     "broker/feel",
-    "broker/xml",
+    "xml",
 ];
 const IMPURE: &[&str] = &[
     "tokio::",
