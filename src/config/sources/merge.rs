@@ -14,6 +14,7 @@ use crate::error::{ConfigError, Source};
 use crate::jvm::names;
 use crate::jvm::security::SecuritySettings;
 use crate::secret::{mask_quoted, printable};
+use crate::value::{duration, size};
 use beegate_model::text::similar;
 
 /// The variable that enables outgoing proxies. It is no key, because it also applies to commands
@@ -115,8 +116,8 @@ impl Merge {
             let cause = "is a table of keys, not a value".to_owned();
             return Err(ConfigError::BadValue { at, key: path.to_owned(), cause });
         }
-        // A string is accepted for a list.
         let value = match (&*slot, value) {
+            // A string is accepted for a list.
             (Value::Array(_), Value::String(one)) => {
                 parse_as(slot, path, &one).map_err(|cause| ConfigError::BadValue {
                     at: at.clone(),
@@ -124,6 +125,13 @@ impl Merge {
                     cause,
                 })?
             }
+            // A bare number is milliseconds or bytes.
+            (Value::String(current), Value::Integer(number))
+                if duration::parse(current).is_ok() || size::parse(current).is_ok() =>
+            {
+                Value::String(number.to_string())
+            }
+            (Value::Float(_), Value::Integer(number)) => Value::Float(number as f64),
             (_, value) => value,
         };
         if !slot.same_type(&value) {

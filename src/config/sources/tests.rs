@@ -208,6 +208,19 @@ fn lists_durations_and_booleans_accept_the_jvm_notations() {
 }
 
 #[test]
+fn bare_numbers_are_milliseconds_bytes_or_fractions() {
+    let text = "drain.delay = 1500\nrest.max_body_size = 5_000_000\ntracing.sampling = 0";
+    let config = file(text).load().expect("valid").config;
+    assert_eq!(config.drain.delay, Duration::from_millis(1500));
+    assert_eq!((config.rest.max_body_size, config.tracing.sampling), (5_000_000, 0.0));
+    assert!(message(&file("drain.delay = -1")).contains("`-1` is not a duration"));
+    // As numbers, these would be 8.1 and 16.
+    for text in ["broker.camunda_version = 8.10", "fleet.secret = 0x10"] {
+        assert!(message(&file(text)).contains("must be a string"), "{text}");
+    }
+}
+
+#[test]
 fn a_list_may_be_written_as_in_the_file() {
     let points = |text: &str| {
         let layers = environment(&[("BEEGATE_CLUSTER_INITIAL_CONTACT_POINTS", text)]);
