@@ -34,8 +34,7 @@ pub fn deploy(
         value: record.to_bytes(),
     };
     let config = EngineConfig::new(PartitionId::DEPLOYMENT, 1);
-    let mut engine =
-        Engine::new(EngineConfig { release: crate::version::release(version), ..config });
+    let mut engine = Engine::new(EngineConfig { release: version.release(), ..config });
     let mut outputs = Vec::new();
     engine.handle(now, Input::Command(command), &mut outputs);
     let response = outputs.into_iter().find_map(|output| match output {

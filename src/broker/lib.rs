@@ -43,7 +43,6 @@ mod server;
 mod tests;
 mod time;
 mod unavailable;
-mod version;
 
 use std::io;
 use std::sync::{Arc, mpsc};
@@ -73,7 +72,9 @@ pub use handle::BrokerHandle;
 pub use limits::Limits;
 pub use search::explain::text::similar;
 pub use time::ClockChange;
-pub use version::VERSION;
+
+/// The Zeebe version whose protocol and record format this broker implements.
+pub const VERSION: &str = beegate_model::Release::SUPPORTED_VERSION;
 
 /// Starts a broker and blocks until it serves, which takes milliseconds.
 ///
@@ -91,7 +92,7 @@ fn engines(config: &config::Broker) -> Engines<Engine> {
     let keep_history = !config.data.is_empty();
     let keep_records = config.records_events();
     let keep_details = !config.export_to.is_empty();
-    let release = version::release(config.camunda_version);
+    let release = config.camunda_version.release();
     let options = beegate_engine::ProcessOptions {
         ordered_inputs: config.input_mappings == config::MappingMode::Ordered,
         ordered_outputs: config.output_mappings == config::MappingMode::Ordered,

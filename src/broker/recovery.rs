@@ -85,7 +85,7 @@ pub fn recover<P: Processor>(
     let bytes = if data.is_some() { usize::MAX } else { config.finished_size };
     let retention = Retention { finished: config.finished_instances as usize, bytes };
     let search = database.map(|mut database| {
-        database.release = crate::version::release(config.camunda_version);
+        database.release = config.camunda_version.release();
         Search::start(database, retention, Arc::clone(&metadata), (replays, entries)).map(Arc::new)
     });
     let search = search.transpose()?;

@@ -217,7 +217,7 @@ impl<P: Processor> Server<P> {
             partitions: Partitions::new(partitions),
             command_address: sockets.command_address.clone(),
             cluster_id: configuration::cluster_id(&cluster.name, config),
-            version: crate::version::announced(config.camunda_version),
+            version: config.camunda_version.announced(),
             membership: candidate.membership(),
             messenger,
             last_change: AtomicI64::default(),

@@ -22,6 +22,7 @@ mod validation;
 mod value;
 
 pub use base_path::BasePath;
+pub use beegate_model::CamundaVersion;
 pub use claim_path::ClaimPath;
 pub use config::{Config, DEFAULTS};
 pub use convert::{Converted, convert};
@@ -37,7 +38,7 @@ pub use sections::authentication::{
     Authentication, AuthenticationMode, CertificateSource, IdentityProvider, PasswordHash,
     TenantRule, User,
 };
-pub use sections::broker::{Broker, BrokerCallers, CamundaVersion, MappingMode};
+pub use sections::broker::{Broker, BrokerCallers, MappingMode};
 pub use sections::cluster::{Cluster, Compression, Membership};
 pub use sections::compatibility::Compatibility;
 pub use sections::documents::{DocumentStore, Documents};

@@ -6,6 +6,7 @@
 pub mod actor;
 pub mod authorization;
 pub mod backoff;
+mod behaviour;
 pub mod class;
 pub mod cluster;
 pub mod command;
@@ -24,6 +25,7 @@ pub mod token_bucket;
 pub use actor::{ActorSnapshot, ActorState, PHYSICAL_TENANT, RestartCounts};
 pub use authorization::{Authorization, BrokerCaller, DEFAULT_TENANT, Subject, Tenants};
 pub use backoff::Backoff;
+pub use behaviour::Behaviour;
 pub use class::Class;
 pub use cluster::{
     BrokerView, ChangeStatus, ClusterView, ConfigurationView, MemberState, MemberView,
@@ -37,7 +39,7 @@ pub use protocol::{
     AdminRequestType, BackupRequestType, BackupStatusCode, ErrorCode, PartitionHealth,
     PartitionRole, RecordType, RejectionType, StreamErrorCode, ValueType,
 };
-pub use release::Release;
+pub use release::{CamundaVersion, Release};
 pub use time::Millis;
 
 /// Partition group of all brokers before 8.10, and of calls that name no physical tenant.

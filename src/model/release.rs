@@ -1,6 +1,8 @@
-//! Zeebe releases, for handling their differences on the wire.
+//! The releases of Camunda that beegate knows. `behaviour` has their differences in the broker.
 
 use std::fmt;
+
+use serde::{Deserialize, Serialize};
 
 /// Major and minor number of a broker's version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -9,23 +11,75 @@ pub struct Release {
     minor: u32,
 }
 
-impl Release {
+macro_rules! releases {
+    ($($(#[$doc:meta])* $id:ident = $major:literal, $minor:literal, $name:literal;)*) => {
+        impl Release {
+            $($(#[$doc])* pub const $id: Self = Self::new($major, $minor);)*
+            /// The releases that the embedded broker can follow, oldest first.
+            pub const ALL: &[Self] = &[$(Self::$id),*];
+            /// Their names, which are the values of `--camunda`.
+            pub const NAMES: [&str; Self::ALL.len()] = [$($name),*];
+            /// The version that stands for [`Self::SUPPORTED`].
+            pub const SUPPORTED_VERSION: &str = [$(concat!($name, ".0")),*][Self::ALL.len() - 1];
+        }
+
+        /// `broker.camunda_version`: the release whose rules the embedded broker follows.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+        pub enum CamundaVersion {
+            /// Mostly the newest release, with beegate's extensions.
+            #[serde(rename = "")]
+            Unset,
+            $($(#[$doc])* #[serde(rename = $name)] $id,)*
+        }
+
+        impl CamundaVersion {
+            /// The release that it selects, if any.
+            pub const fn release(self) -> Option<Release> {
+                match self {
+                    Self::Unset => None,
+                    $(Self::$id => Some(Release::$id),)*
+                }
+            }
+        }
+    };
+}
+
+releases! {
     /// The first with job UPDATE, message correlation and clock commands.
-    pub const V8_6: Self = Self::new(8, 6);
+    V8_6 = 8, 6, "8.6";
     /// The first that returns a deployed resource.
-    pub const V8_7: Self = Self::new(8, 7);
+    V8_7 = 8, 7, "8.7";
     /// The first whose brokers authorize commands themselves.
-    pub const V8_8: Self = Self::new(8, 8);
+    V8_8 = 8, 8, "8.8";
     /// The first with business ids and cluster variables.
-    pub const V8_9: Self = Self::new(8, 9);
+    V8_9 = 8, 9, "8.9";
     /// The first whose subject names are prefixed with the partition group.
-    pub const V8_10: Self = Self::new(8, 10);
+    V8_10 = 8, 10, "8.10";
+}
+
+impl CamundaVersion {
+    /// Whether it is a release without authorizations, whose commands name no caller.
+    #[must_use]
+    pub const fn is_before_8_8(self) -> bool {
+        matches!(self, Self::V8_6 | Self::V8_7)
+    }
+
+    /// The version that the broker announces. Gateways enable features by it.
+    pub fn announced(self) -> String {
+        format!("{}.0", self.release().unwrap_or(Release::SUPPORTED))
+    }
+}
+
+impl Release {
+    /// The oldest release whose brokers the gateway supports.
+    pub const OLDEST: Self = Self::new(8, 5);
     /// The newest release whose API beegate knows.
-    pub const SUPPORTED: Self = Self::V8_10;
+    pub const SUPPORTED: Self = Self::ALL[Self::ALL.len() - 1];
     /// The release that an unknown version counts as.
     pub const NEWEST: Self = Self::new(u32::MAX, 0);
 
-    const fn new(major: u32, minor: u32) -> Self {
+    /// The release `major.minor`.
+    pub const fn new(major: u32, minor: u32) -> Self {
         Self { major, minor }
     }
 
@@ -49,6 +103,12 @@ impl fmt::Display for Release {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_list_is_sorted_and_its_names_match_its_numbers() {
+        assert!(Release::ALL.is_sorted());
+        assert_eq!(Release::NAMES.map(Release::of), Release::ALL);
+    }
 
     #[test]
     fn versions_compare_by_number_and_unknown_ones_are_new() {

@@ -1,12 +1,9 @@
 //! Parts of the topology that gRPC, REST and the admin port derive from the cluster view.
 
-use beegate_model::{BrokerView, ClusterView};
+use beegate_model::{BrokerView, ClusterView, Release};
 
 /// The version of the JVM gateway that `compatibility.exact` imitates.
 const EXACT_VERSION: &str = "8.6.0";
-
-/// The newest release whose API is served.
-const NEWEST_VERSION: &str = "8.10.0";
 
 /// The version reported as `gatewayVersion`. Clients enable features by it, and a feature works only
 /// if every leader supports it, so it is the version of the oldest leader.
@@ -23,7 +20,7 @@ pub(crate) fn gateway_version(cluster: &ClusterView, emulate_8_6: bool) -> &str 
     let brokers = cluster.brokers.iter().filter(|broker| leaderless || leads(broker));
     let versions = brokers.map(|broker| match numbers(&broker.version) {
         Some(_) => broker.version.as_str(),
-        None => NEWEST_VERSION,
+        None => Release::SUPPORTED_VERSION,
     });
     versions.min_by_key(|version| numbers(version)).unwrap_or(EXACT_VERSION)
 }
@@ -57,7 +54,7 @@ mod tests {
             (&["8.10.0", "8.9.12", "8.9.3"][..], "8.9.3"),
             (&["8.10.0-alpha5"], "8.10.0-alpha5"),
             (&["8.5.8", "8.6.0"], "8.5.8"),
-            (&["development"], "8.10.0"),
+            (&["development"], Release::SUPPORTED_VERSION),
             (&[], "8.6.0"),
         ] {
             assert_eq!(gateway_version(&cluster_of(leaders), false), expected);

@@ -4,13 +4,12 @@ use serde_json::{Value, json};
 
 use super::deployed::{self, Content};
 use super::values::{in_instance, in_process, json_string, object, of_record, with_owner};
-use crate::version::VERSION;
 use beegate_bpmn::Element;
 use beegate_engine::{
     Change, ConditionWait, Delivery, Detail, ElementRef, Incident, Job, JobStep, Name, Owner,
     Record, StartStep, Subscription, TaskStep, TriggerStep, VariableSource, derived_key,
 };
-use beegate_model::{Key, Millis, PartitionId, ValueType};
+use beegate_model::{Key, Millis, PartitionId, Release, ValueType};
 use beegate_wire::record::{DecisionEvaluationRecord, Document, Record as _};
 
 /// Converts a record, without positions. Some changes produce no record, and variables produce
@@ -30,7 +29,7 @@ pub fn records(partition: PartitionId, record: &Record) -> Vec<Value> {
             "intent": intent,
             "rejectionType": "NULL_VAL",
             "rejectionReason": "",
-            "brokerVersion": VERSION,
+            "brokerVersion": Release::SUPPORTED_VERSION,
             "authorizations": {},
             "operationReference": client.unwrap_or(-1),
             "batchOperationReference": batch.map_or(-1, |key| key.0),

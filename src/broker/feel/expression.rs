@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use beegate_model::{Millis, Release};
+use beegate_model::{Behaviour, Millis, Release};
 
 use crate::builtins::Builtins;
 use crate::error::FeelError;
@@ -43,7 +43,7 @@ impl Expression {
     /// As [`Expression::parse`].
     pub fn parse_as(text: &str, release: Option<Release>) -> Result<Expression, FeelError> {
         let expression = Expression::parse(text)?;
-        if release.is_some() && !expression.is_static() {
+        if !Behaviour::Extensions.applies(release) && !expression.is_static() {
             camunda::expression(expression.text())?;
         }
         Ok(expression)

@@ -20,7 +20,7 @@ use beegate_engine::{
     TriggerStep, derived_key,
 };
 use beegate_feel::{Value, parse_due_date};
-use beegate_model::{Key, Millis, PartitionId, Release};
+use beegate_model::{Behaviour, Key, Millis, PartitionId, Release};
 use beegate_wire::record::{DecisionEvaluationRecord, Document, JobRecord};
 
 type Written = rusqlite::Result<()>;
@@ -261,14 +261,14 @@ fn job_changed(
     step: JobStep,
     release: Option<Release>,
 ) -> Written {
-    let is_before_8_10 = release.is_some_and(|release| release < Release::V8_10);
+    let shows_updates = Behaviour::UpdatedJobStates.applies(release);
     let it = job.to_record(Document::empty());
     let state = match step {
         JobStep::Created => Some("CREATED"),
         JobStep::TimedOut => Some("TIMED_OUT"),
         JobStep::Activated | JobStep::Recurred | JobStep::Caught => None,
         JobStep::RetriesUpdated => Some("RETRIES_UPDATED"),
-        JobStep::TimeoutUpdated | JobStep::PriorityUpdated if is_before_8_10 => None,
+        JobStep::TimeoutUpdated | JobStep::PriorityUpdated if !shows_updates => None,
         JobStep::TimeoutUpdated => Some("TIMEOUT_UPDATED"),
         JobStep::PriorityUpdated => Some("PRIORITY_UPDATED"),
         JobStep::Migrated => Some("MIGRATED"),

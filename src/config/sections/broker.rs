@@ -6,6 +6,7 @@ use super::authentication::User;
 use crate::id_pattern::IdPattern;
 use crate::secret::{NamedSecret, SecretUrl};
 use crate::value;
+use beegate_model::CamundaVersion;
 
 /// `[broker]`: the embedded broker.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
@@ -43,14 +44,6 @@ pub struct Broker {
     pub internal_port: u16,
 }
 
-impl CamundaVersion {
-    /// Whether it is a release without authorizations, whose commands name no caller.
-    #[must_use]
-    pub const fn is_before_8_8(self) -> bool {
-        matches!(self, Self::V8_6 | Self::V8_7)
-    }
-}
-
 /// What the embedded broker must know about the callers of its gateway.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct BrokerCallers {
@@ -72,25 +65,6 @@ pub enum MappingMode {
     Combined,
     /// One by one.
     Ordered,
-}
-
-/// The Camunda release whose rules the embedded broker follows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[allow(missing_docs, reason = "the names are the versions")]
-pub enum CamundaVersion {
-    /// The newest release, with beegate's extensions.
-    #[serde(rename = "")]
-    Unset,
-    #[serde(rename = "8.6")]
-    V8_6,
-    #[serde(rename = "8.7")]
-    V8_7,
-    #[serde(rename = "8.8")]
-    V8_8,
-    #[serde(rename = "8.9")]
-    V8_9,
-    #[serde(rename = "8.10")]
-    V8_10,
 }
 
 impl Broker {

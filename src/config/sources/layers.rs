@@ -8,7 +8,7 @@ use super::merge::Merge;
 use crate::config::Config;
 use crate::error::{ConfigError, Source};
 use crate::jvm;
-use crate::sections::broker::CamundaVersion;
+use beegate_model::Behaviour;
 
 /// The effective configuration, with the source of each value.
 #[derive(Clone, Debug)]
@@ -87,10 +87,8 @@ impl Layers {
         merge.resolve_authentication(&mut config)?;
         config.resolve_broker_callers();
         // Only a release that the user chose is strict, not the default of `beegate dev`.
-        let release = config.broker.camunda_version;
         config.rest.reject_unknown_fields |= config.embedded_broker()
-            && release != CamundaVersion::Unset
-            && !release.is_before_8_8()
+            && Behaviour::UnknownFieldsRejected.applies(config.broker.camunda_version.release())
             && merge.sources.get("broker.camunda_version") != Some(&Source::Preset)
             && !merge.sources.contains_key("rest.reject_unknown_fields");
         merge.check_profiles(&config)?;

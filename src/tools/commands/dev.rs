@@ -9,11 +9,12 @@ use serde_json::json;
 
 use crate::output::{json_line, printable};
 use beegate_config::{Config, Loaded, Preset};
+use beegate_model::Release;
 
 /// What differs from the defaults of plain `beegate`. The file and the environment override it.
 const DEFAULTS: [(&str, &str); 6] = [
     // A model that deploys here must deploy in production, so our extensions are off.
-    ("broker.camunda_version", "8.10"),
+    ("broker.camunda_version", CAMUNDA_VERSIONS[CAMUNDA_VERSIONS.len() - 1]),
     // What every client expects from 8.7 on.
     ("rest.keys", "string"),
     ("log.level", "warn"),
@@ -25,7 +26,7 @@ const DEFAULTS: [(&str, &str); 6] = [
 ];
 
 /// The values of `--camunda`.
-pub(crate) const CAMUNDA_VERSIONS: [&str; 5] = ["8.6", "8.7", "8.8", "8.9", "8.10"];
+pub(crate) const CAMUNDA_VERSIONS: [&str; Release::ALL.len()] = Release::NAMES;
 
 /// Arguments of `beegate dev`.
 #[derive(Args, Clone, Debug)]

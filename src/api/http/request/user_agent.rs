@@ -68,12 +68,8 @@ fn sdk_release(agent: &str) -> Option<Release> {
     } else {
         agent.strip_prefix(CAMUNDA)?.strip_prefix("8.")?
     };
-    match minor.split('.').next()?.parse::<u32>().ok()? {
-        ..8 => None,
-        8 => Some(Release::V8_8),
-        9 => Some(Release::V8_9),
-        10.. => Some(Release::V8_10),
-    }
+    let release = Release::new(8, minor.split('.').next()?.parse().ok()?);
+    (release >= Release::V8_8).then(|| release.min(Release::SUPPORTED))
 }
 
 fn version(headers: &HeaderMap, library: &str) -> Option<Version> {
@@ -107,7 +103,7 @@ mod tests {
             of("camunda-orchestration-sdk-python/9.1.0 my-app/1"),
             Fields::Sdk(Release::V8_9)
         );
-        assert_eq!(of("camunda-orchestration-sdk-go/11.0.0"), Fields::Sdk(Release::V8_10));
+        assert_eq!(of("camunda-orchestration-sdk-go/99.0.0"), Fields::Sdk(Release::SUPPORTED));
         assert_eq!(of("OpenAPI-Generator/1.0.0/go"), Fields::GeneratedGo);
         for other in [
             "zeebe-client-java/8.5.9",

@@ -3,10 +3,10 @@
 //! They apply wherever an extension appears, even on an element that ignores it.
 
 use beegate_feel::{Expression, Value, lacks_offset, parse_due_date};
-use beegate_model::Release;
+use beegate_model::{Behaviour, Release};
 use roxmltree::Node;
 
-use super::extensions::known_since;
+use super::extensions::is_known;
 use super::process::duplicates;
 use super::secrets;
 use crate::error::{not_an_expression, unparsable};
@@ -22,9 +22,9 @@ const RESERVED_TARGETS: &str =
 type Report<'r> = &'r mut dyn FnMut(String);
 
 /// Validates an extension element, or an element inside one.
-pub(super) fn check(node: Node<'_, '_>, chosen: Option<Release>, report: Report<'_>) {
-    let (name, release) = (node.tag_name().name(), chosen.unwrap_or(Release::V8_10));
-    if release < known_since(name) {
+pub(super) fn check(node: Node<'_, '_>, release: Option<Release>, report: Report<'_>) {
+    let name = node.tag_name().name();
+    if !is_known(name, release) {
         return;
     }
     for attribute in required(name, release).iter().filter(|it| node.filled(it).is_none()) {
@@ -33,13 +33,13 @@ pub(super) fn check(node: Node<'_, '_>, chosen: Option<Release>, report: Report<
     let (only_expressions, any_text) = expressions(name);
     for attribute in only_expressions.iter().chain(any_text) {
         let Some(text) = node.attribute(*attribute).filter(|it| !it.is_empty()) else { continue };
-        if let Err(error) = Expression::parse_as(text, chosen) {
+        if let Err(error) = Expression::parse_as(text, release) {
             report(unparsable(text, &error));
         } else if only_expressions.contains(attribute) && !text.starts_with('=') {
             report(not_an_expression(text));
         }
     }
-    if release >= Release::V8_10 {
+    if Behaviour::Secrets.applies(release) {
         secrets::problem(node).into_iter().for_each(&mut *report);
     }
     if matches!(name, "calledElement" | "calledDecision" | "formDefinition" | "linkedResource") {
@@ -54,7 +54,7 @@ pub(super) fn check(node: Node<'_, '_>, chosen: Option<Release>, report: Report<
     }
 }
 
-fn required(extension: &str, release: Release) -> &'static [&'static str] {
+fn required(extension: &str, release: Option<Release>) -> &'static [&'static str] {
     match extension {
         "taskDefinition" => &["type"],
         "executionListener" | "taskListener" => &["eventType", "type"],
@@ -65,8 +65,8 @@ fn required(extension: &str, release: Release) -> &'static [&'static str] {
         "loopCharacteristics" => &["inputCollection"],
         "linkedResource" => &["resourceId", "resourceType"],
         "output" => &["source"],
-        "input" if release < Release::V8_8 => &["source"],
-        "userTaskForm" if release >= Release::V8_8 => &["id"],
+        "input" if !Behaviour::InputsWithoutSource.applies(release) => &["source"],
+        "userTaskForm" if Behaviour::RequiredIds.applies(release) => &["id"],
         _ => &[],
     }
 }
@@ -130,13 +130,15 @@ fn headers(node: Node<'_, '_>, report: Report<'_>) {
     }
 }
 
-fn listener(node: Node<'_, '_>, release: Release, report: Report<'_>) {
+fn listener(node: Node<'_, '_>, release: Option<Release>, report: Report<'_>) {
     let Some(event) = node.filled("eventType") else { return };
     if node.zeebe() == Some("executionListener") {
-        if release < Release::V8_10 && matches!(event, "beforeAll" | "cancel") {
+        if !Behaviour::BeforeAllAndCancel.applies(release)
+            && matches!(event, "beforeAll" | "cancel")
+        {
             report(format!("Execution listeners of type '{event}' need Camunda 8.10."));
         }
-    } else if release < Release::V8_8 {
+    } else if !Behaviour::TaskListeners.applies(release) {
         report("Task listeners are not yet supported. They need Camunda 8.8.".to_owned());
     } else if TaskEvent::named(event).is_none() {
         report(format!("Task listeners of type '{event}' are not supported"));

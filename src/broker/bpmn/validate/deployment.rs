@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use beegate_feel::{Cycle, lacks_offset};
-use beegate_model::Release;
+use beegate_model::{Behaviour, Release};
 use roxmltree::Node;
 
 use super::process::{duplicates, message_name, triggers, unique_names};
@@ -17,14 +17,14 @@ use crate::xml::{NodeExt, is_task};
 pub(crate) fn new_file(
     root: Node<'_, '_>,
     processes: &[Process],
-    chosen: Option<Release>,
+    release: Option<Release>,
     findings: &mut Findings,
 ) {
-    let release = chosen.unwrap_or(Release::V8_10);
+    let is_complete = Behaviour::CompleteXml.applies(release);
     let is_skipped = |node: &Node<'_, '_>| {
         node.bpmn() == Some("process") && node.attribute("isExecutable") != Some("true")
     };
-    if chosen.is_some() && root.attribute("targetNamespace").is_none() {
+    if is_complete && root.attribute("targetNamespace").is_none() {
         findings.add("definitions", "Attribute 'targetNamespace' must be present");
     }
     let parts = root.children().filter(|node| !is_skipped(node));
@@ -32,17 +32,17 @@ pub(crate) fn new_file(
     let hosts = root.descendants().filter_map(|node| node.attribute("attachedToRef"));
     let hosts: HashSet<&str> = hosts.collect();
     for node in parts.flat_map(|part| part.descendants()) {
-        if release >= Release::V8_9 {
+        if Behaviour::LimitedNames.applies(release) {
             lengths(node, findings);
         }
         if node.zeebe().is_some() {
             let mut report = |message: String| findings.add(&node.path(), message);
-            attributes::check(node, chosen, &mut report);
+            attributes::check(node, release, &mut report);
         } else if node.bpmn().is_some() {
             extensions::check(node, release, findings);
             let problems = [newer_feature(node, release), problem(node, &hosts, release)];
             let problems = problems.into_iter().flatten().map(str::to_owned);
-            for problem in problems.chain(listed_flows(node, &flows, chosen.is_some())) {
+            for problem in problems.chain(listed_flows(node, &flows, is_complete)) {
                 findings.add(&node.path(), problem);
             }
         }
@@ -50,10 +50,10 @@ pub(crate) fn new_file(
     messages(root, findings);
     for process in processes {
         distinct_events(process, findings);
-        if release >= Release::V8_8 {
+        if Behaviour::FromAi.applies(release) {
             agent_parameters(process, findings);
         }
-        if chosen.is_none() {
+        if Behaviour::BoundaryNeedsFlow.applies(release) {
             loose_boundaries(process, findings);
         }
     }
@@ -62,7 +62,7 @@ pub(crate) fn new_file(
     }
     // Elements that failed to parse have placeholders, which could look like a loop.
     if findings.is_empty() {
-        loops::check(processes, chosen, findings);
+        loops::check(processes, release, findings);
     }
 }
 
@@ -76,12 +76,12 @@ fn lengths(node: Node<'_, '_>, findings: &mut Findings) {
 }
 
 /// Rejects elements that the release does not have yet.
-fn newer_feature(node: Node<'_, '_>, release: Release) -> Option<&'static str> {
+fn newer_feature(node: Node<'_, '_>, release: Option<Release>) -> Option<&'static str> {
     match node.bpmn()? {
-        "adHocSubProcess" if release < Release::V8_7 => Some(
+        "adHocSubProcess" if !Behaviour::AdHocSubProcesses.applies(release) => Some(
             "Elements of type 'AdHocSubProcess' are currently not supported. They need Camunda 8.7.",
         ),
-        "conditionalEventDefinition" if release < Release::V8_9 => {
+        "conditionalEventDefinition" if !Behaviour::ConditionalEvents.applies(release) => {
             Some("Event definition of this type is not supported. It needs Camunda 8.9.")
         }
         _ => None,
@@ -89,7 +89,11 @@ fn newer_feature(node: Node<'_, '_>, release: Release) -> Option<&'static str> {
 }
 
 /// `hosts` has the ids of the activities with boundary events.
-fn problem(node: Node<'_, '_>, hosts: &HashSet<&str>, release: Release) -> Option<&'static str> {
+fn problem(
+    node: Node<'_, '_>,
+    hosts: &HashSet<&str>,
+    release: Option<Release>,
+) -> Option<&'static str> {
     let has = |name| node.bpmn_children(name).next().is_some();
     let is_handler =
         node.attribute("isForCompensation") == Some("true") && node.bpmn().is_some_and(is_task);
@@ -100,7 +104,7 @@ fn problem(node: Node<'_, '_>, hosts: &HashSet<&str>, release: Release) -> Optio
              sequence flows"
         }
         "startEvent"
-            if release >= Release::V8_8
+            if Behaviour::NoAdHocInterruption.applies(release)
                 && node.attribute("isInterrupting") != Some("false")
                 && scope.attribute("triggeredByEvent") == Some("true")
                 && scope.parent_element()?.bpmn() == Some("adHocSubProcess") =>
@@ -126,7 +130,7 @@ fn problem(node: Node<'_, '_>, hosts: &HashSet<&str>, release: Release) -> Optio
         | "dataObject"
         | "dataObjectReference"
         | "dataStoreReference"
-            if release >= Release::V8_8 && node.attribute("id").is_none() =>
+            if Behaviour::RequiredIds.applies(release) && node.attribute("id").is_none() =>
         {
             "Element id must be present and not empty."
         }

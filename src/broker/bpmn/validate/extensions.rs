@@ -1,18 +1,18 @@
 //! Which Zeebe extensions a BPMN element of a new deployment may have, and how many.
 
-use beegate_model::Release;
+use beegate_model::{Behaviour, Release};
 use roxmltree::Node;
 
 use crate::error::Findings;
 use crate::xml::{NodeExt, is_flow_node};
 
 /// Validates the set of extensions of an element.
-pub(super) fn check(element: Node<'_, '_>, release: Release, findings: &mut Findings) {
+pub(super) fn check(element: Node<'_, '_>, release: Option<Release>, findings: &mut Findings) {
     let Some(tag) = element.bpmn().filter(|_| element.extensions().next().is_some()) else {
         return;
     };
     for name in at_most_once(tag).filter(|name| count(element, name) > 1) {
-        if release >= known_since(name) {
+        if is_known(name, release) {
             let message = format!(
                 "Must have exactly one 'zeebe:{name}' extension element when exists. Please check \
                  process definition XML and retain only one extension element."
@@ -20,20 +20,26 @@ pub(super) fn check(element: Node<'_, '_>, release: Release, findings: &mut Find
             findings.add(&element.path(), message);
         }
     }
-    let newest = (release >= Release::V8_10).then(|| newest_rules(element, tag)).flatten();
+    let newest = Behaviour::StricterExtensions
+        .applies(release)
+        .then(|| newest_rules(element, tag))
+        .flatten();
     let problems = [combination(element, tag), newest].into_iter().flatten().map(str::to_owned);
     for problem in problems.chain(listeners(element, tag)) {
         findings.add(element.label(), problem);
     }
 }
 
-/// The first release that reads an extension. Earlier ones ignore it.
-pub(super) fn known_since(extension: &str) -> Release {
+/// Whether the release reads an extension. Earlier ones ignore it.
+pub(super) fn is_known(extension: &str, release: Option<Release>) -> bool {
     match extension {
-        "linkedResources" | "linkedResource" | "adHoc" => Release::V8_7,
-        "conditionalFilter" => Release::V8_9,
-        "jobPriorityDefinition" | "agentDefinition" => Release::V8_10,
-        _ => Release::V8_6,
+        "linkedResources" | "linkedResource" => Behaviour::LinkedResources.applies(release),
+        "adHoc" => Behaviour::AdHocSubProcesses.applies(release),
+        "conditionalFilter" => Behaviour::ConditionalEvents.applies(release),
+        "jobPriorityDefinition" | "agentDefinition" => {
+            Behaviour::StricterExtensions.applies(release)
+        }
+        _ => true,
     }
 }
 

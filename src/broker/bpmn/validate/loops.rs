@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use beegate_model::Release;
+use beegate_model::{Behaviour, Release};
 
 use crate::error::Findings;
 use crate::model::{Element, ElementIndex, ElementKind, Process, Throw, Trigger};
@@ -46,11 +46,11 @@ impl Graph<'_> {
         match &element.kind {
             ElementKind::PassTask(_) | ElementKind::CallActivity(_) => true,
             ElementKind::IntermediateThrowEvent(throw) => !matches!(throw, Throw::Message(_)),
-            ElementKind::ScriptTask(_) => self.chosen >= Some(Release::V8_7),
+            ElementKind::ScriptTask(_) => Behaviour::ScriptsDoNotWait.applies(self.chosen),
             ElementKind::IntermediateCatchEvent(Trigger::Link) => {
-                self.chosen >= Some(Release::V8_8)
+                Behaviour::LinksDoNotWait.applies(self.chosen)
             }
-            ElementKind::DecisionTask(_) => self.chosen >= Some(Release::V8_10),
+            ElementKind::DecisionTask(_) => Behaviour::DecisionsDoNotWait.applies(self.chosen),
             _ => false,
         }
     }

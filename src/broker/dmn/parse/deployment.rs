@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use beegate_model::Release;
+use beegate_model::{Behaviour, Release};
 use beegate_xml::excess_length;
 use roxmltree::Node;
 
@@ -22,7 +22,7 @@ pub(super) fn problems<'a, 'input>(
     let all = || root.descendants().filter(move |node| node.tag_name().namespace() == namespace);
     let ids: HashSet<&str> = root.children().filter_map(|node| node.attribute("id")).collect();
     let mut found: Vec<_> = all().filter_map(|node| Some((node, invalid(node, &ids)?))).collect();
-    if release.is_none_or(|release| release >= Release::V8_9) {
+    if Behaviour::LimitedNames.applies(release) {
         found.extend(all().filter_map(|node| Some((node, too_long(node)?))));
     }
     if let Some(release) = release {
@@ -113,7 +113,7 @@ fn extension(node: Node<'_, '_>, models: &HashSet<&str>, release: Release) -> Op
             format!("invoking '{name}', which is no required business knowledge model")
         }
         "requiredDecision" | "requiredKnowledge" if is_imported(node) => "imports".to_owned(),
-        _ if release < Release::V8_10 && language == Some(FEEL_1_5) => {
+        _ if !Behaviour::Feel15.applies(Some(release)) && language == Some(FEEL_1_5) => {
             format!("the expression language '{FEEL_1_5}'")
         }
         _ => return None,

@@ -18,7 +18,7 @@ use self::request::RequestId;
 use self::secrets::Secrets;
 use self::supervisor::Supervisor;
 use crate::state::PartitionMessage;
-use beegate_model::{ErrorCode, Key, PartitionId, RejectionType, ValueType};
+use beegate_model::{Behaviour, ErrorCode, Key, PartitionId, RejectionType, ValueType};
 use beegate_wire::record::JobRecord;
 
 /// Limits and identity of one partition's engine.
@@ -75,10 +75,10 @@ pub struct EngineConfig {
 }
 
 impl EngineConfig {
-    /// Whether the rules are those of Camunda 8.10, which introduced secrets and agents.
-    #[must_use]
-    pub fn follows_8_10(&self) -> bool {
-        self.release.is_none_or(|release| release >= beegate_model::Release::V8_10)
+    /// Whether the chosen release has a behaviour.
+    #[inline]
+    pub fn has(&self, behaviour: Behaviour) -> bool {
+        behaviour.applies(self.release)
     }
 
     /// The defaults for partition `partition` of `partitions`.

@@ -7,7 +7,7 @@ use crate::execution::decision;
 use crate::execution::transaction::Transaction;
 use crate::state::{DeployedDecision, Event, entries};
 use beegate_model::intent::decision_evaluation;
-use beegate_model::{Key, RejectionType, Release, ValueType};
+use beegate_model::{Behaviour, Key, RejectionType, ValueType};
 use beegate_wire::record::{DecisionEvaluationRecord, Record};
 
 /// DECISION_EVALUATION EVALUATE.
@@ -21,8 +21,7 @@ pub fn evaluate(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         let reason = format!(
             "Expected to evaluate decision '{name}', but no decision found for {by} '{name}'"
         );
-        // Without a chosen release, the broker keeps the code of 8.6.
-        let is_newer = tx.config.release.is_some_and(|release| release >= Release::V8_8);
+        let is_newer = tx.config.has(Behaviour::DecisionNotFound);
         let code = if is_newer { RejectionType::NotFound } else { RejectionType::InvalidArgument };
         return reject(code, reason);
     };

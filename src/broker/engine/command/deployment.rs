@@ -18,7 +18,7 @@ use crate::trigger::start_event;
 use beegate_bpmn::{Binding, Element, ElementIndex, ElementKind, Form, Process, UserTask};
 use beegate_feel::Expression;
 use beegate_model::intent::deployment;
-use beegate_model::{Key, RejectionType, Release, ValueType};
+use beegate_model::{Behaviour, Key, RejectionType, Release, ValueType};
 use beegate_wire::record::{Binary, DeploymentRecord, DeploymentResource, ProcessMetadata, Record};
 
 /// A process found in one of the resources.
@@ -98,11 +98,9 @@ fn keys(record: &DeploymentRecord) -> Vec<Key> {
 
 /// The release nearest to the chosen one whose rules accept a deployment, preferably a newer one.
 fn accepting_release(tx: &Transaction<'_>, record: &DeploymentRecord) -> Option<Release> {
-    const ALL: [Release; 5] =
-        [Release::V8_6, Release::V8_7, Release::V8_8, Release::V8_9, Release::V8_10];
     let chosen = tx.config.release.unwrap_or(Release::NEWEST);
-    let newer = ALL.into_iter().filter(|release| *release > chosen);
-    let older = ALL.into_iter().rev().filter(|release| *release < chosen);
+    let newer = Release::ALL.iter().copied().filter(|release| *release > chosen);
+    let older = Release::ALL.iter().copied().rev().filter(|release| *release < chosen);
     newer.chain(older).find(|release| read(tx, record, Some(*release)).is_ok())
 }
 
@@ -134,7 +132,7 @@ fn read(
             },
         }
     }
-    if release.is_none_or(|release| release >= Release::V8_9) {
+    if Behaviour::LimitedNames.applies(release) {
         check_lengths(&record.resources, &others, &mut problems);
     }
     if problems.is_empty() {

@@ -43,7 +43,7 @@ use crate::api::{CommandInput, EngineConfig, Response};
 use crate::execution::transaction::Transaction;
 use crate::execution::{notes, overload};
 use crate::records::explanation::Cause;
-use beegate_model::{CommandKind, ErrorCode, PartitionId, RejectionType, ValueType};
+use beegate_model::{Behaviour, CommandKind, ErrorCode, PartitionId, RejectionType, ValueType};
 
 /// Executes a command and responds to it.
 pub fn execute(tx: &mut Transaction<'_>, command: CommandInput) {
@@ -133,7 +133,8 @@ fn dispatch(tx: &mut Transaction<'_>, command: &CommandInput) -> Processed {
         kind.value_type() == command.value_type && kind.intent() == command.intent
     };
     let Some(kind) = CommandKind::ALL.iter().find(of_kind) else {
-        let is_report = command.value_type == ValueType::AgentInstance && tx.config.follows_8_10();
+        let is_report =
+            command.value_type == ValueType::AgentInstance && tx.config.has(Behaviour::Agents);
         return if is_report { agent::report(tx, command) } else { unknown(command) };
     };
     if let Some(refusal) = overload::refuses(tx, *kind, command) {

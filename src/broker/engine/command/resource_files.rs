@@ -7,7 +7,7 @@ use md5::{Digest, Md5};
 use crate::execution::transaction::Transaction;
 use crate::state::{Event, Resource, ResourceKind};
 use beegate_dmn::DecisionRequirements;
-use beegate_model::{Key, Release};
+use beegate_model::{Behaviour, Key, Release};
 use beegate_wire::record::{
     Binary, DecisionMetadata, DecisionRequirementsMetadata, DeploymentRecord, DeploymentResource,
     FormMetadata, ResourceMetadata,
@@ -73,11 +73,11 @@ pub fn read(
         read_decisions(file, library(tx, tenant, file, all), release)
     } else if file.resource_name.ends_with(".form") {
         read_json(file, ResourceKind::Form)
-    } else if file.resource_name.ends_with(".rpa") && release != Some(Release::V8_6) {
+    } else if file.resource_name.ends_with(".rpa") && Behaviour::LinkedResources.applies(release) {
         read_json(file, ResourceKind::Generic)
     } else if !is_bpmn(file)
         && !file.resource_name.is_empty()
-        && release.is_none_or(|release| release >= Release::V8_10)
+        && Behaviour::GenericResources.applies(release)
     {
         Ok(candidate(ResourceKind::Generic, file, &file.resource_name))
     } else {

@@ -6,7 +6,7 @@ use crate::execution::suspension;
 use crate::execution::transaction::Transaction;
 use crate::state::{ElementInstance, Event, Phase};
 use beegate_model::intent::process_instance;
-use beegate_model::{Key, RejectionType, Release, ValueType};
+use beegate_model::{Behaviour, Key, RejectionType, ValueType};
 use beegate_wire::record::{ProcessInstanceRecord, Record};
 
 /// PROCESS_INSTANCE SUSPEND.
@@ -48,7 +48,7 @@ pub fn running<'a>(
     let found = tx.state.elements.get(key).filter(|instance| instance.scope.is_none());
     let (rejection, problem) = match found {
         Some(instance) if instance.phase != Phase::Terminating => return Ok(instance),
-        Some(_) if tx.config.release.is_none_or(|release| release >= Release::V8_10) => {
+        Some(_) if tx.config.has(Behaviour::TerminatingConflicts) => {
             (RejectionType::InvalidState, "it is already being terminated")
         }
         _ => (RejectionType::NotFound, "no such process was found"),

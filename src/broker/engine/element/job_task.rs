@@ -12,7 +12,7 @@ use crate::records::change::derived_key;
 use crate::state::{Event, Job, JobState};
 use beegate_bpmn::{Element, ElementKind, JobTask, UserTask};
 use beegate_feel::Expression;
-use beegate_model::Key;
+use beegate_model::{Behaviour, Key};
 use beegate_wire::msgpack::Writer;
 
 /// The header that lists the resources of a job.
@@ -47,7 +47,7 @@ pub fn new_job(tx: &Transaction<'_>, context: &Context, task: &JobTask) -> Resul
 /// The header for all jobs of an element that defines an agent.
 pub fn agent_header(tx: &Transaction<'_>, context: &Context) -> Option<(String, String)> {
     let element = context.element();
-    (element.agent_type().is_some() && tx.config.follows_8_10()).then(|| {
+    (element.agent_type().is_some() && tx.config.has(Behaviour::Agents)).then(|| {
         (AGENT_DEFINITION.to_owned(), derived_key(context.definition.key, &element.id).to_string())
     })
 }

@@ -6,7 +6,7 @@ use crate::execution::transaction::Transaction;
 use crate::records::change::Change;
 use crate::records::explanation::{Read, Trace};
 use beegate_feel::{Expression, Value, Warning, Watched};
-use beegate_model::{Key, Release};
+use beegate_model::{Behaviour, Key};
 
 /// Evaluates a condition in a scope. Returns whether it is true, and the trace.
 pub fn condition(
@@ -24,7 +24,7 @@ pub fn condition(
             let result = Ok(expression::bytes(&evaluated.value));
             let is_true = match evaluated.boolean() {
                 // As in a recording of 8.6.0.
-                Err(_) if tx.config.release == Some(Release::V8_6) => Ok(false),
+                Err(_) if !tx.config.has(Behaviour::BooleanConditions) => Ok(false),
                 is_true => is_true,
             };
             (is_true, Trace { result, reads, warnings })

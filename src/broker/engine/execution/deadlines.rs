@@ -7,16 +7,14 @@ use crate::jobs;
 use crate::partitions::remote;
 use crate::state::{Deadline, Event};
 use crate::trigger;
-use beegate_model::{Key, Release};
+use beegate_model::{Behaviour, Key};
 
 /// Fires the due deadlines, oldest first, up to the limit of one transaction.
 pub fn fire(tx: &mut Transaction<'_>) {
     for due in tx.state.schedule.due(tx.now, tx.config.max_due) {
         match due {
             // Earlier releases push the job again (camunda/camunda#46641).
-            Deadline::JobTimeout(key)
-                if tx.config.release.is_none_or(|release| release >= Release::V8_8) =>
-            {
+            Deadline::JobTimeout(key) if tx.config.has(Behaviour::NoPushAfterTimeout) => {
                 jobs::unlock(tx, key)
             }
             Deadline::JobTimeout(key) | Deadline::JobBackoff(key) => jobs::reactivate(tx, key),

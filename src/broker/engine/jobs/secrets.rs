@@ -13,6 +13,7 @@ use crate::api::secrets::Secrets;
 use crate::state::{Job, SecretUse};
 use beegate_bpmn::Mapping;
 use beegate_feel::{CamundaPath, Context, Expression, SECRET_PREFIX, Value, secret_placeholders};
+use beegate_model::Behaviour;
 use beegate_wire::msgpack::{Kind, Reader, Writer};
 use beegate_wire::record::Document;
 
@@ -25,7 +26,7 @@ pub fn add_placeholders<'a>(
     let paths = expressions.into_iter().flat_map(Expression::camunda_paths);
     let placeholder = |name: &str| (name.to_owned(), format!("{SECRET_PREFIX}{name}").into());
     let secrets: Context = paths.filter_map(|path| path.secret()).map(placeholder).collect();
-    if config.follows_8_10() && !secrets.is_empty() {
+    if config.has(Behaviour::Secrets) && !secrets.is_empty() {
         camunda.insert("secrets".to_owned(), Value::context(secrets));
     }
 }
@@ -50,7 +51,7 @@ pub fn of_expression(
     target: &[String],
 ) -> Vec<SecretUse> {
     let mut uses = Vec::new();
-    for reference in expression.camunda_paths().iter().filter(|_| config.follows_8_10()) {
+    for reference in expression.camunda_paths().iter().filter(|_| config.has(Behaviour::Secrets)) {
         let mut path = target.to_vec();
         path.extend(reference.place.iter().map(|key| (*key).to_owned()));
         if let Some(name) = reference.secret() {

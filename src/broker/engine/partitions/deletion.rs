@@ -14,7 +14,7 @@ use crate::execution::transaction::Transaction;
 use crate::state::{Deletion, Event, RemoteCommand};
 use crate::trigger::start_event;
 use beegate_model::intent::resource_deletion;
-use beegate_model::{Key, PartitionId, RejectionType, Release, ValueType};
+use beegate_model::{Behaviour, Key, PartitionId, RejectionType, ValueType};
 
 /// Deletes a definition at once, or after all partitions have reported that they do not run it.
 /// For one that is already deleted, their reports decide on the rejection.
@@ -23,7 +23,7 @@ pub fn begin(tx: &mut Transaction<'_>, definition: Key, request: RequestId, valu
     let partitions: BTreeSet<_> = (1..=tx.config.partitions).map(PartitionId).collect();
     let deletion = Deletion { key, definition, request, value, awaited: partitions.clone() };
     let is_deployed = tx.state.definitions.of_any_tenant(definition).is_some();
-    if is_deployed && tx.config.release.is_some_and(|release| release >= Release::V8_8) {
+    if is_deployed && tx.config.has(Behaviour::DrainingDeletion) {
         tx.emit(Event::KeyUsed { key });
         return finish(tx, deletion);
     }

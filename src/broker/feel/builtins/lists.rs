@@ -1,6 +1,6 @@
 //! List functions.
 
-use beegate_model::Release;
+use beegate_model::Behaviour;
 
 use super::{Builtin, Outcome, builtin, spread, variadic};
 use crate::error::FeelError;
@@ -152,7 +152,7 @@ pub(super) const TABLE: &[Builtin] = &[
         let Some(size) = size.filter(|size| *size > 0) else { return Ok(None) };
         Ok(Some(Value::list(items.chunks(size).map(|part| Value::list(part.to_vec())).collect())))
     })
-    .since(Release::V8_7),
+    .part_of(Behaviour::IsBlankAndPartition),
 ];
 
 /// Compares two values, and charges the budget.

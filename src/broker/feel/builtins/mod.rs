@@ -8,7 +8,7 @@ mod ranges;
 mod strings;
 mod temporal;
 
-use beegate_model::Release;
+use beegate_model::{Behaviour, Release};
 
 use crate::error::FeelError;
 use crate::eval::evaluator::Evaluator;
@@ -32,23 +32,23 @@ pub(crate) struct Builtin {
     pub variadic: bool,
     /// Its body.
     pub run: Run,
-    /// The first Camunda release that has it.
-    since: Release,
+    /// `None` if every Camunda release has it.
+    part_of: Option<Behaviour>,
 }
 
 impl Builtin {
-    const fn since(self, since: Release) -> Builtin {
-        Builtin { since, ..self }
+    const fn part_of(self, behaviour: Behaviour) -> Builtin {
+        Builtin { part_of: Some(behaviour), ..self }
     }
 
     /// Marks a function that no Camunda release has.
     const fn extension(self) -> Builtin {
-        self.since(Release::NEWEST)
+        self.part_of(Behaviour::Extensions)
     }
 
     /// Whether a release has this function. Without a release, all functions exist.
     pub fn exists_in(&self, release: Option<Release>) -> bool {
-        release.is_none_or(|release| release >= self.since)
+        self.part_of.is_none_or(|behaviour| behaviour.applies(release))
     }
 }
 
@@ -57,7 +57,7 @@ const fn builtin(
     forms: &'static [&'static [&'static str]],
     run: Run,
 ) -> Builtin {
-    Builtin { name, forms, variadic: false, run, since: Release::V8_6 }
+    Builtin { name, forms, variadic: false, run, part_of: None }
 }
 
 const fn variadic(
@@ -65,7 +65,7 @@ const fn variadic(
     forms: &'static [&'static [&'static str]],
     run: Run,
 ) -> Builtin {
-    Builtin { name, forms, variadic: true, run, since: Release::V8_6 }
+    Builtin { name, forms, variadic: true, run, part_of: None }
 }
 
 /// The first argument, if it is a string.

@@ -1,6 +1,6 @@
 //! Numeric, boolean and conversion functions.
 
-use beegate_model::Release;
+use beegate_model::Behaviour;
 
 use super::{Builtin, Outcome, builtin, strings};
 use crate::error::FeelError;
@@ -44,7 +44,7 @@ pub(super) const TABLE: &[Builtin] = &[
         ],
         |_, args| Ok(args.first().cloned()),
     )
-    .since(Release::V8_8),
+    .part_of(Behaviour::FromAi),
     builtin("assert", &[&["value", "condition"], &["value", "condition", "cause"]], assert),
     builtin("string", &[&["from"]], |this, args| {
         let Some(value) = args.first().filter(|value| !value.is_null()) else {

@@ -10,7 +10,7 @@ use base64::engine::{DecodePaddingMode, GeneralPurpose};
 use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
 use beegate_wire::msgpack::{Reader, Writer};
 
-use beegate_model::Release;
+use beegate_model::Behaviour;
 
 use super::{Builtin, Outcome, builtin, text};
 use crate::error::FeelError;
@@ -61,7 +61,7 @@ pub(super) const TABLE: &[Builtin] = &[
     builtin("is blank", &[&["string"]], |_, args| {
         Ok(text(args).map(|text| Value::Bool(text.trim().is_empty())))
     })
-    .since(Release::V8_7),
+    .part_of(Behaviour::IsBlankAndPartition),
     builtin("matches", &[&["input", "pattern"], &["input", "pattern", "flags"]], matches),
     builtin(
         "replace",
@@ -88,14 +88,14 @@ pub(super) const TABLE: &[Builtin] = &[
             Err(_) => this.reject(format!("Invalid Base64 value '{text}'")),
         }
     })
-    .since(Release::V8_10),
+    .part_of(Behaviour::FromBase64),
     builtin("uuid", &[&[]], |this, _| {
         let bits = u128::from(this.scope.random()) << 64 | u128::from(this.scope.random());
         Ok(Some(
             uuid::Builder::from_random_bytes(bits.to_be_bytes()).into_uuid().to_string().into(),
         ))
     }),
-    builtin("from json", &[&["json"]], from_json).since(Release::V8_9),
+    builtin("from json", &[&["json"]], from_json).part_of(Behaviour::JsonFunctions),
     builtin("to json", &[&["value"]], |this, args| {
         let [value] = args else { return Ok(None) };
         this.budget.hold(value)?;
@@ -103,7 +103,7 @@ pub(super) const TABLE: &[Builtin] = &[
         value.write(&mut writer, Value::iso_text);
         string(this, msgpack_to_json(&writer.finish()).ok().as_deref())
     })
-    .since(Release::V8_9),
+    .part_of(Behaviour::JsonFunctions),
 ];
 
 /// Returns a new string, and charges for its bytes.

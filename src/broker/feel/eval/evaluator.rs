@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use beegate_model::Millis;
+use beegate_model::{Behaviour, Millis};
 
 use super::operators;
 use crate::error::FeelError;
@@ -91,7 +91,7 @@ impl<'a> Evaluator<'a> {
 
     /// Whether our extensions of FEEL apply, because no Camunda release is chosen.
     pub fn is_extended(&self) -> bool {
-        self.scope.release().is_none()
+        Behaviour::Extensions.applies(self.scope.release())
     }
 
     /// Charges one step.

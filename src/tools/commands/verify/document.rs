@@ -8,6 +8,7 @@ use serde::Deserialize;
 use super::gateway::{Gateway, rest_failure, status_of};
 use super::read_only::predates;
 use super::report::{Outcome, fail, pass, skip};
+use beegate_model::Release;
 use beegate_operations::Rest as _;
 use beegate_proto::gateway::TopologyResponse;
 
@@ -38,7 +39,7 @@ pub(super) async fn round_trip(
         .header(CONTENT_TYPE, format!("multipart/form-data; boundary={BOUNDARY}"));
     let uploaded = gateway.json(upload, form).await.map_err(|error| match status_of(&error) {
         Some(501) => skip("the gateway has no document store"),
-        Some(404) if predates(topology, (8, 6)) => skip("this version has no documents"),
+        Some(404) if predates(topology, Release::V8_6) => skip("this version has no documents"),
         _ => rest_failure("POST /v2/documents", &error),
     });
     let Reference { document_id: id, store_id, content_hash } = uploaded?;

@@ -15,7 +15,7 @@ use super::interruption::Interruption;
 use super::read_only::oldest_leader;
 use super::report::{Finding, Outcome, Report, fail, pass, skip};
 use crate::output::listed;
-use beegate_model::Key;
+use beegate_model::{Key, Release};
 use beegate_proto::gateway::deployment::Metadata;
 use beegate_proto::gateway::{self as pb, ActivatedJob, TopologyResponse};
 use beegate_runtime::clock::whole_millis;
@@ -264,7 +264,8 @@ impl<'a> Run<'a> {
                 pb::DeleteResourceRequest { resource_key, delete_history, ..Default::default() };
             self.gateway.call(self.gateway.grpc().delete_resource(request)).await
         };
-        let has_history_deletion = oldest_leader(self.topology).is_some_and(|(it, _)| it >= (8, 9));
+        let has_history_deletion =
+            oldest_leader(self.topology).is_some_and(|(it, _)| it >= Release::V8_9);
         // Deleting history needs secondary storage; without it, the process is still deleted.
         if has_history_deletion && delete(Some(true)).await.is_ok() {
             return Ok(pass(format!("deleted {id} and requested the deletion of its history")));

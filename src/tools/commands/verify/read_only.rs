@@ -12,22 +12,18 @@ use super::search::SEARCH;
 use crate::commands::status::Status;
 use crate::output::listed;
 use beegate_auth::core::current_user::CurrentUser;
+use beegate_model::Release;
 use beegate_operations::Rest as _;
 use beegate_proto::gateway::partition::PartitionBrokerRole;
 use beegate_proto::gateway::{TopologyRequest, TopologyResponse};
 use beegate_rest_model::items::{Definition, Item as _, Page};
 
-/// Major and minor version.
-pub(super) type Release = (u32, u32);
-
-/// The broker releases that beegate supports.
-const SUPPORTED: std::ops::RangeInclusive<Release> = (8, 5)..=(8, 10);
 /// The first release whose REST API always has searches.
-const ORCHESTRATION: Release = (8, 8);
+const ORCHESTRATION: Release = Release::V8_8;
 
 fn release(version: &str) -> Option<Release> {
     let mut numbers = version.split(['.', '-']).map(str::parse);
-    Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
+    Some(Release::new(numbers.next()?.ok()?, numbers.next()?.ok()?))
 }
 
 /// The release and version string of the oldest broker that leads a partition.
@@ -70,15 +66,14 @@ pub(super) fn version(topology: &TopologyResponse) -> Outcome {
         return Ok(skip("no leader reports a version"));
     };
     let detail = format!("gateway {}, oldest leader {version}", topology.gateway_version);
+    let (first, last) = (Release::OLDEST, Release::SUPPORTED);
     Ok(if release(&topology.gateway_version).is_none_or(|gateway| gateway < oldest) {
         let cure = "clients switch newer features off: upgrade the gateway, or unset \
                     compatibility.exact";
         warn(detail, cure)
-    } else if !SUPPORTED.contains(&oldest) {
-        warn(
-            detail,
-            "beegate supports brokers 8.5 to 8.10: confirm with --run-process that these work",
-        )
+    } else if !(first..=last).contains(&oldest) {
+        let supported = format!("beegate supports brokers {first} to {last}");
+        warn(detail, format!("{supported}: confirm with --run-process that these work"))
     } else {
         pass(detail)
     })
@@ -130,7 +125,7 @@ fn is_another_cluster(shown: &RestTopology, topology: &TopologyResponse) -> bool
 }
 
 fn topology_path(topology: &TopologyResponse) -> &'static str {
-    if predates(topology, (8, 6)) { "/v1/topology" } else { "/v2/topology" }
+    if predates(topology, Release::V8_6) { "/v1/topology" } else { "/v2/topology" }
 }
 
 /// Calls without credentials are rejected.
