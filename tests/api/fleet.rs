@@ -1,18 +1,20 @@
-//! Tests of the fleet information that a single gateway reports to clients and operators.
+//! Tests of the fleet information that gateways report to clients and operators.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use beegate::actors::Gateway;
+use beegate::actors::gateway::RuleRequest;
 use beegate::api::admin::{Lifecycle, serve_admin};
 use beegate::api::http;
-use beegate::config::{Config, TopologyAddresses};
-use harness::Retry;
+use beegate::config::{Config, JobRule, TopologyAddresses};
+use harness::{Retry, eventually};
 use serde_json::{Value, json};
 
 use crate::http::{Request, get};
 use crate::rest::{config, gateway};
 use crate::rest_broker::view;
+use crate::setup;
 
 /// Runs `test` against REST and the admin port of a gateway that serves gRPC at port 1001.
 fn served<F: Future<Output = ()>>(
@@ -138,4 +140,43 @@ fn topology_lists_brokers_unless_configured_to_list_gateways() {
         assert_eq!(broker_of(&topology), (&json!("10.0.0.5"), &json!(26501)));
         assert_eq!(get(rest, "/cluster/gateways").await.status, 404);
     });
+}
+
+#[tokio::test]
+async fn a_command_that_another_one_undoes_names_it() {
+    let mut config = setup::config();
+    config.fleet.cluster_id = "rules".to_owned();
+    config.fleet.secret =
+        serde_json::from_value(json!("the secret of this fleet")).expect("a secret");
+    let broker = beegate::broker::start(&config.broker, &config.cluster).expect("a broker");
+    let mut member = async |name: &str| {
+        (config.cluster.member_id, config.fleet.member_id) = (name.to_owned(), name.to_owned());
+        let (gateway, shutdown) = setup::start_gateway(&config, &broker).await;
+        gateway.fleet().serve(harness::ports::next(), None);
+        (gateway, setup::StopOnDrop::from(shutdown))
+    };
+    let ((first, _first), (second, _second)) = (member("g0").await, member("g1").await);
+    let sees_both = |gateway: &Gateway| gateway.fleet().view().members.len() == 2;
+    eventually("a fleet", || sees_both(&first) && sees_both(&second)).await;
+    let request = |remove| RuleRequest {
+        rule: JobRule { job_type: "mail".to_owned(), ..JobRule::default() },
+        duration: None,
+        remove,
+        by: None,
+        reason: Some("still down".to_owned()),
+    };
+    let (first, second) = (first.workers(), second.workers());
+    first.change(request(false)).await.expect("paused");
+    eventually("the pause arrives", || !second.rules().is_empty()).await;
+    // Without a budget, the resumption takes effect but reads no response until it is polled again.
+    while tokio::task::coop::has_budget_remaining() {
+        tokio::task::coop::consume_budget().await;
+    }
+    let mut resume = std::pin::pin!(first.change(request(true)));
+    assert!(futures::poll!(&mut resume).is_pending());
+    eventually("the resumption arrives", || second.rules().is_empty()).await;
+    second.change(request(false)).await.expect("paused again");
+    eventually("the second pause arrives", || !first.rules().is_empty()).await;
+    let other = "'mail' was paused by another command meanwhile (gateway g1, reason: still down)";
+    assert_eq!(resume.await.expect_err("a conflict").to_string(), other);
 }

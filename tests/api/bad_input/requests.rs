@@ -45,28 +45,6 @@ fn framed(flag: u8, length: usize, message: &[u8]) -> Bytes {
     [&[flag][..], &length, message].concat().into()
 }
 
-const RPCS: [&str; 19] = [
-    "ActivateJobs",
-    "StreamActivatedJobs",
-    "CancelProcessInstance",
-    "CompleteJob",
-    "CreateProcessInstance",
-    "CreateProcessInstanceWithResult",
-    "EvaluateDecision",
-    "DeployProcess",
-    "DeployResource",
-    "FailJob",
-    "ThrowError",
-    "PublishMessage",
-    "ResolveIncident",
-    "SetVariables",
-    "UpdateJobRetries",
-    "ModifyProcessInstance",
-    "MigrateProcessInstance",
-    "BroadcastSignal",
-    "UpdateJobTimeout",
-];
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn malformed_grpc_messages_get_the_recorded_status() {
     let fixture = Fixture::start(|_| ()).await;
@@ -81,7 +59,8 @@ async fn malformed_grpc_messages_get_the_recorded_status() {
         &[0x00, 0x01],
         &[0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01],
     ] {
-        for rpc in RPCS {
+        for method in crate::grpc::service().methods() {
+            let rpc = method.name();
             let frame = framed(0, message.len(), message);
             let response = send(&mut channel, post(rpc, frame)).await;
             assert_eq!(status(&response), malformed, "{rpc} {message:02x?}");
@@ -288,54 +267,26 @@ async fn oversized_requests_are_rejected_by_the_gateway_or_the_broker() {
     fixture.end().await;
 }
 
-/// Brackets and values in any order.
-fn nested() -> impl proptest::strategy::Strategy<Value = String> {
-    use proptest::prelude::*;
-    let piece = prop_oneof![
-        4 => (1..3000_usize).prop_map(|times| "[".repeat(times)),
-        4 => (1..3000_usize).prop_map(|times| "]".repeat(times)),
-        2 => (1..3000_usize).prop_map(|times| "{\"a\":".repeat(times)),
-        2 => (1..3000_usize).prop_map(|times| "}".repeat(times)),
-        1 => prop_oneof![Just("1"), Just(","), Just("\"x\""), Just("null"), Just(" ")]
-            .prop_map(str::to_owned),
-    ];
-    proptest::collection::vec(piece, 1..12).prop_map(|pieces| pieces.concat())
-}
-
-proptest::proptest! {
-    #![proptest_config(proptest::prelude::ProptestConfig::with_cases(64))]
-
-    /// Any nesting is handled on a stack smaller than that of any gateway thread. Accepted
-    /// documents are within the depth limit and survive a round trip.
-    #[test]
-    fn nesting_is_accepted_up_to_the_depth_limit(text in nested()) {
-        use beegate::wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
-        let text = format!("{{\"a\":{text}");
-        let check = move || {
-            for dialect in [JsonDialect::Strict, JsonDialect::Lenient] {
-                if let Ok(bytes) = json_to_msgpack(&text, dialect) {
-                    let again = msgpack_to_json(&bytes).expect("parsed JSON can be printed");
-                    assert!(depth_of(&again) <= dialect.max_depth());
-                    assert_eq!(json_to_msgpack(&again, dialect).expect("readable"), bytes);
+/// The stack is smaller than that of any gateway thread.
+#[test]
+fn nesting_is_accepted_up_to_the_depth_limit() {
+    use beegate::wire::msgpack::json::{JsonDialect, json_to_msgpack, msgpack_to_json};
+    let check = || {
+        for (dialect, limit) in [(JsonDialect::Strict, 1_000), (JsonDialect::Lenient, 10_000)] {
+            for (open, close, levels) in [("[", "]", 1), ("{\"a\":", "}", 1), ("{\"a\":[", "]}", 2)]
+            {
+                let nested = |opened, closed| open.repeat(opened) + "1" + &close.repeat(closed);
+                let most = limit / levels;
+                let deepest = nested(most, most);
+                let bytes = json_to_msgpack(&deepest, dialect).expect("within the limit");
+                assert_eq!(msgpack_to_json(&bytes).expect("printable"), deepest);
+                for refused in [format!("[{deepest}]"), nested(most, most - 1), nested(100_000, 0)]
+                {
+                    assert!(json_to_msgpack(&refused, dialect).is_err(), "{dialect:?} {open}");
                 }
             }
-        };
-        let thread = std::thread::Builder::new().stack_size(256 * 1024);
-        thread.spawn(check).expect("starts").join().expect("no panic or stack overflow");
-    }
-}
-
-/// The nesting depth of JSON that has no brackets inside strings.
-fn depth_of(text: &str) -> usize {
-    let mut depth = 0_usize;
-    let mut deepest = 0;
-    for char in text.chars() {
-        match char {
-            '[' | '{' => depth += 1,
-            ']' | '}' => depth -= 1,
-            _ => {}
         }
-        deepest = deepest.max(depth);
-    }
-    deepest
+    };
+    let thread = std::thread::Builder::new().stack_size(256 * 1024);
+    thread.spawn(check).expect("starts").join().expect("no panic or stack overflow");
 }

@@ -152,23 +152,6 @@ async fn rules_survive_a_change_of_the_secret() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_that_another_one_undoes_names_it() {
-    let gateways = fleet(&Broker::start(), 3, SECRET).await;
-    change(&gateways[0], "POST", "mail/pause", json!({})).await;
-    // The resumption waits for this gateway.
-    gateways[2].freeze().await;
-    let resume = send("POST", format!("{}/job-types/mail/resume", gateways[0].admin), json!({}));
-    let pause = async {
-        until(&gateways[1], "/job-types", |body| body["rules"] == json!([])).await;
-        change(&gateways[1], "POST", "mail/pause", json!({ "reason": "still down" })).await;
-    };
-    let ((status, body), ()) = tokio::join!(resume, pause);
-    let other = "'mail' was paused by another command meanwhile (gateway g1, from 127.0.0.1, reason: still down)";
-    // On a slow machine, the resumption may return before the pause begins.
-    assert!((status == 409 && body["detail"] == other) || body["rules"] == json!([]), "{body}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_worker_is_disconnected_by_its_name_at_every_gateway() {
     let gateways = fleet(&Broker::start(), 2, SECRET).await;
     let other_name = Worker::streaming(&gateways[1], stream("mail", "good")).await;
