@@ -4,7 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
-  # New advisories appear without a commit.
+  # New advisories and releases of Camunda appear without a commit.
   schedule:
     - cron: "17 5 * * 1"
   # A release starts with these checks.
@@ -72,6 +72,17 @@ jobs:
         with:
           command: check advisories
           arguments: --workspace
+
+  upstream:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install --no-self-update
+      - run: cargo xtask interop --upstream
 
   # A release's image skips the Dockerfile's build stage, so it is tested here.
   dockerfile:

@@ -33,6 +33,8 @@ cargo xtask <command>
                             the following suite
   interop --json-cases      run the JSON cases of `beegate test` through the Java library
   interop --newest          run only the newest SDKs with the API contract, and MCP
+  interop --upstream        list what Camunda's newest libraries have and beegate lacks; needs a
+                            JDK, Maven and Python
   interop --xds             run only the clients that balance load over a fleet with xDS
   interop --proxies         run only the tests with HAProxy and nginx
   interop --opensearch      test exporters against a real OpenSearch that is killed mid-run;

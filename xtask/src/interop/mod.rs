@@ -18,6 +18,7 @@ mod restarts;
 mod rolling;
 pub mod tours;
 mod traces;
+mod upstream;
 mod xds;
 
 use anyhow::{Result, bail};
@@ -47,12 +48,13 @@ pub fn run(arguments: &[&str]) -> Result<()> {
         ["--recorded"] => recorded::alone(),
         ["--restarts", options @ ..] => restarts::alone(options),
         ["--rolling", brokers] => rolling::alone(brokers),
+        ["--upstream"] => upstream::check(),
         ["--xds"] => xds_alone(),
         ["--cluster", options @ ..] => cluster::run(options),
         ["--fleet", brokers @ ..] => fleet::alone(brokers),
         other => {
             bail!(
-                "`interop` needs --embedded, --cluster, --examples, --job-streams, --json-cases, --newest, --opensearch, --proxies, --recorded, --restarts, --rolling HOST:PORT, --xds or \
+                "`interop` needs --embedded, --cluster, --examples, --job-streams, --json-cases, --newest, --opensearch, --proxies, --recorded, --restarts, --rolling HOST:PORT, --upstream, --xds or \
                  --fleet, not {other:?}"
             )
         }
