@@ -8,6 +8,12 @@ use serde::{Deserialize, Serialize};
 use crate::{Json, Key, Object};
 
 #[derive(Debug, Deserialize, JsonSchema)]
+pub struct Markdown {
+    /// At most 128 KiB.
+    pub markdown: String,
+}
+
+#[derive(Debug, Deserialize, JsonSchema)]
 pub struct TreeOptions {
     /// The nodes whose children are searched first.
     pub selected: Vec<Key>,

@@ -4,6 +4,7 @@ mod behaviours;
 mod cases;
 mod data;
 mod logins;
+mod paths;
 mod permissions;
 mod system;
 mod tenants;

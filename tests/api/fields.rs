@@ -2,6 +2,7 @@
 //! gateway, or is refused by name. The fields are those of Camunda's own definitions of 8.10.
 
 mod cluster;
+mod forwarded;
 mod records;
 mod table;
 mod unknown;
@@ -13,7 +14,7 @@ use std::collections::BTreeSet;
 use beegate::api::admin::{Lifecycle, serve_admin, serve_monitoring};
 use beegate::api::grpc::proto::{self as pb, gateway_client::GatewayClient};
 use beegate::model::{ClusterView, MemberId, MemberState, MemberView, Millis};
-use harness::soon;
+use harness::{openapi, soon};
 use prost_reflect::Kind;
 use serde_json::{Value, json};
 
@@ -82,6 +83,31 @@ async fn every_grpc_field_reaches_the_broker_or_is_refused_by_name() {
         assert_eq!((report.served, &report.refused), (served, &refused), "{version}");
         assert!(report.arrived > 90, "{version}: {report:?}");
     }
+}
+
+/// The schema of a command's JSON body. Only those that the gateway parses itself have a name.
+fn request_schema<'a>(document: &'a Value, route: &str) -> Option<&'a Value> {
+    let (method, path) = route.split_once(' ')?;
+    let body = &openapi::operation(document, method, path)?["requestBody"];
+    Some(&body["content"]["application/json"]["schema"]).filter(|it| it["$ref"].is_string())
+}
+
+#[tokio::test]
+async fn the_openapi_document_accepts_every_field_of_the_official_commands() {
+    let (table, document) = (Table::rest(), crate::openapi::document().await);
+    let mut checked = 0;
+    for (route, official) in table.operations() {
+        let Some(schema) = request_schema(document, route) else { continue };
+        for round in 0..table::ROUNDS {
+            let body = table.sample(official["request"].as_str().expect("a body"), "", round);
+            assert_eq!(openapi::validate(document, schema, &body), Ok(()), "{route}");
+        }
+        checked += 1;
+    }
+    assert!(checked > 35, "{checked}");
+    let creation = &document["components"]["schemas"]["CreateProcessInstance"]["properties"];
+    assert_eq!(creation["tags"]["description"], "Needs brokers of 8.8.");
+    assert_eq!(creation["processDefinitionVersion"]["default"], -1);
 }
 
 /// The walk encodes requests with beegate's proto, so that has to equal the official one.

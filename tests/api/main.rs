@@ -19,6 +19,7 @@ mod idempotency;
 mod identity;
 mod management;
 mod monitoring;
+mod openapi;
 #[cfg(feature = "otlp")]
 mod otlp;
 mod physical_tenants;

@@ -12,6 +12,7 @@ use beegate::config::Config;
 use beegate::metrics;
 use beegate::model::PartitionId;
 use harness::{eventually, ports};
+use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Channel;
 
@@ -74,6 +75,18 @@ pub async fn leaders(config: &Config, gateway: &Gateway) {
         !view.awaits_configuration && (1..=config.broker.partitions).all(has_leader)
     })
     .await;
+}
+
+/// Waits until the audit log has `count` entries of a caller, and returns all of them.
+pub async fn audited(file: &std::path::Path, principal: &str, count: usize) -> Vec<Value> {
+    let entries = || {
+        let lines = std::fs::read_to_string(file).expect("the audit log");
+        // The last line may be incomplete.
+        let entries = lines.lines().map_while(|line| line.parse::<Value>().ok());
+        Vec::from_iter(entries.filter(|entry| entry["principal"] == principal))
+    };
+    eventually("the audit log has every change", || entries().len() >= count).await;
+    entries()
 }
 
 /// The gRPC and REST frontends of a gateway.

@@ -7,6 +7,8 @@ pub mod certificates;
 mod hex;
 #[cfg(feature = "mock")]
 pub mod mock;
+#[cfg(feature = "openapi")]
+pub mod openapi;
 pub mod ports;
 #[cfg(feature = "process")]
 pub mod process;

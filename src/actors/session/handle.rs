@@ -272,13 +272,14 @@ impl SessionHandle {
         })
     }
 
-    /// Admits a call that no broker receives. It counts against its caller's quota until the
-    /// returned guard is dropped.
+    /// Admits a call that no broker receives. It counts against the quotas of its caller and of the
+    /// tenant that it has named, until the returned guard is dropped.
     ///
     /// # Errors
     /// [`GatewayError::QuotaExceeded`].
     pub fn enter(&self) -> Result<OpenCall, GatewayError> {
-        let held = self.quota(QuotaUse::Work(Use::Call), std::iter::empty())?;
+        let tenant = current(|call| call?.note.tenant);
+        let held = self.quota(QuotaUse::Work(Use::Call), tenant.iter().map(|it| it.as_str()))?;
         Ok(OpenCall { _held: held })
     }
 

@@ -155,6 +155,19 @@ impl Caller {
         Self { multi_tenancy, tenants, cluster: None, ..self.clone() }
     }
 
+    /// The caller of a request about the cluster's tenants that no broker will see.
+    pub(crate) fn without_brokers(&self) -> Self {
+        let cluster = self.cluster.map(|it| ClusterTenancy { brokers_check: false, ..it });
+        Self { cluster, ..self.clone() }
+    }
+
+    /// Records a tenant for the logs and quotas, if the caller has it. The brokers check it.
+    pub(crate) fn record_tenant(&self, tenant: &str) {
+        if self.multi_tenancy && (self.any_tenant || self.tenants().any(|one| one == tenant)) {
+            request_log::tenant(tenant);
+        }
+    }
+
     /// The access that the cluster granted, if it is the authority.
     #[must_use]
     pub fn lease(&self) -> Option<&Lease> {

@@ -1,8 +1,8 @@
 //! Fields of job requests that gRPC and REST share: leases, the tenant filter and results.
 
 use super::caller::Caller;
+use super::fields::{LEASE_TOKEN, RESULT, TENANT_FILTER, WITH_LEASE};
 use super::versioned::VersionedFields;
-use beegate_model::Release;
 use beegate_wire::record::{JobResult, JobResultCorrections, Symbol};
 
 /// A task listener's corrections to a user task. `None` keeps an attribute; an empty value clears it.
@@ -57,13 +57,13 @@ impl VersionedFields {
     /// Adds the options of a poll or stream. `assigned` selects all tenants of the caller.
     pub(crate) fn activation(&mut self, caller: &Caller, assigned: bool, with_lease: bool) {
         let filter = || caller.tenants_unknown_to_brokers().map_or("ASSIGNED", |_| "PROVIDED");
-        self.value("tenantFilter", Release::V8_9, assigned.then(filter).map(Symbol::Borrowed));
-        self.flag("withLease", Release::V8_10, Some(with_lease));
+        self.value(&TENANT_FILTER, assigned.then(filter).map(Symbol::Borrowed));
+        self.flag(&WITH_LEASE, Some(with_lease));
     }
 
     /// Adds the token that proves the lease of a job.
     pub(crate) fn lease_token(&mut self, token: Option<String>) {
-        self.string("jobLeaseToken", Release::V8_10, token);
+        self.string(&LEASE_TOKEN, token);
     }
 
     /// Adds the result of a completion. One that changes nothing is accepted with any broker,
@@ -78,7 +78,7 @@ impl VersionedFields {
         ]
         .into_iter()
         .find_map(|(set, field)| set.then_some(field));
-        self.add(field, Release::V8_8, "result", result);
+        self.add(&RESULT, field, result);
     }
 }
 

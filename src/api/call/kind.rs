@@ -2,7 +2,7 @@
 //! that treats calls differently depends only on that.
 
 use beegate_actors::gateway::Purpose;
-use beegate_model::CommandKind;
+use beegate_model::{CommandKind, ValueType};
 use beegate_request_log::Operation;
 
 /// The kind of a call, independent of its frontend.
@@ -34,6 +34,17 @@ impl CallKind {
             Self::ReadDocument | Self::ChangeDocuments | Self::Forwarded { .. } => {
                 Purpose::Ordinary
             }
+        }
+    }
+
+    /// Whether it takes, changes or ends a job. The job rules and the list of workers would miss such
+    /// a call if it were forwarded.
+    pub(crate) fn concerns_job(self) -> bool {
+        match self {
+            Self::Command(kind) => {
+                matches!(kind.value_type(), ValueType::Job | ValueType::JobBatch)
+            }
+            other => other == Self::Jobs,
         }
     }
 

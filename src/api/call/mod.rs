@@ -22,6 +22,7 @@
 pub(crate) mod business_id;
 mod caller;
 mod execute;
+pub(crate) mod fields;
 mod guard;
 pub(crate) mod job;
 mod kind;

@@ -7,6 +7,7 @@
 use bytes::Bytes;
 
 use super::business_id::{self, InvalidBusinessId};
+use super::fields::{Field, INSTANCE_BUSINESS_ID};
 use beegate_error::GatewayError;
 use beegate_model::{ClusterView, Command, Release, Route};
 use beegate_wire::record::{Property, property_bytes, with_properties};
@@ -16,14 +17,14 @@ use beegate_wire::record::{Property, property_bytes, with_properties};
 pub struct VersionedFields {
     /// With `compatibility.exact` the fields are ignored, as a gateway of 8.6 ignores them.
     ignored: bool,
-    fields: Vec<Field>,
+    fields: Vec<Given>,
     /// Replaces the command's route.
     route: Option<Route>,
     invalid: Option<InvalidBusinessId>,
 }
 
 #[derive(Debug)]
-struct Field {
+struct Given {
     /// The name in the request; `None` if omitting the property changes nothing.
     name: Option<&'static str>,
     since: Release,
@@ -51,52 +52,47 @@ impl VersionedFields {
         self.ignored
     }
 
-    /// Adds a record property that brokers support from `since` on. With older brokers the request
-    /// is refused by the field's `name`; without a name the property is omitted.
-    pub(crate) fn add(
+    /// Adds a field. With older brokers the request is refused by `name`, which is the part of the
+    /// field that they lack; without a name the property is omitted.
+    pub(crate) fn add<T: Property>(
         &mut self,
+        field: &Field<T>,
         name: Option<&'static str>,
-        since: Release,
-        property: &'static str,
-        value: &impl Property,
+        value: &T,
     ) {
         if !self.ignored {
-            self.fields.push(Field { name, since, property, value: property_bytes(value) });
+            let Field { since, property, .. } = *field;
+            self.fields.push(Given { name, since, property, value: property_bytes(value) });
         }
     }
 
-    /// Adds a field, if present, whose property has the same name.
-    pub(crate) fn value(
-        &mut self,
-        name: &'static str,
-        since: Release,
-        value: Option<impl Property>,
-    ) {
+    /// Adds a field if it is present.
+    pub(crate) fn value<T: Property>(&mut self, field: &Field<T>, value: Option<T>) {
         if let Some(value) = value {
-            self.add(Some(name), since, name, &value);
+            self.add(field, Some(field.name), &value);
         }
     }
 
     /// Adds a string unless it is empty.
-    pub(crate) fn string(&mut self, name: &'static str, since: Release, value: Option<String>) {
-        self.value(name, since, value.filter(|value| !value.is_empty()));
+    pub(crate) fn string(&mut self, field: &Field<String>, value: Option<String>) {
+        self.value(field, value.filter(|value| !value.is_empty()));
     }
 
     /// Adds a list unless it is empty.
-    pub(crate) fn list<T: Property>(&mut self, name: &'static str, since: Release, items: Vec<T>) {
-        self.value(name, since, (!items.is_empty()).then_some(items));
+    pub(crate) fn list<T: Property>(&mut self, field: &Field<Vec<T>>, items: Vec<T>) {
+        self.value(field, (!items.is_empty()).then_some(items));
     }
 
     /// Adds a flag if it is set.
-    pub(crate) fn flag(&mut self, name: &'static str, since: Release, value: Option<bool>) {
-        self.value(name, since, value.filter(|set| *set));
+    pub(crate) fn flag(&mut self, field: &Field<bool>, value: Option<bool>) {
+        self.value(field, value.filter(|set| *set));
     }
 
     /// Adds a business id, which must be valid if present.
-    pub(crate) fn business_id(&mut self, since: Release, id: Option<String>) {
+    pub(crate) fn business_id(&mut self, field: &Field<String>, id: Option<String>) {
         if let Some(id) = id.filter(|_| !self.ignored) {
             self.invalid = business_id::check(&id).err();
-            self.value("businessId", since, Some(id));
+            self.value(field, Some(id));
         }
     }
 
@@ -105,7 +101,7 @@ impl VersionedFields {
     pub(crate) fn business_id_of_creation(&mut self, id: Option<String>) {
         if let Some(id) = id.filter(|id| !id.is_empty() && !self.ignored) {
             self.route = Some(Route::CorrelationKey(id.clone().into()));
-            self.business_id(Release::V8_9, Some(id));
+            self.business_id(&INSTANCE_BUSINESS_ID, Some(id));
         }
     }
 
@@ -124,7 +120,7 @@ impl VersionedFields {
             return Err(FieldError::BusinessId(invalid));
         }
         let mut properties = Vec::new();
-        for Field { name, since, property, value } in self.fields {
+        for Given { name, since, property, value } in self.fields {
             match name {
                 _ if is_at_least(cluster, since) => properties.push((property, value)),
                 Some(field) => return Err(FieldError::Unsupported { field, since }),
@@ -171,6 +167,7 @@ impl FieldError {
 
 #[cfg(test)]
 mod tests {
+    use super::super::fields::{BUSINESS_ID, DELETE_HISTORY, LEASE_TOKEN, TAGS};
     use super::super::tests::{cluster_of, command};
     use super::*;
 
@@ -178,8 +175,8 @@ mod tests {
     fn the_oldest_leader_decides() {
         let sent = |versions: &[&str]| {
             let mut fields = VersionedFields::new(false);
-            fields.list("tags", Release::V8_8, vec!["a".to_owned()]);
-            fields.business_id(Release::V8_9, Some("b".to_owned()));
+            fields.list(&TAGS, vec!["a".to_owned()]);
+            fields.business_id(&INSTANCE_BUSINESS_ID, Some("b".to_owned()));
             fields.apply(command(), &cluster_of(versions)).map(|command| command.value)
         };
         let all = Bytes::from_static(b"\x82\xa4tags\x91\xa1a\xaabusinessId\xa1b");
@@ -205,12 +202,12 @@ mod tests {
     #[test]
     fn empty_and_ignored_fields_add_nothing() {
         let mut empty = VersionedFields::new(false);
-        empty.list("tags", Release::V8_8, Vec::<String>::new());
-        empty.string("jobLeaseToken", Release::V8_10, Some(String::new()));
-        empty.flag("deleteHistory", Release::V8_9, Some(false));
+        empty.list(&TAGS, Vec::<String>::new());
+        empty.string(&LEASE_TOKEN, Some(String::new()));
+        empty.flag(&DELETE_HISTORY, Some(false));
         let mut ignored = VersionedFields::new(true);
-        ignored.flag("deleteHistory", Release::V8_9, Some(true));
-        ignored.business_id(Release::V8_10, Some(" ".to_owned()));
+        ignored.flag(&DELETE_HISTORY, Some(true));
+        ignored.business_id(&BUSINESS_ID, Some(" ".to_owned()));
         for fields in [empty, ignored] {
             let sent = fields.apply(command(), &cluster_of(&["8.6.0"])).expect("nothing to refuse");
             assert_eq!(sent.value, command().value);

@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use actix_web::body::{BodySize, MessageBody as _};
-use actix_web::http::header::{AUTHORIZATION, HeaderName, HeaderValue, USER_AGENT};
+use actix_web::http::header::{AUTHORIZATION, HeaderValue};
 use actix_web::http::{ConnectionType, Method, StatusCode, Version};
 use actix_web::web::{Payload, ThinData};
 use actix_web::{HttpRequest, HttpResponse};
@@ -21,6 +21,7 @@ use super::forward::{Access, ForwardError, Forwarded, Forwarder, RequestBody, Ta
 use super::frontend::{Frontend, LocalFrontend};
 use super::internal::{Api, delete_resource, forward_command};
 use super::json::Style;
+use super::log_entry::{begin, client};
 use super::mcp;
 use super::openapi::searches;
 use super::page;
@@ -42,12 +43,7 @@ use beegate_actors::gateway::{Gateway, Purpose};
 use beegate_auth::Refusal;
 use beegate_error::GatewayError;
 use beegate_model::{self as model, Key, event};
-use beegate_request_log::{
-    self as request_log, Call as LoggedCall, Client, Headers, Operation, note,
-};
-
-const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
-const TRACESTATE: HeaderName = HeaderName::from_static("tracestate");
+use beegate_request_log::{self as request_log, note};
 
 /// Handles a request and records it in the request log.
 pub(super) async fn handle(
@@ -89,38 +85,6 @@ pub(super) async fn handle(
         connection.timeouts.set(connection.timeouts.get().saturating_add(1));
     }
     response
-}
-
-/// The connection's peer, for the request log.
-fn client<'a>(request: &'a HttpRequest, frontend: &'a Frontend) -> &'a Arc<Client> {
-    request
-        .conn_data::<Connection>()
-        .map_or(&frontend.unknown_client, |connection| &connection.client)
-}
-
-fn begin(request: &HttpRequest, frontend: &Frontend) -> LoggedCall {
-    let client = client(request, frontend);
-    let header = |name: HeaderName| request.headers().get(name).map(HeaderValue::as_bytes);
-    let headers = Headers {
-        user_agent: header(USER_AGENT),
-        traceparent: header(TRACEPARENT),
-        tracestate: header(TRACESTATE),
-        forwarded_for: frontend.proxies.client_of(client.peer, |name| {
-            request.headers().get_all(name).map(HeaderValue::as_bytes).collect()
-        }),
-    };
-    let verb = match *request.method() {
-        Method::GET => "GET",
-        Method::HEAD => "HEAD",
-        Method::POST => "POST",
-        Method::PUT => "PUT",
-        Method::PATCH => "PATCH",
-        Method::DELETE => "DELETE",
-        Method::OPTIONS => "OPTIONS",
-        _ => "other",
-    };
-    let operation = Operation::unknown(verb);
-    frontend.gateway.request_log().begin(client, model::Frontend::Rest, operation, headers)
 }
 
 /// Where a request goes.
@@ -324,6 +288,8 @@ async fn forward(
         };
         note(|note| (note.request_bytes, note.key) = (length, target.key));
         if let (true, RequestBody::Buffered(body)) = (forwarder.routes.is_mcp(&target), &body) {
+            // Each command of a tool has a log entry of its own.
+            note(|note| note.operation.changes = false);
             return Ok(mcp::respond(&Api { request, frontend, caller }, body).await);
         }
         let open = session.enter().map_err(Problem::from)?;
@@ -409,7 +375,7 @@ async fn respond(
         let api = Api { request, frontend, caller };
         // Boxed, so that commands do not carry its state.
         let response = Box::pin(page::operations::respond(&api, action, key.0, &body)).await;
-        // Its calls have noted their own operations, and the last of them is a search.
+        // Its searches have noted their own operations.
         note(|note| (note.operation, note.key) = (found.endpoint.operation(), Some(key)));
         return response;
     }

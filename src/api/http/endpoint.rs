@@ -144,7 +144,8 @@ impl Endpoint {
             }
             Action::Documents(_) => CallKind::ChangeDocuments,
             Action::Forward { changes } => CallKind::Forwarded { changes },
-            Action::Page(action) => CallKind::Forwarded { changes: action == PageAction::Resolve },
+            // Each of its commands has a log entry of its own.
+            Action::Page(_) => CallKind::Forwarded { changes: false },
             Action::Topology
             | Action::License
             | Action::Status

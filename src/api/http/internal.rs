@@ -1,6 +1,8 @@
 //! Calls of the REST API from inside the gateway, on behalf of the caller of another request. They
 //! take the same path as that caller's own requests, with the same checks and limits.
 
+use std::pin::pin;
+
 use actix_web::body::to_bytes_limited;
 use actix_web::http::{Method, StatusCode};
 use actix_web::{HttpRequest, HttpResponse};
@@ -9,15 +11,18 @@ use bytes::Bytes;
 use super::action::{Call, named, session};
 use super::forward::{self, ForwardError, Forwarded, RequestBody, Target};
 use super::frontend::Frontend;
+use super::log_entry;
 use super::problem::Problem;
 use super::request::media::{self, ResponseFormat};
+use super::router::Found;
 use super::transport::connection::Connection;
 use super::v2::resources;
 use crate::call::{Caller, is_large, offload};
+use beegate_actors::gateway::Gateway;
 use beegate_config::KeyForm;
-use beegate_model::CommandKind;
+use beegate_model::{CommandKind, Key};
 use beegate_operations::{Failure, Rest};
-use beegate_request_log::note;
+use beegate_request_log::{Status, note};
 
 /// The maximum size of a response, which is held in memory.
 const RESPONSE_MAX: usize = 16 << 20;
@@ -84,7 +89,8 @@ impl Rest for Api<'_> {
 impl Api<'_> {
     /// Gets a path from the embedded broker, although the gateway serves that path itself.
     pub(super) async fn get_from_broker(&self, path: &str) -> Outcome {
-        let response = self.forward(Target::internal(Method::GET, path, None), Bytes::new()).await;
+        let response =
+            self.forward(Target::internal(Method::GET, path, None), None, Bytes::new()).await;
         read(response.unwrap_or_else(|problem| problem.response(path)), path).await
     }
 
@@ -98,11 +104,36 @@ impl Api<'_> {
         let found = self.frontend.router.lookup_relative(&method, path);
         let found = found
             .ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, "NOT_FOUND", "No such path"))?;
+        let operation = found.endpoint.operation();
+        let run = pin!(self.run(found, Target::internal(method, path, query).own(), body));
+        // The logs show what was done, not how it was requested.
+        if !operation.changes {
+            note(|note| note.operation = operation);
+            return run.await;
+        }
+        // A request may make several changes, and its status says nothing about theirs.
+        let mut entry = log_entry::begin(self.request, self.frontend);
+        note(|outer| {
+            let own = entry.note();
+            own.operation = operation;
+            (own.principal, own.subject) = (outer.principal.clone(), outer.subject.clone());
+        });
+        let result = entry.during(run).await;
+        note(|outer| outer.waits |= entry.note().waits);
+        let status = result.as_ref().map_or_else(Problem::status, HttpResponse::status);
+        entry.end(Status::Http(status.as_u16()));
+        result
+    }
+
+    async fn run(
+        &self,
+        found: Found<'_>,
+        target: Target,
+        body: Bytes,
+    ) -> Result<HttpResponse, Problem> {
         let (key, named) = named(found.variables)?;
-        // The access and audit logs show what was done, not how it was requested.
-        note(|note| note.operation = found.endpoint.operation());
         if found.endpoint.is_forwarded() {
-            return self.forward(Target::internal(method, path, query).own(), body).await;
+            return self.forward(target, None, body).await;
         }
         let call = Call {
             request: self.request,
@@ -119,10 +150,15 @@ impl Api<'_> {
         call.run().await
     }
 
-    async fn forward(&self, target: Target, body: Bytes) -> Result<HttpResponse, Problem> {
+    async fn forward(
+        &self,
+        target: Target,
+        physical_tenant: Option<&Gateway>,
+        body: Bytes,
+    ) -> Result<HttpResponse, Problem> {
         let Self { request, frontend, caller } = *self;
         let forwarder = frontend.forwarder.as_ref().ok_or_else(forward::not_configured)?;
-        let open = session(request, caller, None)?.enter()?;
+        let open = session(request, caller, physical_tenant)?.enter()?;
         let peer = request.conn_data::<Connection>().and_then(|connection| connection.client.peer);
         let body = RequestBody::Buffered(body);
         let forwarded = Forwarded { request, target: &target, caller, peer, body, open };
@@ -150,8 +186,10 @@ pub(super) async fn delete_resource(call: &Call<'_>) -> Result<HttpResponse, Pro
 pub(super) async fn forward_command(call: &Call<'_>) -> Result<HttpResponse, Problem> {
     let Call { request, frontend, caller, .. } = *call;
     let path = frontend.base.within(request.path()).unwrap_or_default();
+    let target = Target::of_command(request, path)?;
+    note(|note| note.key = Some(call.key).filter(|key| *key != Key::NONE));
     Api { request, frontend, caller }
-        .forward(Target::of_command(request, path)?, call.body.clone())
+        .forward(target, call.physical_tenant.as_ref(), call.body.clone())
         .await
 }
 

@@ -23,6 +23,7 @@ mod ids;
 mod input;
 mod internal;
 mod json;
+mod log_entry;
 mod mcp;
 mod openapi;
 mod page;

@@ -3,9 +3,11 @@
 
 use actix_web::http::StatusCode;
 use bytes::Bytes;
+use serde_json::{Value as Json, json};
 
 use super::ids::{IdRule, LENGTH_MAX, check_length};
 use super::input::Input;
+use super::json::schema::{self, Rule};
 use super::json::{FromJson, Object, for_each_field};
 use super::problem::{Problem, Violations};
 use crate::call::is_at_least;
@@ -122,6 +124,33 @@ impl Plain {
     /// An endpoint without a body that responds with 204.
     pub(super) const fn new(kind: CommandKind, target: Target) -> Self {
         Self { kind, target, fixed: &[], path_ids: &[], fields: &[], response: None }
+    }
+
+    /// The OpenAPI schema of its request or response.
+    pub(super) fn schema(&self, fields: &[Field]) -> Json {
+        let mut object = json!({"type": "object"});
+        for Field { name, of, required, added } in fields {
+            let mut member = match of {
+                _ if name.ends_with("Key") => i64::schema(),
+                Type::String | Type::NullIfEmpty | Type::Id(_) | Type::Name => String::schema(),
+                Type::Number => i32::schema(),
+                Type::Bool => bool::schema(),
+                Type::LowerCaseConstants => Vec::<String>::schema(),
+            };
+            if self.fixed.iter().any(|(fixed, _)| fixed == name) {
+                member["readOnly"] = true.into();
+            } else if !(*required || *added) || matches!(of, Type::NullIfEmpty) {
+                member["nullable"] = true.into();
+            }
+            schema::add(
+                &mut object,
+                name,
+                member,
+                "",
+                required.then_some(Rule::Required).as_slice(),
+            );
+        }
+        object
     }
 
     /// Translates a request into the command.

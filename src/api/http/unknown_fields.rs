@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 
 use super::json::UnknownField;
 use super::problem::Problem;
+use crate::call::CallKind;
 use beegate_config::Config;
 use beegate_model::{CommandKind, event};
 
@@ -59,8 +60,7 @@ impl UnknownFields {
     }
 
     fn treatment(&self, field: &UnknownField, command: Circumstances) -> Treatment {
-        // A forwarded poll would escape the job rules.
-        let forwards = command.cluster_may_know && command.kind != CommandKind::ActivateJobs;
+        let forwards = command.cluster_may_know && !CallKind::Command(command.kind).concerns_job();
         // The cluster would ignore the key.
         let needs_gateway =
             command.kind == CommandKind::CreateProcessInstance && command.has_idempotency_key;

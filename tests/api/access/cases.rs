@@ -24,7 +24,7 @@ pub struct Case {
     pub is_shared: bool,
 }
 
-const fn case(pattern: &'static str, input: &'static str, needs: &'static str) -> Case {
+pub const fn case(pattern: &'static str, input: &'static str, needs: &'static str) -> Case {
     Case { pattern, input, needs, on: "", also: 0, is_shared: false }
 }
 
@@ -245,7 +245,7 @@ static EXEMPT: &[(&str, &[&str])] = &[
         "POST /v2/job-types/status",
     ]),
     ("It converts the request and reads nothing", &["POST /page/markdown"]),
-    ("It only calls other routes as its caller, which `operations/page.rs` tests", &[
+    ("It only calls other routes as its caller, which `paths` tests", &[
         "read /page/instances/*", "POST /page/instances/*", "POST /page/incidents/*", "POST /page/jobs/*",
     ]),
     ("`logins` tests it", &[
@@ -274,7 +274,7 @@ fn is_read(route: &str) -> bool {
     route.starts_with("GET ") || route.ends_with("/search") || route.contains("/statistics/")
 }
 
-fn matches(pattern: &str, route: &str) -> bool {
+pub fn matches(pattern: &str, route: &str) -> bool {
     let (pattern, route) = match pattern.strip_prefix("read ") {
         Some(path) if is_read(route) => (path, route.split_once(' ').expect("a route").1),
         _ => (pattern, route),
@@ -282,7 +282,7 @@ fn matches(pattern: &str, route: &str) -> bool {
     pattern.strip_suffix('*').map_or(pattern == route, |start| route.starts_with(start))
 }
 
-fn names() -> Vec<String> {
+pub fn names() -> Vec<String> {
     let rest = beegate::api::http::routes().map(|(method, path)| format!("{method} {path}"));
     let service = crate::grpc::service();
     let mut names = Vec::new();

@@ -45,6 +45,8 @@ pub fn load(text: &str) -> Config {
     (config.broker.command_port, config.broker.internal_port) = (ports::next(), ports::next());
     config.authentication.timeout = TEST_TIMEOUT;
     config.idempotency.enabled = loaded.idempotency.enabled;
+    (config.quotas, config.workers, config.audit_log) =
+        (loaded.quotas, loaded.workers, loaded.audit_log);
     config.rest.reads_from = loaded.rest.reads_from;
     config
 }
@@ -62,6 +64,7 @@ pub struct Front {
 impl Front {
     pub async fn start(config: &Config, broker: &BrokerHandle) -> Self {
         let (gateway, shutdown) = setup::start_gateway(config, broker).await;
+        gateway.request_log().open_logs(config).expect("the logs open");
         let _shutdown = shutdown.into();
         let frontends = Frontends::open(config, &gateway);
         let (rest, grpc) = (web::client(), frontends.channel().await);
@@ -129,6 +132,7 @@ impl From<Status> for Outcome {
             Code::PermissionDenied => 403,
             Code::NotFound => 404,
             Code::FailedPrecondition | Code::AlreadyExists => 409,
+            Code::ResourceExhausted => 429,
             _ => 500,
         };
         Self { status: code, body: status.message().to_owned() }
@@ -155,15 +159,29 @@ impl Client<'_> {
         if let Some(key) = self.idempotency_key {
             request = request.header("Idempotency-Key", key);
         }
-        let response = request.send().await.expect("a response");
-        Outcome { status: response.status().as_u16(), body: response.text().await.expect("a body") }
+        let request = request.build().expect("a request");
+        let (method, path) = (request.method().clone(), request.url().path().to_owned());
+        let response = self.front.rest.execute(request).await.expect("a response");
+        let (status, body) = (response.status().as_u16(), response.text().await.expect("a body"));
+        crate::openapi::check(method.as_str(), &path, status, &body).await;
+        Outcome { status, body }
     }
 
-    /// Calls a route, such as `POST /v2/jobs/search` or `rpc Topology`, with a JSON body or none.
+    /// Calls an MCP tool. Its error has the status of the problem document.
+    async fn tool(&self, name: &str, arguments: &str) -> Outcome {
+        let params = json!({"name": name, "arguments": arguments.parse::<Value>().expect("JSON")});
+        let call = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params});
+        let outcome = Box::pin(self.call("POST /mcp/cluster", call.to_string())).await;
+        let status = outcome.json()["result"]["structuredContent"]["status"].take();
+        Outcome { status: serde_json::from_value(status).unwrap_or(outcome.status), ..outcome }
+    }
+
+    /// Calls a route, such as `POST /v2/jobs/search`, `rpc Topology` or `mcp getTopology`.
     pub async fn call(&self, route: &str, body: impl ToString) -> Outcome {
         let ((method, path), body) = (route.split_once(' ').expect("a route"), body.to_string());
         match method {
             "rpc" => self.rpc(path, &body).await.unwrap_or_else(Outcome::from),
+            "mcp" => self.tool(path, &body).await,
             _ if body.is_empty() => self.send(self.request(method, path)).await,
             _ => {
                 let request = self.request(method, path).body(body);

@@ -22,7 +22,7 @@ const OUTSIDERS: [&[&str]; 4] = [
 const TENANCY: &str = "[multi_tenancy]\nenabled = true\n[broker]\npartitions = 1\n";
 
 /// `ann` in tenant `a`, and the outsiders `u0`, `u1` and so on.
-fn configured() -> String {
+pub fn configured() -> String {
     let outsiders =
         OUTSIDERS.iter().enumerate().map(|(n, tenants)| user(&format!("u{n}"), tenants));
     let users = outsiders.collect::<String>() + &user("ann", &["a"]);
@@ -43,7 +43,7 @@ async fn snapshot(owner: &Client<'_>, values: &Values) -> Vec<(String, Outcome)>
 
 /// Calls the routes as each outsider, naming first tenant `a` and then `b`. With `may_refuse`, a 403
 /// is as good as the response of the empty broker.
-async fn compare(config: &str, routes: &[Route], outsiders: &[String], may_refuse: bool) {
+pub async fn compare(config: &str, routes: &[Route], outsiders: &[String], may_refuse: bool) {
     let (full, empty) = (System::start(config).await, System::start(config).await);
     let mut values = Values::create(&full.user("ann")).await;
     let before = snapshot(&full.user("ann"), &values).await;
@@ -174,28 +174,6 @@ async fn a_batch_operation_changes_its_tenants_and_is_visible_only_with_all_of_t
     }
     let active = both.search("process-instances", json!({"state": "ACTIVE"})).await;
     assert_eq!((active.len(), &active[0]["tenantId"]), (1, &json!("b")));
-}
-
-/// The tools call the routes above, so one search and one command show that they pass the caller on.
-#[tokio::test]
-async fn mcp_tools_act_as_their_caller() {
-    let system = System::start(&configured()).await;
-    deploy(&system.user("ann"), "a").await;
-    start(&system.user("ann"), "a", "plain", "o").await;
-    let create = json!({"processDefinitionId": "plain", "tenantId": "a"});
-    for (name, arguments, sign) in [
-        ("searchVariables", json!({}), SECRET),
-        ("createProcessInstance", create, "processInstanceKey"),
-    ] {
-        let params = json!({"name": name, "arguments": arguments});
-        let call = json!({"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": params});
-        for (user, is_owner) in [("ann", true), ("u0", false)] {
-            let result = system.user(user).must("POST /mcp/cluster", &call).await.to_string();
-            assert_eq!(result.contains(sign), is_owner, "{user}: {result}");
-        }
-        let anonymous = system.front.with(String::new());
-        assert_eq!(anonymous.call("POST /mcp/cluster", &call).await.status, 401);
-    }
 }
 
 #[tokio::test]

@@ -118,6 +118,7 @@ async fn mismatch(to: SocketAddr, row: &str, keys: &mut Keys) -> Option<String> 
     };
     loop {
         let response = request.send(to).await;
+        crate::openapi::check(&request.method, &path, response.status, &response.body).await;
         let is_expected = response.status.to_string() == status
             && if expected.starts_with(['{', '[']) {
                 matches(&serde_json::from_str(expected).expect("JSON"), &response.json(), keys)

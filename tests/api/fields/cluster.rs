@@ -61,6 +61,7 @@ impl Cluster {
         version.clone_into(&mut view.brokers[0].version);
         view.brokers[0].internal_address = broker.to_string();
         let (gateway, shutdown) = crate::rest::gateway(&config, view);
+        gateway.request_log().open_logs(&config).expect("the logs open");
         gateway.announce_broker(BrokerId(0));
         let frontends = Frontends::open(&config, &gateway);
         Self { gateway, frontends, received, _stop: (shutdown.into(), stop.drop_guard()) }
@@ -169,7 +170,13 @@ fn reply(partition: u16, request: &ExecuteCommandRequest, idle: bool) -> Option<
             ("batchOperationKey", property_bytes(&7_i64)),
             ("batchOperationType", string("DELETE_PROCESS_INSTANCE")),
         ],
-        ValueType::Resource => vec![("resourceName", string("robot.rpa"))],
+        ValueType::Resource => vec![
+            ("resourceName", string("robot.rpa")),
+            ("resourceId", string("robot")),
+            ("tenantId", string("<default>")),
+            ("version", property_bytes(&1_i32)),
+            ("deploymentKey", property_bytes(&key)),
+        ],
         _ => Vec::new(),
     };
     let mut out = BytesMut::new();

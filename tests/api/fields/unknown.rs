@@ -10,7 +10,7 @@ use super::cluster::Cluster;
 use crate::http::Request;
 
 /// Without tenants of its own, the gateway has no checks that forwarding would bypass.
-fn transparent(config: &mut Config) {
+pub fn transparent(config: &mut Config) {
     (config.multi_tenancy.enabled, config.multi_tenancy.open) = (false, false);
 }
 

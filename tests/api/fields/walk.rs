@@ -160,6 +160,7 @@ async fn send_rest(cluster: &Cluster, table: &Table, name: &str, body: &Value) -
         assert_eq!(received[..], request.body.unwrap_or_default(), "{name}");
         return Outcome::Forwarded;
     }
+    crate::openapi::check(method, &target, response.status, &response.body).await;
     match response.status {
         400 => return Outcome::Invalid(response.json()["detail"].to_string()),
         501 => return Outcome::Unsupported,
@@ -173,7 +174,7 @@ async fn send_rest(cluster: &Cluster, table: &Table, name: &str, body: &Value) -
 }
 
 /// A path with samples for its variables, and those as fields.
-fn fill(template: &str) -> (String, Vec<(String, Value)>) {
+pub fn fill(template: &str) -> (String, Vec<(String, Value)>) {
     let has_members =
         ["/v2/groups", "/v2/roles", "/v2/tenants"].iter().any(|it| template.starts_with(it));
     let (mut path, mut fields) = (String::new(), Vec::new());

@@ -1,12 +1,13 @@
 //! Deploying and deleting resources.
 
+use crate::call::fields::DELETE_HISTORY;
 use beegate_proto::gateway as pb;
 use bytes::Bytes;
 
 use super::{DEPLOYMENT, keyed, read, unkeyed};
 use crate::call::{Caller, VersionedFields};
 use beegate_error::GatewayError;
-use beegate_model::{Command, CommandKind, DEFAULT_TENANT, Release, Reply};
+use beegate_model::{Command, CommandKind, DEFAULT_TENANT, Reply};
 use beegate_request_log::{About, about};
 use beegate_wire::record::{
     Binary, DecisionMetadata, DecisionRequirementsMetadata, DeploymentRecord, DeploymentResource,
@@ -140,7 +141,7 @@ pub fn delete(
     caller: &Caller,
     fields: &mut VersionedFields,
 ) -> Command {
-    fields.flag("deleteHistory", Release::V8_9, request.delete_history);
+    fields.flag(&DELETE_HISTORY, request.delete_history);
     let record =
         ResourceDeletionRecord { resource_key: request.resource_key, ..Default::default() };
     keyed(CommandKind::DeleteResource, request.resource_key, &record, caller)

@@ -2,10 +2,11 @@
 
 use super::document::variables;
 use super::keyed;
+use crate::call::fields::{BUSINESS_ID, PRIORITY};
 use crate::call::job::{Corrections, result_type};
 use crate::call::{Caller, VersionedFields, is_blank};
 use beegate_error::GatewayError;
-use beegate_model::{ActivateJobs, Command, CommandKind, Frontend, Release, StreamJobs};
+use beegate_model::{ActivateJobs, Command, CommandKind, Frontend, StreamJobs};
 use beegate_proto::gateway as pb;
 use beegate_wire::record::{ActivateElement, JobRecord, JobResult};
 
@@ -114,7 +115,7 @@ pub fn complete(
     fields: &mut VersionedFields,
 ) -> Result<Command, GatewayError> {
     fields.lease_token(request.job_lease_token);
-    fields.business_id(Release::V8_10, request.business_id);
+    fields.business_id(&BUSINESS_ID, request.business_id);
     if let Some(result) = request.result.filter(|_| !fields.are_ignored()) {
         fields.job_result(&job_result(result)?);
     }
@@ -225,7 +226,7 @@ pub fn update_priority(
         let message = "Expected to update job priority, but priority must be provided";
         return Err(GatewayError::InvalidArgument(message.to_owned()));
     }
-    fields.value("priority", Release::V8_10, request.priority);
+    fields.value(&PRIORITY, request.priority);
     fields.lease_token(request.job_lease_token);
     let record =
         JobRecord { changed_attributes: vec!["priority".to_owned()], ..Default::default() };

@@ -2,9 +2,10 @@
 
 use super::document::variables;
 use super::{correlation_route, read, unkeyed};
+use crate::call::fields::BUSINESS_ID;
 use crate::call::{Caller, VersionedFields};
 use beegate_error::GatewayError;
-use beegate_model::{Command, CommandKind, Release, Reply, Route};
+use beegate_model::{Command, CommandKind, Reply, Route};
 use beegate_proto::gateway as pb;
 use beegate_request_log::{About, about};
 use beegate_wire::record::{MessageRecord, SignalRecord};
@@ -20,7 +21,7 @@ pub fn publish(
 ) -> Result<Command, GatewayError> {
     about(About::Message, &request.name);
     let tenant_id = caller.tenant("PublishMessage", request.tenant_id)?;
-    fields.business_id(Release::V8_10, request.business_id.filter(|id| !id.is_empty()));
+    fields.business_id(&BUSINESS_ID, request.business_id.filter(|id| !id.is_empty()));
     let route = correlation_route(&request.correlation_key);
     let record = MessageRecord {
         name: request.name,

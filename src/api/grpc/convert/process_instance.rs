@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use super::document::{document_json, variables};
 use super::{keyed, read, unkeyed};
+use crate::call::fields::{MOVES, RUNTIME_INSTRUCTIONS, TAGS, TERMINATED_ELEMENT};
 use crate::call::{Caller, VersionedFields, business_id};
 use beegate_error::GatewayError;
-use beegate_model::{Command, CommandKind, Release, Reply, Route};
+use beegate_model::{Command, CommandKind, Reply, Route};
 use beegate_proto::gateway as pb;
 use beegate_request_log::{About, about};
 use beegate_wire::record::{
@@ -31,8 +32,8 @@ fn creation(
         after_element_id: terminate.after_element_id,
         ..RuntimeInstruction::default()
     });
-    fields.list("runtimeInstructions", Release::V8_8, instructions.collect());
-    fields.list("tags", Release::V8_8, request.tags);
+    fields.list(&RUNTIME_INSTRUCTIONS, instructions.collect());
+    fields.list(&TAGS, request.tags);
     fields.business_id_of_creation(request.business_id);
     Ok(ProcessInstanceCreationRecord {
         bpmn_process_id: request.bpmn_process_id,
@@ -147,7 +148,7 @@ pub fn modify(
 ) -> Result<Command, GatewayError> {
     if !fields.are_ignored() {
         let moves = request.move_instructions.into_iter().map(move_instruction);
-        fields.list("moveInstructions", Release::V8_9, moves.collect::<Result<_, _>>()?);
+        fields.list(&MOVES, moves.collect::<Result<_, _>>()?);
     }
     let terminate = request.terminate_instructions;
     if terminate.iter().any(|one| !one.element_id.is_empty()) {
@@ -156,7 +157,7 @@ pub fn modify(
             element_id: one.element_id.clone(),
         });
         let (field, all) = ("terminateInstructions.elementId", by_element.collect::<Vec<_>>());
-        fields.add(Some(field), Release::V8_9, "terminateInstructions", &all);
+        fields.add(&TERMINATED_ELEMENT, Some(field), &all);
     }
     let activate = request.activate_instructions.into_iter().map(activate_instruction);
     let record = ProcessInstanceModificationRecord {

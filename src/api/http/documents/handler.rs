@@ -14,7 +14,7 @@ use tokio::io::AsyncReadExt;
 
 use super::super::endpoint::{DocumentAction, OCTETS};
 use super::super::frontend::Frontend;
-use super::super::json::{Object, Style, object, request};
+use super::super::json::{Object, Style, object};
 use super::super::problem::{Problem, Violations};
 use super::super::request::body::BodyError;
 use super::super::request::media;
@@ -23,7 +23,7 @@ use super::super::response::fallback::filter_issue;
 use super::super::response::unauthenticated;
 use super::document::{Content, Document, DocumentInfo, DocumentKey, StoreError};
 use super::failure::Failure;
-use super::metadata::{Expiry, Metadata};
+use super::metadata::{Expiry, LinkRequest, Metadata};
 use super::store::Draft;
 use super::upload::{self, Uploaded};
 use crate::call::Caller;
@@ -47,14 +47,6 @@ const EXISTS: &str = "io.camunda.document.api.DocumentError$DocumentAlreadyExist
 const HASH_MISMATCH: &str = "io.camunda.document.api.DocumentError$DocumentHashMismatch";
 const FETCH_FAILED: &str =
     "io.camunda.zeebe.gateway.rest.controller.DocumentController$DocumentContentFetchException";
-
-request! {
-    struct LinkRequest<'a> {
-        expires_at: String = "expiresAt";
-        // Replaces `expiresAt` in 8.7; in milliseconds.
-        time_to_live: i64 = "timeToLive";
-    }
-}
 
 /// The query parameters.
 #[derive(Debug, Default, serde::Deserialize)]

@@ -2,9 +2,18 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::super::json::{FromJson, Object, Unreadable, for_each_field};
+use super::super::json::{FromJson, Object, Unreadable, for_each_field, request};
 use super::super::problem::{Problem, Violations};
 use beegate_model::Millis;
+
+request! {
+    struct LinkRequest<'a> {
+        /// Date and time with offset, in the future.
+        expires_at: String = "expiresAt", Format("date-time");
+        /// Milliseconds; replaces expiresAt in 8.7.
+        time_to_live: i64 = "timeToLive", Min(1);
+    }
+}
 
 /// The metadata of a document (rest-v2 §5.7).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,7 +8,7 @@ mod failure;
 mod files;
 pub(super) mod handler;
 mod memory;
-mod metadata;
+pub(super) mod metadata;
 mod space;
 pub(super) mod store;
 mod tenants;

@@ -196,7 +196,8 @@ impl Routes {
     }
 
     /// The target of a request, or `None` if the gateway responds itself. `found` is the row that the
-    /// path matches as it was sent. For a browser `session`, served endpoints are forwarded too.
+    /// path matches as it was sent. For a browser `session`, served endpoints are forwarded too,
+    /// except those of workers.
     ///
     /// # Errors
     /// The path cannot be normalised, or looks like a table row but leads elsewhere, or is an
@@ -209,7 +210,7 @@ impl Routes {
         session: bool,
     ) -> Result<Option<Target>, Problem> {
         let in_table = found.is_some_and(|found| found.endpoint.is_forwarded());
-        let served = !session && found.is_some_and(|found| self.is_served(found));
+        let served = found.is_some_and(|found| self.is_served(found, session));
         let path = self.base.within(request.path());
         if let Some(path) = path.filter(|_| self.table_only && !served) {
             unsupported::check(physical_tenant::strip_prefix(path))?;
@@ -243,10 +244,12 @@ impl Routes {
         let trimmed = path.trim_end_matches('/');
         let row = router.lookup_relative(method, trimmed);
         let served = match &row {
-            Some(row) => self.is_served(row),
-            None => method == Method::OPTIONS && router.matching(trimmed).next().is_some(),
+            Some(row) => self.is_served(row, session),
+            None => {
+                !session && method == Method::OPTIONS && router.matching(trimmed).next().is_some()
+            }
         };
-        if served && !session {
+        if served {
             return None;
         }
         let safe = match row.map(|row| row.endpoint.action) {
@@ -283,7 +286,14 @@ impl Routes {
     }
 
     /// Whether the gateway implements this row itself.
-    fn is_served(&self, found: &Found<'_>) -> bool {
+    fn is_served(&self, found: &Found<'_>, session: bool) -> bool {
+        // Operate updates a job's retries when its user retries an incident.
+        let is_of_worker = |kind: CallKind| {
+            kind.concerns_job() && kind != CallKind::Command(CommandKind::UpdateJob)
+        };
+        if session && !is_of_worker(found.endpoint.kind()) {
+            return false;
+        }
         let is_left_to_cluster = |authenticator: &Authenticator| {
             OPTIONAL_APIS.iter().any(|api| is_under(found.endpoint.path, api))
                 && authenticator.is_enforcing()

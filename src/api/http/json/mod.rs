@@ -2,6 +2,7 @@
 
 pub(super) mod cursor;
 pub(super) mod read;
+pub(super) mod schema;
 pub(super) mod unknown;
 mod write;
 

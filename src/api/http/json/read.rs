@@ -8,6 +8,7 @@ use std::fmt;
 use serde::Deserializer as _;
 use serde::de::{SeqAccess, Visitor};
 use serde_json::value::RawValue;
+use serde_json::{Value as Json, json};
 
 use super::cursor::{Cursor, Unreadable};
 use super::unknown::Unknown;
@@ -18,6 +19,11 @@ use beegate_wire::record::Document;
 pub(in crate::http) trait FromJson<'a>: Sized {
     /// Parses `text`, which is exactly one JSON value without surrounding whitespace.
     fn from_json(text: &'a str) -> Result<Self, Unreadable>;
+
+    /// Its OpenAPI schema; by default, any value.
+    fn schema() -> Json {
+        json!({})
+    }
 
     /// Consumes a field's value, which may be `null`.
     fn take(cursor: &mut Cursor<'a>) -> Result<Option<Self>, Unreadable> {
@@ -30,14 +36,18 @@ pub(in crate::http) trait FromJson<'a>: Sized {
 
 /// Defines a request object: `field: Type = "jsonName";`. Each field is an `Option`; `or` gives its
 /// default when it is absent. An explicit `null` always gives `None`.
+///
+/// The name may be a row of [`crate::call::fields`]. A field's doc comment, and the
+/// [`Rule`](super::schema::Rule)s after its name, go into the OpenAPI document.
 macro_rules! request {
     ($($(#[$meta:meta])* struct $name:ident<$life:lifetime> {
-        $($field:ident: $ty:ty = $json_name:literal $(or $default:expr)?;)*
+        $($(#[doc = $text:literal])*
+        $field:ident: $ty:ty = $json_name:tt $(or $default:expr)? $(, $rule:expr)*;)*
     })*) => {$(
         $(#[$meta])*
         #[derive(Debug)]
-        struct $name<$life> {
-            $($field: Option<$ty>,)*
+        pub(in crate::http) struct $name<$life> {
+            $(pub(super) $field: Option<$ty>,)*
             unknown: $crate::http::json::unknown::Unknown,
             body: std::marker::PhantomData<&$life str>,
         }
@@ -56,20 +66,31 @@ macro_rules! request {
         }
 
         impl<$life> $crate::http::json::read::FromJson<$life> for $name<$life> {
+            fn schema() -> serde_json::Value {
+                #[allow(unused_imports, reason = "not every request has rules")]
+                use $crate::http::json::schema::{Rule::*, add};
+                let mut object = serde_json::json!({"type": "object"});
+                $(
+                    let rules = [$(DefaultsTo(stringify!($default)),)? $($rule),*];
+                    add(&mut object, &$json_name, <$ty>::schema(), concat!($($text),*), &rules);
+                )*
+                object
+            }
+
             fn from_json(
                 text: &$life str,
             ) -> Result<Self, $crate::http::json::cursor::Unreadable> {
+                use $crate::http::json::schema::Name as _;
                 let mut request = Self::default();
                 $crate::http::json::cursor::Cursor::walk(text, &mut |name, cursor| {
                     match name {
-                        $($json_name => {
+                        $(_ if name == $json_name.name() => {
                             request.$field = $crate::http::json::read::FromJson::take(cursor)?;
-                            let prefix = concat!($json_name, ".");
-                            request.$field.move_unknown(&mut request.unknown, prefix);
+                            request.$field.move_unknown(&mut request.unknown, $json_name.name());
                         })*
                         _ => {
                             cursor.value()?;
-                            request.unknown.add(name, [$($json_name),*]);
+                            request.unknown.add(name, [$($json_name.name()),*]);
                         }
                     }
                     Ok(())
@@ -117,6 +138,10 @@ impl<'a, T: FromJson<'a>> FromJson<'a> for Option<T> {
 }
 
 impl FromJson<'_> for String {
+    fn schema() -> Json {
+        json!({"type": "string"})
+    }
+
     fn from_json(text: &str) -> Result<Self, Unreadable> {
         match text.as_bytes().first() {
             Some(b'"') => unescape(text),
@@ -170,6 +195,10 @@ fn without_surrogates(bytes: &[u8]) -> String {
 }
 
 impl FromJson<'_> for i64 {
+    fn schema() -> Json {
+        json!({"type": "integer", "format": "int64"})
+    }
+
     fn from_json(text: &str) -> Result<Self, Unreadable> {
         let digits = match text.as_bytes().first() {
             Some(b'"') => return unescape(text)?.trim().parse().map_err(|_| Unreadable),
@@ -187,12 +216,20 @@ impl FromJson<'_> for i64 {
 }
 
 impl FromJson<'_> for i32 {
+    fn schema() -> Json {
+        json!({"type": "integer", "format": "int32"})
+    }
+
     fn from_json(text: &str) -> Result<Self, Unreadable> {
         i64::from_json(text).and_then(|wide| i32::try_from(wide).map_err(|_| Unreadable))
     }
 }
 
 impl FromJson<'_> for bool {
+    fn schema() -> Json {
+        json!({"type": "boolean"})
+    }
+
     fn from_json(text: &str) -> Result<Self, Unreadable> {
         match text {
             "true" => Ok(true),
@@ -208,6 +245,10 @@ impl FromJson<'_> for bool {
 }
 
 impl<'a, T: FromJson<'a>> FromJson<'a> for Vec<T> {
+    fn schema() -> Json {
+        json!({"type": "array", "items": T::schema()})
+    }
+
     fn from_json(text: &'a str) -> Result<Self, Unreadable> {
         struct Elements<T>(std::marker::PhantomData<T>);
 
@@ -248,6 +289,10 @@ pub(in crate::http) struct Variables<'a> {
 }
 
 impl<'a> FromJson<'a> for Variables<'a> {
+    fn schema() -> Json {
+        json!({"type": "object", "additionalProperties": true})
+    }
+
     fn from_json(text: &'a str) -> Result<Self, Unreadable> {
         if text.starts_with('{') { Ok(Self { text, converted: None }) } else { Err(Unreadable) }
     }

@@ -41,7 +41,10 @@ impl Unknown {
     /// Takes over those of a nested value, whose path is `prefix`.
     pub(in crate::http) fn take_from(&mut self, nested: &mut Self, prefix: &str) {
         for mut field in nested.0.drain(..).take(FIELDS_MAX - self.0.len()) {
-            field.path.insert_str(0, prefix);
+            if !prefix.is_empty() {
+                field.path.insert(0, '.');
+                field.path.insert_str(0, prefix);
+            }
             self.0.push(field);
         }
     }

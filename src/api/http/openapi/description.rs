@@ -1,6 +1,8 @@
 //! What a row of the table of endpoints adds for the OpenAPI document. `paths` derives the rest.
 
-/// The words and schema names of one operation. Names refer to `components.json`.
+use serde_json::Value as Json;
+
+/// The words and schema names of one operation.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::http) struct Description {
     pub(super) id: &'static str,
@@ -9,6 +11,7 @@ pub(in crate::http) struct Description {
     pub(super) tag: Option<&'static str>,
     pub(super) query: &'static [&'static str],
     pub(super) request: Option<&'static str>,
+    pub(super) request_schema: Option<fn() -> Json>,
     pub(super) response: Option<&'static str>,
     pub(super) outcome: Option<&'static str>,
 }
@@ -22,6 +25,7 @@ pub(in crate::http) const fn doc(id: &'static str, summary: &'static str) -> Des
         tag: None,
         query: &[],
         request: None,
+        request_schema: None,
         response: None,
         outcome: None,
     }
@@ -46,6 +50,11 @@ impl Description {
     /// Names the schema of the request body.
     pub(in crate::http) const fn takes(self, schema: &'static str) -> Self {
         Self { request: Some(schema), ..self }
+    }
+
+    /// Names the schema of the request body, and derives it from the type that parses it.
+    pub(in crate::http) const fn reads(self, name: &'static str, schema: fn() -> Json) -> Self {
+        Self { request_schema: Some(schema), ..self.takes(name) }
     }
 
     /// Names the schema of the response body.

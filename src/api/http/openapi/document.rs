@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use bytes::Bytes;
 use serde_json::{Value as Json, json};
 
+use super::super::endpoint::{Action, Endpoint};
 use super::super::v2::ENDPOINTS;
 use super::paths::paths;
 use beegate_config::BasePath;
@@ -21,11 +22,26 @@ pub(in crate::http) fn at(base_path: BasePath) -> Document {
     LazyLock::new(Box::new(move || generate(base_path.as_ref()).to_string().into()))
 }
 
+fn add_schemas(endpoint: &Endpoint, schemas: &mut Json) {
+    let Some(description) = &endpoint.description else { return };
+    if let Some((name, schema)) = description.request.zip(description.request_schema) {
+        schemas[name] = schema();
+    }
+    if let Action::Plain(plain) = endpoint.action {
+        let request = description.request.map(|name| (name, plain.fields));
+        let response = description.response.zip(plain.response.map(|(_, fields)| fields));
+        for (name, fields) in request.into_iter().chain(response) {
+            schemas[name] = plain.schema(fields);
+        }
+    }
+}
+
 pub(super) fn generate(base_path: &str) -> Json {
     let mut components: Json = serde_json::from_str(COMPONENTS).expect("the tests parse this file");
     for (name, derived) in [
         ("JobTypes", schema::<tree::JobTypes>()),
         ("JobTypeStatuses", schema::<Items<tree::JobTypeStatus>>()),
+        ("Markdown", schema::<plans::Markdown>()),
         ("TreeOptions", schema::<plans::TreeOptions>()),
         ("Tree", schema::<tree::Tree>()),
         ("MigrationOptions", schema::<plans::MigrationOptions>()),
@@ -37,6 +53,7 @@ pub(super) fn generate(base_path: &str) -> Json {
     ] {
         components["schemas"][name] = derived;
     }
+    ENDPOINTS.iter().for_each(|endpoint| add_schemas(endpoint, &mut components["schemas"]));
     json!({
         "openapi": "3.0.3",
         "info": {

@@ -1,7 +1,7 @@
 //! The OpenAPI document of the endpoints that beegate serves itself.
 //!
-//! Its paths are derived from the table of endpoints. The schemas, query parameters and error
-//! responses that they name are in `components.json`.
+//! Its paths and JSON requests are derived from the table of endpoints. `components.json` has the
+//! query parameters, the forms, and the responses that are written without a type.
 
 pub(super) mod description;
 pub(super) mod document;

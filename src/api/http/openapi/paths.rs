@@ -7,6 +7,10 @@ use super::super::endpoint::{Action, Body, DocumentAction, Endpoint, OCTETS};
 use super::super::plain::Plain;
 use super::super::request::media::{JSON, NUMBER_KEYS, PLAIN, STRING_KEYS};
 use super::description::Description;
+use crate::call::CallKind;
+
+/// The error statuses of a request that is refused before it reaches its endpoint.
+const ADMISSION_ERRORS: [u16; 3] = [401, 403, 503];
 
 /// The error statuses of an endpoint that sends a command.
 const COMMAND_ERRORS: &[u16] =
@@ -31,6 +35,12 @@ fn operation(endpoint: &Endpoint, description: &Description, components: &Json) 
         "tags": [description.tag.or_else(|| endpoint.path.split('/').nth(2))],
         "responses": responses(endpoint, description),
     });
+    if let CallKind::Command(kind) = endpoint.kind()
+        && let Some(since) = kind.since().filter(|_| endpoint.after_8_6)
+    {
+        let summary = description.summary.trim_end_matches('.');
+        operation["summary"] = format!("{summary} ({since}).").into();
+    }
     if let Some(details) = description.details {
         operation["description"] = details.into();
     }
@@ -99,7 +109,7 @@ fn json_types(endpoint: &Endpoint) -> &'static [&'static str] {
 
 fn responses(endpoint: &Endpoint, description: &Description) -> Json {
     let mut responses = Map::new();
-    for status in error_statuses(endpoint) {
+    for status in error_statuses(endpoint).iter().chain(&ADMISSION_ERRORS) {
         responses.insert(status.to_string(), reference("responses", &status.to_string()));
     }
     let Some(status) = success_status(endpoint, description) else { return responses.into() };

@@ -8,8 +8,8 @@ use super::super::internal::Api;
 use super::super::problem::Problem;
 
 /// The error statuses of a forwarded operation.
-const ERRORS: [&str; 12] =
-    ["400", "403", "404", "405", "408", "409", "413", "429", "500", "502", "503", "504"];
+const ERRORS: [&str; 13] =
+    ["400", "401", "403", "404", "405", "408", "409", "413", "429", "500", "502", "503", "504"];
 
 /// The OpenAPI document of the gateway and its embedded broker.
 pub(in crate::http) async fn document(api: &Api<'_>) -> Result<Json, Problem> {

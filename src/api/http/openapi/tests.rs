@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 
 use actix_web::http::Method;
 use actix_web::http::header::{self, HeaderMap, HeaderValue};
+use harness::openapi::{self, resolved};
 use serde_json::Value;
 
 use super::super::endpoint::{Action, Body, Endpoint};
@@ -16,13 +17,6 @@ use super::super::v2::ENDPOINTS;
 fn document() -> &'static Value {
     static DOCUMENT: LazyLock<Value> = LazyLock::new(|| super::document::generate(""));
     &DOCUMENT
-}
-
-/// Resolves a `$ref`; returns any other value unchanged.
-fn resolved<'a>(document: &'a Value, value: &'a Value) -> &'a Value {
-    let Some(reference) = value["$ref"].as_str() else { return value };
-    let found = document.pointer(reference.trim_start_matches('#'));
-    found.unwrap_or_else(|| panic!("{reference} does not resolve"))
 }
 
 fn operation<'a>(document: &'a Value, endpoint: &Endpoint) -> &'a Value {
@@ -82,49 +76,10 @@ fn every_reference_resolves() {
     check(document, document);
 }
 
-/// Fails unless every field of `value` is in the schema.
-fn check_fields(document: &Value, schema: &Value, value: &Value, at: &str) {
-    let schema = resolved(document, schema);
-    match value {
-        Value::Object(fields) => {
-            if schema["additionalProperties"] == true {
-                return;
-            }
-            for (name, value) in fields {
-                let field = &schema["properties"][name];
-                assert!(!field.is_null(), "{at}.{name} is not in the schema");
-                check_fields(document, field, value, &format!("{at}.{name}"));
-            }
-            for name in schema["required"].as_array().into_iter().flatten() {
-                let name = name.as_str().expect("a name");
-                assert!(fields.contains_key(name), "{at}.{name} is required");
-            }
-        }
-        Value::Array(items) => {
-            let each = items.iter().enumerate();
-            each.for_each(|(index, item)| {
-                check_fields(document, &schema["items"], item, &format!("{at}[{index}]"));
-            });
-        }
-        _ => assert!(schema["properties"].is_null(), "{at} is an object in the schema"),
-    }
-}
-
 /// Fails unless the document describes this response of an endpoint.
 pub(in crate::http) fn check_response(endpoint: &Endpoint, status: u64, body: &Value) {
-    let document = document();
-    let described = operation(document, endpoint);
-    let id = described["operationId"].as_str().expect("an operation");
-    let response = &described["responses"][status.to_string()];
-    assert!(!response.is_null(), "{id} has no response {status}");
-    let contents = resolved(document, response)["content"].as_object();
-    let contents = contents.unwrap_or_else(|| panic!("{id} has no body for {status}"));
-    let kind = match (body["timestamp"].is_string(), body["type"] == "about:blank") {
-        (false, true) => "application/problem+json",
-        _ => "application/json",
-    };
-    let schema = &contents.get(kind).unwrap_or_else(|| panic!("{id} {status} {kind}"))["schema"];
-    check_fields(document, schema, body, &format!("{id} {status}"));
+    let status = status.try_into().expect("a status");
+    openapi::check(document(), operation(document(), endpoint), status, &body.to_string());
 }
 
 fn headers(kind: &'static str) -> HeaderMap {
@@ -160,11 +115,8 @@ fn recorded_responses_are_described() {
             let status = step["expect"]["status"].as_u64().expect("a status");
             // beegate serves this path, but 8.6 did not.
             if !(found.endpoint.after_8_6 && status == 404) {
-                // The document does not describe authentication.
-                if status != 401 {
-                    check_response(found.endpoint, status, body);
-                    checked += 1;
-                }
+                check_response(found.endpoint, status, body);
+                checked += 1;
             }
         }
     }

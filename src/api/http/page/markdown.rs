@@ -3,22 +3,17 @@
 //! The result is not sanitised. The page copies only harmless elements from it.
 
 use pulldown_cmark::{Event, Options, Parser, html};
-use serde::Deserialize;
 
 use super::super::problem::Problem;
+use beegate_rest_model::plans::Markdown;
 
 /// Bounds the time that a conversion takes on a data thread.
 const BYTES_MAX: usize = 128 * 1024;
 
-#[derive(Deserialize)]
-struct Request {
-    markdown: String,
-}
-
 /// Converts the Markdown in a request body. The dialect is that of Camunda Forms: GitHub's, where
 /// every line break is kept.
 pub(in crate::http) fn to_html(body: &[u8]) -> Result<String, Problem> {
-    let Request { markdown } = serde_json::from_slice(body)
+    let Markdown { markdown } = serde_json::from_slice(body)
         .map_err(|error| Problem::bad_request(format!("Failed to read request: {error}")))?;
     if markdown.len() > BYTES_MAX {
         return Err(Problem::bad_request(format!("The text has more than {BYTES_MAX} bytes")));

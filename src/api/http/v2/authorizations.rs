@@ -6,18 +6,21 @@ use super::super::ids::IdRule;
 use super::super::input::{Input, constant};
 use super::super::json::{Object, request};
 use super::super::problem::{Problem, Violations};
+use crate::call::fields::RESOURCE_PROPERTY;
 use beegate_model::{Command, Key, PartitionId, Release, Reply, Route};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{Symbol, from_properties, property_bytes};
 
 request! {
     struct AuthorizationRequest<'a> {
-        owner_id: String = "ownerId";
-        owner_type: String = "ownerType";
+        owner_id: String = "ownerId", Required;
+        owner_type: String = "ownerType", Required;
+        /// `*` matches every resource. Exactly one of resourceId and resourcePropertyName is
+        /// required.
         resource_id: String = "resourceId";
-        resource_property_name: String = "resourcePropertyName";
-        resource_type: String = "resourceType";
-        permission_types: Vec<String> = "permissionTypes";
+        resource_property_name: String = RESOURCE_PROPERTY;
+        resource_type: String = "resourceType", Required;
+        permission_types: Vec<String> = "permissionTypes", Required;
     }
 }
 
@@ -119,7 +122,7 @@ fn write(input: &Input<'_>, mut properties: Vec<(&str, Bytes)>) -> Result<Comman
         ("permissionTypes", property_bytes(&permissions)),
     ]);
     let mut fields = input.versioned();
-    fields.string("resourcePropertyName", Release::V8_9, property_name);
+    fields.string(&RESOURCE_PROPERTY, property_name);
     input.with(fields, input.raw(ROUTE, Key::NONE, from_properties(&properties)))
 }
 

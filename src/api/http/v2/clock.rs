@@ -9,7 +9,8 @@ use beegate_wire::record::ClockRecord;
 
 request! {
     struct PinRequest<'a> {
-        timestamp: i64 = "timestamp";
+        /// Milliseconds since the Unix epoch.
+        timestamp: i64 = "timestamp", Required, Min(0);
     }
 }
 

@@ -1,30 +1,36 @@
 //! `/v2/cluster-variables` (8.9). A path with a tenant addresses that tenant's variables.
 
+use serde_json::{Value as Json, json};
+
 use super::super::ids::IdRule;
 use super::super::input::{Input, constant};
 use super::super::json::{
     FromJson, Object, Unreadable, Variables, document, for_each_field, request,
 };
 use super::super::problem::{Problem, Violations};
-use beegate_model::{Command, Release, Reply, Route};
+use crate::call::fields::{METADATA, VARIABLE_KIND};
+use beegate_model::{Command, Reply, Route};
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::{JsonDialect, json_to_msgpack};
 use beegate_wire::record::{Binary, ClusterVariableRecord, Record as _, Symbol};
 
 const METADATA_ENTRIES_MAX: usize = 100;
 
+const KINDS: [&str; 2] = ["JSON", "SECRET_REFERENCE"];
+
 request! {
     struct WriteRequest<'a> {
-        name: String = "name";
-        value: RawJson<'a> = "value";
-        metadata: RawJson<'a> = "metadata";
-        kind: String = "kind";
+        name: String = "name", Required;
+        value: RawJson<'a> = "value", Required;
+        /// An object of up to 100 strings or numbers.
+        metadata: RawJson<'a> = METADATA;
+        kind: String = VARIABLE_KIND, OneOf(&KINDS);
     }
 }
 
 /// Any JSON value, not yet parsed.
 #[derive(Debug)]
-struct RawJson<'a>(&'a str);
+pub(super) struct RawJson<'a>(&'a str);
 
 impl<'a> FromJson<'a> for RawJson<'a> {
     fn from_json(json: &'a str) -> Result<Self, Unreadable> {
@@ -42,6 +48,13 @@ pub(super) fn update(input: &Input<'_>) -> Result<Command, Problem> {
     write(input, input.variable("name"), WriteRequest { kind: None, ..input.required()? })
 }
 
+pub(super) fn update_schema() -> Json {
+    let all = &WriteRequest::schema()["properties"];
+    let mut used = all.as_object().cloned().unwrap_or_default();
+    used.retain(|name, _| name != "name" && name != VARIABLE_KIND.name);
+    json!({"type": "object", "required": ["value"], "properties": used})
+}
+
 pub(super) fn delete(input: &Input<'_>) -> Result<Command, Problem> {
     let mut violations = Violations::default();
     let record = addressed(input, input.variable("name"), &mut violations);
@@ -55,6 +68,7 @@ fn addressed(input: &Input<'_>, name: &str, violations: &mut Violations) -> Clus
     IdRule::Pattern.check("name", name, input.id_pattern, violations);
     if !tenant.is_empty() {
         IdRule::Tenant.check("tenantId", tenant, input.id_pattern, violations);
+        input.caller.record_tenant(tenant);
     }
     ClusterVariableRecord {
         name: name.to_owned(),
@@ -72,16 +86,16 @@ fn write(input: &Input<'_>, name: &str, request: WriteRequest<'_>) -> Result<Com
         None => violations.missing("value"),
     }
     let mut fields = input.versioned();
-    let kind = request.kind.map(|kind| constant(kind, ["JSON", "SECRET_REFERENCE"]));
+    let kind = request.kind.map(|kind| constant(kind, KINDS));
     match kind.as_deref() {
         None | Some("JSON") => {}
-        Some("SECRET_REFERENCE") => fields.string("kind", Release::V8_10, kind),
+        Some("SECRET_REFERENCE") => fields.string(&VARIABLE_KIND, kind),
         Some(other) => violations.value("kind", other, "JSON or SECRET_REFERENCE"),
     }
     if let Some(RawJson(json)) = request.metadata {
         check_metadata(json, &mut violations)?;
         let metadata = document(Some(Variables::from_json(json)?))?;
-        fields.value("metadata", Release::V8_10, Some(metadata).filter(|it| !it.is_empty()));
+        fields.value(&METADATA, Some(metadata).filter(|it| !it.is_empty()));
     }
     violations.check()?;
     input.with(fields, input.unkeyed(Route::RoundRobin, &record))

@@ -10,7 +10,7 @@ use beegate_wire::record::{ConditionalEvaluationRecord, Record as _};
 request! {
     struct EvaluateRequest<'a> {
         process_definition_key: i64 = "processDefinitionKey" or -1;
-        variables: Variables<'a> = "variables";
+        variables: Variables<'a> = "variables", Required, NotEmpty;
         tenant_id: String = "tenantId";
     }
 }

@@ -9,9 +9,12 @@ use beegate_wire::record::{DecisionEvaluationRecord, EvaluatedDecision, MatchedR
 
 request! {
     struct EvaluateRequest<'a> {
+        /// Exactly one of the id and the key is required.
         decision_definition_id: String = "decisionDefinitionId";
+        /// Exactly one of the id and the key is required.
         decision_definition_key: i64 = "decisionDefinitionKey";
         variables: Variables<'a> = "variables";
+        /// Without multi-tenancy only `<default>`, which is also the default.
         tenant_id: String = "tenantId";
     }
 }

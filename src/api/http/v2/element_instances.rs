@@ -11,18 +11,19 @@ use beegate_wire::record::{
 
 request! {
     struct SetVariablesRequest<'a> {
-        variables: Variables<'a> = "variables";
+        variables: Variables<'a> = "variables", Required, NotEmpty;
+        /// Set the variables in this scope instead of propagating them.
         local: bool = "local" or false;
         operation_reference: i64 = "operationReference";
     }
 
     struct ActivateRequest<'a> {
-        elements: Vec<Element<'a>> = "elements" or Vec::new();
-        cancel_remaining_instances: bool = "cancelRemainingInstances";
+        elements: Vec<Element<'a>> = "elements" or Vec::new(), Required;
+        cancel_remaining_instances: bool = "cancelRemainingInstances" or false;
     }
 
     struct Element<'a> {
-        element_id: String = "elementId";
+        element_id: String = "elementId", Required;
         variables: Variables<'a> = "variables";
     }
 }

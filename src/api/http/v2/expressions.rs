@@ -3,15 +3,16 @@
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use beegate_model::{Command, Key, Release, Reply, Route};
+use crate::call::fields::SCOPE_KEY;
+use beegate_model::{Command, Key, Reply, Route};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{ExpressionRecord, Record as _};
 
 request! {
     struct EvaluateRequest<'a> {
-        expression: String = "expression" or String::new();
+        expression: String = "expression" or String::new(), Required;
         tenant_id: String = "tenantId";
-        scope_key: i64 = "scopeKey";
+        scope_key: i64 = SCOPE_KEY;
         variables: Variables<'a> = "variables";
     }
 }
@@ -34,7 +35,7 @@ pub(super) fn evaluate(input: &Input<'_>) -> Result<Command, Problem> {
     let variables = document(request.variables)?;
     let record = ExpressionRecord { expression, tenant_id, variables, ..Default::default() };
     let mut fields = input.versioned();
-    fields.value("scopeKey", Release::V8_10, request.scope_key);
+    fields.value(&SCOPE_KEY, request.scope_key);
     let route = request.scope_key.map_or(Route::RoundRobin, |key| Route::Key(Key(key)));
     input.with(fields, input.unkeyed(route, &record))
 }

@@ -1,21 +1,15 @@
 //! `/v2/incidents`.
 
 use super::super::input::Input;
-use super::super::json::request;
 use super::super::problem::{Problem, Violations};
+use super::process_instances::ChangeStateRequest;
 use beegate_model::Command;
 use beegate_wire::record::IncidentRecord;
 
-request! {
-    struct ResolveRequest<'a> {
-        operation_reference: i64 = "operationReference";
-    }
-}
-
 /// 8.6 ignores the body; from 8.8 on it may have an operation reference.
 pub(super) fn resolve(input: &Input<'_>) -> Result<Command, Problem> {
-    let request: ResolveRequest<'_> =
-        if input.emulate_8_6 { ResolveRequest::default() } else { input.optional()? };
+    let request: ChangeStateRequest<'_> =
+        if input.emulate_8_6 { ChangeStateRequest::default() } else { input.optional()? };
     let mut violations = Violations::default();
     violations.operation_reference(request.operation_reference);
     violations.check()?;

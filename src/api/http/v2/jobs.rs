@@ -3,10 +3,11 @@
 use super::super::input::{Input, constant};
 use super::super::json::{Array, Object, Style, Variables, document, object, request};
 use super::super::problem::{Problem, Violations};
+use crate::call::fields::{BUSINESS_ID, LEASE_TOKEN, PRIORITY, RESULT, TENANT_FILTER, WITH_LEASE};
 use crate::call::job::{Corrections, result_type};
 use crate::call::{UserTask, job_bytes};
 use beegate_actors::gateway::ActivatedJob;
-use beegate_model::{ActivateJobs, Command, Frontend, Release};
+use beegate_model::{ActivateJobs, Command, Frontend};
 use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{ActivateElement, JobRecord, JobResult};
@@ -14,29 +15,39 @@ use beegate_wire::record::{ActivateElement, JobRecord, JobResult};
 /// The usual size of a job's record without its variables and headers, in bytes.
 const JOB_FIELDS: usize = 400;
 
+const TENANT_FILTERS: [&str; 2] = ["PROVIDED", "ASSIGNED"];
+const RESULT_TYPES: [&str; 2] = ["userTask", "adHocSubProcess"];
+
 request! {
     struct ActivateRequest<'a> {
-        job_type: String = "type";
+        job_type: String = "type", Required, NotEmpty;
+        /// Name of the worker, for operators.
         worker: String = "worker";
-        timeout: i64 = "timeout";
-        max_jobs_to_activate: i32 = "maxJobsToActivate";
+        /// How long the jobs stay locked, in milliseconds.
+        timeout: i64 = "timeout", Required, Min(1);
+        max_jobs_to_activate: i32 = "maxJobsToActivate", Required, Min(1);
+        /// The variables to return; empty means all.
         fetch_variable: Vec<String> = "fetchVariable";
+        /// How long to wait for jobs, in milliseconds. 0 uses the gateway's default; a negative
+        /// number disables long polling.
         request_timeout: i64 = "requestTimeout";
         tenant_ids: Vec<String> = "tenantIds";
-        tenant_filter: String = "tenantFilter";
-        with_lease: bool = "withLease";
+        tenant_filter: String = TENANT_FILTER, OneOf(&TENANT_FILTERS);
+        /// Return a lease token with each job, which its completion must include.
+        with_lease: bool = WITH_LEASE;
     }
 
     struct CompleteRequest<'a> {
         variables: Variables<'a> = "variables";
-        result: ResultRequest<'a> = "result";
-        business_id: String = "businessId";
-        job_lease_token: String = "jobLeaseToken";
+        /// The decision of a task listener, or of an ad-hoc sub-process's worker.
+        result: ResultRequest<'a> = RESULT;
+        business_id: String = BUSINESS_ID;
+        job_lease_token: String = LEASE_TOKEN;
         lease_token: String = "leaseToken";
     }
 
     struct ResultRequest<'a> {
-        result_type: String = "type";
+        result_type: String = "type", OneOf(&RESULT_TYPES);
         denied: bool = "denied" or false;
         denied_reason: String = "deniedReason" or String::new();
         corrections: CorrectionsRequest<'a> = "corrections";
@@ -60,34 +71,38 @@ request! {
     }
 
     struct FailRequest<'a> {
-        retries: i32 = "retries";
+        /// Retries left; 0 raises an incident.
+        retries: i32 = "retries" or 0;
         error_message: String = "errorMessage";
-        retry_back_off: i64 = "retryBackOff";
+        /// Milliseconds until the job can be activated again.
+        retry_back_off: i64 = "retryBackOff" or 0;
         variables: Variables<'a> = "variables";
-        job_lease_token: String = "jobLeaseToken";
+        job_lease_token: String = LEASE_TOKEN;
         lease_token: String = "leaseToken";
     }
 
     struct ErrorRequest<'a> {
-        error_code: String = "errorCode";
+        error_code: String = "errorCode", Required, NotEmpty;
         error_message: String = "errorMessage";
         variables: Variables<'a> = "variables";
-        job_lease_token: String = "jobLeaseToken";
+        job_lease_token: String = LEASE_TOKEN;
         lease_token: String = "leaseToken";
     }
 
     struct UpdateRequest<'a> {
-        changeset: Changeset<'a> = "changeset";
+        /// At least one field is required.
+        changeset: Changeset<'a> = "changeset", Required;
         // Added to the API in 8.8, but brokers of 8.6 accept a reference with every command.
         operation_reference: i64 = "operationReference";
-        job_lease_token: String = "jobLeaseToken";
+        job_lease_token: String = LEASE_TOKEN;
         lease_token: String = "leaseToken";
     }
 
     struct Changeset<'a> {
         retries: i32 = "retries";
+        /// Milliseconds from now.
         timeout: i64 = "timeout";
-        priority: i32 = "priority";
+        priority: i32 = PRIORITY;
     }
 }
 
@@ -118,7 +133,7 @@ pub(in crate::http) fn activation(input: &Input<'_>) -> Result<ActivateJobs, Pro
         Some(_) => {}
     }
     let filter = request.tenant_filter.filter(|_| !input.emulate_8_6);
-    let filter = filter.map(|filter| constant(filter, ["PROVIDED", "ASSIGNED"]));
+    let filter = filter.map(|filter| constant(filter, TENANT_FILTERS));
     let assigned = filter.as_deref() == Some("ASSIGNED");
     if let Some(other) = filter.filter(|filter| !assigned && filter != "PROVIDED") {
         violations.value("tenantFilter", other, "PROVIDED or ASSIGNED");
@@ -232,7 +247,7 @@ pub(super) fn complete(input: &Input<'_>) -> Result<Command, Problem> {
     if let Some(result) = request.result.filter(|_| !input.emulate_8_6) {
         fields.job_result(&job_result(result)?);
     }
-    fields.business_id(Release::V8_10, request.business_id);
+    fields.business_id(&BUSINESS_ID, request.business_id);
     fields.lease_token(request.job_lease_token.or(request.lease_token));
     let record = JobRecord { variables: document(request.variables)?, ..JobRecord::default() };
     input.with(fields, input.keyed(&record))
@@ -241,7 +256,7 @@ pub(super) fn complete(input: &Input<'_>) -> Result<Command, Problem> {
 fn job_result(result: ResultRequest<'_>) -> Result<JobResult, Problem> {
     let mut violations = Violations::default();
     let name = result.result_type.as_deref();
-    if let Some(other) = name.filter(|name| !["userTask", "adHocSubProcess"].contains(name)) {
+    if let Some(other) = name.filter(|name| !RESULT_TYPES.contains(name)) {
         violations.value("result.type", other, "userTask or adHocSubProcess");
     }
     violations.check()?;
@@ -333,7 +348,7 @@ pub(super) fn update(input: &Input<'_>) -> Result<Command, Problem> {
     if priority.is_some() {
         record.changed_attributes.push("priority".to_owned());
     }
-    fields.value("priority", Release::V8_10, priority);
+    fields.value(&PRIORITY, priority);
     fields.lease_token(request.job_lease_token.or(request.lease_token));
     let command = input.with(fields, input.keyed(&record))?;
     Ok(Command { operation_reference, ..command })

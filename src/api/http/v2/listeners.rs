@@ -9,7 +9,7 @@ use beegate_model::CommandKind as Kind;
 
 /// The fields of a response. A creation has them from `id` on, an update from `type` on.
 const FIELDS: &[Field] = &[
-    required("source", Type::String),
+    optional("source", Type::String),
     required("id", Type::Id(Pattern)),
     required("type", Type::Id(Pattern)),
     optional("retries", Type::Number),

@@ -5,28 +5,33 @@ use bytes::Bytes;
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
-use beegate_model::{Command, Release, Reply, Route};
+use crate::call::fields::BUSINESS_ID;
+use beegate_model::{Command, Reply, Route};
 use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{MessageCorrelationRecord, MessageRecord, Record};
 
 request! {
     struct PublishRequest<'a> {
-        name: String = "name";
+        name: String = "name", Required, NotEmpty;
         correlation_key: String = "correlationKey" or String::new();
+        /// How long the message is buffered, in milliseconds.
         time_to_live: i64 = "timeToLive" or 0;
+        /// Only one message with this id is accepted while it is buffered.
         message_id: String = "messageId";
         variables: Variables<'a> = "variables";
+        /// Without multi-tenancy only `<default>`, which is also the default.
         tenant_id: String = "tenantId";
-        business_id: String = "businessId";
+        business_id: String = BUSINESS_ID;
     }
 
     struct CorrelateRequest<'a> {
-        name: String = "name";
+        name: String = "name", Required, NotEmpty;
         correlation_key: String = "correlationKey" or String::new();
         variables: Variables<'a> = "variables";
+        /// Without multi-tenancy only `<default>`, which is also the default.
         tenant_id: String = "tenantId";
-        business_id: String = "businessId";
+        business_id: String = BUSINESS_ID;
     }
 }
 
@@ -58,7 +63,7 @@ pub(super) fn publish(input: &Input<'_>) -> Result<Command, Problem> {
         ..MessageRecord::default()
     };
     let mut fields = input.versioned();
-    fields.business_id(Release::V8_10, request.business_id.filter(|id| !id.is_empty()));
+    fields.business_id(&BUSINESS_ID, request.business_id.filter(|id| !id.is_empty()));
     input.with(fields, input.unkeyed(route, &record))
 }
 
@@ -83,7 +88,7 @@ pub(super) fn correlate(input: &Input<'_>) -> Result<Command, Problem> {
         ..MessageCorrelationRecord::default()
     };
     let mut fields = input.versioned();
-    fields.business_id(Release::V8_10, request.business_id.filter(|id| !id.is_empty()));
+    fields.business_id(&BUSINESS_ID, request.business_id.filter(|id| !id.is_empty()));
     input.with(fields, input.unkeyed(route, &record))
 }
 

@@ -5,8 +5,11 @@ use std::time::Duration;
 use super::super::input::Input;
 use super::super::json::{Object, Variables, document, request};
 use super::super::problem::{Problem, Violations};
+use crate::call::fields::{
+    INSTANCE_BUSINESS_ID, MOVES, RUNTIME_INSTRUCTIONS, TAGS, TERMINATED_ELEMENT, VERSION_TAG,
+};
 use crate::call::{FieldError, business_id, created as created_instance, is_at_least, is_blank};
-use beegate_model::{Command, CommandKind, Release, Reply, Route, ValueType};
+use beegate_model::{Command, CommandKind, Reply, Route, ValueType};
 use beegate_request_log::{About, about};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{
@@ -17,32 +20,45 @@ use beegate_wire::record::{
     VariableInstruction,
 };
 
+const SCOPE_TYPES: [&str; 3] = ["direct", "inferred", "sourceParent"];
+
 request! {
     struct CreateRequest<'a> {
+        /// BPMN process id. Exactly one of the id and the key is required.
         process_definition_id: String = "processDefinitionId";
+        /// Exactly one of the id and the key is required.
         process_definition_key: i64 = "processDefinitionKey";
+        /// The version, for use with an id; -1 is the latest.
         process_definition_version: i32 = "processDefinitionVersion" or -1;
-        process_definition_version_tag: String = "processDefinitionVersionTag";
+        /// With an id: start the newest version with this tag (embedded broker only).
+        process_definition_version_tag: String = VERSION_TAG;
         variables: Variables<'a> = "variables";
+        /// Without multi-tenancy only `<default>`, which is also the default.
         tenant_id: String = "tenantId";
         operation_reference: i64 = "operationReference";
+        /// Elements to start at instead of the start event.
         start_instructions: Vec<Start<'a>> = "startInstructions" or Vec::new();
+        /// Respond when the instance has completed.
         await_completion: bool = "awaitCompletion" or false;
+        /// With awaitCompletion: the variables to return; empty means all.
         fetch_variables: Vec<String> = "fetchVariables";
         // 8.6 accepts it but ignores it.
+        /// With awaitCompletion: how long to wait, in milliseconds; 0 is the gateway's request
+        /// timeout.
         request_timeout: i64 = "requestTimeout";
-        runtime_instructions: Vec<Runtime<'a>> = "runtimeInstructions";
-        tags: Vec<String> = "tags";
-        business_id: String = "businessId";
+        runtime_instructions: Vec<Runtime<'a>> = RUNTIME_INSTRUCTIONS;
+        tags: Vec<String> = TAGS;
+        business_id: String = INSTANCE_BUSINESS_ID;
     }
 
     struct Runtime<'a> {
-        instruction_type: String = "type";
-        after_element_id: String = "afterElementId";
+        instruction_type: String = "type", OneOf(&["TERMINATE_PROCESS_INSTANCE"]);
+        after_element_id: String = "afterElementId", Required;
     }
 
     struct Start<'a> {
-        element_id: String = "elementId";
+        /// Element to start before.
+        element_id: String = "elementId", Required;
     }
 
     struct ChangeStateRequest<'a> {
@@ -50,58 +66,61 @@ request! {
     }
 
     struct AssignBusinessIdRequest<'a> {
-        business_id: String = "businessId";
+        business_id: String = "businessId", Required;
     }
 
     struct MigrateRequest<'a> {
-        target_process_definition_key: i64 = "targetProcessDefinitionKey";
-        mapping_instructions: Vec<Mapping<'a>> = "mappingInstructions";
+        target_process_definition_key: i64 = "targetProcessDefinitionKey", Required;
+        mapping_instructions: Vec<Mapping<'a>> = "mappingInstructions", Required, NotEmpty;
         operation_reference: i64 = "operationReference";
     }
 
     struct Mapping<'a> {
-        source_element_id: String = "sourceElementId";
-        target_element_id: String = "targetElementId";
+        source_element_id: String = "sourceElementId", Required, NotEmpty;
+        target_element_id: String = "targetElementId", Required, NotEmpty;
     }
 
     struct ModifyRequest<'a> {
         activate_instructions: Vec<Activate<'a>> = "activateInstructions" or Vec::new();
         terminate_instructions: Vec<Terminate<'a>> = "terminateInstructions" or Vec::new();
-        move_instructions: Vec<Move<'a>> = "moveInstructions";
+        move_instructions: Vec<Move<'a>> = MOVES;
         operation_reference: i64 = "operationReference";
     }
 
     struct Activate<'a> {
-        element_id: String = "elementId";
+        element_id: String = "elementId", Required, NotEmpty;
+        /// The instance of the enclosing element; -1 lets the broker choose.
         ancestor_element_instance_key: i64 = "ancestorElementInstanceKey" or -1;
         variable_instructions: Vec<SetVariables<'a>> = "variableInstructions" or Vec::new();
     }
 
     struct SetVariables<'a> {
-        variables: Variables<'a> = "variables";
+        variables: Variables<'a> = "variables", Required;
+        /// Element id of the scope; empty is the process.
         scope_id: String = "scopeId" or String::new();
     }
 
     struct Terminate<'a> {
+        /// Either this or the element id is required.
         element_instance_key: i64 = "elementInstanceKey";
-        element_id: String = "elementId";
+        element_id: String = TERMINATED_ELEMENT;
     }
 
     struct Move<'a> {
-        source: Source<'a> = "sourceElementInstruction";
-        target_element_id: String = "targetElementId";
+        source: Source<'a> = "sourceElementInstruction", Required;
+        target_element_id: String = "targetElementId", Required, NotEmpty;
         ancestor: Ancestor<'a> = "ancestorScopeInstruction";
         variable_instructions: Vec<SetVariables<'a>> = "variableInstructions";
     }
 
     struct Source<'a> {
-        source_type: String = "sourceType";
+        source_type: String = "sourceType", OneOf(&["byId", "byKey"]);
         source_element_id: String = "sourceElementId";
         source_element_instance_key: i64 = "sourceElementInstanceKey";
     }
 
     struct Ancestor<'a> {
-        scope_type: String = "ancestorScopeType";
+        scope_type: String = "ancestorScopeType", OneOf(&SCOPE_TYPES);
         ancestor_element_instance_key: i64 = "ancestorElementInstanceKey";
     }
 }
@@ -146,9 +165,9 @@ pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
     let mut fields = input.versioned();
     let runtime = request.runtime_instructions.filter(|_| !input.emulate_8_6).unwrap_or_default();
     let runtime = runtime.into_iter().map(runtime_instruction).collect::<Result<_, _>>()?;
-    fields.list("runtimeInstructions", Release::V8_8, runtime);
-    fields.list("tags", Release::V8_8, request.tags.unwrap_or_default());
-    fields.string("versionTag", Release::V8_10, tag);
+    fields.list(&RUNTIME_INSTRUCTIONS, runtime);
+    fields.list(&TAGS, request.tags.unwrap_or_default());
+    fields.string(&VERSION_TAG, tag);
     fields.business_id_of_creation(request.business_id);
     let command = input.with(fields, input.unkeyed(Route::RoundRobin, &record))?;
     let kind = if awaited { CommandKind::CreateProcessInstanceWithResult } else { command.kind };
@@ -297,20 +316,18 @@ pub(super) fn modify(input: &Input<'_>) -> Result<Command, Problem> {
     let mut fields = input.versioned();
     let moves = request.move_instructions.filter(|_| !input.emulate_8_6).unwrap_or_default();
     // Before their validation, because no correction would make older brokers support them.
-    if !moves.is_empty() && !is_at_least(input.cluster, Release::V8_9) {
-        return Err(
-            FieldError::Unsupported { field: "moveInstructions", since: Release::V8_9 }.into()
-        );
+    if !moves.is_empty() && !is_at_least(input.cluster, MOVES.since) {
+        return Err(FieldError::Unsupported { field: MOVES.name, since: MOVES.since }.into());
     }
     let moves = moves.into_iter().map(move_instruction);
-    fields.list("moveInstructions", Release::V8_9, moves.collect::<Result<_, _>>()?);
+    fields.list(&MOVES, moves.collect::<Result<_, _>>()?);
     if by_element {
         let terminate = terminate.iter().map(|one| TerminateByElement {
             element_instance_key: one.element_instance_key.unwrap_or(-1),
             element_id: one.element_id.clone().unwrap_or_default(),
         });
         let (field, all) = ("terminateInstructions.elementId", terminate.collect::<Vec<_>>());
-        fields.add(Some(field), Release::V8_9, "terminateInstructions", &all);
+        fields.add(&TERMINATED_ELEMENT, Some(field), &all);
     }
     let record = ProcessInstanceModificationRecord {
         process_instance_key: input.key.0,
@@ -360,7 +377,7 @@ fn move_instruction(request: Move<'_>) -> Result<MoveInstruction, Problem> {
         None | Some("byId" | "byKey") => {}
         Some(other) => violations.value("sourceType", other, "byId or byKey"),
     }
-    if let Some(other) = scope.filter(|it| !["direct", "inferred", "sourceParent"].contains(it)) {
+    if let Some(other) = scope.filter(|it| !SCOPE_TYPES.contains(it)) {
         violations.value("ancestorScopeType", other, "direct, inferred or sourceParent");
     }
     if request.target_element_id.as_deref().is_none_or(is_blank) {

@@ -8,7 +8,8 @@ use super::super::input::Input;
 use super::super::json::{Object, request};
 use super::super::plain::{Field, Plain, Target, Type, added, required};
 use super::super::problem::{Problem, Violations};
-use beegate_model::{Command, CommandKind, Key, Release, Reply};
+use crate::call::fields::DELETE_HISTORY;
+use beegate_model::{Command, CommandKind, Key, Reply};
 use beegate_wire::DecodeError;
 use beegate_wire::record::{
     FetchedResource, Record, ResourceDeletionRecord, from_properties, property_bytes,
@@ -17,7 +18,7 @@ use beegate_wire::record::{
 request! {
     struct DeleteRequest<'a> {
         operation_reference: i64 = "operationReference";
-        delete_history: bool = "deleteHistory";
+        delete_history: bool = DELETE_HISTORY;
     }
 }
 
@@ -45,7 +46,7 @@ pub(super) fn delete(input: &Input<'_>) -> Result<Command, Problem> {
     let record =
         ResourceDeletionRecord { resource_key: input.key.0, ..ResourceDeletionRecord::default() };
     let mut fields = input.versioned();
-    fields.flag("deleteHistory", Release::V8_9, request.delete_history);
+    fields.flag(&DELETE_HISTORY, request.delete_history);
     let command = input.with(fields, input.keyed(&record))?;
     Ok(Command { operation_reference: request.operation_reference, ..command })
 }

@@ -10,8 +10,9 @@ use beegate_wire::record::{Record, SignalRecord};
 
 request! {
     struct BroadcastRequest<'a> {
-        signal_name: String = "signalName";
+        signal_name: String = "signalName", Required;
         variables: Variables<'a> = "variables";
+        /// Without multi-tenancy only `<default>`, which is also the default.
         tenant_id: String = "tenantId";
     }
 }

@@ -13,22 +13,29 @@ request! {
     }
 
     struct AssignRequest<'a> {
-        assignee: String = "assignee";
-        allow_override: bool = "allowOverride";
+        assignee: String = "assignee", Required, NotEmpty;
+        /// Assign the task even if it already has an assignee.
+        allow_override: bool = "allowOverride" or true;
+        /// By default `assign`.
         action: String = "action";
     }
 
     struct UpdateRequest<'a> {
+        /// An action or at least one change is required.
         changeset: Changeset<'a> = "changeset";
         action: String = "action";
     }
 
     struct Changeset<'a> {
+        /// An empty list clears the candidates.
         candidate_groups: Vec<String> = "candidateGroups";
+        /// An empty list clears the candidates.
         candidate_users: Vec<String> = "candidateUsers";
+        /// Date and time with offset; an empty string clears it.
         due_date: String = "dueDate";
+        /// Date and time with offset; an empty string clears it.
         follow_up_date: String = "followUpDate";
-        priority: i32 = "priority";
+        priority: i32 = "priority", Min(0), Max(100);
     }
 }
 

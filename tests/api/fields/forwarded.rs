@@ -1,0 +1,112 @@
+//! The gateway's rules hold for the commands that it leaves to a cluster, which are never a job's.
+
+use beegate::config::{AuthenticationMode, Config};
+use harness::eventually;
+use harness::mock::{self, Response as Reply};
+use serde_json::{Value, json};
+
+use super::KEY;
+use super::cluster::Cluster;
+use super::table::Table;
+use super::unknown::transparent;
+use super::walk::fill;
+use crate::http::{Request, Response};
+use crate::setup::audited;
+
+/// The status by which the cluster's REST API shows that it got a request.
+const FORWARDED: u16 = 202;
+
+/// A newer cluster that authenticates callers. Each is `ann`, of tenant `a`.
+async fn protected(change: impl FnOnce(&mut Config)) -> Cluster {
+    let api = mock::serve(|request| match request.url.path() {
+        _ if !request.headers.contains_key("authorization") => Reply::new(401),
+        "/v2/authentication/me" => Reply::new(200)
+            .set_body_json(json!({"username": "ann", "tenants": [{"tenantId": "a"}]})),
+        _ => Reply::new(FORWARDED),
+    });
+    let configure = |config: &mut Config| {
+        (config.rest.reads_from, config.multi_tenancy.open) = (vec![api], false);
+        config.authentication.mode = AuthenticationMode::Cluster;
+        change(config);
+    };
+    Cluster::start("8.99.0", configure).await
+}
+
+async fn send(cluster: &Cluster, route: &str, body: Value) -> Response {
+    let (method, path) = route.split_once(' ').expect("a route");
+    let request = Request::new(method, &fill(path).0).header("Authorization", "Basic YW5uOmFubg==");
+    request.json(&body.to_string()).send(cluster.frontends.rest).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_command_with_a_new_field_is_audited_and_only_those_of_jobs_stay() {
+    let log = tempfile::NamedTempFile::new().expect("a file");
+    let file = log.path().display().to_string();
+    let cluster = protected(|it| (it.audit_log.enabled, it.audit_log.file) = (true, file)).await;
+    let (table, document) = (Table::rest(), crate::openapi::document().await);
+    let mut sent = 0;
+    for (route, official) in table.operations() {
+        if super::request_schema(document, route).is_none() || route.contains("/documents") {
+            continue;
+        }
+        let mut body = table.sample(official["request"].as_str().expect("a body"), "", 0);
+        body["newField"] = json!(1);
+        let response = send(&cluster, route, body).await;
+        let is_of_job = route.contains("/v2/jobs/");
+        assert_eq!(response.status == FORWARDED, !is_of_job, "{route}: {response:?}");
+        assert_eq!(cluster.take_commands().is_empty(), !is_of_job, "{route}");
+        if route != "POST /v2/jobs/activation" {
+            sent += 1;
+            let entry = &audited(log.path(), "ann", sent).await[sent - 1];
+            assert_eq!(entry["key"].is_string(), route.contains("Key}"), "{route}: {entry}");
+        }
+    }
+    assert!(sent > 35, "{sent}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_forwarded_command_meets_the_quota_of_its_tenant() {
+    let cluster = protected(|config| config.quotas.tenant.concurrency = 1).await;
+    cluster.received.lock().unwrap().idle = true;
+    let create = |body| send(&cluster, "POST /v2/process-instances", body);
+    let forwarded = async {
+        eventually("the first creation is open", || !cluster.take_commands().is_empty()).await;
+        create(json!({"processDefinitionId": "p", "tenantId": "a", "newField": 1})).await
+    };
+    let awaited = json!({"processDefinitionId": "p", "tenantId": "a", "awaitCompletion": true});
+    tokio::select! {
+        ended = create(awaited) => panic!("{ended:?}"),
+        response = forwarded => assert_eq!(response.status, 429, "{response:?}"),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_tenant_is_not_left_to_brokers_that_never_see_the_request() {
+    let cluster = protected(|_| ()).await;
+    for (tenant, status) in [("a", 200), ("b", 401), ("<default>", 401)] {
+        let body = json!({"jobTypes": ["t"], "tenantId": tenant});
+        assert_eq!(
+            send(&cluster, "POST /v2/job-types/status", body).await.status,
+            status,
+            "{tenant}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_session_cookie_does_not_forward_the_calls_of_a_worker() {
+    let configure = |config: &mut Config| {
+        transparent(config);
+        config.rest.forward_paths = vec!["/operate".to_owned().try_into().expect("a path")];
+    };
+    let cluster = Cluster::start("8.10.0", configure).await;
+    let body = r#"{"type": "t", "timeout": 60000, "maxJobsToActivate": 1, "errorCode": "e"}"#;
+    for (method, path) in beegate::api::http::routes() {
+        if path.starts_with("/v2/jobs/{jobKey}") || path == "/v2/jobs/activation" {
+            let request = Request::new(method, &path.replace("{jobKey}", &KEY.to_string()));
+            let request = request.header("Cookie", "camunda-session=1").json(body);
+            assert!(request.send(cluster.frontends.rest).await.status < 300, "{path}");
+            assert_eq!(cluster.take_commands().is_empty(), method == "PATCH", "{path}");
+        }
+    }
+}
