@@ -56,7 +56,9 @@ fn walk(document: &Value, declared: &Value, value: &Value, is_open: bool) -> Res
     let is_open = is_open || schema["title"].is_string();
     let validate = |schema, value| walk(document, schema, value, is_open);
     let is_nullable = declared["nullable"] == true || schema["nullable"] == true;
-    if (value.is_null() && is_nullable) || schema["format"] == "binary" {
+    // Recordings have `{{name}}` in place of a value that varies.
+    let is_placeholder = value.as_str().is_some_and(|it| it.starts_with("{{"));
+    if (value.is_null() && is_nullable) || is_placeholder || schema["format"] == "binary" {
         return Ok(());
     }
     let kind = match value {
