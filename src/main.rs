@@ -73,6 +73,8 @@ fn serve(arguments: &Arguments, loaded: Loaded) -> ExitCode {
         warn(error);
         return ExitCode::from(tools::BAD_CONFIGURATION);
     }
+    logging::queue_panics();
+    let _flush = logging::FlushOnDrop;
     for warning in &loaded.warnings {
         log::warn!("event=configuration {warning}");
     }

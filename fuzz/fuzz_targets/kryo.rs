@@ -29,7 +29,7 @@ fuzz_target!(|bytes: &[u8]| {
         let payload = configuration::encode(topology.as_ref());
         assert_eq!(configuration::decode(&payload).as_ref(), Ok(&topology));
         if let Some(topology) = topology {
-            assert_eq!(topology.merge(&topology).as_ref(), Ok(&topology));
+            assert_eq!(topology.merge(&topology), topology);
             _ = (topology.partitions_count(), topology.correlation_partitions());
         }
     }

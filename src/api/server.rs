@@ -18,6 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tokio_util::task::TaskTracker;
 
+use super::descriptors::{self, Peer};
 use super::listeners;
 use beegate_actors::gateway::{Gateway, ServingThread};
 use beegate_model::event;
@@ -229,6 +230,13 @@ impl Accept {
     ) where
         S: ServiceFactory<TcpStream, Config = ()> + 'static,
     {
+        let peer = match self.port.threads {
+            Threads::Data(_) => Peer::Client,
+            Threads::Operators => Peer::Operator,
+        };
+        if !descriptors::admits(&stream, peer) {
+            return;
+        }
         // Deregister the socket, so that the serving thread can register it.
         let stream = match stream.into_std() {
             Ok(stream) => stream,

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use hashlink::LruCache;
-use http::Uri;
 use parking_lot::{Mutex, MutexGuard};
 use ring::digest;
 use tokio::sync::{mpsc, oneshot};
@@ -27,7 +26,7 @@ use super::core::tenants::{Freshness, Tenants};
 use super::identity::{Identity, StartError, union};
 use super::provider::{self, KeySource, Keys, Provider, TenantsRequest};
 use super::subject::SharedSubject;
-use beegate_config::{AuthenticationMode, Config, IdentityProvider};
+use beegate_config::{AuthenticationMode, Config, HttpUrl, IdentityProvider};
 use beegate_model::{Millis, event};
 use beegate_runtime::clock::{self, Clock, whole_millis};
 use beegate_tls::Egress;
@@ -198,13 +197,8 @@ fn key_source(config: &Config, oidc: bool) -> Result<KeySource, StartError> {
 
 fn address(key: &'static str, base: &str, path: &str) -> Result<String, StartError> {
     let url = format!("{}{path}", base.trim_end_matches('/'));
-    let parsed = url.parse::<Uri>().ok();
-    let usable =
-        |uri: &Uri| matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some();
-    parsed
-        .filter(usable)
-        .map(|_| url)
-        .ok_or_else(|| StartError::Address { key, value: base.into() })
+    url.parse::<HttpUrl>().map_err(|_| StartError::Address { key, value: base.into() })?;
+    Ok(url)
 }
 
 impl Tokens {

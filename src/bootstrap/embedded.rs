@@ -9,6 +9,7 @@ use beegate_actors::gateway::{Gateway, MemberOptions};
 use beegate_api::admin::{
     BrokerProblem, Components, EVENTS, Lifecycle, Observation, TestBroker, Time,
 };
+use beegate_api::command_path::CommandPath;
 use beegate_api::http::DocumentStore;
 use beegate_broker::{self as broker, BrokerError, BrokerHandle};
 use beegate_config::Config;
@@ -102,6 +103,7 @@ impl Embedded {
         let for_health = self.broker.controls();
         let for_schedule = self.broker.controls();
         let next_due = self.broker.next_due();
+        let export_loss = self.broker.export_loss();
         TestBroker {
             time: Box::new(move |change| {
                 let controls = for_time.clone();
@@ -127,7 +129,7 @@ impl Embedded {
             schedule: Box::new(move || (for_schedule.now(), next_due())),
             streams: Box::new(self.broker.job_streams()),
             problem: Box::new(move || {
-                let reason = for_health.problem()?;
+                let reason = for_health.problem().or_else(&export_loss)?;
                 Some(BrokerProblem { reason, is_outage: for_health.refuses_all() })
             }),
         }
@@ -173,7 +175,7 @@ impl Embedded {
     }
 }
 
-/// Waits until the gateway knows the embedded broker's partitions, so that no request finds none.
+/// Waits until the gateway reaches the embedded broker's partitions, so that it starts ready.
 async fn wait_for_leaders(gateway: &Gateway, partitions: u16) {
     let changed = Arc::new(tokio::sync::Notify::new());
     let notifier = Arc::clone(&changed);
@@ -186,6 +188,9 @@ async fn wait_for_leaders(gateway: &Gateway, partitions: u16) {
     let known = async {
         while !is_known() {
             changed.notified().await;
+        }
+        while !CommandPath::of(gateway).is_open {
+            tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
     if tokio::time::timeout(LEADERS_TIMEOUT, known).await.is_err() {

@@ -102,11 +102,9 @@ fn join(errors: &[TlsError]) -> String {
 /// [`RunError`]. Everything that was started is stopped again.
 pub fn run(live: &LiveConfig, dev: Option<&DevArguments>) -> Result<(), RunError> {
     let started = Instant::now();
-    // The soft limit is often 1,024, far below `limits.connections`. A JVM raises it too.
-    if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {
-        event!(Warn, "file_limit_not_raised", cause = quoted(error));
-    }
+    let _flush = beegate_logging::FlushOnDrop;
     let mut config = Config::clone(&live.config());
+    fit_to_file_limit(&mut config.limits);
     tls::check(&config).map_err(RunError::Tls)?;
     let mut embedded = Embedded::start(&mut config, dev)?;
     let result = actix_rt::System::new().block_on(serve(&config, live, embedded.as_mut(), started));
@@ -117,6 +115,18 @@ pub fn run(live: &LiveConfig, dev: Option<&DevArguments>) -> Result<(), RunError
     }
     event!(Info, "stopped");
     result
+}
+
+fn fit_to_file_limit(limits: &mut config::Limits) {
+    // The soft limit is often 1,024, far below `limits.connections`. A JVM raises it too.
+    if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {
+        event!(Warn, "file_limit_not_raised", cause = quoted(error));
+    }
+    let sessions = beegate_api::descriptors::sessions_max();
+    if sessions < limits.sessions {
+        limits.sessions = sessions;
+        event!(Info, "sessions_limited", sessions, cause = quoted("the limit on open files"));
+    }
 }
 
 async fn serve(

@@ -70,6 +70,12 @@ impl BrokerHandle {
         status(&self.components)
     }
 
+    /// A closure that describes the records which exporters have skipped, if there are any.
+    pub fn export_loss(&self) -> impl Fn() -> Option<String> + Send + Sync + 'static {
+        let sinks = Arc::clone(&self.components.sinks);
+        move || sinks.exporters.loss()
+    }
+
     /// [`Self::observe`] as a closure that can outlive the borrow.
     pub fn observer(&self) -> impl Fn() -> serde_json::Value + Send + Sync + 'static {
         let components = self.components.clone();

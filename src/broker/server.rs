@@ -209,7 +209,7 @@ impl<P: Processor> Server<P> {
         };
         let internal_endpoint = endpoint(&sockets.internal_address);
         let messenger = Messenger::new(internal_endpoint, MessengerOptions::default());
-        let candidate = Candidate::new();
+        let candidate = Candidate::embedded_broker();
         let (partitions, inboxes): (_, Vec<Inbox>) =
             (1..=config.partitions).map(|id| Partition::new(PartitionId(id), limits)).unzip();
         let node = Node {

@@ -13,11 +13,13 @@ mod host;
 mod id_pattern;
 mod jvm;
 mod live;
+mod outgoing;
 mod print;
 mod reload;
 mod secret;
 mod sections;
 mod sources;
+mod url;
 mod validation;
 mod value;
 
@@ -29,6 +31,7 @@ pub use error::{ConfigError, Source};
 pub use id_pattern::IdPattern;
 pub use jvm::yaml::YamlError;
 pub use live::{LiveConfig, ReloadStats, Reloaded};
+pub use outgoing::{OutgoingProxies, USE_PROXY};
 pub use reload::Adopted;
 pub use secret::{NamedSecret, SecretUrl};
 pub use sections::abuse::Abuse;
@@ -62,8 +65,8 @@ pub use sections::workers::{Backlog, JobRule, Workers};
 pub use sources::encoding::decode;
 pub use sources::layers::{Layers, Loaded, Preset};
 pub use sources::loader::Loader;
-pub use sources::merge::USE_PROXY;
 pub use sources::ports::bind_error;
+pub use url::{HttpUrl, UrlError};
 pub use value::duration::parse as parse_duration;
 
 #[cfg(test)]

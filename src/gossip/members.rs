@@ -60,6 +60,8 @@ struct Tombstone {
 #[derive(Debug)]
 pub(super) struct Members {
     limits: Limits,
+    /// Whether the local member is a broker.
+    is_broker: bool,
     known: BTreeMap<MemberId, KnownMember>,
     dead: BTreeMap<MemberId, Tombstone>,
     /// The latest update of each member that has not been gossiped yet.
@@ -69,9 +71,10 @@ pub(super) struct Members {
 }
 
 impl Members {
-    pub(super) fn new(limits: Limits) -> Self {
+    pub(super) fn new(limits: Limits, own: &MemberId) -> Self {
         Self {
             limits,
+            is_broker: own.is_of_broker(),
             known: BTreeMap::new(),
             dead: BTreeMap::new(),
             queue: BTreeMap::new(),
@@ -98,6 +101,12 @@ impl Members {
 
     pub(super) fn address(&self, id: &MemberId) -> Option<&Address> {
         self.known.get(id).map(|known| &known.member.address)
+    }
+
+    /// Whether others may learn that we suspect this member or have given it up. A gateway cannot
+    /// tell a broker's failure from its own, and brokers that believed it would start elections.
+    pub(super) fn may_accuse(&self, id: &MemberId) -> bool {
+        self.is_broker || !id.is_of_broker()
     }
 
     /// Records direct contact with a member.
@@ -279,8 +288,10 @@ impl Members {
         Some(member)
     }
 
-    /// Suspects a member, unless its incarnation has increased since it was probed.
+    /// Suspects a member, unless its incarnation has increased since it was probed. Returns the
+    /// suspect if others may be told.
     pub(super) fn suspect(&mut self, now: Millis, id: &MemberId, probed: i64) -> Option<&Member> {
+        let may_accuse = self.may_accuse(id);
         let known = self.known.get_mut(id)?;
         if known.member.incarnation != probed || known.state() != MemberState::Alive {
             return None;
@@ -289,12 +300,14 @@ impl Members {
         known.suspect_since = Some(now);
         self.counters.suspicions += 1;
         self.events.push_back(Event::ReachabilityChanged(known.member.clone()));
+        if !may_accuse {
+            return None;
+        }
         self.queue.insert(id.clone(), known.member.clone());
         Some(&known.member)
     }
 
-    /// Removes members that were suspect for longer than `timeout`, and queues their deaths for
-    /// gossip.
+    /// Removes members that were suspect for longer than `timeout`.
     pub(super) fn expire(&mut self, now: Millis, timeout: Millis, tombstone_ttl: Millis) {
         let overdue =
             |known: &&KnownMember| known.suspect_since.is_some_and(|since| now - since > timeout);
@@ -303,7 +316,9 @@ impl Members {
         for id in ids {
             if let Some(member) = self.remove_dead(now, &id) {
                 self.counters.deaths += 1;
-                self.queue.insert(id, member);
+                if self.may_accuse(&id) {
+                    self.queue.insert(id, member);
+                }
             }
         }
         self.dead.retain(|_, tombstone| now - tombstone.since <= tombstone_ttl);

@@ -67,7 +67,7 @@ impl Swim {
             original: None,
         };
         Self {
-            members: Members::new(config.limits.clone()),
+            members: Members::new(config.limits.clone(), &own.id),
             rng,
             own,
             own_changed: false,
@@ -129,9 +129,9 @@ impl Swim {
         self.round.is_none().then(|| self.targets.due(self.next_probe, &self.members, &self.config))
     }
 
-    /// Whether there are updates to gossip and members to send them to.
+    /// Whether there are updates to gossip.
     fn has_updates(&self) -> bool {
-        self.own_changed || (!self.members.queue.is_empty() && self.members.len() > 0)
+        self.own_changed || !self.members.queue.is_empty()
     }
 
     /// Handles an input. The resulting actions are available from [`Swim::poll_output`].
@@ -198,6 +198,9 @@ impl Swim {
     /// layout than ours; the requester learns of those from gossip and from brokers.
     fn sync_members(&self) -> Vec<Member> {
         let others = self.members.iter().map(|known| &known.member);
+        let others = others.filter(|member| {
+            member.state == Some(MemberState::Alive) || self.members.may_accuse(&member.id)
+        });
         let others = others.filter(|member| member.has_layout_of(&self.own)).cloned();
         std::iter::once(self.own.clone()).chain(others).collect()
     }
@@ -493,6 +496,8 @@ impl Swim {
             self.members.events.push_back(Event::MetadataChanged(self.own.clone()));
         }
         if self.members.queue.is_empty() || self.members.len() == 0 {
+            // By the time that there is somebody to tell, these updates may be wrong.
+            self.members.queue.clear();
             return;
         }
         let fanout = self.config.gossip_fanout;

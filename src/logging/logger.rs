@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use crate::format::{self, SUPPRESSED};
 use crate::levels::{LevelError, Levels, level};
 use crate::limit::RateLimit;
+use crate::output::Queue;
 use beegate_config::{self as config, LogFormat};
 use beegate_model::event;
 use beegate_runtime::clock::{Clock, wall};
@@ -99,7 +100,7 @@ fn build(levels: &Levels, format: LogFormat) -> env_logger::Logger {
     let mut builder = levels.builder();
     builder
         .format(move |out, record| out.write_all(format::line(format, wall(), record).as_bytes()));
-    builder.build()
+    builder.target(env_logger::Target::Pipe(Box::new(Queue))).build()
 }
 
 impl Logger {

@@ -1,5 +1,6 @@
 //! The gateway's view of the cluster: an immutable snapshot that is republished on every change.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use serde::Serialize;
@@ -42,6 +43,10 @@ pub struct ClusterView {
     pub configuration: Option<ConfigurationView>,
     /// Partitions by id. One whose brokers have left remains while the configuration has it.
     pub partitions: Vec<PartitionView>,
+    /// Announced leaders that were unreachable or denied leading, and have not responded to a
+    /// command since. Such a leader is missing from its partition between attempts.
+    #[serde(skip)]
+    pub doubted_leaders: BTreeMap<PartitionId, BrokerId>,
     /// Brokers by id.
     pub brokers: Vec<BrokerView>,
     /// All members of the gossip cluster, this gateway included.
@@ -83,6 +88,7 @@ impl Default for ClusterView {
             configured_members: Vec::new(),
             configuration: None,
             partitions: Vec::new(),
+            doubted_leaders: BTreeMap::new(),
             brokers: Vec::new(),
             members: Vec::new(),
             index: ViewIndex::default(),
@@ -206,6 +212,12 @@ impl BrokerView {
 }
 
 impl ClusterView {
+    /// The broker that announces that it leads a partition, whether or not it can be reached.
+    #[must_use]
+    pub fn announced_leader(&self, id: PartitionId) -> Option<BrokerId> {
+        self.partition(id.0.into())?.leader.or_else(|| self.doubted_leaders.get(&id).copied())
+    }
+
     /// The leader with the lowest release, and a partition that it leads. A feature that it lacks
     /// is unavailable on at least that partition.
     #[must_use]

@@ -93,6 +93,12 @@ impl fmt::Display for BrokerId {
 pub struct MemberId(pub Arc<str>);
 
 impl MemberId {
+    /// Whether it has the form of a broker's id: `N`, or `zone_N` from 8.10 on.
+    #[must_use]
+    pub fn is_of_broker(&self) -> bool {
+        self.as_str().rsplit('_').next().is_some_and(|node| node.parse::<u32>().is_ok())
+    }
+
     /// Wraps a string.
     #[must_use]
     pub fn new(id: impl Into<Arc<str>>) -> Self {

@@ -95,7 +95,7 @@ impl Endpoint {
         let timeout = |_| DialError::Timeout { address: address.clone(), after };
         let dialed = tokio::time::timeout(after, self.dial_unlimited(address)).await;
         dialed.map_err(timeout).and_then(|dialed| dialed).inspect_err(|error| {
-            self.resolver().evict(address);
+            self.resolver().doubt(address);
             let keeps_closing =
                 matches!(error, DialError::Closed { .. }) && self.is_closed_again(began);
             if keeps_closing || matches!(error, DialError::Tls { .. }) {

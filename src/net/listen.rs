@@ -82,7 +82,7 @@ impl Listener {
     /// # Errors
     /// The host has no address, or the port is taken.
     pub async fn bind(host: &str, port: u16) -> io::Result<Self> {
-        let candidates = Resolver::default().resolve(&Address::new(host, port)).await?;
+        let candidates = Resolver::new(Arc::default()).resolve(&Address::new(host, port)).await?;
         Ok(Self { tcp: sockets::listen(&candidates).await?, helpers: Vec::new() })
     }
 

@@ -12,12 +12,14 @@ pub use simulated::*;
 #[cfg(not(feature = "simulation"))]
 mod system {
     use std::io::{self, ErrorKind};
-    use std::net::{Ipv6Addr, SocketAddr};
+    use std::net::{IpAddr, Ipv6Addr, SocketAddr};
     use std::time::Duration;
 
     use socket2::{SockRef, TcpKeepalive};
     pub use tokio::net::{TcpListener, TcpStream, UdpSocket};
     use tokio::runtime::Handle;
+
+    use beegate_runtime::dns::Names;
 
     /// Idle time before the kernel probes a silent peer.
     const TCP_KEEP_ALIVE: Duration = Duration::from_secs(60);
@@ -31,8 +33,8 @@ mod system {
     ///
     /// # Errors
     /// The lookup fails.
-    pub async fn lookup(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-        Ok(tokio::net::lookup_host((host, port)).await?.collect())
+    pub async fn lookup(names: &Names, host: &str) -> io::Result<Vec<IpAddr>> {
+        names.resolve(host).await
     }
 
     /// Listens on the first of these addresses that can be bound. As on the JVM, the IPv4 wildcard
@@ -134,13 +136,14 @@ mod simulated {
     pub use turmoil::net::{TcpStream, UdpSocket};
 
     use crate::transport::Transport;
+    use beegate_runtime::dns::Names;
 
     /// The address of a simulated host.
     ///
     /// # Errors
     /// There is no such host.
-    pub async fn lookup(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-        Ok(turmoil::net::lookup_host((host, port)).await?.collect())
+    pub async fn lookup(_: &Names, host: &str) -> io::Result<Vec<IpAddr>> {
+        Ok(turmoil::net::lookup_host((host, 0)).await?.map(|found| found.ip()).collect())
     }
 
     /// Listens on the port of the first of these addresses. A simulated host has one address, and

@@ -14,7 +14,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::CONTENT_TYPE;
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Uri};
 use http_body_util::Full;
 use rand::RngExt as _;
@@ -94,14 +94,16 @@ pub fn start(
     request_log: &Arc<RequestLog>,
     metrics: &beegate_metrics::Registry,
 ) -> Result<Exporter, StartError> {
-    let uri = address(settings.otlp_endpoint.expose())?;
+    let invalid = |_| StartError::Endpoint(settings.otlp_endpoint.clone());
+    let config::HttpUrl { uri, credentials } = settings.url().map_err(invalid)?;
     let pool = HttpClient::new(tls::client("tracing.otlp_endpoint", "")?, TIMEOUT);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (queue, entries) = mpsc::channel::<Traced>(QUEUE);
     let stop = CancellationToken::new();
     let counts = Arc::new(Counts::default());
     metrics.add(Arc::<Counts>::clone(&counts));
-    let (headers, resource) = (headers(settings)?, spans::resource(settings));
+    let (mut headers, resource) = (headers(settings)?, spans::resource(settings));
+    headers.extend(credentials.map(|basic| (AUTHORIZATION, basic)));
     let worker = Worker { pool, uri, headers, resource, counts, stopped: stop.clone() };
     let counts = Arc::clone(&worker.counts);
     let thread = std::thread::Builder::new()
@@ -130,14 +132,6 @@ impl Exporter {
     }
 }
 
-fn address(endpoint: &str) -> Result<Uri, StartError> {
-    let invalid = || StartError::Endpoint(endpoint.into());
-    let uri: Uri =
-        format!("{}/v1/traces", endpoint.trim_end_matches('/')).parse().map_err(|_| invalid())?;
-    let usable = matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some();
-    if usable { Ok(uri) } else { Err(invalid()) }
-}
-
 /// The headers of every request to the collector.
 fn headers(settings: &config::Tracing) -> Result<HeaderMap, StartError> {
     let header = |(name, value): (&str, String)| {
@@ -162,7 +156,19 @@ struct Worker {
 }
 
 impl Worker {
-    async fn run(self, mut entries: Receiver<Traced>) {
+    async fn run(self, entries: Receiver<Traced>) {
+        // A collector that hangs would otherwise delay the exit by one timeout for each batch.
+        let overdue = async {
+            self.stopped.cancelled().await;
+            tokio::time::sleep(TIMEOUT).await;
+        };
+        tokio::select! {
+            () = self.export(entries) => {}
+            () = overdue => event!(Warn, "spans_not_sent", cause = quoted("the gateway stops")),
+        }
+    }
+
+    async fn export(&self, mut entries: Receiver<Traced>) {
         while !self.stopped.is_cancelled() {
             let first = tokio::select! {
                 first = entries.recv() => first,
@@ -242,21 +248,6 @@ impl Worker {
         match self.pool.fetch(request, TIMEOUT, RESPONSE_MAX).await {
             Ok(response) => verdict(response.status(), response.headers(), response.body()),
             Err(reason) => Verdict::Retry { after: None, reason },
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_traces_path_is_appended() {
-        for endpoint in ["http://collector:4318", "http://collector:4318/"] {
-            assert_eq!(address(endpoint).unwrap(), "http://collector:4318/v1/traces");
-        }
-        for bad in ["collector:4318", "grpc://collector", "", "http://"] {
-            assert!(address(bad).is_err(), "{bad}");
         }
     }
 }

@@ -27,6 +27,7 @@ pub use call::{
 };
 pub use entry::{About, Client, Entry, Note, Operation, Status};
 pub use jobs::JobSpan;
+pub use lines::Lines;
 pub use payload::Payload;
 pub use render::{Value, iso_time, json_string, log_event, plain_text};
 pub use slow::SlowCalls;
@@ -150,12 +151,9 @@ impl Source for RequestLog {
         out.family(CALLS, Kind::Counter, "Finished client requests, over gRPC and REST.");
         out.sample(CALLS, &[], self.writers.sum(|writer| &writer.calls));
         const LOST: &str = "beegate_log_lines_lost_total";
-        out.family(
-            LOST,
-            Kind::Counter,
-            "Access or audit log lines dropped because the queue was full.",
-        );
-        for (name, lines) in self.sinks.logs() {
+        out.family(LOST, Kind::Counter, "Log lines dropped because the queue was full.");
+        let process = lines::STANDARD_ERROR.get().and_then(Option::as_ref);
+        for (name, lines) in self.sinks.logs().chain(process.map(|log| (lines::PROCESS, log))) {
             out.sample(LOST, &[("log", name)], lines.lost());
         }
     }

@@ -1,4 +1,4 @@
-//! A log file or standard output, written by a dedicated thread so that no call waits for a disk.
+//! A log file or a standard stream, written by a dedicated thread so that no call waits for a disk.
 //!
 //! Invariant: lines that do not fit into the queue are counted, and the count is logged.
 
@@ -6,9 +6,9 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, Sender, SyncSender, TryRecvError, channel, sync_channel};
+use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -22,6 +22,15 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How often to check whether the file has been rotated.
 const ROTATION_CHECK: Duration = Duration::from_secs(1);
+
+/// A pipe does not mix writes up to this size with those of another log.
+const BUFFER_BYTES: usize = 4096;
+
+/// The name of the process log.
+pub(super) const PROCESS: &str = "process";
+
+/// The writer of the process log, once it is started.
+pub(super) static STANDARD_ERROR: OnceLock<Option<Lines>> = OnceLock::new();
 
 enum Item {
     Line(String),
@@ -53,11 +62,18 @@ impl Lines {
         }
     }
 
+    /// The one writer to standard error; `None` if its thread cannot be started.
+    pub fn standard_error() -> Option<&'static Self> {
+        let start = || Self::to(PROCESS, Output::Other(Box::new(io::stderr()))).ok();
+        STANDARD_ERROR.get_or_init(start).as_ref()
+    }
+
     fn to(name: &'static str, out: Output) -> io::Result<Self> {
         let (queue, lines) = sync_channel(QUEUE);
         let lost = Arc::new(AtomicU64::new(0));
         let unreported = Arc::clone(&lost);
-        let write = move || write(name, &lines, &unreported, BufWriter::new(out), Instant::now());
+        let out = BufWriter::with_capacity(BUFFER_BYTES, out);
+        let write = move || write(name, &lines, &unreported, out, Instant::now());
         let thread = std::thread::Builder::new().name(format!("{name}-log")).spawn(write)?;
         Ok(Self { queue: Some(queue), lost, lost_total: AtomicU64::new(0), thread: Some(thread) })
     }
@@ -83,11 +99,21 @@ impl Lines {
 
     /// Waits up to two seconds for the queued lines to be written.
     pub fn flush(&self) {
-        let (ack, acked) = channel();
-        let queued = self.queue.as_ref().is_some_and(|q| q.try_send(Item::Flush(ack)).is_ok());
-        if !queued || acked.recv_timeout(FLUSH_TIMEOUT).is_err() {
+        if !self.flush_within(FLUSH_TIMEOUT) {
             event!(Warn, "log_not_flushed");
         }
+    }
+
+    /// Waits for the queued lines to be written, and returns whether that happened in time.
+    pub fn flush_within(&self, timeout: Duration) -> bool {
+        let (started, (ack, acked)) = (Instant::now(), channel());
+        while self.queue.as_ref().is_none_or(|q| q.try_send(Item::Flush(ack.clone())).is_err()) {
+            if started.elapsed() >= timeout {
+                return false;
+            }
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        acked.recv_timeout(timeout.saturating_sub(started.elapsed())).is_ok()
     }
 
     /// The number of lines dropped so far.
@@ -200,7 +226,10 @@ fn write(
             }
             next = lines.try_recv();
         };
-        if let Err(error) = written {
+        // The process log would fail again on the report of its own failure.
+        if let Err(error) = written
+            && name != PROCESS
+        {
             event!(Error, "log_not_written", log = name, cause = quoted(error));
         }
         // A receiver may have timed out in the meantime.

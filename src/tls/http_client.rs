@@ -4,7 +4,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::PROXY_AUTHORIZATION;
+use http::header::{AUTHORIZATION, PROXY_AUTHORIZATION};
 use http::{Request, Response, Uri};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
@@ -14,7 +14,9 @@ use rustls::ClientConfig;
 use tower::util::BoxCloneSyncService;
 use tower::{BoxError, service_fn};
 
-use crate::proxy::{Egress, Stream, is_plain, tcp_connector};
+use crate::proxy::{Egress, Stream, is_plain};
+use crate::tcp::tcp_connector;
+use beegate_config::HttpUrl;
 
 /// How long an idle connection stays open: less than common servers allow.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -50,8 +52,13 @@ impl HttpClient {
         Self { pool, egress }
     }
 
-    /// Sends a request. The caller limits the time and the size of the response.
+    /// Sends a request, with the credentials of its URL unless it has its own. The caller limits
+    /// the time and the size of the response.
     pub fn request(&self, mut request: Request<Full<Bytes>>) -> ResponseFuture {
+        if let Ok(HttpUrl { uri, credentials: Some(basic) }) = request.uri().clone().try_into() {
+            *request.uri_mut() = uri;
+            request.headers_mut().entry(AUTHORIZATION).or_insert(basic);
+        }
         // In a tunnel, this header would reach the server. The connector reports an invalid proxy.
         if is_plain(request.uri())
             && let Ok(Some(proxy)) = self.egress.proxy(request.uri())

@@ -19,6 +19,7 @@ mod principal;
 mod proxy;
 mod refused;
 mod server;
+mod tcp;
 mod trust;
 mod watch;
 
@@ -32,6 +33,7 @@ pub use principal::principal;
 pub use proxy::{Egress, connect};
 pub use refused::{Refused, refused};
 pub use server::{HANDSHAKE_TIMEOUT, ServerTls};
+pub use tcp::{TcpConnector, tcp_connector};
 pub use trust::client;
 pub use watch::TlsError;
 

@@ -13,20 +13,20 @@ use http::Uri;
 use http::uri::Scheme;
 use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper_util::client::legacy::connect::proxy::Tunnel;
-use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
+use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tower::{BoxError, ServiceExt as _};
 
-use beegate_config::USE_PROXY;
+use crate::tcp::{TcpConnector, tcp_connector};
+use beegate_config::OutgoingProxies;
 
-static PROXIES: LazyLock<Result<Matcher, String>> =
-    LazyLock::new(|| match std::env::var(USE_PROXY).unwrap_or_default().as_str() {
-        "true" => Ok(Matcher::from_env()),
-        "false" | "" => Ok(Matcher::builder().build()),
-        other => Err(format!("{USE_PROXY} must be true or false, not `{other}`")),
-    });
+static PROXIES: LazyLock<Result<Matcher, String>> = LazyLock::new(|| {
+    let proxies = OutgoingProxies::read(|name| std::env::var(name).ok());
+    let OutgoingProxies { http, https, exceptions } = proxies.map_err(|error| error.to_string())?;
+    Ok(Matcher::builder().http(http.expose()).https(https.expose()).no(exceptions).build())
+});
 
 /// How a client reaches its servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,17 +45,12 @@ impl Egress {
         if self == Self::Direct || is_local {
             return Ok(None);
         }
-        match PROXIES.as_ref().map_err(String::as_str)?.intercept(target) {
-            Some(proxy) if !is_plain(proxy.uri()) => {
-                Err(format!("the proxy {} is not an http:// URL", proxy.uri()).into())
-            }
-            proxy => Ok(proxy),
-        }
+        Ok(PROXIES.as_ref().map_err(String::as_str)?.intercept(target))
     }
 
     /// Opens a connection for HTTP/1.1. Plain requests go to the proxy itself, because many proxies
     /// allow tunnels only to port 443.
-    pub(crate) async fn open(self, tcp: HttpConnector, target: Uri) -> Result<Stream, BoxError> {
+    pub(crate) async fn open(self, tcp: TcpConnector, target: Uri) -> Result<Stream, BoxError> {
         let proxy = self.proxy(&target)?;
         let ends_at_proxy = proxy.is_some() && is_plain(&target);
         let socket = match proxy {
@@ -74,19 +69,12 @@ pub async fn connect(target: Uri) -> Result<TokioIo<TcpStream>, BoxError> {
     tunnel(tcp_connector(), Egress::Environment.proxy(&target)?, target).await
 }
 
-pub(crate) fn tcp_connector() -> HttpConnector {
-    let mut tcp = HttpConnector::new();
-    tcp.enforce_http(false);
-    tcp.set_nodelay(true);
-    tcp
-}
-
 pub(crate) fn is_plain(uri: &Uri) -> bool {
     uri.scheme() == Some(&Scheme::HTTP)
 }
 
 async fn tunnel(
-    tcp: HttpConnector,
+    tcp: TcpConnector,
     proxy: Option<Intercept>,
     target: Uri,
 ) -> Result<TokioIo<TcpStream>, BoxError> {

@@ -32,7 +32,7 @@ const CONNECTION_ADVICE: [(&str, &str); 6] = [
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CallError {
     #[error("`{0}` is not HOST:PORT or an http, https, grpc or grpcs URL")]
-    Address(String),
+    Address(beegate_config::SecretUrl),
     #[error("{0}")]
     Configuration(ConfigError),
     #[error("{file}: {cause}")]

@@ -66,14 +66,6 @@ pub enum ConfigurationError {
     /// The list of partitions ends within a number.
     #[error("cluster configuration has a broken list of partitions")]
     PartitionList,
-    /// The same version has different content.
-    #[error("cluster configuration conflicts with ours at member `{member}`, version {version}")]
-    Conflict {
-        /// The member.
-        member: String,
-        /// Its version in both.
-        version: i64,
-    },
 }
 
 /// The partitions that accept commands without a key.
@@ -190,27 +182,22 @@ fn default_group(mut grouped: GroupedConfiguration) -> Option<ClusterTopology> {
 
 impl ClusterTopology {
     /// The newer of two configurations, or their combination if both derive from the same version
-    /// (cluster-protocol §5.2).
-    pub fn merge(&self, other: &Self) -> Result<Self, ConfigurationError> {
+    /// (cluster-protocol §5.2). In 8.10 a member or a plan can change without a new version, so
+    /// `other`, which arrived later, wins a tie.
+    #[must_use]
+    pub fn merge(&self, other: &Self) -> Self {
         if self.version != other.version {
             let newer = if other.version > self.version { other } else { self };
-            return Ok(newer.clone());
+            return newer.clone();
         }
         let mut merged = self.clone();
         for (id, theirs) in &other.members {
-            match self.members.get(id) {
-                Some(ours) if ours.version > theirs.version || ours == theirs => {}
-                Some(ours) if ours.version == theirs.version => {
-                    return Err(ConfigurationError::Conflict {
-                        member: id.clone(),
-                        version: ours.version,
-                    });
-                }
-                _ => drop(merged.members.insert(id.clone(), theirs.clone())),
+            if self.members.get(id).is_none_or(|ours| ours.version <= theirs.version) {
+                merged.members.insert(id.clone(), theirs.clone());
             }
         }
         let plan_version = |plan: &Option<ClusterChangePlan>| plan.as_ref().map(|p| p.version);
-        if plan_version(&other.current_change) > plan_version(&self.current_change) {
+        if plan_version(&other.current_change) >= plan_version(&self.current_change) {
             merged.current_change.clone_from(&other.current_change);
         }
         let routing_version = |routing: &Option<RoutingState>| routing.as_ref().map(|r| r.version);
@@ -221,7 +208,7 @@ impl ClusterTopology {
             merged.cluster_id.clone_from(&other.cluster_id);
         }
         merged.incarnation = self.incarnation.max(other.incarnation);
-        Ok(merged)
+        merged
     }
 
     /// Number of brokers that belong to the cluster (cluster-protocol §5.1).

@@ -20,6 +20,7 @@ mod library;
 mod logging;
 mod metrics;
 mod mistakes;
+mod neighbours;
 mod page;
 mod pressure;
 mod processes;

@@ -103,7 +103,7 @@ fn secret_settings(server: &str) -> Vec<(&'static str, String)> {
         ("fleet.previous_secret", format!("{SECRET}-old")),
         ("broker.export_to", format!("opensearch:{base_url},{url}")),
         ("tracing.otlp_endpoint", base_url.clone()),
-        ("tracing.otlp_headers", format!("authorization={SECRET}")),
+        ("tracing.otlp_headers", format!("x-api-key={SECRET}")),
         ("authentication.issuer", base_url.clone()),
         ("authentication.issuer_backend_url", base_url.clone()),
         ("authentication.identity_base_url", base_url),

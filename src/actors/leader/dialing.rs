@@ -50,6 +50,7 @@ impl LeaderConnection {
                     ticket.queue(connected);
                     connection.send(ticket);
                 }
+                self.last_error = None;
                 self.state = State::Up(connection);
                 let soon = self.now();
                 self.arm_for(soon, context);
@@ -87,6 +88,7 @@ impl LeaderConnection {
         // The connection attempts probe the broker, so commands need not.
         self.partition.set_health(Some(Fault::Unreachable), true);
         self.partition.leader_lost(target, &error.to_string());
+        self.last_error = Some(error.to_string());
         self.state = State::BackingOff(error);
         let generation = self.generation;
         context.run_later(pause, move |this, context| {

@@ -101,6 +101,8 @@ pub struct LeaderConnection {
     retiring: Vec<Retiring>,
     /// Consecutive failed connection attempts.
     failures: u32,
+    /// The error of the last of them.
+    last_error: Option<String>,
     generation: u64,
     health_log: HealthLog,
     next_sweep: Option<Millis>,
@@ -159,6 +161,7 @@ impl LeaderConnection {
             pending: VecDeque::new(),
             retiring: Vec::new(),
             failures: 0,
+            last_error: None,
             generation: 0,
             health_log: HealthLog::default(),
             next_sweep: None,
@@ -235,8 +238,8 @@ impl LeaderConnection {
     /// Publishes the state of the connection.
     fn publish(&self) {
         let (state, error) = match &self.state {
-            State::Idle => (ConnectionState::NoLeader, None),
-            State::Dialing => (ConnectionState::Connecting, None),
+            State::Idle => (ConnectionState::NoLeader, self.last_error.clone()),
+            State::Dialing => (ConnectionState::Connecting, self.last_error.clone()),
             State::Up(_) => (ConnectionState::Connected, None),
             State::BackingOff(error) => (ConnectionState::BackingOff, Some(error.to_string())),
         };

@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use beegate_model::{BrokerId, Millis};
+use beegate_routing::Fault;
 
 /// The status of one connection to a partition's leader, or the sum over all data threads.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -89,6 +90,18 @@ impl LeaderStatus {
         self.connection
             .as_ref()
             .is_some_and(|connection| connection.state == ConnectionState::Connected)
+    }
+
+    /// Why the last attempt to connect failed, unless there is a connection.
+    #[must_use]
+    pub fn connection_error(&self) -> Option<&str> {
+        self.connection.as_ref()?.error.as_deref()
+    }
+
+    /// Since when nothing arrives on the connection, although responses are due.
+    #[must_use]
+    pub fn silent_since(&self) -> Option<Millis> {
+        self.ejected_since.filter(|_| self.health == Fault::Silent.name())
     }
 
     /// Adds the status of another thread's connection to the same leader. `connection` stays.

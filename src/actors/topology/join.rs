@@ -239,7 +239,14 @@ fn member_id(configured: &str) -> MemberId {
     if configured.is_empty() {
         return MemberId::new(format!("gateway-{:08x}", random::rng().random::<u32>()));
     }
-    MemberId::new(configured)
+    let id = MemberId::new(configured);
+    if !id.is_of_broker() {
+        return id;
+    }
+    let id = MemberId::new(format!("{configured}-gateway"));
+    let cause = "cluster.member_id has the form of a broker's id, and would evict that broker";
+    event!(Warn, "member_id_changed", id, cause = quoted(cause));
+    id
 }
 
 /// The host at which other members can reach us.
@@ -302,5 +309,11 @@ mod tests {
         assert_eq!(member_id("gateway").as_str(), "gateway");
         assert!(member_id("").as_str().starts_with("gateway-"));
         assert_ne!(member_id(""), member_id(""));
+    }
+
+    #[test]
+    fn a_gateway_never_has_the_id_of_a_broker() {
+        let ids = ["1", "eu-west_0", "gateway-1", "a_b"].map(|id| member_id(id).to_string());
+        assert_eq!(ids, ["1-gateway", "eu-west_0-gateway", "gateway-1", "a_b"]);
     }
 }

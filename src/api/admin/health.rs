@@ -9,6 +9,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::testing::BrokerProblem;
+use crate::command_path::{CommandPath, Isolation};
 use crate::lifecycle::Phase;
 use beegate_config::Monitoring;
 use beegate_model::{ClusterView, Millis, PartitionHealth, PartitionView};
@@ -111,6 +112,10 @@ pub(super) struct Health {
     leaders: Delayed,
     /// Whether it has ever known a leader and the cluster configuration.
     has_joined: bool,
+    path: CommandPath,
+    /// When `path` was read.
+    pub(super) path_at: Millis,
+    isolation: Isolation,
     /// The fraction of memory that must be free.
     memory_threshold: f64,
 }
@@ -172,7 +177,7 @@ fn plain(status: Status) -> Component {
 }
 
 fn any_leader(view: &ClusterView) -> bool {
-    view.partitions.iter().any(|partition| partition.leader.is_some())
+    view.partitions.iter().any(|partition| view.announced_leader(partition.id).is_some())
 }
 
 /// Health of the partition's leader; no leader counts as dead.
@@ -210,6 +215,9 @@ impl Health {
             brokers: Delayed::new(settings.brokers_max_downtime),
             leaders: Delayed::new(settings.leaders_max_downtime),
             has_joined: false,
+            path: CommandPath::default(),
+            path_at: Millis(0),
+            isolation: Isolation::None,
             memory_threshold: settings.memory_threshold,
         }
     }
@@ -221,9 +229,18 @@ impl Health {
         self.has_joined |= any_leader(view) && !view.awaits_configuration;
     }
 
+    /// Records the state of the connections to the leaders.
+    pub(super) fn observe_path(&mut self, now: Millis, view: &ClusterView, path: CommandPath) {
+        self.isolation = self.isolation.next(now, view, &path);
+        (self.path, self.path_at) = (path, now);
+    }
+
     /// The component with this name.
     pub(super) fn component(&self, name: &str, facts: &Facts<'_>) -> Option<Component> {
         Some(match name {
+            "clusterHealth" if !self.path.is_open && !facts.view.doubted_leaders.is_empty() => {
+                Component { status: Status::Down, ..cluster_health(facts.view) }
+            }
             "clusterHealth" => cluster_health(facts.view),
             "gatewayClusterAwareness" => plain(Status::of(!facts.view.brokers.is_empty())),
             "gatewayPartitionLeaderAwareness" => plain(Status::of(any_leader(facts.view))),
@@ -281,11 +298,12 @@ impl Health {
         })
     }
 
-    /// Like [`Health::ready`] until that was up once. After that the brokers do not matter: their
-    /// outage would take all gateways out of service, although these can hold commands and explain
-    /// failures. Likewise, it must have been able to check credentials once.
+    /// Like [`Health::ready`] until that was up once. After that an outage of the brokers does not
+    /// matter: it would take all gateways out of service, although these can hold commands and
+    /// explain failures. Likewise, it must have been able to check credentials once.
     pub(super) fn joined(&self, facts: &Facts<'_>) -> Report {
-        if !self.has_joined || !facts.has_job_rules {
+        let is_cut_off = !self.path.was_open || self.isolation == Isolation::CutOff;
+        if !self.has_joined || is_cut_off || !facts.has_job_rules {
             return self.ready(facts);
         }
         let report = self.report(&READINESS, facts);
@@ -305,6 +323,11 @@ impl Health {
             _ if report.status.is_ok() && !facts.has_job_rules => {
                 report.status = Status::Down;
                 Some("the fleet's job rules have not arrived yet".to_owned())
+            }
+            _ if report.status.is_ok() && !self.path.is_open => {
+                report.status = Status::Down;
+                let cause = self.path.error.as_deref().unwrap_or("no response");
+                Some(format!("no leader can be reached at its command port: {cause}"))
             }
             _ if report.status.is_ok() => None,
             Phase::Starting => Some("the gateway is starting".to_owned()),
@@ -326,7 +349,11 @@ impl Health {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use beegate_model::{BrokerId, BrokerView, PartitionId, PartitionRole, ReplicaView};
+    use beegate_config::Config;
+    use beegate_model::{
+        BrokerId, BrokerView, MemberId, MemberState, MemberView, PartitionId, PartitionRole,
+        ReplicaView,
+    };
 
     fn view(healths: &[Option<PartitionHealth>]) -> ClusterView {
         let ids = (1..).map(PartitionId);
@@ -352,6 +379,59 @@ mod tests {
                 replicas: ids.zip(healths).filter_map(replica).collect(),
             }],
             ..ClusterView::default()
+        }
+    }
+
+    fn path(is_open: bool) -> CommandPath {
+        CommandPath { is_open, was_open: true, error: Some("refused".to_owned()) }
+    }
+
+    fn connected() -> Health {
+        Health { path: path(true), ..Health::new(&Config::defaults().monitoring) }
+    }
+
+    /// Whether `/ready` and `/joined` succeed at `now`, if the leader last gossiped at `seen`. In
+    /// every other second, a leader that cannot be reached is missing from its partition.
+    fn probe(health: &mut Health, now: i64, seen: i64, path: CommandPath) -> (bool, bool) {
+        let is_missing = !path.is_open && now % 2 == 0;
+        let mut view = view(&[(!is_missing).then_some(PartitionHealth::Healthy)]);
+        view.doubted_leaders.insert(PartitionId(1), BrokerId(0));
+        view.members.push(MemberView {
+            id: MemberId::new("0"),
+            address: "a:2".to_owned(),
+            state: MemberState::Alive,
+            incarnation: 1,
+            version: None,
+            is_broker: true,
+            last_seen: Millis(seen * 1000),
+        });
+        let facts = facts(&view, now * 1000);
+        health.observe(facts.now, &view);
+        health.observe_path(facts.now, &view, path);
+        let ready = health.ready(&facts);
+        assert!(ready.reason.is_none_or(|it| it.ends_with("at its command port: refused")));
+        assert_eq!(health.overall(&facts).status, ready.status);
+        (ready.status.is_ok(), health.joined(&facts).status.is_ok())
+    }
+
+    #[test]
+    fn a_gateway_without_the_command_port_is_out_of_service_until_it_connects() {
+        let mut health = connected();
+        let never = CommandPath { was_open: false, ..path(false) };
+        assert_eq!(probe(&mut health, 0, 0, never), (false, false));
+        assert_eq!(probe(&mut health, 1, 1, path(true)), (true, true));
+        for now in 2..60 {
+            assert_eq!(probe(&mut health, now, now, path(false)), (false, now < 8), "{now}");
+        }
+        assert_eq!(probe(&mut health, 60, 60, path(true)), (true, true));
+    }
+
+    #[test]
+    fn it_stays_joined_while_the_leader_is_down_and_while_it_reconnects() {
+        let mut health = connected();
+        for now in 1..24 {
+            let seen = if now < 20 { 0 } else { now };
+            assert_eq!(probe(&mut health, now, seen, path(false)), (false, true), "{now}");
         }
     }
 
@@ -382,7 +462,7 @@ mod tests {
     #[test]
     fn without_brokers_it_is_ready_but_not_alive() {
         let nothing = ClusterView::default();
-        let mut health = Health::new(&beegate_config::Config::defaults().monitoring);
+        let mut health = connected();
         health.observe(Millis(0), &nothing);
         let facts = facts(&nothing, 0);
         let group = |name| health.group(name, &facts).expect("a group").status;
@@ -399,7 +479,7 @@ mod tests {
         let (nothing, leaderless) = (ClusterView::default(), view(&[None]));
         let healthy = view(&[Some(PartitionHealth::Healthy)]);
         let unconfigured = ClusterView { awaits_configuration: true, ..healthy.clone() };
-        let mut health = Health::new(&beegate_config::Config::defaults().monitoring);
+        let mut health = connected();
         let statuses = [&nothing, &leaderless, &unconfigured, &healthy, &nothing].map(|view| {
             health.observe(Millis(0), view);
             health.joined(&facts(view, 0)).status
@@ -417,7 +497,7 @@ mod tests {
     #[test]
     fn liveness_is_lost_only_after_the_downtime() {
         let (up, down) = (view(&[Some(PartitionHealth::Healthy)]), ClusterView::default());
-        let mut health = Health::new(&beegate_config::Config::defaults().monitoring);
+        let mut health = connected();
         assert_eq!(health.group("liveness", &facts(&up, 0)).expect("a group").status, Status::Down);
         health.observe(Millis(0), &up);
         health.observe(Millis(1000), &down);
@@ -434,7 +514,7 @@ mod tests {
     #[test]
     fn a_problem_of_the_embedded_broker_counts_at_once() {
         let view = view(&[Some(PartitionHealth::Healthy)]);
-        let mut health = Health::new(&beegate_config::Config::defaults().monitoring);
+        let mut health = connected();
         health.observe(Millis(0), &view);
         let report = |problem| json!(health.overall(&facts(&view, 0)).with(problem));
         assert_eq!(report(None)["status"], "UP");
@@ -447,7 +527,7 @@ mod tests {
     #[test]
     fn memory_and_phase_count() {
         let view = view(&[Some(PartitionHealth::Healthy)]);
-        let health = Health::new(&beegate_config::Config::defaults().monitoring);
+        let health = connected();
         let starved = Facts { memory_free: Some(0.01), ..facts(&view, 0) };
         let status = |facts: &Facts<'_>, name| health.component(name, facts).map(|c| c.status);
         assert_eq!(status(&starved, "livenessMemory"), Some(Status::Down));
@@ -457,8 +537,7 @@ mod tests {
     }
     #[test]
     fn not_ready_has_a_reason() {
-        let (empty, health) =
-            (ClusterView::default(), Health::new(&beegate_config::Config::defaults().monitoring));
+        let (empty, health) = (ClusterView::default(), connected());
         let because = |facts: &Facts<'_>| health.ready(facts).because.unwrap_or_default();
         let refused = vec!["zeebe-0:26502: connection refused".to_owned()];
         let lost = Facts { unreachable: refused, ..facts(&empty, 0) };

@@ -1,8 +1,8 @@
 //! The monitoring port: the JVM gateway's `/actuator` paths, and beegate's short ones.
 //!
 //! `/startup`, `/live` and `/health` respond like the JVM gateway's health groups and overall
-//! health. `/ready` is stricter than its readiness: at least one partition must have a leader.
-//! `/joined` requires that only once.
+//! health. `/ready` is stricter than its readiness: at least one leader must be reachable.
+//! `/joined` is the same, except during an outage of the brokers.
 
 use std::io;
 use std::sync::{Arc, Weak};
@@ -22,6 +22,7 @@ use super::testing::{self, Pending, TestBroker, Time};
 use super::{backlog, job_type, listing};
 use super::{clock, configprops, drain, gateway_metrics, job_streams, listen, management, process};
 use crate::call::topology::gateway_version;
+use crate::command_path::CommandPath;
 use crate::cross_origin::CrossOrigin;
 use crate::handshakes::HttpTls;
 use crate::http::{Listening, Miss};
@@ -30,6 +31,10 @@ use crate::proxies::Proxies;
 use beegate_actors::gateway::Gateway;
 use beegate_config::{BasePath, Config, LiveConfig, ProxyProtocol};
 use beegate_metrics::{Created, Exposition, text};
+use beegate_model::Millis;
+
+/// Reading the command path visits every actor, so not every change of the view does that.
+const PATH_INTERVAL: Millis = Millis(1_000);
 
 #[derive(Debug)]
 struct Monitoring {
@@ -125,11 +130,11 @@ pub fn serve_with(
         let watched = Weak::clone(&watched);
         operators.run(move || {
             if let Some(monitoring) = watched.upgrade() {
-                monitoring.observe();
+                monitoring.observe(PATH_INTERVAL);
             }
         });
     });
-    monitoring.observe();
+    monitoring.observe(Millis(0));
     Ok(listening)
 }
 
@@ -197,10 +202,14 @@ async fn loggers(
 }
 
 impl Monitoring {
-    fn observe(&self) {
-        let view = self.gateway.view();
+    /// Records the view, and the command path if the last record of that has this age.
+    fn observe(&self, path_age: Millis) {
+        let (view, now) = (self.gateway.view(), self.gateway.now());
         let mut health = self.health.lock();
-        health.observe(self.gateway.now(), &view);
+        health.observe(now, &view);
+        if now - health.path_at >= path_age {
+            health.observe_path(now, &view, CommandPath::of(&self.gateway));
+        }
     }
 
     /// The response, or `None` for an unknown path.
@@ -248,7 +257,7 @@ impl Monitoring {
         check: impl FnOnce(&Health, &Facts<'_>) -> Option<(StatusCode, String)>,
     ) -> Option<HttpResponse> {
         // Observe now, so that the response does not wait for the next view update.
-        self.observe();
+        self.observe(Millis(0));
         let view = self.gateway.view();
         let memory_free = process::resident_bytes().zip(process::memory_limit_bytes());
         let memory_free = memory_free.map(|(used, limit)| 1.0 - used as f64 / limit.max(1) as f64);

@@ -25,6 +25,7 @@ use super::transport::{ClientIo, ClientSocket};
 use super::xds::Xds;
 use crate::addresses::{Addresses, Counted};
 use crate::call::{Caller, Guard, NameLimit};
+use crate::descriptors::{self, Peer};
 use crate::fleet::Fleet;
 use crate::limits::flood::{Allowance, FloodWatch};
 use crate::listeners;
@@ -281,7 +282,8 @@ impl Acceptor {
     }
 
     fn admit(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr) {
-        let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() else {
+        let permit = Arc::clone(&self.permits).try_acquire_owned().ok();
+        let Some(permit) = permit.filter(|_| descriptors::admits(&stream, Peer::Client)) else {
             self.ended.ended(Reason::Full, peer);
             return;
         };

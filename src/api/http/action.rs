@@ -30,6 +30,7 @@ use super::v2;
 use crate::call::{
     self, Caller, IDEMPOTENCY_HEADERS, execute, execute_with_key, is_large, offload,
 };
+use crate::command_path::CommandPath;
 use crate::fleet::FleetQuery;
 use beegate_actors::gateway::{Gateway, JobDelivery, SessionHandle};
 use beegate_auth::Lease;
@@ -254,7 +255,9 @@ impl Call<'_> {
                 })
             }
             Action::Status => {
-                let healthy = v2::topology::any_healthy_leader(&self.gateway().view());
+                let view = self.gateway().view();
+                let healthy = v2::topology::any_healthy_leader(&view)
+                    && (view.doubted_leaders.is_empty() || CommandPath::of(self.gateway()).is_open);
                 let mut response = HttpResponse::NoContent();
                 // Balancers use it as the health check of the REST port.
                 if !healthy || self.frontend.lifecycle.is_leaving() {

@@ -86,8 +86,9 @@ impl Lease {
         Ok((identity, Self { cluster: Arc::clone(cluster), verified: Some(verified) }))
     }
 
-    /// Resolves when the access ends: the cluster rejects the credentials, cannot confirm them, or
-    /// resolves them differently. In the last case brokers would still apply the old groups.
+    /// Resolves when the access ends: the cluster rejects the credentials, cannot confirm them
+    /// twice in a row, or resolves them differently. In the last case brokers would still apply the
+    /// old groups.
     pub async fn revoked(self) -> Refusal {
         let Self { cluster, verified } = self;
         let Some(Verified { request, accepted, mut stale_at }) = verified else {
@@ -95,14 +96,18 @@ impl Lease {
             let secured = protection.wait_for(|found| *found == Some(Protection::Secured)).await;
             return secured.map_or(Refusal::ClusterUnavailable, |_| Refusal::NoAuthorization);
         };
+        let mut has_failed = false;
         loop {
             tokio::time::sleep(cluster.clock.until(stale_at).max(RECHECK_MIN)).await;
             let decision = cluster.decide(&request).await;
             match decision.result {
                 Ok(current) if current.identity == accepted.identity => {
-                    stale_at = decision.stale_at
+                    (stale_at, has_failed) = (decision.stale_at, false);
                 }
                 Ok(_) => return Refusal::Changed,
+                Err(refusal) if refusal.is_no_verdict() && !has_failed => {
+                    (stale_at, has_failed) = (cluster.clock.now() + cluster.retry_pause(), true);
+                }
                 Err(refusal) => return refusal,
             }
         }

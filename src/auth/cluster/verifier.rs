@@ -2,8 +2,8 @@
 //!
 //! Results are cached under a keyed digest of the credentials. Concurrent calls with the same
 //! credentials share one check. Checks queue fairly by address, so a client that tries many
-//! passwords delays only itself, and credentials that were accepted before have their own queue. An
-//! expired result is never used, not even during an outage.
+//! passwords delays only itself, and credentials that were accepted before have their own queue.
+//! While the cluster gives no verdict, an accepted token stays accepted until it expires.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -40,6 +40,10 @@ const QUEUED_MAX: usize = 1024;
 /// How long a refusal is cached. Short, because a new user reaches the cluster's secondary storage
 /// only after a delay.
 const REFUSAL_TTL: Millis = Millis(1_000);
+/// The pause after a check of accepted credentials that got no verdict.
+const RETRY: Millis = Millis(5_000);
+/// How long a call waits for a verdict if its token stays accepted without one.
+const RECHECK_WAIT: Duration = Duration::from_secs(1);
 
 type Digest = [u8; 32];
 
@@ -66,6 +70,8 @@ pub(super) struct Decision {
     pub(super) result: Result<Accepted, Refusal>,
     /// When it must be checked again, in monotonic time.
     pub(super) stale_at: Millis,
+    /// Whether it repeats an earlier acceptance, for lack of a verdict.
+    is_kept: bool,
 }
 
 /// A caller that the cluster accepts.
@@ -89,6 +95,7 @@ pub(crate) struct Cluster {
     multi_tenancy: bool,
     pub(super) embedded: bool,
     ttl: Millis,
+    keeps_tokens: bool,
     skew: Millis,
     /// How long a call waits for a decision, including the time in the queue.
     timeout: Duration,
@@ -161,6 +168,7 @@ impl Cluster {
                 true => Millis(0),
                 false => Millis(whole_millis(settings.cluster_cache)),
             },
+            keeps_tokens: settings.keep_tokens_in_outage,
             skew: Millis(whole_millis(settings.clock_skew)),
             timeout: settings.timeout.saturating_mul(attempts),
             clock: Clock::system(),
@@ -202,25 +210,50 @@ impl Cluster {
     /// Returns the cached decision, or waits for a check.
     pub(super) async fn decide(self: &Arc<Self>, request: &Arc<Request>) -> Decision {
         let (digest, now) = (self.digest(request), self.clock.now());
-        let refused = |refusal| Decision { result: Err(refusal), stale_at: now };
-        let mut pending = {
+        let (mut pending, wait) = {
             let mut state = self.state.lock();
             let accepted = state.accepted.get(&digest).cloned();
-            let cached = accepted.or_else(|| state.refused.get(&digest).cloned());
-            if let Some(decision) = cached.filter(|decision| now < decision.stale_at) {
-                return decision;
-            }
+            let wait = match accepted.or_else(|| state.refused.get(&digest).cloned()) {
+                Some(cached) if now < cached.stale_at => return cached,
+                Some(cached) if self.kept(&cached).is_some() => {
+                    let has_just_failed =
+                        cached.is_kept && now < cached.stale_at + self.timeout.into();
+                    if has_just_failed { Duration::ZERO } else { RECHECK_WAIT }
+                }
+                _ => self.timeout,
+            };
             match state.pending.get(&digest) {
-                Some(pending) => pending.subscribe(),
-                None => self.enqueue(&mut state, digest, request),
+                Some(pending) => (pending.subscribe(), wait),
+                None => (self.enqueue(&mut state, digest, request), wait),
             }
         };
-        match tokio::time::timeout(self.timeout, pending.wait_for(Option::is_some)).await {
-            Ok(Ok(decision)) => decision.clone().unwrap_or_else(|| refused(Refusal::Busy)),
+        let refusal = match tokio::time::timeout(wait, pending.wait_for(Option::is_some)).await {
+            Ok(Ok(checked)) => match &*checked {
+                Some(decision) => return decision.clone(),
+                None => Refusal::Busy,
+            },
             // It was evicted from the queue.
-            Ok(Err(_)) => refused(Refusal::Busy),
-            Err(_) => refused(Refusal::ClusterUnavailable),
-        }
+            Ok(Err(_)) => Refusal::Busy,
+            Err(_) => Refusal::ClusterUnavailable,
+        };
+        let kept = self.state.lock().accepted.get(&digest).and_then(|last| self.kept(last));
+        kept.unwrap_or(Decision { result: Err(refusal), stale_at: now, is_kept: false })
+    }
+
+    /// Extends the acceptance of a token that has not expired. A password has no expiry.
+    fn kept(&self, last: &Decision) -> Option<Decision> {
+        let left = last.result.as_ref().ok()?.identity.expires? - clock::wall();
+        let ttl = left.min(self.retry_pause());
+        let stale_at = self.clock.now() + ttl;
+        (self.keeps_tokens && ttl > Millis(0)).then(|| Decision {
+            stale_at,
+            is_kept: true,
+            ..last.clone()
+        })
+    }
+
+    pub(super) fn retry_pause(&self) -> Millis {
+        self.ttl.min(RETRY)
     }
 
     /// Whether the caller has a permission. The result is not cached.
@@ -284,9 +317,12 @@ impl Cluster {
                 }
                 Err(_) => self.ttl.min(REFUSAL_TTL),
             };
-            let decision = Decision { result, stale_at: started + ttl };
             let mut state = self.state.lock();
-            state.accepted.remove(&digest);
+            let last = state.accepted.remove(&digest);
+            let has_no_verdict = result.as_ref().is_err_and(Refusal::is_no_verdict);
+            let kept = last.filter(|_| has_no_verdict).and_then(|last| self.kept(&last));
+            let decision =
+                kept.unwrap_or(Decision { result, stale_at: started + ttl, is_kept: false });
             match decision.result {
                 Ok(_) => state.accepted.insert(digest, decision.clone()),
                 Err(_) => state.refused.insert(digest, decision.clone()),
@@ -297,11 +333,12 @@ impl Cluster {
         }
     }
 
-    /// Skips checks that no call waits for any more. `None` retires the worker.
+    /// Skips first checks that no call waits for any more. `None` retires the worker.
     fn next_check(&self, lane: Lane) -> Option<(Digest, Arc<Request>)> {
         let mut state = self.state.lock();
         while let Some((digest, request)) = state.lanes[lane as usize].queue.pop() {
-            if state.pending.get(&digest).is_some_and(|pending| !pending.is_closed()) {
+            let is_awaited = state.pending.get(&digest).is_some_and(|pending| !pending.is_closed());
+            if is_awaited || matches!(lane, Lane::Recheck) {
                 return Some((digest, request));
             }
             state.pending.remove(&digest);

@@ -70,6 +70,15 @@ pub enum Refusal {
 }
 
 impl Refusal {
+    /// Whether the cluster said nothing about the credentials. A proxy in front of a failed
+    /// cluster may respond to every request with 404 or 200.
+    pub(crate) fn is_no_verdict(&self) -> bool {
+        matches!(
+            self,
+            Self::ClusterUnavailable | Self::Busy | Self::NoUserEndpoint | Self::Unprotected
+        )
+    }
+
     /// All values of [`Refusal::reason`].
     pub const REASONS: [&'static str; 13] = [
         "missing",

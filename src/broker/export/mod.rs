@@ -174,6 +174,16 @@ impl Exporters {
         Some(format!("more than {limit} wait for the exporter `{name}`: {cause}"))
     }
 
+    /// Describes the first exporter that has skipped records.
+    #[must_use]
+    pub fn loss(&self) -> Option<String> {
+        self.0.iter().find_map(|Exporter { name, shared, .. }| {
+            let count = shared.skipped.load(Ordering::Relaxed);
+            (count > 0)
+                .then(|| format!("records that `{name}` cannot accept were skipped: {count}"))
+        })
+    }
+
     /// The state of each exporter, for the admin endpoint.
     #[must_use]
     pub fn status(&self) -> serde_json::Value {
@@ -181,6 +191,7 @@ impl Exporters {
             serde_json::json!({
                 "target": exporter.name,
                 "queued_records": exporter.shared.backlog.records(),
+                "skipped_records": exporter.shared.skipped.load(Ordering::Relaxed),
                 "failure": *exporter.shared.failure(),
             })
         };

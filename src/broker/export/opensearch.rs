@@ -95,6 +95,22 @@ struct Done {
     error: Value,
 }
 
+/// Whether a record's own values are at fault. Status 400 also stands for conditions that an
+/// operator can repair: a limit on shards or fields, a closed index, a strict or broken mapping.
+fn is_permanent(error: &Value) -> bool {
+    let with_causes = error.to_string();
+    match error["type"].as_str() {
+        Some("mapper_parsing_exception" | "document_parsing_exception") => {
+            let repairable = ["Limit of ", "the allowed limit", "to parse mapping"];
+            !repairable.iter().any(|text| with_causes.contains(text))
+        }
+        Some("illegal_argument_exception") => ["immense term", "cannot be changed from type"]
+            .iter()
+            .any(|text| with_causes.contains(text)),
+        _ => false,
+    }
+}
+
 /// The reasons for the records that were rejected permanently.
 ///
 /// # Errors
@@ -110,7 +126,7 @@ pub fn refused(response: &[u8]) -> Result<Vec<String>, String> {
         let reason = error["reason"].as_str().unwrap_or("no reason").replace('"', "'");
         match status {
             200..300 => {}
-            400 => refused.push(format!("{id}: {reason}")),
+            400 if is_permanent(&error) => refused.push(format!("{id}: {reason}")),
             _ => return Err(format!("status {status} for record {id}: {reason}")),
         }
     }

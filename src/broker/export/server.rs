@@ -9,7 +9,7 @@ use http_body_util::Full;
 
 use super::opensearch;
 use super::progress::Exported;
-use beegate_config::SecretUrl;
+use beegate_config::{HttpUrl, SecretUrl};
 use beegate_model::event;
 use beegate_tls::{self as tls, HttpClient};
 
@@ -31,6 +31,8 @@ pub struct Server {
     bulk: bool,
     /// The value types whose index template is installed.
     prepared: BTreeSet<String>,
+    /// Records that the server can never accept, since the worker last took this count.
+    pub skipped: u64,
 }
 
 impl Server {
@@ -41,10 +43,7 @@ impl Server {
         if !url.starts_with("http://") && !url.starts_with("https://") {
             return Err("it must start with file:, http:, https: or opensearch:".to_owned());
         }
-        let uri: http::Uri = url.parse().map_err(|error| format!("{error}"))?;
-        if uri.host().is_none_or(str::is_empty) {
-            return Err("it has no host".to_owned());
-        }
+        url.parse::<HttpUrl>().map_err(|error| format!("it {error}"))?;
         let tls = tls::client("broker.export_to", "").map_err(|error| error.to_string())?;
         let client = HttpClient::new(tls, TIMEOUT);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -55,6 +54,7 @@ impl Server {
             url: url.into(),
             bulk: bulk.is_some(),
             prepared: BTreeSet::new(),
+            skipped: 0,
         })
     }
 
@@ -74,6 +74,7 @@ impl Server {
             self.prepared.clear();
         }
         for cause in taken? {
+            self.skipped += 1;
             event!(Warn, "record_refused", to = self.url.origin(), cause = quoted(cause));
         }
         Ok(count)

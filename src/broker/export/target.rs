@@ -24,6 +24,11 @@ impl Target {
         }
     }
 
+    /// The number of records that were skipped since the last call.
+    pub fn take_skipped(&mut self) -> u64 {
+        if let Self::Server(server) = self { std::mem::take(&mut server.skipped) } else { 0 }
+    }
+
     /// Exports a prefix of these records and returns its length.
     pub fn export(&mut self, records: &[Exported]) -> Result<usize, String> {
         match self {

@@ -127,7 +127,7 @@ fn opensearch_gets_a_template_first_and_again_after_it_failed() {
     const BUSY: &str = r#"{"errors":true,"items":[{"index":{"_id":"1-1","status":201}},
         {"index":{"_id":"1-2","status":429,"error":{"reason":"too much"}}}]}"#;
     const ODD: &str = r#"{"errors":true,"items":[{"index":{"_id":"1-1","status":400,
-        "error":{"reason":"no such field"}}}]}"#;
+        "error":{"type":"mapper_parsing_exception","reason":"failed to parse field [key]"}}}]}"#;
     let (url, requests) = server(&[
         TEMPLATE,
         (503, "closed"),
@@ -145,11 +145,27 @@ fn opensearch_gets_a_template_first_and_again_after_it_failed() {
     assert_eq!(take(), Err("status 429 for record 1-2: too much".to_owned()));
     // A permanently rejected record does not block the rest.
     assert_eq!((take(), take()), (Ok(2), Ok(2)));
+    assert_eq!(target.take_skipped(), 1);
     let requests: Vec<_> = requests.try_iter().collect();
     let paths: Vec<&str> = requests.iter().map(|(path, _)| path.as_str()).collect();
     let (template, bulk) = ("PUT /_index_template/beegate-decision-evaluation", "POST /_bulk");
     assert_eq!(paths, [template, bulk, template, bulk, template, bulk, bulk]);
     assert_eq!(requests[1].1, requests[6].1);
+}
+
+#[test]
+fn a_record_is_retried_if_an_operator_can_repair_the_cause() {
+    for (kind, reason) in [
+        ("validation_exception", "this action would add [1] total shards"),
+        ("index_closed_exception", "closed"),
+        ("illegal_argument_exception", "pipeline with id [p] does not exist"),
+        ("document_parsing_exception", "Limit of total fields [1000] has been exceeded"),
+        ("strict_dynamic_mapping_exception", "mapping set to strict"),
+    ] {
+        let item = json!({"index": {"status": 400, "error": {"type": kind, "reason": reason}}});
+        let response = json!({"errors": true, "items": [item]}).to_string();
+        assert!(opensearch::refused(response.as_bytes()).expect_err(kind).ends_with(reason));
+    }
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
@@ -49,6 +49,8 @@ pub struct Shared {
     pub backlog: Backlog,
     /// Set when the broker shuts down.
     pub closing: AtomicBool,
+    /// Records that the target can never accept, since the start.
+    pub skipped: AtomicU64,
     failure: Mutex<Option<String>>,
 }
 
@@ -163,6 +165,9 @@ impl Worker {
                 match self.target.export(records) {
                     Ok(taken) => {
                         records = &records[taken..];
+                        self.shared
+                            .skipped
+                            .fetch_add(self.target.take_skipped(), Ordering::Relaxed);
                         if self.shared.failure().take().is_some() {
                             event!(Info, "export_goes_on", to = self.name.origin());
                         }

@@ -123,3 +123,32 @@ async fn brokers_share_partitions_hand_them_over_and_restart() {
     assert!(take_jobs(&one, 2).await.is_empty());
     eventually("the instance is there", || count(&one, 2, "process_instances") == 1).await;
 }
+
+#[tokio::test]
+async fn an_embedded_broker_does_not_show_itself_to_a_real_one() {
+    use beegate_net::{Handlers, Listener, Message, Responder, ServeOptions};
+    use beegate_wire::swim::{Member, Request, RequestKind, Version};
+
+    let address = Address::new("127.0.0.1", harness::ports::next());
+    let listener = Listener::bind("127.0.0.1", address.port).await.unwrap();
+    let options = EndpointOptions { connect_timeout: TIMEOUT, frame_bytes_max: 1 << 20 };
+    let endpoint = Endpoint::new("zeebe-cluster", address.clone(), options);
+    let ((probed, probes), mut handlers) = (std::sync::mpsc::channel(), Handlers::new());
+    handlers
+        .on(RequestKind::Probe.subject(), move |_: Message, _: Responder| probed.send(()).unwrap());
+    let serving = ServeOptions::default();
+    tokio::spawn(listener.serve(endpoint.clone(), Arc::new(handlers), serving, Default::default()));
+
+    let dir = tempfile::tempdir().unwrap();
+    let broker = sibling(0, dir.path(), (0, harness::ports::next()), &address.to_string());
+    let members = || broker.components.context.node.membership.members();
+    eventually("it has tried its contact point", || members().counters.probes_failed >= 2).await;
+    assert!(probes.try_recv().is_err());
+
+    let real = Member::placeholder(beegate_model::MemberId::new("1"), address);
+    let sync = Request::Sync(Box::new(Member { version: Some(Version::new(8, 8, 0)), ..real }));
+    let messenger = Messenger::new(endpoint, MessengerOptions::default());
+    let (to, subject) = (broker.internal_address(), RequestKind::Sync.subject());
+    let refusal = messenger.request(to, subject, sync.encode().into(), TIMEOUT).await.unwrap_err();
+    assert!(refusal.to_string().contains("embedded broker"), "{refusal}");
+}

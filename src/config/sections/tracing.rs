@@ -4,6 +4,7 @@ use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 
 use crate::secret::SecretUrl;
+use crate::url::{HttpUrl, UrlError};
 
 /// `[tracing]`.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
@@ -11,6 +12,9 @@ use crate::secret::SecretUrl;
 #[allow(missing_docs, reason = "defaults.toml documents every key")]
 pub struct Tracing {
     pub otlp_endpoint: SecretUrl,
+    /// Whether the endpoint is that for traces, to which no path is appended.
+    #[serde(skip)]
+    pub is_traces_endpoint: bool,
     pub otlp_headers: Vec<String>,
     pub sampling: f64,
     pub parent_based: bool,
@@ -20,6 +24,21 @@ pub struct Tracing {
 }
 
 impl Tracing {
+    /// The URL that spans are posted to.
+    ///
+    /// # Errors
+    /// The endpoint is invalid, or both it and the headers have credentials.
+    pub fn url(&self) -> Result<HttpUrl, UrlError> {
+        let endpoint = self.otlp_endpoint.expose();
+        let url = match self.is_traces_endpoint {
+            true => endpoint.parse()?,
+            false => HttpUrl::base(&format!("{}/v1/traces", endpoint.trim_end_matches('/')))?,
+        };
+        let mut headers = Self::pairs(&self.otlp_headers);
+        let has_own = headers.any(|(name, _)| name.eq_ignore_ascii_case("authorization"));
+        if has_own { url.anonymous() } else { Ok(url) }
+    }
+
     /// Splits `name=value` items and percent-decodes the values.
     pub fn pairs(list: &[String]) -> impl Iterator<Item = (&str, String)> {
         list.iter().filter_map(|pair| {

@@ -40,12 +40,10 @@ impl Backlog {
         let basic = [&self.user, &self.password].map(|value| !value.is_empty());
         let oauth =
             [&self.client_id, &self.client_secret, &self.token_url].map(|value| !value.is_empty());
-        let is_url = ["http://", "https://"].iter().any(|start| self.token_url.starts_with(start));
         let problem = match (self.anonymous, basic, oauth) {
             (_, [false, false], [false, false, false])
-            | (false, [true, true], [false, false, false]) => return Ok(()),
-            (false, [false, false], [true, true, true]) if is_url => return Ok(()),
-            (false, [false, false], [true, true, true]) => "a `token_url` with http:// or https://",
+            | (false, [true, true], [false, false, false])
+            | (false, [false, false], [true, true, true]) => return Ok(()),
             (false, _, [false, false, false]) => "both `user` and `password`",
             (false, [false, false], _) => "all of `client_id`, `client_secret` and `token_url`",
             _ => "only one of `anonymous`, `user` and `client_id`",

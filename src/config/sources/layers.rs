@@ -38,6 +38,8 @@ pub struct Preset {
     pub fixed: Vec<(&'static str, String)>,
     /// Whether `config.toml` in the working directory is ignored unless it is named.
     pub ignores_default_file: bool,
+    /// Whether only the command line can name a file or server that is written to.
+    pub is_ephemeral: bool,
 }
 
 /// The layers before they are merged.
@@ -76,6 +78,9 @@ impl Layers {
         merge.jvm_environment(&self.environment)?;
         merge.otel_environment(&self.environment)?;
         merge.beegate_environment(&self.environment)?;
+        if self.preset.is_ephemeral {
+            merge.clear_lasting()?;
+        }
         for (key, text) in &self.preset.fixed {
             merge.text(key, text, Source::Preset)?;
         }
@@ -86,6 +91,7 @@ impl Layers {
         let mut config = merge.config().expect("every override was checked when it was applied");
         merge.resolve_authentication(&mut config)?;
         config.resolve_broker_callers();
+        config.tracing.is_traces_endpoint = merge.has_traces_endpoint();
         // Only a release that the user chose is strict, not the default of `beegate dev`.
         let release = config.broker.camunda_version;
         config.rest.reject_unknown_fields |= config.embedded_broker()

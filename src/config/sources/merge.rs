@@ -13,12 +13,9 @@ use crate::config::{Config, DEFAULTS};
 use crate::error::{ConfigError, Source};
 use crate::jvm::names;
 use crate::jvm::security::SecuritySettings;
+use crate::outgoing::{OutgoingProxies, USE_PROXY};
 use crate::secret::{mask_quoted, printable};
 use beegate_model::text::similar;
-
-/// The variable that enables outgoing proxies. It is no key, because it also applies to commands
-/// that read no configuration.
-pub const USE_PROXY: &str = "BEEGATE_USE_PROXY";
 
 /// The merged configuration so far. Each setting is checked when it is applied.
 pub(crate) struct Merge {
@@ -187,12 +184,9 @@ impl Merge {
         for (name, text) in names::sorted(environment) {
             let Some(rest) = name.strip_prefix("BEEGATE_") else { continue };
             if name == USE_PROXY {
-                if matches!(text, "true" | "false" | "") {
-                    continue;
-                }
-                let at = Source::Environment(name.to_owned());
-                let cause = "expected true or false".to_owned();
-                return Err(ConfigError::BadValue { at, key: name.to_owned(), cause });
+                let variable = |name: &str| environment.iter().find(|(other, _)| other == name);
+                OutgoingProxies::read(|name| Some(variable(name)?.1.clone()))?;
+                continue;
             }
             let wanted = |key: &&str| key.replace('.', "_").eq_ignore_ascii_case(rest);
             let keys = self.keys.iter().map(String::as_str);

@@ -1,6 +1,7 @@
 //! The sources of configuration values and how they are merged.
 
 pub(crate) mod encoding;
+mod ephemeral;
 mod jvm;
 pub(crate) mod key_aliases;
 pub(crate) mod layers;

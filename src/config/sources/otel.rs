@@ -5,13 +5,15 @@ use crate::error::{ConfigError, Source};
 
 /// The suffix of a traces endpoint.
 const PATH: &str = "/v1/traces";
+/// The variable whose URL is used as it is.
+const TRACES_ENDPOINT: &str = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";
 /// Variables that map directly to a key; later ones win.
 const KEYS: [(&str, &str); 5] = [
     ("OTEL_SERVICE_NAME", "tracing.service_name"),
     ("OTEL_EXPORTER_OTLP_HEADERS", "tracing.otlp_headers"),
     ("OTEL_EXPORTER_OTLP_TRACES_HEADERS", "tracing.otlp_headers"),
     ("OTEL_EXPORTER_OTLP_ENDPOINT", "tracing.otlp_endpoint"),
-    ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "tracing.otlp_endpoint"),
+    (TRACES_ENDPOINT, "tracing.otlp_endpoint"),
 ];
 
 impl Merge {
@@ -44,9 +46,16 @@ impl Merge {
                 ));
                 continue;
             }
-            self.text(key, text.strip_suffix(PATH).unwrap_or(text), at(name))?;
+            let base = text.strip_suffix(PATH).filter(|_| name != TRACES_ENDPOINT);
+            self.text(key, base.unwrap_or(text), at(name))?;
         }
         self.sampler(given("OTEL_TRACES_SAMPLER"), given("OTEL_TRACES_SAMPLER_ARG"))
+    }
+
+    /// Whether the collector's URL comes from the variable for traces.
+    pub(super) fn has_traces_endpoint(&self) -> bool {
+        self.sources.get("tracing.otlp_endpoint")
+            == Some(&Source::Environment(TRACES_ENDPOINT.into()))
     }
 
     fn sampler(&mut self, name: Option<&str>, share: Option<&str>) -> Result<(), ConfigError> {
@@ -101,7 +110,7 @@ mod tests {
         let endpoint =
             |pairs: &[(&str, &str)]| load(pairs).config.tracing.otlp_endpoint.to_string();
         let own = ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "http://a:1/v1/traces");
-        assert_eq!(endpoint(&[own, ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://b:1")]), "http://a:1");
+        assert_eq!(endpoint(&[own, ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://b:1")]), own.1);
         assert_eq!(endpoint(&[own, ("BEEGATE_TRACING_OTLP_ENDPOINT", "http://c:1")]), "http://c:1");
         for off in [("OTEL_SDK_DISABLED", "true"), ("OTEL_TRACES_EXPORTER", "none")] {
             assert_eq!(endpoint(&[own, off]), "");
@@ -110,5 +119,17 @@ mod tests {
         assert_eq!((grpc.config.tracing.otlp_endpoint.expose(), grpc.warnings.len()), ("", 1));
         let malformed = ["a=100%, %zz%41".to_owned()];
         assert_eq!(Tracing::pairs(&malformed).next(), Some(("a", "100%, %zzA".to_owned())));
+    }
+
+    #[test]
+    fn only_a_base_url_gets_the_path_for_traces() {
+        let (base, traces) = ("OTEL_EXPORTER_OTLP_ENDPOINT", super::TRACES_ENDPOINT);
+        let url = |pairs: &[(&str, &str)]| load(pairs).config.tracing.url().unwrap().uri;
+        assert_eq!(url(&[(base, "http://c:4318")]), "http://c:4318/v1/traces");
+        assert_eq!(url(&[(base, "http://c:4318/mine/")]), "http://c:4318/mine/v1/traces");
+        assert_eq!(url(&[(traces, "http://c:4318")]), "http://c:4318/");
+        assert_eq!(url(&[(traces, "http://c/spans/?key=1")]), "http://c/spans/?key=1");
+        let own = ("BEEGATE_TRACING_OTLP_ENDPOINT", "http://d");
+        assert_eq!(url(&[(traces, "http://c/spans"), own]), "http://d/v1/traces");
     }
 }

@@ -177,7 +177,6 @@ impl Config {
         }
     }
 
-    /// URLs are parsed where they are used.
     fn validate_tokens(&self, errors: &mut Vec<String>) {
         let settings = &self.authentication;
         let oidc = settings.mode == AuthenticationMode::Oidc;

@@ -4,6 +4,7 @@ mod admin;
 mod authentication;
 mod rest;
 mod tls;
+mod urls;
 mod warnings;
 
 use std::net::{IpAddr, ToSocketAddrs};
@@ -34,6 +35,7 @@ impl Config {
         self.validate_admin(&mut errors);
         self.validate_proxies(&mut errors);
         self.validate_origins(&mut errors);
+        self.validate_urls(&mut errors);
         self.validate_reads(&mut errors);
         self.fleet.validate(&mut errors);
         self.validate_authentication(&mut errors);

@@ -1,8 +1,7 @@
 //! Validation of `[rest]`.
 
-use http::Uri;
-
 use crate::config::Config;
+use crate::secret::SecretUrl;
 
 impl Config {
     pub(super) fn validate_origins(&self, errors: &mut Vec<String>) {
@@ -12,6 +11,7 @@ impl Config {
             authority.is_some_and(|rest| !rest.is_empty() && !rest.contains(['/', '@', '*', ' ']))
         };
         for origin in self.rest.allowed_origins.iter().filter(|origin| !is_origin(origin)) {
+            let origin = SecretUrl::from(origin);
             errors.push(format!(
                 "`rest.allowed_origins` has `{origin}`, which is not an origin like \
                  https://ops.example.com"
@@ -21,13 +21,6 @@ impl Config {
 
     pub(super) fn validate_reads(&self, errors: &mut Vec<String>) {
         let rest = &self.rest;
-        for address in rest.reads_from.iter().filter(|address| !is_base(address)) {
-            let address = crate::secret::printable("rest.reads_from", address);
-            errors.push(format!(
-                "`rest.reads_from` has `{address}`, which is not an address like \
-                 http://orchestration-0:8080"
-            ));
-        }
         if !rest.reads_from.is_empty() && self.compatibility.exact {
             errors.push(
                 "`rest.reads_from` is set, but with `compatibility.exact` there are no searches and \
@@ -55,16 +48,6 @@ fn is_extra_prefix(prefix: &str) -> bool {
     let first = prefix.split('/').nth(1).unwrap_or_default();
     !["", "v2", "cluster", "mcp", "physical-tenants"].contains(&first)
         && !prefix.split('/').any(|segment| matches!(segment, "." | ".."))
-}
-
-/// Whether paths can be appended to the address. It must not contain credentials, because the
-/// caller's are forwarded.
-fn is_base(address: &str) -> bool {
-    address.parse::<Uri>().is_ok_and(|uri| {
-        let web = matches!(uri.scheme_str(), Some("http" | "https"));
-        let host = uri.authority().is_some_and(|one| !one.as_str().contains('@'));
-        web && host && uri.query().is_none() && !address.contains('#')
-    })
 }
 
 #[cfg(test)]

@@ -46,7 +46,7 @@ impl Configuration {
     /// versions of two clusters are not comparable, so that of another cluster changes nothing.
     ///
     /// # Errors
-    /// [`ConfigurationError::Conflict`].
+    /// [`ConfigurationError::PartitionList`].
     pub fn merge(&self, received: &Self) -> Result<Self, ConfigurationError> {
         if self.is_of_other_cluster(received) {
             return Ok(self.clone());
@@ -54,9 +54,9 @@ impl Configuration {
         let mut groups = self.groups.clone();
         for (name, theirs) in &received.groups {
             let ours = groups.entry(name.clone()).or_default();
-            *ours = ours.merge(theirs)?;
+            *ours = ours.merge(theirs);
         }
-        Self::new(self.topology.merge(&received.topology)?, groups)
+        Self::new(self.topology.merge(&received.topology), groups)
     }
 
     fn is_of_other_cluster(&self, other: &Self) -> bool {

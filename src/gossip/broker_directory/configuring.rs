@@ -76,7 +76,6 @@ impl BrokerDirectory {
             SyncReply::Unsupported => None,
             SyncReply::Payload(payload) => Configuration::read(payload)?,
         };
-        // A conflict is dissent too: two installations have different content at version 1.
         if received.as_ref().is_some_and(|received| self.merge(now, received) == Ok(true)) {
             return Ok(());
         }

@@ -290,6 +290,7 @@ impl BrokerDirectory {
                 .filter(|_| self.property.is_none())
                 .map(Configuration::view),
             partitions,
+            doubted_leaders: self.partitions.doubted_leaders().collect(),
             brokers: self.brokers.values().map(|broker| self.broker_view(broker)).collect(),
             members: own.into_iter().chain(others).collect(),
             index: Default::default(),

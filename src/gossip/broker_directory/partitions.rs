@@ -215,6 +215,11 @@ impl Partitions {
         self.0.iter().filter_map(move |p| p.role_of(broker).map(|role| (p.id, role)))
     }
 
+    pub(super) fn doubted_leaders(&self) -> impl Iterator<Item = (PartitionId, BrokerId)> + '_ {
+        let doubted = self.0.iter().filter(|p| p.doubts > 0 && !p.claims.is_empty());
+        doubted.filter_map(|partition| Some((partition.id, partition.elected?)))
+    }
+
     pub(super) fn views(&self) -> Vec<PartitionView> {
         let view = |partition: &Partition| PartitionView {
             id: partition.id,

@@ -3,7 +3,7 @@
 use super::*;
 use crate::Swim;
 use crate::{SwimConfig, SwimIdentity};
-use beegate_wire::configuration::{self, ClusterTopology, ConfigurationError};
+use beegate_wire::configuration::{self, ClusterTopology};
 use beegate_wire::swim::Properties;
 
 const NOW: Millis = Millis(1_700_000_000_000);
@@ -385,10 +385,12 @@ fn configurations_of_the_same_version_are_merged_by_member() {
     newer.members.get_mut("0").unwrap().state = configuration::State::Leaving as i32;
     newer.current_change.as_mut().unwrap().version += 1;
     assert_eq!(learn(&newer), Ok(true));
-    let mut conflicting = newer.clone();
-    conflicting.members.get_mut("0").unwrap().state = configuration::State::Left as i32;
-    assert!(matches!(learn(&conflicting), Err(ConfigurationError::Conflict { .. })));
-    assert_eq!(directory.configuration().unwrap().topology, newer);
+    // 8.10 reports the larger of two versions, so a change of the smaller one does not show.
+    let mut later = newer.clone();
+    later.members.get_mut("0").unwrap().state = configuration::State::Left as i32;
+    assert_eq!(learn(&later), Ok(true));
+    assert_eq!(learn(&full), Ok(false));
+    assert_eq!(directory.configuration().unwrap().topology, later);
 }
 
 #[test]

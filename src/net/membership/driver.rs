@@ -27,6 +27,8 @@ use beegate_wire::swim::{
     Datagram, GOSSIP_SUBJECT, Member, Request, Response, decode_gossip, encode_gossip,
 };
 
+/// A subject that only embedded brokers respond to.
+pub(super) const IS_EMBEDDED: &str = "beegate-is-embedded";
 /// Largest datagram read, like a JVM member's buffer (cluster-protocol §3.2).
 const DATAGRAM_BYTES: usize = 64 << 10;
 /// Pause after the UDP socket failed.
@@ -61,6 +63,7 @@ type PeerResponse = (RequestToken, Address, Result<Response, RequestError>);
 
 pub(super) struct Driver {
     swim: Swim,
+    is_embedded_broker: bool,
     clock: Clock,
     /// Incoming requests that wait for the core's reply.
     waiting: HashMap<u64, Responder>,
@@ -74,6 +77,8 @@ pub(super) struct Driver {
 struct Outbound {
     messenger: Messenger,
     udp: Arc<UdpSocket>,
+    /// Whether a contact point must be an embedded broker.
+    checks_contacts: bool,
     responses: mpsc::Sender<PeerResponse>,
 }
 
@@ -83,11 +88,20 @@ impl Driver {
         config: SwimConfig,
         contact_points: Vec<Address>,
         seed: u64,
+        is_embedded_broker: bool,
     ) -> Self {
         let clock = Clock::system();
         let contacts = contact_points.iter().cloned().map(Contact::new).collect();
         let swim = Swim::new(config, identity, contact_points, seed, clock.now());
-        Self { swim, clock, waiting: HashMap::new(), next_reply: 1, contacts, probed: None }
+        Self {
+            swim,
+            is_embedded_broker,
+            clock,
+            waiting: HashMap::new(),
+            next_reply: 1,
+            contacts,
+            probed: None,
+        }
     }
 
     pub(super) async fn run(
@@ -100,7 +114,12 @@ impl Driver {
         events: mpsc::Sender<Event>,
     ) {
         let (responses, mut response_queue) = mpsc::channel(RESPONSES_MAX);
-        let outbound = Outbound { messenger, udp: Arc::new(udp), responses };
+        let outbound = Outbound {
+            messenger,
+            udp: Arc::new(udp),
+            checks_contacts: self.is_embedded_broker,
+            responses,
+        };
         let preamble = outbound.messenger.endpoint().preamble();
         let mut datagram = vec![0; DATAGRAM_BYTES];
         let mut stale_at = Instant::now() + SNAPSHOT_INTERVAL;
@@ -126,6 +145,10 @@ impl Driver {
                     }
                 }
                 Some(message) = inbound.recv() => match message {
+                    Inbound::Request(request, responder) if self.is_foreign(&request) => {
+                        responder.error("this is an embedded broker of beegate".to_owned());
+                        continue;
+                    }
                     Inbound::Request(request, responder) => self.wait(request, responder),
                     Inbound::Gossip(updates) => Input::Gossip(updates),
                 },
@@ -169,10 +192,25 @@ impl Driver {
         }
     }
 
+    /// Whether a real broker calls an embedded one. All embedded ones announce the same version.
+    fn is_foreign(&self, request: &Request) -> bool {
+        let (Request::Probe { prober: sender, .. } | Request::Sync(sender)) = request else {
+            return false;
+        };
+        self.is_embedded_broker
+            && sender.id.is_of_broker()
+            && sender.version != self.swim.own().version
+    }
+
     /// Records the result of a request to a contact point.
     fn record_contact_result(&mut self, from: &Address, failure: Option<&RequestError>) {
         for contact in self.contacts.iter_mut().filter(|contact| contact.address == *from) {
-            contact.failure = failure.map(ToString::to_string);
+            let earlier = std::mem::replace(&mut contact.failure, failure.map(ToString::to_string));
+            let is_refused = matches!(failure, Some(RequestError::NoHandler { .. }));
+            if self.is_embedded_broker && is_refused && earlier != contact.failure {
+                let cause = "broker.contact_points may name only embedded brokers";
+                event!(Warn, "contact_point_ignored", address = from, cause = quoted(cause));
+            }
             contact.unanswered =
                 matches!(failure, Some(RequestError::Closed { .. } | RequestError::Timeout { .. }));
         }
@@ -229,12 +267,19 @@ impl Driver {
 impl Outbound {
     fn send_request(&self, to: Address, token: RequestToken, request: Request, timeout: Millis) {
         let (messenger, responses) = (self.messenger.clone(), self.responses.clone());
+        let needs_check = self.checks_contacts
+            && matches!(&request, Request::Probe { target, .. } if target.state.is_none());
         task::spawn(async move {
             let kind = request.kind();
             let timeout = Duration::from_millis(u64::try_from(timeout.0).unwrap_or(0));
             let payload = Bytes::from(request.encode());
-            let result = messenger.request_fresh(&to, kind.subject(), payload, timeout).await;
-            let response = result.and_then(|payload| {
+            let exchange = async {
+                if needs_check {
+                    messenger.request_fresh(&to, IS_EMBEDDED, Bytes::new(), timeout).await?;
+                }
+                messenger.request_fresh(&to, kind.subject(), payload, timeout).await
+            };
+            let response = exchange.await.and_then(|payload| {
                 kind.decode_response(&payload)
                     .map_err(|error| RequestError::Remote(format!("unreadable response: {error}")))
             });

@@ -18,6 +18,7 @@ mod tests;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
 
 pub use members::{Contact, Members};
@@ -32,7 +33,7 @@ use beegate_model::{MemberId, Millis, event};
 use beegate_runtime::clock::whole_millis;
 use beegate_wire::address::Address;
 use beegate_wire::swim::{GOSSIP_SUBJECT, Properties, RequestKind, Version, decode_gossip};
-use driver::{Control, Driver, Inbound};
+use driver::{Control, Driver, IS_EMBEDDED, Inbound};
 
 /// Capacity of the queue of incoming requests.
 const INBOUND_MAX: usize = 1024;
@@ -72,6 +73,7 @@ pub struct Candidate {
     control: mpsc::UnboundedReceiver<Control>,
     requests: mpsc::Sender<Inbound>,
     inbound: mpsc::Receiver<Inbound>,
+    is_embedded_broker: bool,
 }
 
 impl Candidate {
@@ -81,7 +83,14 @@ impl Candidate {
         let (control, changes) = mpsc::unbounded_channel();
         let (requests, inbound) = mpsc::channel(INBOUND_MAX);
         let membership = Membership { control, members: watch::Sender::default() };
-        Self { membership, control: changes, requests, inbound }
+        Self { membership, control: changes, requests, inbound, is_embedded_broker: false }
+    }
+
+    /// Prepares the membership of an embedded broker. It stays away from real brokers, because
+    /// they would evict the one whose id it has.
+    #[must_use]
+    pub fn embedded_broker() -> Self {
+        Self { is_embedded_broker: true, ..Self::new() }
     }
 
     /// Returns a handle, which lists no members until the driver runs.
@@ -92,6 +101,10 @@ impl Candidate {
 
     /// Registers the handlers of the membership subjects.
     pub fn register(&self, handlers: &mut Handlers) {
+        if self.is_embedded_broker {
+            handlers
+                .on(IS_EMBEDDED, |_: Message, responder: Responder| responder.reply(Bytes::new()));
+        }
         // Brokers that have UDP switched off gossip on this subject.
         let (subject, gossip) = (format!("atomix-unicast:{GOSSIP_SUBJECT}"), self.requests.clone());
         handlers.on(&subject, move |message: Message, _: Responder| {
@@ -124,7 +137,7 @@ impl Candidate {
         udp: UdpSocket,
         events: mpsc::Sender<Event>,
     ) {
-        let Self { membership, control, requests, inbound } = self;
+        let Self { membership, control, requests, inbound, is_embedded_broker } = self;
         let members = membership.members.clone();
         drop((membership, requests));
         let identity = SwimIdentity {
@@ -133,7 +146,13 @@ impl Candidate {
             version: Some(options.version),
             properties: options.properties,
         };
-        let driver = Driver::new(identity, options.config, options.contact_points, options.seed);
+        let driver = Driver::new(
+            identity,
+            options.config,
+            options.contact_points,
+            options.seed,
+            is_embedded_broker,
+        );
         driver.run(control, inbound, members, messenger, udp, events).await;
     }
 }

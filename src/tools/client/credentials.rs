@@ -16,6 +16,7 @@ use super::environment::{self as variable, Environment};
 use super::http::HttpClient;
 use super::options::CredentialOptions;
 use crate::error::CallError;
+use beegate_config::{HttpUrl, SecretUrl};
 
 /// The largest file with a secret, in bytes.
 const SECRET_MAX: u64 = 64 * 1024;
@@ -90,6 +91,9 @@ impl Credentials {
         let options = &self.options;
         let id = self.required(&options.client_id, "--client-id", variable::CLIENT_ID)?;
         let url = self.required(&options.token_url, "--token-url", variable::TOKEN_URL)?;
+        let shown = SecretUrl::from(&url);
+        url.parse::<HttpUrl>()
+            .map_err(|error| CallError::Failed(format!("--token-url: `{shown}` {error}")))?;
         let file = &options.client_secret_file;
         let secret = self.secret(file, "--client-secret-file", variable::CLIENT_SECRET)?;
         let audience = options.audience.as_deref().or(self.environment.get(variable::AUDIENCE));
@@ -113,7 +117,7 @@ impl Credentials {
         body["access_token"].as_str().map(str::to_owned).ok_or_else(|| {
             let reason = body["error_description"].as_str().or(body["error"].as_str());
             let reason = reason.unwrap_or("no access token");
-            CallError::Failed(format!("{url} returned {}: {reason}", response.status().as_u16()))
+            CallError::Failed(format!("{shown} returned {}: {reason}", response.status().as_u16()))
         })
     }
 

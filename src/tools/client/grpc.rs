@@ -45,7 +45,7 @@ pub(super) async fn connect(
     tls: Option<ClientConfig>,
 ) -> Result<Channel, CallError> {
     let address = to.to_string();
-    let invalid = || CallError::Address(address.clone());
+    let invalid = || CallError::Address(address.as_str().into());
     let origin: Uri = to.sibling(to.port).url().parse().map_err(|_| invalid())?;
     let endpoint = transport::Endpoint::from_shared(format!("http://{address}"));
     let endpoint = endpoint.map_err(|_| invalid())?.origin(origin.clone());

@@ -136,7 +136,9 @@ impl HttpClient {
 }
 
 fn authority(request: &request::Builder) -> String {
-    request.uri_ref().and_then(|uri| uri.authority()).map(ToString::to_string).unwrap_or_default()
+    let authority = request.uri_ref().and_then(|uri| uri.authority());
+    // Messages must not have its password.
+    authority.and_then(|it| it.as_str().rsplit('@').next()).unwrap_or_default().to_owned()
 }
 
 /// The authorities to trust and the client certificate, from the options or their variables.

@@ -6,13 +6,11 @@
 use std::fmt;
 use std::net::IpAddr;
 
-use http::Uri;
-
 use super::environment::{Environment, GRPC_ADDRESS, INSECURE, REST_ADDRESS, SECURE};
 use super::options::{AdminOptions, GatewayOptions, TlsOptions};
 use crate::error::CallError;
 use crate::output::warn;
-use beegate_config::{Config, Loader};
+use beegate_config::{Config, HttpUrl, Loader};
 
 /// How far `port_offset` = 1 shifts a port.
 const OFFSET_STEP: i32 = 10;
@@ -31,14 +29,11 @@ pub(super) struct Endpoint {
 impl Endpoint {
     /// Parses `HOST:PORT` or a URL. `tls` applies if there is no scheme.
     fn parse(address: &str, tls: bool) -> Result<Self, CallError> {
-        let invalid = || CallError::Address(address.to_owned());
+        let invalid = || CallError::Address(address.into());
         let (scheme, rest) = address.split_once("://").unwrap_or(("", address));
-        let uri: Uri = format!("http://{rest}").parse().map_err(|_| invalid())?;
-        let host = uri.host().filter(|host| !host.is_empty()).ok_or_else(invalid)?;
-        // Rules out credentials in the URL and a port that is not a number.
-        if uri.port().is_none() && uri.authority().is_none_or(|authority| authority != host) {
-            return Err(invalid());
-        }
+        let url = format!("http://{rest}").parse().and_then(HttpUrl::anonymous);
+        let uri = url.map_err(|_| invalid())?.uri;
+        let host = uri.host().unwrap_or_default();
         let (tls, port) = match (scheme, uri.port_u16()) {
             ("https" | "grpcs", port) => (true, port.unwrap_or(443)),
             ("http" | "grpc", port) => (false, port.unwrap_or(80)),

@@ -95,11 +95,15 @@ impl DevArguments {
                 "broker.internal_port",
             ];
             fixed.extend(ports.map(|key| (key, "0".to_owned())));
-            fixed.push(("broker.data", String::new()));
             // Many run at once, each with little load.
             defaults.push(("threads.data", "1".to_owned()));
         }
-        Preset { defaults, fixed, ignores_default_file: self.ephemeral }
+        Preset {
+            defaults,
+            fixed,
+            ignores_default_file: self.ephemeral,
+            is_ephemeral: self.ephemeral,
+        }
     }
 
     /// The banner, or the line of JSON.

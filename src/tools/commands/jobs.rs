@@ -11,7 +11,7 @@ use serde_json::json;
 use tonic::Code;
 
 use super::listing::print_list;
-use super::variables;
+use super::{job_secrets, variables};
 use crate::client::{Client, GatewayOptions, TenantOption, not_ended};
 use crate::error::{CallError, optional};
 use crate::features::did_you_mean;
@@ -88,6 +88,10 @@ pub struct JobsArguments {
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, requires = "job_type")]
     #[arg(conflicts_with_all = ["key", "instance"])]
     hold: Option<Duration>,
+
+    /// Prints variables as a worker gets them, with the values of secrets.
+    #[arg(long)]
+    show_secrets: bool,
 
     #[command(flatten)]
     tenant: TenantOption,
@@ -263,7 +267,7 @@ async fn work(
         }
         Ok(tonic::Response::new(jobs))
     };
-    let jobs = client.call(poll).await?;
+    let mut jobs = client.call(poll).await?;
     if jobs.is_empty() {
         let reason = why_none(arguments, job_type, client).await;
         let reason = optional(reason, "cannot search for open jobs")
@@ -275,6 +279,9 @@ async fn work(
             print(printable(&reason));
         }
         return Ok(ExitCode::SUCCESS);
+    }
+    if !arguments.show_secrets {
+        job_secrets::hide(&mut jobs, client).await;
     }
     let Some(action) = action else {
         jobs.iter().for_each(|job| print(json_line(&line(job))));

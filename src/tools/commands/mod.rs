@@ -16,6 +16,7 @@ pub mod fleet;
 pub mod health;
 pub mod incidents;
 pub mod instances;
+mod job_secrets;
 pub mod job_types;
 pub mod jobs;
 pub mod listing;

@@ -190,7 +190,7 @@ fn a_job_stream_ends_when_its_caller_loses_a_tenant() {
 }
 
 #[test]
-fn an_outage_never_grants_access() {
+fn a_password_does_not_outlast_an_outage() {
     with_fixture(false, short_cache, |fixture, api| async move {
         let stream = fixture.open_stream(Some(&demo())).await;
         api.down(true);
@@ -198,6 +198,63 @@ fn an_outage_never_grants_access() {
         assert_eq!(fixture.outcome(Some(&demo())).await, UNAVAILABLE);
         api.down(false);
         fixture.await_outcome(Some(&demo()), ACCEPTED).await;
+    });
+}
+
+/// The header of a token that the cluster accepts.
+fn known_token(api: &Provider, expiry: u64) -> String {
+    let token = signer().token(&json!({"client_id": "worker", "exp": expiry}));
+    let header = format!("Bearer {token}");
+    api.cluster(|cluster| cluster.add(&header, current_user(None, &["<default>"])));
+    header
+}
+
+#[test]
+fn an_accepted_token_outlasts_an_outage_until_it_expires_or_is_refused() {
+    with_fixture(false, short_cache, |fixture, api| async move {
+        let [brief, token, new] = [8, 3600, 7200].map(|left| known_token(&api, now() + left));
+        assert_eq!(fixture.outcome(Some(&brief)).await, ACCEPTED);
+        let stream = fixture.open_stream(Some(&token)).await;
+        api.down(true);
+        fixture.await_outcome(Some(&brief), UNAVAILABLE).await;
+        assert_eq!(fixture.outcome(Some(&token)).await, ACCEPTED);
+        assert_eq!(fixture.outcome(Some(&new)).await, UNAVAILABLE);
+        api.cluster(|cluster| cluster.users.clear());
+        api.down(false);
+        assert_eq!(end_of(stream).await.code(), Code::Unauthenticated);
+        api.down(true);
+        fixture.await_outcome(Some(&token), UNAVAILABLE).await;
+    });
+}
+
+#[test]
+fn an_accepted_token_does_not_wait_for_an_api_that_hangs() {
+    let patient = |config: &mut Config, api: &Provider| {
+        short_cache(config, api);
+        config.authentication.timeout = Duration::from_secs(3600);
+    };
+    with_fixture(false, patient, |fixture, api| async move {
+        let token = known_token(&api, now() + 3600);
+        assert_eq!(fixture.outcome(Some(&token)).await, ACCEPTED);
+        api.state.lock().unwrap().slow = true;
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        assert_eq!(soon(fixture.outcome(Some(&token))).await, ACCEPTED);
+    });
+}
+
+#[test]
+fn without_kept_tokens_a_stream_ends_at_the_second_failed_check() {
+    let strict = |config: &mut Config, api: &Provider| {
+        short_cache(config, api);
+        config.authentication.keep_tokens_in_outage = false;
+    };
+    with_fixture(false, strict, |fixture, api| async move {
+        let token = known_token(&api, now() + 3600);
+        let stream = fixture.open_stream(Some(&token)).await;
+        api.cluster(|it| (it.security, it.checks) = (Security::NoSecondaryStorage, 0));
+        assert_eq!(end_of(stream).await.code(), Code::Unavailable);
+        assert!(api.cluster(|cluster| cluster.checks) >= 2);
+        assert_eq!(fixture.outcome(Some(&token)).await, UNAVAILABLE);
     });
 }
 

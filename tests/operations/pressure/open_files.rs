@@ -1,4 +1,4 @@
-//! Tests that a low soft limit on open files does not limit the number of clients.
+//! Tests of a gateway with a low limit on open files.
 
 use std::process::Command;
 
@@ -20,5 +20,26 @@ async fn more_clients_are_served_than_the_soft_limit_allows() {
         assert!(client.send(b"GET /v2/topology HTTP/1.1\r\nHost: localhost\r\n\r\n").await);
         assert!(client.read_some().await.starts_with(b"HTTP/1.1 200 "));
         clients.push(client);
+    }
+}
+
+#[tokio::test]
+async fn clients_leave_descriptors_for_probes_and_the_admin_port() {
+    const LIMIT: usize = 256;
+    let mut shell = Command::new("/bin/sh");
+    shell.env_clear().args(["-c", &format!(r#"ulimit -n {LIMIT} && exec "$0" "$@""#)]);
+    shell.arg(beegate().get_program());
+    let dev = Dev::of(shell.args(["dev", "--ephemeral", "--set", "abuse.header_timeout=1h"]));
+    harness::raise_file_limit();
+    let mut silent = Vec::new();
+    for port in ["rest", "grpc"] {
+        for _ in 0..LIMIT {
+            silent.push(Raw::connect(dev.address(port)).await);
+        }
+    }
+    dev.process.err.until("event=file_limit_reached limit=256");
+    for (port, path) in [("monitoring", "/ready"), ("admin", "/gateway")] {
+        let response = harness::soon(harness::web::get(format!("{}{path}", dev.address(port))));
+        assert_eq!(response.await.expect("responds").status(), 200);
     }
 }

@@ -3,7 +3,8 @@
 
 pub mod world;
 
-use beegate::model::Millis;
+use beegate::gossip::Event;
+use beegate::model::{MemberId, Millis};
 use rand::{RngExt as _, SeedableRng as _};
 
 use crate::{pinned_seeds, setting};
@@ -176,4 +177,49 @@ fn dead_members_are_removed_everywhere() {
     world.stop(5);
     world.run(Millis(30_000));
     expect_agreement(&mut world);
+}
+
+/// Gateways lose any of their links and datagrams, and restart with any settings. In the end one dies.
+#[test]
+fn brokers_that_reach_each_other_never_suspect_each_other_whatever_gateways_suffer() {
+    const BROKERS: usize = 3;
+    let all = 0..setting("SIM_SEEDS").unwrap_or(12);
+    for seed in setting("SIM_SEED").map_or(all, |seed| seed..seed + 1) {
+        let size = BROKERS + 1 + seed as usize % 3;
+        let mut world = World::new(seed, size);
+        for (n, node) in world.nodes.iter_mut().enumerate() {
+            match n < BROKERS {
+                true => node.events = Some(Vec::new()),
+                false => node.id = MemberId::new(format!("gateway-{n}")),
+            }
+        }
+        grow(&mut world);
+        for _ in 0..setting("SIM_STEPS").unwrap_or(20) {
+            let n = world.rng.random_range(BROKERS..size);
+            let share = [0.0, 0.7, 1.0][world.rng.random_range(0..3)];
+            world.nodes[n].cut_from = (0..size).filter(|_| world.rng.random_bool(share)).collect();
+            world.nodes[n].deaf = world.rng.random_bool(0.2);
+            if world.rng.random_bool(0.2) {
+                world.config.broadcast_updates = world.rng.random();
+                world.config.suspect_probes = world.rng.random_range(1..=3);
+                world.config.failure_timeout = seconds(0, 10, &mut world);
+                restart(&mut world, n);
+            }
+            let span = seconds(1, 30, &mut world);
+            world.run(span);
+        }
+        world.nodes.iter_mut().for_each(|node| node.cut_from.clear());
+        heal(&mut world);
+        expect_agreement(&mut world);
+        world.stop(BROKERS);
+        world.run(QUIET);
+        expect_agreement(&mut world);
+        for event in world.nodes.iter().filter_map(|node| node.events.as_ref()).flatten() {
+            if let Event::MemberRemoved(member) | Event::ReachabilityChanged(member) = event
+                && !member.id.as_str().starts_with("gateway")
+            {
+                world.fail(&format!("a broker saw {event:?}"));
+            }
+        }
+    }
 }

@@ -48,6 +48,8 @@ pub struct Node {
     pub deaf: bool,
     /// Its side of the network partition.
     pub side: u8,
+    /// The members that it cannot exchange messages with, on any side.
+    pub cut_from: Vec<usize>,
     /// Its membership events, if somebody takes them.
     pub events: Option<Vec<Event>>,
     generation: u32,
@@ -79,7 +81,7 @@ pub struct World {
 }
 
 fn number(member: &MemberId) -> usize {
-    member.as_str().parse().expect("the number of a node")
+    member.as_str().trim_start_matches("gateway-").parse().expect("the number of a node")
 }
 
 impl World {
@@ -91,6 +93,7 @@ impl World {
             swim: None,
             deaf: false,
             side: 0,
+            cut_from: Vec::new(),
             events: None,
             generation: 0,
             properties: Properties::new(),
@@ -223,7 +226,8 @@ impl World {
     pub fn route(&self, from: usize, to: &Address) -> Option<usize> {
         let found = self.nodes.iter().position(|node| node.address.port == to.port)?;
         let node = &self.nodes[found];
-        (node.swim.is_some() && node.side == self.nodes[from].side).then_some(found)
+        let is_cut = node.cut_from.contains(&from) || self.nodes[from].cut_from.contains(&found);
+        (node.swim.is_some() && !is_cut && node.side == self.nodes[from].side).then_some(found)
     }
 
     fn deliver(&mut self) {

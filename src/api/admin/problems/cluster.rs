@@ -32,7 +32,7 @@ fn topology(Cluster { physical_tenant, view, .. }: &Cluster, found: &mut Vec<Fin
     let evidence = format!("{up} of {size} brokers are up: {ids}.");
     // A gateway that started during the outage has no entry for such a partition.
     let active = (0..view.active_partition_count()).filter_map(|n| view.nth_active_partition(n));
-    let leaderless = list(active.filter(|partition| !view.has_leader(*partition)));
+    let leaderless = list(active.filter(|partition| view.announced_leader(*partition).is_none()));
     if !leaderless.is_empty() {
         add(Kind::NoLeader, &format!("No leader for partition {leaderless}"), evidence.clone());
     }
@@ -53,7 +53,7 @@ fn unresponsive(
     now: Millis,
 ) -> Option<Finding> {
     let Cluster { view, leaders, .. } = cluster;
-    let led = view.partitions.iter().filter(|partition| partition.leader == Some(broker.id));
+    let led = view.partitions.iter().filter(|it| view.announced_leader(it.id) == Some(broker.id));
     let ejected: Vec<_> = led
         .filter_map(|partition| Some((partition.id, leaders.get(&partition.id.0)?)))
         .filter(|(_, leader)| leader.ejected_since.is_some())

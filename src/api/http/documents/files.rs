@@ -7,7 +7,7 @@
 //! another gateway stored it.
 
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use tokio::fs::File;
 use tokio::io::AsyncWriteExt;
+use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
 use super::document::{Content, Document, DocumentInfo, DocumentKey, StoreError, hex};
@@ -33,6 +34,11 @@ const METADATA_MAX: u64 = 1 << 20;
 /// Files and directories are accessible to their owner only.
 const FILE_MODE: u32 = 0o600;
 const FOLDER_MODE: u32 = 0o700;
+/// How long an operation waits for one of the [`SLOTS`].
+const SLOT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Limits the blocking threads that a hanging file system can hold. Large commands need them too.
+static SLOTS: Semaphore = Semaphore::const_new(64);
 
 /// A directory of documents.
 #[derive(Clone, Debug)]
@@ -125,7 +131,13 @@ fn remove(folder: &Path) {
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
 ) -> Result<T, StoreError> {
-    spawn_blocking(work).await.map_err(io::Error::other)?
+    let slot = tokio::time::timeout(SLOT_TIMEOUT, SLOTS.acquire()).await;
+    let slot = slot.map_err(|_| io::Error::other("its directory does not respond"))?;
+    let task = spawn_blocking(move || {
+        let _slot = slot;
+        work()
+    });
+    task.await.map_err(io::Error::other)?
 }
 
 impl Files {
@@ -176,13 +188,17 @@ impl Files {
         self.directory.join(format!("{TEMPORARY}{}", uuid::Uuid::new_v4()))
     }
 
-    pub(super) async fn begin(&self) -> io::Result<FileDraft> {
-        let folder = Temporary(self.temporary());
-        tokio::fs::DirBuilder::new().recursive(true).mode(FOLDER_MODE).create(&folder.0).await?;
-        let mut options = tokio::fs::OpenOptions::new();
-        let options = options.write(true).create_new(true).mode(FILE_MODE);
-        let content = options.open(folder.0.join(CONTENT)).await?;
-        Ok(FileDraft { folder, content: Some(content) })
+    pub(super) async fn begin(&self) -> Result<FileDraft, StoreError> {
+        let path = self.temporary();
+        blocking(move || {
+            let folder = Temporary(path);
+            std::fs::DirBuilder::new().recursive(true).mode(FOLDER_MODE).create(&folder.0)?;
+            let mut options = std::fs::OpenOptions::new();
+            let options = options.write(true).create_new(true).mode(FILE_MODE);
+            let content = options.open(folder.0.join(CONTENT))?;
+            Ok(FileDraft { folder, content: Some(content.into()) })
+        })
+        .await
     }
 
     pub(super) async fn commit(

@@ -10,19 +10,21 @@ use std::task::{Context, Poll};
 use futures::TryFutureExt as _;
 use futures::future::BoxFuture;
 use http::Uri;
-use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
+use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tower::Service;
 
+use beegate_tls::TcpConnector;
+
 /// Opens [`Stream`]s.
 #[derive(Clone, Debug)]
-pub(super) struct Connector(pub(super) HttpConnector);
+pub(super) struct Connector(pub(super) TcpConnector);
 
 impl Service<Uri> for Connector {
     type Response = TokioIo<Stream>;
-    type Error = <HttpConnector as Service<Uri>>::Error;
+    type Error = <TcpConnector as Service<Uri>>::Error;
     type Future = BoxFuture<'static, Result<Self::Response, Self::Error>>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {

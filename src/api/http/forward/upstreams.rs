@@ -14,7 +14,6 @@ use http::{Request, StatusCode};
 use http_body_util::BodyExt as _;
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::{Client, ResponseFuture};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use parking_lot::Mutex;
@@ -68,9 +67,7 @@ impl Upstreams {
     /// TLS cannot be set up.
     pub(super) fn new(rest: &Rest) -> io::Result<Self> {
         let tls = beegate_tls::client("rest.reads_ca_file", &rest.reads_ca_file);
-        let mut tcp = HttpConnector::new();
-        tcp.enforce_http(false);
-        tcp.set_nodelay(true);
+        let mut tcp = beegate_tls::tcp_connector();
         tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
         let connector =
             HttpsConnectorBuilder::new().with_tls_config(tls.map_err(io::Error::other)?);

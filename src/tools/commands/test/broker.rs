@@ -83,6 +83,11 @@ impl Broker {
             command.arg("--config").arg(file);
         }
         for (key, value) in &loader.overrides {
+            let is_file_store = key == "documents.store" && value.trim() == "file";
+            if is_file_store || key == "documents.directory" {
+                warn(format!("`{key}` is ignored, because tests delete all documents"));
+                continue;
+            }
             command.arg("--set").arg(format!("{key}={value}"));
         }
         // In a group of its own it outlives Ctrl-C, so that it can still be asked what happened.

@@ -1,0 +1,48 @@
+//! Keeps file descriptors for brokers, probes and the admin port, whatever clients open.
+//!
+//! The system assigns the lowest free number. So the highest numbers stay available if each client
+//! that gets one is disconnected, even a client that never becomes a session.
+
+use std::os::fd::AsRawFd as _;
+
+use rlimit::Resource;
+use tokio::net::TcpStream;
+
+use beegate_model::event;
+
+/// Who connects to a port.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Peer {
+    /// It gets none of the reserve.
+    Client,
+    /// It gets half of the reserve. The rest is for the cluster.
+    Operator,
+}
+
+/// The limit on open files, and how many of them are reserved.
+fn limit_and_reserve() -> (usize, usize) {
+    let limit = Resource::NOFILE.get_soft().ok().and_then(|limit| limit.try_into().ok());
+    let limit = limit.unwrap_or(usize::MAX);
+    (limit, (limit / 8).min(1024))
+}
+
+/// The sessions that fit below the reserve, beside as many descriptors again for the gateway.
+#[must_use]
+pub fn sessions_max() -> usize {
+    let (limit, reserve) = limit_and_reserve();
+    limit - 2 * reserve
+}
+
+/// Whether an accepted connection may stay open.
+pub(crate) fn admits(stream: &TcpStream, peer: Peer) -> bool {
+    let (limit, reserve) = limit_and_reserve();
+    let end = match peer {
+        Peer::Client => limit - reserve,
+        Peer::Operator => limit - reserve / 2,
+    };
+    let fits = usize::try_from(stream.as_raw_fd()).is_ok_and(|number| number < end);
+    if !fits {
+        event!(Warn, "file_limit_reached", limit);
+    }
+    fits
+}

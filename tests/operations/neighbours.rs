@@ -1,0 +1,109 @@
+//! What the binary does to the user's files, servers and secrets.
+
+use std::process::Stdio;
+
+use harness::mock::{self, Response};
+use harness::{Retry, eventually, soon, web};
+use serde_json::{Value, json};
+
+use crate::dev_process::{Dev, Folder, assert_has, model, service};
+use crate::process::{beegate, run};
+
+#[tokio::test]
+async fn a_test_run_leaves_stored_documents_alone() {
+    let folder = Folder::new();
+    let kept = format!("{}/kept", folder.path());
+    let settings = ["--set=documents.store=file", &format!("--set=documents.directory={kept}")];
+    let dev = Dev::start(&settings);
+    let file = reqwest::multipart::Part::text("text").file_name("a.txt");
+    let upload = web::client().post(format!("{}/v2/documents", dev.address("rest")));
+    let stored = upload.multipart(reqwest::multipart::Form::new().part("file", file)).send().await;
+    assert_eq!(stored.expect("responds").status(), 201);
+    let own = folder.write("own.toml", &format!("[documents]\nstore='file'\ndirectory='{kept}'"));
+    for arguments in [["--config", &own], settings] {
+        let cases = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/json");
+        let (code, _, errors) = run(beegate().args(["test", cases]).args(arguments));
+        assert_eq!(code, 0, "{errors}");
+        assert_eq!(std::fs::read_dir(&kept).expect("a folder").count(), 1, "{arguments:?}");
+    }
+}
+
+#[tokio::test]
+async fn an_exporter_sends_its_credentials_and_health_shows_a_skipped_record() {
+    let url = mock::serve(|request| {
+        // `ann:p@ss`.
+        if request.headers.get("authorization").is_none_or(|it| it != "Basic YW5uOnBAc3M=") {
+            return Response::new(401);
+        }
+        let item = json!({"status": 400, "error": {"type": "mapper_parsing_exception"}});
+        Response::new(200).set_body_json(json!({"errors": true, "items": [{"index": item}]}))
+    });
+    let target = format!("broker.export_to=opensearch:{}", url.replace("//", "//ann:p%40ss@"));
+    let folder = Folder::new();
+    let dev = Dev::start(&["--set", &target, "--seed", &folder.write("p.bpmn", &service("p"))]);
+    let mut retry = Retry::default();
+    loop {
+        let response = web::get(format!("{}/health", dev.address("monitoring"))).await;
+        let health: Value = response.expect("responds").json().await.expect("JSON");
+        if let Some(reason) = health["reason"].as_str() {
+            assert_has(reason, &format!("`opensearch:{url}` cannot accept were skipped"));
+            return assert_eq!(health["status"], "DEGRADED");
+        }
+        retry.pause("health has a reason").await;
+    }
+}
+
+#[test]
+fn jobs_are_printed_without_the_values_of_secrets() {
+    let task = r#"<zeebe:taskDefinition type="p"/><zeebe:ioMapping>
+        <zeebe:input source="=camunda.secrets.KEY" target="login.key"/></zeebe:ioMapping>"#;
+    let folder = Folder::new();
+    let file = folder.write("p.bpmn", &model("p", "serviceTask", task));
+    let with_search = json!({"login": {"key": "camunda.secrets.KEY"}, "text": "a", "number": 1});
+    let without = json!({"login": "******", "text": "******", "number": 1});
+    for (history, expected) in [(10, with_search), (0, without)] {
+        let history = format!("--set=broker.finished_instances={history}");
+        let dev = Dev::start(&["--seed", &file, "--set=broker.secrets=KEY=S3CRET", &history]);
+        let printed = |command: &str| {
+            dev.instance("p", r#"{"text":"a","number":1}"#);
+            dev.json(command)["variables"].take()
+        };
+        for command in ["jobs p --hold 1h", "jobs p --complete {}", "jobs p --fail no"] {
+            assert_eq!(printed(command), expected, "{command}");
+        }
+        assert_eq!(printed("jobs p --show-secrets")["login"]["key"], "S3CRET");
+    }
+}
+
+#[test]
+fn commands_print_no_password_of_an_address() {
+    let closed = harness::ports::address().to_string();
+    let url = format!("http://ann:S3CRET@{closed}");
+    let dev = Dev::start(&[]);
+    for options in [format!("--address {url}"), format!("--client-id a --token-url {url}")] {
+        let mut status = dev.command(&format!("status {options}"));
+        let (_, _, errors) = run(status.env("CAMUNDA_CLIENT_SECRET", "b"));
+        assert!(errors.contains(&closed) && !errors.contains("S3CRET"), "{errors}");
+    }
+}
+
+#[tokio::test]
+async fn a_gateway_serves_and_exits_although_nobody_reads_its_logs() {
+    let port = harness::ports::next();
+    let mut command = beegate();
+    command.args(["dev", "--ephemeral", &format!("--set=rest.port={port}")]);
+    command.args(["--set=access_log.enabled=true", "--set=log.level=info"]);
+    let (_unread, pipe) = std::io::pipe().expect("a pipe");
+    let copy = || pipe.try_clone().expect("a copy");
+    let child = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(copy());
+    let mut filler = copy();
+    std::thread::spawn(move || std::io::copy(&mut std::io::repeat(b'\n'), &mut filler));
+    let mut child = child.arg("--set=access_log.file=/dev/stderr").spawn().expect("starts");
+    let mut retry = Retry::default();
+    while soon(web::get(format!("http://127.0.0.1:{port}/v2/topology"))).await.is_err() {
+        retry.pause("it serves").await;
+    }
+    drop(child.stdin.take());
+    eventually("it exits", || child.try_wait().expect("a status").is_some()).await;
+    assert!(child.wait().expect("a status").success());
+}
