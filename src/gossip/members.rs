@@ -111,8 +111,13 @@ impl Members {
 
     /// Records direct contact with a member.
     pub(super) fn record_contact(&mut self, now: Millis, id: &MemberId) {
+        let may_accuse = self.may_accuse(id);
         if let Some(known) = self.known.get_mut(id) {
             known.last_heard = Some(now);
+            // Nobody helps a broker to refute a gateway's suspicion, so it gets more time.
+            if !may_accuse {
+                known.suspect_since = known.suspect_since.and(Some(now));
+            }
         }
     }
 
@@ -186,9 +191,11 @@ impl Members {
                 }
                 // The member is alive, but others consider it dead at this incarnation. As a
                 // suspect it is probed next and refutes, and its higher incarnation then wins
-                // everywhere.
-                update.state = Some(MemberState::Suspect);
-                update.incarnation = tombstone.incarnation;
+                // everywhere. A gateway may have been alone in giving up a broker.
+                if self.may_accuse(&update.id) || tombstone.incarnation > update.incarnation {
+                    update.state = Some(MemberState::Suspect);
+                    update.incarnation = tombstone.incarnation;
+                }
             }
             _ => drop(self.queue.insert(update.id.clone(), update.clone())),
         }
@@ -288,8 +295,7 @@ impl Members {
         Some(member)
     }
 
-    /// Suspects a member, unless its incarnation has increased since it was probed. Returns the
-    /// suspect if others may be told.
+    /// Suspects a member, unless its incarnation has increased since it was probed.
     pub(super) fn suspect(&mut self, now: Millis, id: &MemberId, probed: i64) -> Option<&Member> {
         let may_accuse = self.may_accuse(id);
         let known = self.known.get_mut(id)?;
@@ -300,10 +306,9 @@ impl Members {
         known.suspect_since = Some(now);
         self.counters.suspicions += 1;
         self.events.push_back(Event::ReachabilityChanged(known.member.clone()));
-        if !may_accuse {
-            return None;
+        if may_accuse {
+            self.queue.insert(id.clone(), known.member.clone());
         }
-        self.queue.insert(id.clone(), known.member.clone());
         Some(&known.member)
     }
 

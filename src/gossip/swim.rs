@@ -298,10 +298,16 @@ impl Swim {
     }
 
     fn send_probe(&mut self, now: Millis, target: Member, purpose: Purpose) {
+        let mut timeout = self.config.probe_timeout;
+        // Only our probe makes a real broker refute our suspicion, so it must survive an overload.
+        let is_suspect = purpose == Purpose::Probe && target.state == Some(MemberState::Suspect);
+        if is_suspect && !self.members.may_accuse(&target.id) {
+            timeout = timeout.max(self.config.probe_interval);
+        }
         let to = target.address.clone();
         let prober = Box::new(self.own.clone());
         let request = Request::Probe { prober, target: Box::new(target) };
-        self.send(now, to, request, purpose, self.config.probe_timeout);
+        self.send(now, to, request, purpose, timeout);
     }
 
     fn send(
@@ -425,9 +431,10 @@ impl Swim {
         let Some(round) = self.round.take() else { return };
         if let Some(suspect) = self.members.suspect(now, &round.target, round.incarnation) {
             let suspect = suspect.clone();
-            if self.config.broadcast_updates {
+            let may_accuse = self.members.may_accuse(&suspect.id);
+            if self.config.broadcast_updates && may_accuse {
                 self.broadcast(suspect);
-            } else if self.config.notify_suspect {
+            } else if self.config.notify_suspect || !may_accuse {
                 self.send_update(suspect.address.clone(), suspect);
             }
         }

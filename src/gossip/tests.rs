@@ -395,17 +395,17 @@ fn indirect_probes_report_whether_the_target_responded() {
 
 #[test]
 fn only_direct_contact_revives_a_dead_member() {
-    let mut fixture = Fixture::with_members(&["0", "1"]);
-    let dead = in_state(&other("0", 2, 10), MemberState::Dead);
+    let mut fixture = Fixture::with_members(&["gw-0", "gw-1"]);
+    let dead = in_state(&other("gw-0", 2, 10), MemberState::Dead);
     fixture.input(Input::Gossip(vec![dead]));
-    assert_eq!(fixture.events(Input::Gossip(vec![other("0", 2, 10)])), []);
+    assert_eq!(fixture.events(Input::Gossip(vec![other("gw-0", 2, 10)])), []);
     assert_eq!(fixture.swim.counters().stale, 1);
 
     let own = fixture.swim.own().clone();
-    fixture.receive(probe_of(other("0", 2, 10), own));
-    assert_eq!(fixture.state("0"), Some(MemberState::Suspect), "until it refutes its death");
-    fixture.input(Input::Gossip(vec![other("0", 2, 11)]));
-    assert_eq!(fixture.state("0"), Some(MemberState::Alive));
+    fixture.receive(probe_of(other("gw-0", 2, 10), own));
+    assert_eq!(fixture.state("gw-0"), Some(MemberState::Suspect), "until it refutes its death");
+    fixture.input(Input::Gossip(vec![other("gw-0", 2, 11)]));
+    assert_eq!(fixture.state("gw-0"), Some(MemberState::Alive));
 }
 
 #[test]
@@ -519,4 +519,21 @@ fn local_change_triggers_a_skipped_sync() {
         sync(fixture.input(Input::SetProperty { name: "p".into(), value: Some("v".into()) }))
             .is_some()
     );
+}
+
+#[test]
+fn a_gateway_gives_a_suspect_broker_time_and_tells_nobody_else() {
+    let mut fixture = Fixture::with_members(&["0", "east_1"]);
+    let mut outputs = fixture.run_alone(Millis(8_000));
+    let (response, _) = fixture.receive(Request::Sync(Box::new(other("0", 2, 10))));
+    assert_eq!(response, Some(Response::Members(vec![fixture.swim.own().clone()])));
+    outputs.extend(fixture.run_alone(Millis(9_000)));
+    assert_eq!((fixture.state("0"), fixture.state("east_1")), (Some(MemberState::Suspect), None));
+    assert!(outputs.iter().any(|it| matches!(it, Output::Send { timeout: Millis(1_000), .. })));
+    for output in outputs {
+        let Output::Datagram { to, updates } = output else { continue };
+        assert!(updates.iter().all(|it| it.state == Some(MemberState::Alive) || it.address == to));
+    }
+    fixture.receive(Request::Sync(Box::new(other("east_1", 3, 10))));
+    assert_eq!(fixture.state("east_1"), Some(MemberState::Alive));
 }

@@ -168,7 +168,7 @@ impl Cluster {
                 true => Millis(0),
                 false => Millis(whole_millis(settings.cluster_cache)),
             },
-            keeps_tokens: settings.keep_tokens_in_outage,
+            keeps_tokens: settings.outlast_outages,
             skew: Millis(whole_millis(settings.clock_skew)),
             timeout: settings.timeout.saturating_mul(attempts),
             clock: Clock::system(),

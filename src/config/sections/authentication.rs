@@ -24,7 +24,7 @@ pub struct Authentication {
     pub secured_by: Option<String>,
     #[serde(with = "value::duration")]
     pub cluster_cache: Duration,
-    pub keep_tokens_in_outage: bool,
+    pub outlast_outages: bool,
     pub provider: IdentityProvider,
     pub issuer: String,
     pub issuer_backend_url: SecretUrl,

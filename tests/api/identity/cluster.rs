@@ -246,7 +246,7 @@ fn an_accepted_token_does_not_wait_for_an_api_that_hangs() {
 fn without_kept_tokens_a_stream_ends_at_the_second_failed_check() {
     let strict = |config: &mut Config, api: &Provider| {
         short_cache(config, api);
-        config.authentication.keep_tokens_in_outage = false;
+        config.authentication.outlast_outages = false;
     };
     with_fixture(false, strict, |fixture, api| async move {
         let token = known_token(&api, now() + 3600);
