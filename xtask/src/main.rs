@@ -10,6 +10,7 @@ mod fuzz;
 mod guides;
 mod interop;
 mod metadata;
+mod neighbours;
 mod package;
 mod page;
 mod peers;
@@ -80,6 +81,7 @@ cargo xtask <command>
                             stop the processes that `up` started
   faults [--short] [--only NAME] [--ports 30000]
                             kill, suspend and move brokers under load, and check requests and jobs
+  neighbours [ROW...]       let DNS, servers, logs, files and the clock fail under load; needs Linux
   storage [SEED...]         mix kills, full disks, locks and slow exporters under load, and compare
                             the acknowledged responses with engine, searches and export; needs Linux
   soak [--minutes 10] [--ports 30000]
@@ -121,6 +123,7 @@ fn main() -> ExitCode {
         ["faults" | "soak", ..] => run(cargo()
             .args(["run", "--quiet", "--package", "beegate-faults", "--"])
             .args(&arguments)),
+        ["neighbours", rows @ ..] => neighbours::run_matrix(rows),
         ["storage", seeds @ ..] => storage::run_faults(seeds),
         ["bench", "--test"] => {
             bench::release_binary().and_then(|binary| interop::benchmark_test(&binary))

@@ -82,6 +82,7 @@ pub fn run(arguments: &[&str]) -> Result<()> {
         for compression in ["GZIP", "SNAPPY"] {
             procedures::check(version, &binary, compression).context(compression)?;
         }
+        membership::a_failing_gateway_harms_no_broker(version, &binary)?;
         membership::restarts_keep_ids_intact(version, &binary)?;
         table.push(format!("\nno broken member id in {} restarts", membership::RESTARTS));
     }

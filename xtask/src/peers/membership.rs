@@ -1,6 +1,7 @@
 //! The gateway as a cluster member: joining, staying, and forwarding gossip about other members.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
@@ -105,5 +106,36 @@ pub fn restarts_keep_ids_intact(version: &Version, binary: &Path) -> Result<()> 
         let broken = peers.events("identity", 0).into_iter().find(|event| event[2] != "intact");
         ensure!(broken.is_none(), "after restart {restart}, a peer holds a broken id: {broken:?}");
     }
+    gateway.stop().map(drop)
+}
+
+/// A gateway with a broker's id, whose probes time out, keeps giving up healthy brokers. They must
+/// not remove each other.
+pub fn a_failing_gateway_harms_no_broker(version: &Version, binary: &Path) -> Result<()> {
+    const REMOVALS: usize = 5;
+    let mut peers = Peers::start(version, 3, false)?;
+    let settings = [
+        &format!("cluster.initial_contact_points={}", peers.contact_points.join(",")),
+        "cluster.member_id=1",
+        "cluster.membership.broadcast_updates=true",
+        "cluster.membership.failure_timeout=1ms",
+        "cluster.membership.gossip_interval=10ms",
+        "cluster.membership.probe_interval=50ms",
+        "cluster.membership.probe_timeout=50ms",
+        "cluster.membership.suspect_probes=1",
+    ];
+    let log = cache()?.join("peers-harm.log");
+    let gateway = Gateway::start(binary, Backend::Nothing, &settings, log)?;
+    peers.wait_for("member", 0, |event| event[2] == "1-gateway")?;
+    xtask::until("the gateway gives up brokers", TIMEOUT, || {
+        // Probes time out while the peers pause, but that is far too short for them to give up.
+        peers.pause(Duration::from_millis(500))?;
+        std::thread::sleep(Duration::from_secs(1));
+        Ok(gateway.log_text().matches("event=member_removed").count() >= REMOVALS)
+    })?;
+    peers.control("flush")?;
+    let mut events = peers.events("broker", 0);
+    events.retain(|event| event[1] == "MEMBER_REMOVED");
+    ensure!(events.is_empty(), "brokers removed each other: {events:?}");
     gateway.stop().map(drop)
 }

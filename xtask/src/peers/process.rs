@@ -156,6 +156,17 @@ impl Peers {
         Ok(())
     }
 
+    /// Suspends all members for a while.
+    pub fn pause(&self, span: Duration) -> Result<()> {
+        for (signal, wait) in [("-STOP", span), ("-CONT", Duration::ZERO)] {
+            let status =
+                Command::new("kill").args([signal, &self.child.id().to_string()]).status()?;
+            anyhow::ensure!(status.success(), "kill {signal} failed");
+            std::thread::sleep(wait);
+        }
+        Ok(())
+    }
+
     /// The current position in the list of events.
     pub fn mark(&self) -> usize {
         self.lock().len()

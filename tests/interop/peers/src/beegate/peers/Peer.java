@@ -132,6 +132,8 @@ final class Peer {
       Main.report("member", "" + id, event.type().toString(), member.id().id());
     } else if (layout.zoned()) {
       Main.report("identity", "" + id, member.id().id(), isIntact(member) ? "intact" : "broken");
+    } else {
+      Main.report("broker", "" + id, event.type().toString(), member.id().id());
     }
   }
 

@@ -1,0 +1,134 @@
+"""Lets each neighbour of a gateway fail under load, before and after a restart of the broker.
+
+    python3 -m neighbours BINARY [ROW...]
+
+Each cell of the matrix has its own gateway. The cells of a column run at once, in front of one broker.
+"""
+
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+from .rows import ROWS
+from .stage import Load, Node, Stage, until
+
+GROWTH_MAX_KIB = 32 << 10
+MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="t">
+  <process id="p" isExecutable="true"><startEvent id="s"/><sequenceFlow id="f" sourceRef="s" targetRef="t"/>
+    <serviceTask id="t"><extensionElements><zeebe:taskDefinition type="=kind"/></extensionElements></serviceTask>
+  </process></definitions>"""
+
+
+def check_service(gateway, load, jobs):
+    load.advance(jobs)
+    # A command of this size is translated on a blocking thread.
+    load.create("x" * 150_000)
+    assert not load.failures, f"{len(load.failures)} calls failed: {load.failures[0]}"
+    assert gateway.is_up("/joined") and gateway.is_up("/live"), "a probe fails"
+    assert gateway.call("/gateway", port="admin")[0] == 200, "the admin port fails"
+
+
+def cell(gateway, row, fault):
+    """Yields for the broker's restart, and then its result."""
+    neighbour = row(gateway)
+    gateway.start()
+    until("the gateway has joined", lambda: gateway.is_up("/joined"))
+    load = Load(gateway)
+    check_service(gateway, load, 1)
+    until("the neighbour is used", neighbour.works)
+    memory, end = gateway.memory(), neighbour.fail(fault)
+    check_service(gateway, load, 8)
+    until("the fault has an effect", lambda: not neighbour.works())
+    assert not load.failures, load.failures[0]
+    yield
+    # Calls need the broker, so those during its restart may fail.
+    load.advance(2)
+    load.failures.clear()
+    check_service(gateway, load, 4)
+    growth = gateway.memory() - memory
+    assert growth < GROWTH_MAX_KIB, f"memory grew by {growth} KiB"
+    end()
+    until("the neighbour is used again", neighbour.works)
+    check_service(gateway, load, 1)
+    load.stopped.set()
+    gateway.stop()
+    yield f"{load.completed} jobs, {growth:+} KiB"
+
+
+def blocked_command_port(gateway, port):
+    """Only new connections are blocked, so the second time it takes the broker's restart."""
+    is_ready = lambda: gateway.is_up("/ready") or gateway.is_up("/health") or gateway.call("/v2/status")[0] == 204
+    end = gateway.switch("blocked-port", port)
+    gateway.start()
+    until("/joined names the error", lambda: f"{port}: Connection refused" in gateway.call(
+        "/joined", port="monitoring")[1])
+    end()
+    until("the gateway has joined", lambda: gateway.is_up("/joined"))
+    end = gateway.switch("blocked-port", port)
+    yield
+    until("the gateway is out of service", lambda: not gateway.is_up("/joined"))
+    for _ in range(20):
+        assert not is_ready() and not gateway.is_up("/joined"), "a probe flaps"
+        time.sleep(0.2)
+    end()
+    until("the gateway is back", lambda: gateway.is_up("/joined") and gateway.is_up("/ready"))
+    yield "out of service, and back"
+
+
+def run_column(stage, column, names):
+    """Returns whether all its cells pass."""
+    command, internal = stage.port(), stage.port()
+    keys = ("host=broker.test", f"command_port={command}", f"internal_port={internal}", "data=data", "partitions=1")
+    broker = Node(stage, "broker", *(f"broker.{key}" for key in keys))
+    broker.start()
+    until("the model is deployed", lambda: broker.upload("/v2/deployments", "resources", "p.bpmn", MODEL)[0] == 200)
+    gateway = lambda name: Node(stage, name, f"cluster.initial_contact_points=broker.test:{internal}")
+    cells = {
+        (row.__name__, fault): cell(gateway(row.__name__), row, fault)
+        for row in ROWS for fault in row.faults[column:column + 1]
+    }
+    if column == 0:
+        cells["CommandPort", "refuses"] = blocked_command_port(gateway("CommandPort"), command)
+    cells = {key: steps for key, steps in cells.items() if key[0] in names or not names}
+    printing = threading.Lock()
+
+    def step(key):
+        try:
+            result, has_passed = next(cells[key]), True
+        except (AssertionError, OSError, subprocess.TimeoutExpired) as error:
+            result, has_passed = f"FAILED: {error}", False
+        if result:
+            with printing:
+                print(f"| {key[0]} | {key[1]} | {result} |", flush=True)
+        return has_passed
+
+    with ThreadPoolExecutor(len(cells) + 1) as threads:
+        passing = lambda keys: [key for key, has_passed in zip(keys, threads.map(step, keys)) if has_passed]
+        remaining = passing(cells)
+        broker.stop()
+        broker.start()
+        return len(passing(remaining)) == len(cells)
+
+
+def main(binary, *names):
+    unknown = set(names) - {row.__name__ for row in ROWS} - {"CommandPort"}
+    assert not unknown, f"there is no row {unknown}"
+    binary = str(Path(binary).resolve())
+    libraries = subprocess.run(["ldd", binary], capture_output=True, text=True).stdout
+    assert "libc" in libraries, "system.c needs a dynamically linked binary"
+    passed = []
+    for column in range(3):
+        with tempfile.TemporaryDirectory() as folder, ExitStack() as cleanup:
+            shim, source = Path(folder, "system.so"), Path(__file__).with_name("system.c")
+            subprocess.run(["cc", "-shared", "-fPIC", source, "-o", shim, "-ldl"], check=True)
+            passed.append(run_column(Stage(binary, shim, Path(folder), cleanup), column, names))
+    return 0 if all(passed) else 1
+
+
+sys.exit(main(*sys.argv[1:]))

@@ -1,0 +1,22 @@
+//! The matrix of failing neighbours, in `tests/interop/python/neighbours`.
+
+use std::process::Command;
+
+use anyhow::Result;
+
+use crate::{cargo, gateway, run};
+
+/// Runs these rows, or all.
+pub fn run_matrix(rows: &[&str]) -> Result<()> {
+    // A static binary would ignore the preloaded library that fakes DNS and the clock.
+    let binary = match std::env::var_os("BEEGATE_BINARY") {
+        Some(binary) => binary.into(),
+        None => {
+            run(cargo().args(["build", "--package", "beegate"]))?;
+            gateway::target_folder().join("debug/beegate")
+        }
+    };
+    let mut python = Command::new("python3");
+    python.env("PYTHONPATH", "tests/interop/python").args(["-m", "neighbours"]);
+    run(python.arg(binary).args(rows))
+}
