@@ -60,6 +60,8 @@ struct Tombstone {
 #[derive(Debug)]
 pub(super) struct Members {
     limits: Limits,
+    /// Whether the local member is a broker.
+    is_broker: bool,
     known: BTreeMap<MemberId, KnownMember>,
     dead: BTreeMap<MemberId, Tombstone>,
     /// The latest update of each member that has not been gossiped yet.
@@ -69,9 +71,10 @@ pub(super) struct Members {
 }
 
 impl Members {
-    pub(super) fn new(limits: Limits) -> Self {
+    pub(super) fn new(limits: Limits, own: &MemberId) -> Self {
         Self {
             limits,
+            is_broker: own.is_of_broker(),
             known: BTreeMap::new(),
             dead: BTreeMap::new(),
             queue: BTreeMap::new(),
@@ -100,10 +103,21 @@ impl Members {
         self.known.get(id).map(|known| &known.member.address)
     }
 
+    /// Whether others may learn that we suspect this member or have given it up. A gateway cannot
+    /// tell a broker's failure from its own, and brokers that believed it would start elections.
+    pub(super) fn may_accuse(&self, id: &MemberId) -> bool {
+        self.is_broker || !id.is_of_broker()
+    }
+
     /// Records direct contact with a member.
     pub(super) fn record_contact(&mut self, now: Millis, id: &MemberId) {
+        let may_accuse = self.may_accuse(id);
         if let Some(known) = self.known.get_mut(id) {
             known.last_heard = Some(now);
+            // Nobody helps a broker to refute a gateway's suspicion, so it gets more time.
+            if !may_accuse {
+                known.suspect_since = known.suspect_since.and(Some(now));
+            }
         }
     }
 
@@ -177,9 +191,11 @@ impl Members {
                 }
                 // The member is alive, but others consider it dead at this incarnation. As a
                 // suspect it is probed next and refutes, and its higher incarnation then wins
-                // everywhere.
-                update.state = Some(MemberState::Suspect);
-                update.incarnation = tombstone.incarnation;
+                // everywhere. A gateway may have been alone in giving up a broker.
+                if self.may_accuse(&update.id) || tombstone.incarnation > update.incarnation {
+                    update.state = Some(MemberState::Suspect);
+                    update.incarnation = tombstone.incarnation;
+                }
             }
             _ => drop(self.queue.insert(update.id.clone(), update.clone())),
         }
@@ -281,6 +297,7 @@ impl Members {
 
     /// Suspects a member, unless its incarnation has increased since it was probed.
     pub(super) fn suspect(&mut self, now: Millis, id: &MemberId, probed: i64) -> Option<&Member> {
+        let may_accuse = self.may_accuse(id);
         let known = self.known.get_mut(id)?;
         if known.member.incarnation != probed || known.state() != MemberState::Alive {
             return None;
@@ -289,12 +306,13 @@ impl Members {
         known.suspect_since = Some(now);
         self.counters.suspicions += 1;
         self.events.push_back(Event::ReachabilityChanged(known.member.clone()));
-        self.queue.insert(id.clone(), known.member.clone());
+        if may_accuse {
+            self.queue.insert(id.clone(), known.member.clone());
+        }
         Some(&known.member)
     }
 
-    /// Removes members that were suspect for longer than `timeout`, and queues their deaths for
-    /// gossip.
+    /// Removes members that were suspect for longer than `timeout`.
     pub(super) fn expire(&mut self, now: Millis, timeout: Millis, tombstone_ttl: Millis) {
         let overdue =
             |known: &&KnownMember| known.suspect_since.is_some_and(|since| now - since > timeout);
@@ -303,7 +321,9 @@ impl Members {
         for id in ids {
             if let Some(member) = self.remove_dead(now, &id) {
                 self.counters.deaths += 1;
-                self.queue.insert(id, member);
+                if self.may_accuse(&id) {
+                    self.queue.insert(id, member);
+                }
             }
         }
         self.dead.retain(|_, tombstone| now - tombstone.since <= tombstone_ttl);

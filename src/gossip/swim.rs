@@ -67,7 +67,7 @@ impl Swim {
             original: None,
         };
         Self {
-            members: Members::new(config.limits.clone()),
+            members: Members::new(config.limits.clone(), &own.id),
             rng,
             own,
             own_changed: false,
@@ -129,9 +129,9 @@ impl Swim {
         self.round.is_none().then(|| self.targets.due(self.next_probe, &self.members, &self.config))
     }
 
-    /// Whether there are updates to gossip and members to send them to.
+    /// Whether there are updates to gossip.
     fn has_updates(&self) -> bool {
-        self.own_changed || (!self.members.queue.is_empty() && self.members.len() > 0)
+        self.own_changed || !self.members.queue.is_empty()
     }
 
     /// Handles an input. The resulting actions are available from [`Swim::poll_output`].
@@ -198,6 +198,9 @@ impl Swim {
     /// layout than ours; the requester learns of those from gossip and from brokers.
     fn sync_members(&self) -> Vec<Member> {
         let others = self.members.iter().map(|known| &known.member);
+        let others = others.filter(|member| {
+            member.state == Some(MemberState::Alive) || self.members.may_accuse(&member.id)
+        });
         let others = others.filter(|member| member.has_layout_of(&self.own)).cloned();
         std::iter::once(self.own.clone()).chain(others).collect()
     }
@@ -295,10 +298,16 @@ impl Swim {
     }
 
     fn send_probe(&mut self, now: Millis, target: Member, purpose: Purpose) {
+        let mut timeout = self.config.probe_timeout;
+        // Only our probe makes a real broker refute our suspicion, so it must survive an overload.
+        let is_suspect = purpose == Purpose::Probe && target.state == Some(MemberState::Suspect);
+        if is_suspect && !self.members.may_accuse(&target.id) {
+            timeout = timeout.max(self.config.probe_interval);
+        }
         let to = target.address.clone();
         let prober = Box::new(self.own.clone());
         let request = Request::Probe { prober, target: Box::new(target) };
-        self.send(now, to, request, purpose, self.config.probe_timeout);
+        self.send(now, to, request, purpose, timeout);
     }
 
     fn send(
@@ -422,9 +431,10 @@ impl Swim {
         let Some(round) = self.round.take() else { return };
         if let Some(suspect) = self.members.suspect(now, &round.target, round.incarnation) {
             let suspect = suspect.clone();
-            if self.config.broadcast_updates {
+            let may_accuse = self.members.may_accuse(&suspect.id);
+            if self.config.broadcast_updates && may_accuse {
                 self.broadcast(suspect);
-            } else if self.config.notify_suspect {
+            } else if self.config.notify_suspect || !may_accuse {
                 self.send_update(suspect.address.clone(), suspect);
             }
         }
@@ -493,6 +503,8 @@ impl Swim {
             self.members.events.push_back(Event::MetadataChanged(self.own.clone()));
         }
         if self.members.queue.is_empty() || self.members.len() == 0 {
+            // By the time that there is somebody to tell, these updates may be wrong.
+            self.members.queue.clear();
             return;
         }
         let fanout = self.config.gossip_fanout;
