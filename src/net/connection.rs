@@ -26,6 +26,8 @@ const READ_CHUNK: usize = 16 << 10;
 const READ_SPARE_MIN: usize = 4 << 10;
 /// Maximum capacity reserved for a frame before any of it has arrived.
 const READ_SPARE_MAX: usize = 60 << 10;
+/// A read buffer that held more than this is left to its frames, and freed with them.
+const READ_BUFFER_RETAINED: usize = 128 << 10;
 /// A write buffer that grew beyond this capacity is freed once it is empty.
 const WRITE_BUFFER_RETAINED: usize = 64 << 10;
 
@@ -117,15 +119,10 @@ impl<R: AsyncRead + Unpin> FramedReader<R> {
         }
         let before = frames.len();
         let Some((decompressor, plain)) = &mut self.decompressor else {
-            while let Some(frame) = self.decoder.decode(&mut self.buffer)? {
-                frames.push(frame);
-            }
-            return Ok(());
+            return take_frames(&mut self.decoder, &mut self.buffer, frames);
         };
         while frames.len() == before && decompressor.step(&mut self.buffer, plain)? {
-            while let Some(frame) = self.decoder.decode(plain)? {
-                frames.push(frame);
-            }
+            take_frames(&mut self.decoder, plain, frames)?;
         }
         Ok(())
     }
@@ -135,6 +132,22 @@ impl<R: AsyncRead + Unpin> FramedReader<R> {
     pub fn sender(&self) -> Option<&Address> {
         self.decoder.sender()
     }
+}
+
+/// Moves the complete frames out of `buffer`.
+fn take_frames(
+    decoder: &mut FrameDecoder,
+    buffer: &mut BytesMut,
+    frames: &mut Vec<Frame>,
+) -> Result<(), ConnectionError> {
+    let held = buffer.len();
+    while let Some(frame) = decoder.decode(buffer)? {
+        frames.push(frame);
+    }
+    if held > READ_BUFFER_RETAINED && buffer.len() < held {
+        *buffer = BytesMut::from(&buffer[..]);
+    }
+    Ok(())
 }
 
 /// Writes frames.
@@ -211,7 +224,8 @@ impl<W: AsyncWrite + Unpin> FramedWriter<W> {
                 written => self.compressed = self.compressed.saturating_sub(written),
             }
         }
-        if self.buffer.capacity() > WRITE_BUFFER_RETAINED {
+        // `capacity` would leave out the part that was just written.
+        if self.buffer.try_reclaim(WRITE_BUFFER_RETAINED + 1) {
             self.buffer = BytesMut::new();
         }
         self.io.flush().await?;
@@ -232,5 +246,26 @@ impl<W: AsyncWrite + Unpin> FramedWriter<W> {
                 return Err(ConnectionError::Stalled(stall_timeout));
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beegate_wire::frame::ProtocolVersion::V2;
+
+    #[tokio::test]
+    async fn neither_half_keeps_the_buffer_of_a_large_frame() {
+        let encoder = FrameEncoder::new(V2, &"127.0.0.1:1".parse().unwrap()).unwrap();
+        let mut writer = FramedWriter::new(Vec::new(), encoder, Compression::None);
+        writer.request(1, "large", &vec![7; 1 << 20]).unwrap();
+        writer.flush().await.unwrap();
+        assert!(!writer.buffer.try_reclaim(1 << 20));
+
+        let decoder = FrameDecoder::new(V2, 2 << 20);
+        let mut reader =
+            FramedReader::new(&writer.io[..], BytesMut::new(), decoder, Compression::None);
+        assert_eq!(reader.read(&mut Vec::new()).await.unwrap(), 1);
+        assert!(!reader.buffer.try_reclaim(1 << 20));
     }
 }
