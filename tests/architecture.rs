@@ -23,6 +23,7 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
             "Claimant",
             "DocumentPermission",
             "Identity",
+            "LastToken",
             "Lease",
             "Refusal",
             "SharedSubject",

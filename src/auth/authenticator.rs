@@ -12,7 +12,7 @@ use super::core::Refusal;
 use super::core::mapping::{Mapping, Matcher, Rule};
 use super::identity::{Identity, StartError, union};
 use super::passwords::Passwords;
-use super::tokens::Tokens;
+use super::tokens::{LastToken, Tokens};
 use beegate_config::{AuthenticationMode, CertificateSource, Config, TenantRule};
 use beegate_model::{Principal, PrincipalSource, Subject};
 
@@ -147,6 +147,21 @@ impl Authenticator {
         peer: Option<IpAddr>,
         physical_tenant: Option<&Arc<str>>,
     ) -> Result<Access, Refusal> {
+        self.authenticate_after(None, authorization, certificate, peer, physical_tenant).await
+    }
+
+    /// Like [`Self::authenticate`], but quicker if the connection's `last` token is used again.
+    ///
+    /// # Errors
+    /// The reason for refusing the call.
+    pub async fn authenticate_after(
+        &self,
+        last: Option<&LastToken>,
+        authorization: Option<&[u8]>,
+        certificate: Option<&Principal>,
+        peer: Option<IpAddr>,
+        physical_tenant: Option<&Arc<str>>,
+    ) -> Result<Access, Refusal> {
         let shared = &self.shared;
         let decision = match &shared.method {
             Method::Auto(cluster) if !cluster.is_secured().await => {
@@ -161,7 +176,7 @@ impl Authenticator {
             _ if shared.accept_certificates && authorization.is_none() && certificate.is_some() => {
                 shared.certified(certificate)
             }
-            Method::Tokens(tokens) => tokens.identify(authorization).await.map(Access::Local),
+            Method::Tokens(tokens) => tokens.identify(authorization, last).await.map(Access::Local),
             Method::Passwords(passwords) => shared.user(passwords, authorization, peer).await,
         };
         let decision = match (decision, &shared.broker) {

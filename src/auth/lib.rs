@@ -32,3 +32,4 @@ pub use core::{Refusal, caller_header};
 pub use identity::{Identity, StartError};
 pub use passwords::{Passwords, hash_password, hashed};
 pub use subject::SharedSubject;
+pub use tokens::LastToken;

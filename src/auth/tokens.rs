@@ -1,10 +1,12 @@
 //! Verifies bearer tokens.
 //!
 //! A verified token is cached by its digest until it expires, so only its first call costs a
-//! signature check.
+//! signature check. A connection also remembers its last token, which spares the digest and the
+//! cache's lock.
 
+use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -41,7 +43,7 @@ const LOOKUPS: usize = 3;
 pub(super) struct Tokens {
     rules: Rules,
     pub(super) keys: Arc<Keys>,
-    cache: Arc<Mutex<Cache>>,
+    cache: Arc<Cache>,
     multi_tenancy: bool,
     /// Whether tenants are fetched from Identity.
     fetches_tenants: bool,
@@ -58,13 +60,36 @@ type Digest = [u8; digest::SHA256_OUTPUT_LEN];
 
 /// The cache of verified tokens.
 struct Cache {
-    tokens: LruCache<Digest, Arc<Cached>>,
-    /// How often the cache was cleared.
-    generation: u64,
+    tokens: Mutex<LruCache<Digest, Arc<Cached>>>,
+    /// How often the cache was cleared. It changes only while `tokens` is locked.
+    generation: AtomicU64,
+}
+
+/// The token that was last accepted on a connection.
+#[derive(Default)]
+pub struct LastToken(Mutex<Option<(Box<str>, Arc<Cached>)>>);
+
+impl fmt::Debug for LastToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LastToken").finish_non_exhaustive()
+    }
+}
+
+impl LastToken {
+    fn recognise(&self, token: &str, generation: u64) -> Option<Arc<Cached>> {
+        let last = self.0.lock();
+        let (known, cached) = last.as_ref().filter(|(known, _)| known.len() == token.len())?;
+        // Without an early exit, because a proxy sends several callers over one connection.
+        let difference = known.bytes().zip(token.bytes()).fold(0, |bits, (a, b)| bits | (a ^ b));
+        let is_valid = cached.generation == generation && clock::wall() < cached.expires;
+        (std::hint::black_box(difference) == 0 && is_valid).then(|| Arc::clone(cached))
+    }
 }
 
 /// A verified token.
 struct Cached {
+    /// That of the cache when its verification began.
+    generation: u64,
     expires: Millis,
     name: Option<Arc<str>>,
     subject: SharedSubject,
@@ -114,8 +139,8 @@ impl Tokens {
             },
         };
         let clock = Clock::system();
-        let tokens = LruCache::new(settings.token_cache);
-        let cache = Arc::new(Mutex::new(Cache { tokens, generation: 0 }));
+        let tokens = Mutex::new(LruCache::new(settings.token_cache));
+        let cache = Arc::new(Cache { tokens, generation: AtomicU64::new(0) });
         let shared = Arc::clone(&cache);
         let key_cache =
             KeyCache::new(millis(settings.keys_refresh), millis(settings.keys_cooldown));
@@ -156,11 +181,25 @@ impl Tokens {
     ///
     /// # Errors
     /// The reason for refusing the call.
-    pub(super) async fn identify(&self, value: Option<&[u8]>) -> Result<Identity, Refusal> {
+    pub(super) async fn identify(
+        &self,
+        value: Option<&[u8]>,
+        last: Option<&LastToken>,
+    ) -> Result<Identity, Refusal> {
         let value = value.ok_or(Refusal::Missing)?;
         let token = bearer_token(value).unwrap_or(value);
         let token = std::str::from_utf8(token).map_err(|_| Refusal::Malformed("not UTF-8"))?;
-        let cached = self.verify(token).await?;
+        let generation = self.cache.generation.load(Ordering::Acquire);
+        let cached = match last.and_then(|last| last.recognise(token, generation)) {
+            Some(cached) => cached,
+            None => {
+                let cached = self.verify(token, generation).await?;
+                if let Some(last) = last {
+                    *last.0.lock() = Some((token.into(), Arc::clone(&cached)));
+                }
+                cached
+            }
+        };
         let tenants = match (self.multi_tenancy, self.fetches_tenants) {
             (false, _) => None,
             (true, false) => Some(Arc::clone(&cached.claimed)),
@@ -172,10 +211,10 @@ impl Tokens {
 }
 
 /// Needed when a key is withdrawn or the tenant mapping changes.
-fn clear(cache: &Mutex<Cache>) {
-    let mut cache = cache.lock();
-    cache.generation += 1;
-    cache.tokens.clear();
+fn clear(cache: &Cache) {
+    let mut tokens = cache.tokens.lock();
+    cache.generation.fetch_add(1, Ordering::Release);
+    tokens.clear();
 }
 
 fn key_source(config: &Config, oidc: bool) -> Result<KeySource, StartError> {
@@ -209,18 +248,15 @@ fn address(key: &'static str, base: &str, path: &str) -> Result<String, StartErr
 
 impl Tokens {
     /// Verifies the token unless it is cached.
-    async fn verify(&self, token: &str) -> Result<Arc<Cached>, Refusal> {
+    async fn verify(&self, token: &str, generation: u64) -> Result<Arc<Cached>, Refusal> {
         let mut digest = Digest::default();
         digest.copy_from_slice(digest::digest(&digest::SHA256, token.as_bytes()).as_ref());
-        let (cached, generation) = {
-            let mut cache = self.cache.lock();
-            (cache.tokens.get(&digest).cloned(), cache.generation)
-        };
+        let cached = self.cache.tokens.lock().get(&digest).cloned();
         if let Some(cached) = cached {
             if clock::wall() < cached.expires {
                 return Ok(cached);
             }
-            self.cache.lock().tokens.remove(&digest);
+            self.cache.tokens.lock().remove(&digest);
             return Err(Refusal::Expired);
         }
         let parsed = Token::parse(token)?;
@@ -230,6 +266,7 @@ impl Tokens {
             self.rules.check(&claims, clock::wall())?;
         let mapped = self.mapping.load().for_claims(&claims);
         let cached = Arc::new(Cached {
+            generation,
             expires,
             name: name.map(Arc::from),
             subject: subject.into(),
@@ -237,15 +274,15 @@ impl Tokens {
             tenants: Mutex::default(),
             fetching: tokio::sync::Mutex::default(),
         });
-        let mut cache = self.cache.lock();
+        let mut tokens = self.cache.tokens.lock();
         // Calls that waited for the keys together share one entry, so only one of them fetches
         // tenants.
-        if let Some(first) = cache.tokens.get(&digest) {
+        if let Some(first) = tokens.get(&digest) {
             return Ok(Arc::clone(first));
         }
         // The key may have been withdrawn in the meantime.
-        if cache.generation == generation {
-            cache.tokens.insert(digest, Arc::clone(&cached));
+        if self.cache.generation.load(Ordering::Acquire) == generation {
+            tokens.insert(digest, Arc::clone(&cached));
         }
         Ok(cached)
     }

@@ -19,6 +19,7 @@ pub mod management;
 pub mod partition;
 pub mod queue_time;
 pub mod quota;
+pub mod response_bytes;
 pub mod retry;
 pub mod round_robin;
 pub mod versions;

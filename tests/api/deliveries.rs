@@ -2,5 +2,6 @@
 
 mod breaking;
 mod limits;
+mod memory;
 mod sessions;
 mod streams;

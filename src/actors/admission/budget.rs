@@ -24,9 +24,10 @@ pub enum Purpose {
     Waiting,
     /// A call that can be retried when there is capacity again.
     Ordinary,
-    /// A call that frees capacity or shows that the gateway is alive: job completions, health
-    /// checks.
+    /// A call that leads to free capacity or shows that the gateway is alive: polls, health checks.
     Priority,
+    /// A job's result. It has priority too, and waits for room, because a refusal repeats the job.
+    JobResult,
 }
 
 impl Purpose {
@@ -35,7 +36,7 @@ impl Purpose {
     pub fn of(kind: CommandKind) -> Self {
         match kind {
             CommandKind::CreateProcessInstanceWithResult => Self::Waiting,
-            _ if Class::of(kind) == Class::Completion => Self::Priority,
+            _ if Class::of(kind) == Class::Completion => Self::JobResult,
             _ => Self::Ordinary,
         }
     }
@@ -45,7 +46,7 @@ impl Purpose {
         match self {
             Self::Waiting => limit / 2,
             Self::Ordinary => limit / RESERVE,
-            Self::Priority => 0,
+            Self::Priority | Self::JobResult => 0,
         }
     }
 }

@@ -11,12 +11,22 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
 
 use crate::admission::budget::{Budget, LimitUsage, Permit, Purpose};
+use crate::admission::overflow::{Overflow, Sender};
 use beegate_config::{Compatibility, Limits};
 use beegate_error::GatewayError;
 use beegate_metrics::{Local, PerThread};
 use beegate_routing::concurrency::Entered;
+use beegate_routing::response_bytes::ResponseBytes;
+
+/// How often a job's result looks for room.
+const RESULT_RETRY: Duration = Duration::from_millis(50);
+/// It is refused if its connection has been stuck for this long, which frees the window.
+const STUCK_MAX: Duration = Duration::from_secs(2);
 
 /// The gateway's budgets, optionally with the caches of one thread.
 #[derive(Debug)]
@@ -30,6 +40,7 @@ struct Budgets {
 struct State {
     stopping: AtomicBool,
     slow_bodies: AtomicU64,
+    overflow: Overflow,
 }
 
 impl Budgets {
@@ -62,17 +73,30 @@ pub struct RequestBytes {
     budgets: Local<Budgets>,
     purpose: Purpose,
     held: AtomicUsize,
+    /// Set if it may borrow and wait.
+    sender: Option<Sender>,
+    borrowed: AtomicUsize,
 }
 
 impl RequestBytes {
     /// Counts against a separate budget of `limit` bytes.
     #[must_use]
     pub fn of(limit: usize, purpose: Purpose) -> Self {
-        Self {
-            budgets: Arc::new(Budgets::new(0, limit).into()),
-            purpose,
-            held: AtomicUsize::new(0),
-        }
+        Self::new(Arc::new(Budgets::new(0, limit).into()), purpose)
+    }
+
+    fn new(budgets: Local<Budgets>, purpose: Purpose) -> Self {
+        Self { budgets, purpose, held: 0.into(), sender: None, borrowed: 0.into() }
+    }
+
+    pub(crate) fn sent_by(mut self, sender: Option<Sender>) -> Self {
+        self.sender = sender;
+        self
+    }
+
+    /// A result also holds the bytes of its command, so that it never waits with half of its memory.
+    fn cost(&self, bytes: usize) -> usize {
+        if self.purpose == Purpose::JobResult { 2 * bytes } else { bytes }
     }
 
     /// Records that the body did not arrive within `abuse.body_timeout`.
@@ -92,17 +116,51 @@ impl RequestBytes {
     /// [`GatewayError::Overloaded`] if they are not available; the bytes held before stay held.
     pub fn hold(&self, total: usize) -> Result<(), GatewayError> {
         let more = total.saturating_sub(self.held());
-        if more > 0 {
-            self.budgets.bytes.claim(more, self.purpose)?;
-            self.held.fetch_add(more, Ordering::AcqRel);
+        if more == 0 {
+            return Ok(());
         }
+        let Budgets { bytes, state, .. } = &**self.budgets;
+        let cost = self.cost(more);
+        if let Err(refusal) = bytes.claim(cost, self.purpose) {
+            let borrows =
+                |sender: &&Sender| state.overflow.borrow(sender.session, cost, bytes.limit());
+            self.sender.as_ref().filter(borrows).ok_or(refusal)?;
+            self.borrowed.fetch_add(cost, Ordering::AcqRel);
+        }
+        self.held.fetch_add(more, Ordering::AcqRel);
         Ok(())
+    }
+
+    /// Repeats a [`Self::hold`] that has failed with `refusal`, if the request is a job's result.
+    ///
+    /// # Errors
+    /// `refusal`, if the request may not wait, or has waited in vain.
+    pub async fn wait_for(&self, total: usize, refusal: GatewayError) -> Result<(), GatewayError> {
+        let Budgets { bytes, state, .. } = &**self.budgets;
+        let Some(sender) = &self.sender else { return Err(refusal) };
+        let Some(_waiting) = state.overflow.wait(sender.session, total, bytes.limit()) else {
+            return Err(refusal);
+        };
+        let began = Instant::now();
+        let mut stuck_since = began;
+        while began.elapsed() < sender.patience && stuck_since.elapsed() < STUCK_MAX {
+            sleep(RESULT_RETRY).await;
+            if self.hold(total).is_ok() {
+                return Ok(());
+            }
+            if !state.overflow.is_stuck(sender) {
+                stuck_since = Instant::now();
+            }
+        }
+        Err(refusal)
     }
 }
 
 impl Drop for RequestBytes {
     fn drop(&mut self) {
-        self.budgets.bytes.release(*self.held.get_mut());
+        let borrowed = *self.borrowed.get_mut();
+        self.budgets.state.overflow.repay(borrowed);
+        self.budgets.bytes.release(self.cost(self.held()) - borrowed);
     }
 }
 
@@ -157,6 +215,7 @@ fn hold_limits(limits: &Limits) -> (usize, usize) {
 /// The gateway's limits and their usage.
 #[derive(Debug)]
 pub struct Admission {
+    pub(crate) responses: Arc<ResponseBytes>,
     budgets: Budgets,
     cached: PerThread<Budgets>,
     sessions: Budget,
@@ -178,6 +237,7 @@ impl Admission {
             held_commands: budget("limits.in_flight", "places to wait for a leader", commands),
             held_bytes: budget("limits.request_bytes", "bytes to wait for a leader", bytes),
             budgets: Budgets::new(limits.in_flight, limits.request_bytes),
+            responses: ResponseBytes::new(limits.response_bytes),
             cached: PerThread::default(),
             sessions: Budget::new("limits.sessions", "sessions", limits.sessions),
             per_session: Arc::new(AtomicUsize::new(limits.in_flight_per_session)),
@@ -194,6 +254,7 @@ impl Admission {
     pub fn set_limits(&self, limits: &Limits) {
         self.budgets.in_flight.set_limit(limits.in_flight);
         self.budgets.bytes.set_limit(limits.request_bytes);
+        self.responses.set_limit(limits.response_bytes);
         let (commands, bytes) = hold_limits(limits);
         self.held_commands.set_limit(commands);
         self.held_bytes.set_limit(bytes);
@@ -204,7 +265,7 @@ impl Admission {
     /// Starts counting a request's bytes, at zero.
     #[must_use]
     pub fn request(&self, purpose: Purpose) -> RequestBytes {
-        RequestBytes { budgets: self.local(), purpose, held: AtomicUsize::new(0) }
+        RequestBytes::new(self.local(), purpose)
     }
 
     /// The number of requests whose body timed out.
@@ -227,6 +288,8 @@ impl Admission {
         }
         let session = session.take(1, purpose)?;
         let budgets = self.local();
+        // The request of a result holds them.
+        let bytes = if purpose == Purpose::JobResult { 0 } else { bytes };
         budgets.in_flight.claim(1, purpose)?;
         budgets.bytes.claim(bytes, purpose).inspect_err(|_| budgets.in_flight.release(1))?;
         Ok(Permits { budgets, bytes, session: Some(session), partition: None })
@@ -300,8 +363,19 @@ impl Admission {
 
     /// The gateway-wide limits.
     #[must_use]
-    pub fn limits(&self) -> [LimitUsage; 3] {
-        [self.budgets.in_flight.snapshot(), self.budgets.bytes.snapshot(), self.sessions.snapshot()]
+    pub fn limits(&self) -> [LimitUsage; 4] {
+        let responses = LimitUsage {
+            key: "limits.response_bytes",
+            limit: self.responses.limit(),
+            used: self.responses.used(),
+            refused: self.responses.refused(),
+        };
+        [
+            self.budgets.in_flight.snapshot(),
+            self.budgets.bytes.snapshot(),
+            self.sessions.snapshot(),
+            responses,
+        ]
     }
 
     /// Commands in flight.
@@ -377,7 +451,7 @@ mod tests {
         let _first = tight.admit(60, &session(&tight), ORDINARY).unwrap();
         assert_eq!(refused(tight.admit(60, &session(&tight), ORDINARY)), "limits.request_bytes");
         assert_eq!((tight.in_flight(), tight.bytes()), (1, 60), "a refused command holds nothing");
-        let [in_flight, bytes, sessions] = tight.limits();
+        let [in_flight, bytes, sessions, _] = tight.limits();
         assert_eq!((in_flight.used, in_flight.refused), (1, 0));
         let expected = LimitUsage { key: "limits.request_bytes", limit: 100, used: 60, refused: 1 };
         assert_eq!(bytes, expected);
@@ -402,7 +476,9 @@ mod tests {
         let session = tight.session_budget();
         let _most = tight.admit(700, &session, ORDINARY).unwrap();
         assert_eq!(refused(tight.admit(1, &session, ORDINARY)), "limits.request_bytes");
-        let completion = tight.admit(100, &session, Purpose::of(CommandKind::CompleteJob)).unwrap();
+        let completion = tight.request(Purpose::of(CommandKind::CompleteJob));
+        completion.hold(50).unwrap();
+        assert!(tight.admit(50, &session, Purpose::JobResult).is_ok());
         assert_eq!(refused(tight.admit(1, &session, Purpose::Priority)), "limits.request_bytes");
         drop(completion);
         assert_eq!(tight.bytes(), 700);
@@ -424,6 +500,30 @@ mod tests {
         assert!(tight.request(Purpose::Priority).hold(10).is_ok());
         drop((request, other));
         assert_eq!(tight.bytes(), 0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_result_waits_for_room_unless_only_its_own_connection_can_free_it() {
+        let tight = admission(|l| l.request_bytes = 100);
+        let result = async |session| {
+            let patience = Duration::from_secs(15);
+            let sender = Sender { session, in_flight: tight.session_budget(), patience };
+            let bytes = tight.request(Purpose::JobResult).sent_by(Some(sender));
+            let began = Instant::now();
+            let is_admitted = match bytes.hold(50) {
+                Ok(()) => true,
+                Err(refusal) => bytes.wait_for(50, refusal).await.is_ok(),
+            };
+            (is_admitted.then_some(bytes), began.elapsed().as_secs())
+        };
+        let (_admitted, borrowed) = (result(1).await.0.unwrap(), result(1).await.0.unwrap());
+        assert!(matches!(result(1).await, (None, 2)));
+        assert!(matches!(result(2).await, (None, 15)));
+        let repay = async move {
+            sleep(Duration::from_secs(3)).await;
+            drop(borrowed);
+        };
+        assert!(matches!(tokio::join!(result(2), repay).0, (Some(_), 3)));
     }
 
     #[test]

@@ -29,6 +29,7 @@ use beegate_net::{Handlers, Membership};
 use beegate_request_log::RequestLog;
 use beegate_routing::failures::Failures;
 use beegate_routing::management::ManagementError;
+use beegate_routing::response_bytes::Charge;
 
 /// A running gateway as the frontends see it, bound to one partition group. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -104,6 +105,11 @@ impl Gateway {
     pub(crate) fn register(&self, handlers: &mut Handlers) {
         self.path.register(handlers);
         self.common.workers.register(handlers);
+    }
+
+    #[cfg(test)]
+    pub(crate) fn shed_all(&self) -> usize {
+        self.common.sessions.shed(usize::MAX, std::time::Duration::ZERO)
     }
 
     #[cfg(test)]
@@ -294,7 +300,7 @@ impl Gateway {
 
     /// The gateway-wide limits and their usage.
     #[must_use]
-    pub fn limits(&self) -> [LimitUsage; 3] {
+    pub fn limits(&self) -> [LimitUsage; 4] {
         self.path.shared.admission().limits()
     }
 
@@ -315,6 +321,12 @@ impl Gateway {
     #[must_use]
     pub fn request_bytes(&self, purpose: Purpose) -> RequestBytes {
         self.path.shared.admission().request(purpose)
+    }
+
+    /// Counts a response against `limits.response_bytes`.
+    #[must_use]
+    pub fn response_bytes(&self, bytes: usize) -> Charge {
+        self.path.shared.admission().responses.charge(bytes)
     }
 
     /// Publishes a view to the actors of a gateway without gossip.

@@ -29,4 +29,5 @@ pub use crate::workers::handle::{MemberOutcome, RuleRequest, Workers};
 pub use beegate_routing::failures::{Cause, Failure, Failures};
 pub use beegate_routing::job_rules::{Rule, RuleKind};
 pub use beegate_routing::management::{ManagementError, Refusal};
+pub use beegate_routing::response_bytes::Charge;
 pub use beegate_routing::workers::{JobTypeName, JobTypeReport, LIMITS as WORKER_LIMITS, Report};

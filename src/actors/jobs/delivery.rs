@@ -4,9 +4,11 @@
 //! exactly once, at the latest on drop, and a delivered job is never returned (ADR 0008).
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use beegate_model::{Key, Millis};
+use beegate_routing::response_bytes::Charge;
 use beegate_runtime::clock::Clock;
 use beegate_wire::record::JobRecord;
 
@@ -67,6 +69,8 @@ pub type OnDelivered = Box<dyn FnOnce(Delivered) + Send>;
 pub struct JobDelivery {
     /// The jobs.
     pub jobs: Vec<ActivatedJob>,
+    /// Counts the memory that they are in, unless the buffer of a stream bounds it.
+    pub charge: Option<Arc<Charge>>,
     /// The original number of jobs, since frontends move them out.
     count: usize,
     on_taken: Option<OnTaken>,
@@ -85,7 +89,14 @@ impl JobDelivery {
     #[must_use]
     pub fn new(jobs: Vec<ActivatedJob>, on_delivered: OnDelivered) -> Self {
         let count = jobs.len();
-        Self { jobs, count, on_taken: None, on_delivered: Some(on_delivered), deadline: None }
+        Self {
+            jobs,
+            charge: None,
+            count,
+            on_taken: None,
+            on_delivered: Some(on_delivered),
+            deadline: None,
+        }
     }
 
     /// Adds a callback for when the jobs are taken.

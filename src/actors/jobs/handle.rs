@@ -68,13 +68,15 @@ impl Jobs {
             unprefixed.into_iter().chain([format!("{}-{name}", self.group)])
         };
         for subject in subjects(JOBS_AVAILABLE) {
-            let activation = self.activation.clone();
+            let Self { activation, streams, .. } = self.clone();
             handlers.on(&subject, move |message: Message, responder: Responder| {
                 match decode_jobs_available(&message.payload) {
                     Ok(job_type) => {
-                        activation
-                            .of(&job_type)
-                            .send(JobsAvailable { job_type, sender: message.sender });
+                        let available = JobsAvailable { job_type, sender: message.sender };
+                        if streams.open() > 0 {
+                            streams.of(&available.job_type).send(available.clone());
+                        }
+                        activation.of(&available.job_type).send(available);
                         responder.reply(bytes::Bytes::new());
                     }
                     Err(error) => responder.error(format!("unreadable event: {error}")),
@@ -135,11 +137,13 @@ impl Jobs {
     pub(crate) fn stream(
         &self,
         stream: StreamJobs,
+        library_polls: bool,
         window: usize,
         queue: DeliveryQueue,
     ) -> JobActor {
         let actor = self.streams.of(&stream.job_type);
-        actor.send(Open { stream, caller: JobCaller::new(queue, window, streams::KIND) });
+        let caller = JobCaller::new(queue, window, streams::KIND);
+        actor.send(Open { stream, library_polls, caller });
         JobActor::Streams(actor.clone())
     }
 }

@@ -35,7 +35,7 @@ pub(super) const KIND: &str = "session";
 /// What a client requests jobs with.
 pub(crate) enum JobRequest {
     Poll(ActivateJobs),
-    Stream(StreamJobs),
+    Stream { stream: StreamJobs, library_polls: bool },
 }
 
 /// A new poll or job stream.
@@ -143,9 +143,10 @@ impl Session {
                 let actor = path.jobs.activate(poll, self.state.thread, queue);
                 (actor, &published.polls, [&published.open_polls, usage.polls.local()])
             }
-            JobRequest::Stream(stream) => {
+            JobRequest::Stream { stream, library_polls } => {
                 call.expiry = valid_for.map(|time| self.state.activity.age().saturating_add(time));
-                let actor = path.jobs.stream(stream, config.limits.pushed_jobs, queue);
+                let actor =
+                    path.jobs.stream(stream, library_polls, config.limits.pushed_jobs, queue);
                 (actor, &published.streams, [&published.open_streams, &usage.streams])
             }
         };

@@ -19,7 +19,8 @@ use super::lifetime::{CallId, ConnectionLimits};
 use super::registry::Sessions;
 use super::state::SessionState;
 use crate::admission::budget::Purpose;
-use crate::admission::permits::Permits;
+use crate::admission::overflow::Sender;
+use crate::admission::permits::{Permits, RequestBytes};
 use crate::admission::quotas::{Held, QuotaUse};
 use crate::client::SessionInfo;
 use crate::dispatcher::Dispatch;
@@ -200,6 +201,23 @@ impl SessionHandle {
         (response, DispatchInfo { partition, ..DispatchInfo::default() })
     }
 
+    /// Starts counting a request against `limits.request_bytes`. A job's result may wait for room.
+    #[must_use]
+    pub fn request_bytes(&self, purpose: Purpose) -> RequestBytes {
+        let OpenSession { path, state, .. } = &*self.inner;
+        let sender = (purpose == Purpose::JobResult).then(|| Sender {
+            session: state.id,
+            in_flight: state.in_flight.clone(),
+            patience: path.shared.config().cluster.request_timeout,
+        });
+        path.shared.admission().request(purpose).sent_by(sender)
+    }
+
+    /// Exempts from shedding all connections with this one's caller and address, while it is open.
+    pub fn pin_caller(&self) {
+        self.inner.state.pins_caller.store(true, Relaxed);
+    }
+
     /// The session's id, as in the actor's name.
     #[must_use]
     pub fn id(&self) -> u64 {
@@ -237,13 +255,19 @@ impl SessionHandle {
 
     /// Opens a job stream.
     #[must_use]
-    pub fn stream_jobs(&self, mut stream: StreamJobs) -> JobDeliveries {
+    pub fn stream_jobs(&self, stream: StreamJobs) -> JobDeliveries {
+        self.stream_jobs_for(stream, false)
+    }
+
+    /// Opens a job stream for a library whose workers do or do not poll beside their streams.
+    #[must_use]
+    pub fn stream_jobs_for(&self, mut stream: StreamJobs, library_polls: bool) -> JobDeliveries {
         let tenants = stream.tenant_ids.iter().map(String::as_str);
         let held = self.quota(QuotaUse::Work(Use::Stream), tenants);
         let StreamJobs { job_type, worker, tenant_ids, .. } = &stream;
         let presence = self.record(None, job_type, worker, tenant_ids);
         trace::fetch(self.path().shared.workers().trace_variable(), &mut stream.fetch_variables);
-        self.open_job_call(JobRequest::Stream(stream), held, presence)
+        self.open_job_call(JobRequest::Stream { stream, library_polls }, held, presence)
     }
 
     /// Lists the worker of a poll or stream.
@@ -324,7 +348,8 @@ impl SessionHandle {
         let _held = match held {
             Ok(held) => {
                 let (JobRequest::Poll(ActivateJobs { job_type, worker, .. })
-                | JobRequest::Stream(StreamJobs { job_type, worker, .. })) = &request;
+                | JobRequest::Stream { stream: StreamJobs { job_type, worker, .. }, .. }) =
+                    &request;
                 let call = JobCall::new(queue.clone(), job_type, worker);
                 let path = Arc::clone(self.path());
                 let open = OpenJobCall { id, call, request, path, expires: self.expires };

@@ -32,7 +32,7 @@ impl<'a> PendingResult<'a> {
     /// then reached no broker. Otherwise it records the response.
     pub fn responded(&mut self, (response, dispatch): &Responded) -> Option<Duration> {
         if let Err(GatewayError::Overloaded { limit, .. }) = response
-            && limit.starts_with("limits.in_flight")
+            && (limit.starts_with("limits.in_flight") || *limit == "limits.request_bytes")
             && dispatch.broker.is_none()
             && self.waited < self.shared.config().cluster.request_timeout
         {

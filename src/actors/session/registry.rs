@@ -1,6 +1,6 @@
 //! The table of open sessions, for those who address them from outside their connection.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -53,13 +53,16 @@ impl Sessions {
     ///
     /// Connections with the fewest calls go first, and among those the longest idle. Connections
     /// younger than `min_age` stay, because another gateway may just have shed them.
-    pub(super) fn shed(&self, count: usize, min_age: Duration) -> usize {
+    pub(crate) fn shed(&self, count: usize, min_age: Duration) -> usize {
         let open = self.open.lock();
+        let pinning = open.values().filter(|(_, state)| state.pins_caller.load(Relaxed));
+        let pinned: BTreeSet<_> = pinning.map(|(_, state)| state.origin()).collect();
         let mut candidates: Vec<_> = open
             .values()
             .filter(|(_, state)| state.info.frontend == Frontend::Grpc)
             .filter(|(_, state)| !state.published.closing.load(Relaxed))
             .filter(|(_, state)| state.activity.age() >= min_age)
+            .filter(|(_, state)| !pinned.contains(&state.origin()))
             .collect();
         candidates
             .sort_by_cached_key(|(_, state)| (state.activity.calls(), state.activity.idle_since()));

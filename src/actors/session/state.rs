@@ -32,6 +32,8 @@ pub(super) struct SessionState {
     pub accounts: AccountCache,
     pub commands: AtomicU64,
     pub refused: AtomicU64,
+    /// Whether it has a stream that depends on its caller's other connections.
+    pub pins_caller: AtomicBool,
     pub published: Published,
     _permit: Permit,
     /// Counts a gRPC connection towards this gateway's load in the fleet.
@@ -50,6 +52,11 @@ pub(super) struct Published {
 }
 
 impl SessionState {
+    /// What the connections of one client process have in common.
+    pub fn origin(&self) -> (Option<IpAddr>, Option<&str>) {
+        (self.info.peer.map(|peer| peer.ip()), self.client.principal())
+    }
+
     /// Admits a new session against `limits.sessions`.
     pub fn admit(
         shared: &Shared,
@@ -69,6 +76,7 @@ impl SessionState {
             accounts: AccountCache::default(),
             commands: AtomicU64::new(0),
             refused: AtomicU64::new(0),
+            pins_caller: AtomicBool::new(false),
             published: Published::default(),
             _permit,
             _connection: is_grpc.then(|| Counted::count(&shared.usage().connections)),

@@ -49,3 +49,19 @@ async fn a_waiting_poll_is_probed_for_on_the_thread_of_its_actor() {
     eventually("probed", || dispatched(1 - other) >= 3).await;
     assert!(dispatched(other) >= 1, "its first activation is sent from the client's thread");
 }
+
+#[tokio::test]
+async fn shedding_spares_the_connections_that_renew_a_stream() {
+    let (gateway, _shutdown) = gateway(config(), view(1, &[None]));
+    let clients =
+        [("127.0.0.1:1", "a"), ("127.0.0.1:2", "a"), ("127.0.0.1:3", "b"), ("127.0.0.2:1", "a")];
+    let sessions = clients.map(|(peer, caller)| {
+        let info =
+            SessionInfo { frontend: Frontend::Grpc, peer: peer.parse().ok(), principal: None };
+        let session = gateway.open_session(info).unwrap();
+        session.client().set_principal(Some(caller.into()));
+        session
+    });
+    sessions[0].pin_caller();
+    assert_eq!(gateway.shed_all(), 2);
+}

@@ -26,7 +26,7 @@ pub(super) struct State {
 impl State {
     /// The current state.
     pub(super) fn of(gateway: &Gateway, lifecycle: &Lifecycle, settings: &Drain) -> Self {
-        let [commands, _bytes, sessions] = gateway.limits();
+        let [commands, _, sessions, _] = gateway.limits();
         Self {
             state: lifecycle.phase().name(),
             cause: lifecycle.cause(),

@@ -286,7 +286,7 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
         "/actors" => json(&with_aliases(path, json!(actors::all(gateway, request.query_string())))),
         "/gateway" => json(&overview.snapshot(gateway)),
         "/history" => json(&history.snapshot(gateway.now())),
-        "/partitions" => json(&partitions::all(gateway)),
+        "/partitions" => json(&partitions::all(gateway, request.query_string())),
         "/sessions" => json(&sessions::all(gateway)),
         "/workers" => workers::all(&request, gateway, backlog).await,
         "/problems" => workers::problems(&request, &admin.diagnosis).await,

@@ -11,8 +11,9 @@ use beegate_metrics::histogram::Distribution;
 use beegate_metrics::requests::RequestCounts;
 use beegate_model::PartitionId;
 
-/// All partitions of the default physical tenant, ordered by id.
-pub(super) fn all(gateway: &Gateway) -> Vec<Value> {
+/// All partitions of the default physical tenant, ordered by id. The query `without=by_type` leaves
+/// out the largest field.
+pub(super) fn all(gateway: &Gateway, query: &str) -> Vec<Value> {
     let view = gateway.view();
     let connections = leaders::by_partition(&gateway.statuses(), None);
     let counts: BTreeMap<PartitionId, Vec<RequestCounts>> =
@@ -35,19 +36,22 @@ pub(super) fn all(gateway: &Gateway) -> Vec<Value> {
             ];
             object.extend(fields.map(|(name, value)| (name.to_owned(), value)));
         }
-        object.extend(requests(counts.get(&partition.id).map_or(&[], Vec::as_slice)));
+        object.extend(requests(counts.get(&partition.id).map_or(&[], Vec::as_slice), query));
         Value::Object(object)
     };
     view.partitions.iter().map(partition).collect()
 }
 
 /// The totals, and their breakdown by request type.
-fn requests(rows: &[RequestCounts]) -> Map<String, Value> {
+fn requests(rows: &[RequestCounts], query: &str) -> Map<String, Value> {
     let mut all = RequestCounts::default();
     for row in rows {
         all.add(row);
     }
     let mut object = summary(&all);
+    if query == "without=by_type" {
+        return object;
+    }
     let by_type = rows.iter().map(|row| {
         let mut fields = summary(row);
         fields.insert("type".to_owned(), row.request_type.clone().into());

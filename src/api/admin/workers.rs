@@ -4,7 +4,7 @@
 use actix_web::http::{Method, StatusCode, header};
 use actix_web::web::Query;
 use actix_web::{HttpRequest, HttpResponse};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::actors::decoded;
 use super::backlog::Backlog;
@@ -15,7 +15,7 @@ use crate::http::Miss;
 use beegate_actors::gateway::{Gateway, WORKER_LIMITS};
 use beegate_model::Frontend;
 use beegate_request_log::{Client, Headers, Operation, Status};
-use beegate_rest_model::admin::{Disconnection, Workers};
+use beegate_rest_model::admin::{Disconnection, JobType, State, Workers};
 
 /// How disconnecting a worker appears in the request and audit logs.
 const DISCONNECT: Operation =
@@ -35,12 +35,57 @@ struct Parameters {
     job_type: Option<String>,
     #[serde(default)]
     scope: Scope,
+    /// The most workers to list.
+    limit: Option<usize>,
+    /// Under a limit, the names that contain this come first.
+    #[serde(default)]
+    prefer: String,
 }
 
 impl Parameters {
     fn selects(&self, job_type: &str) -> bool {
         self.job_type.as_ref().is_none_or(|selected| selected == job_type)
     }
+}
+
+/// The workers of a job type that a limit has left out.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+struct Unlisted {
+    workers: usize,
+    connected: usize,
+}
+
+#[derive(Serialize)]
+struct LimitedWorkers {
+    #[serde(flatten)]
+    listed: Workers,
+    /// In the order of the job types.
+    unlisted: Vec<Unlisted>,
+}
+
+/// Keeps `limit` workers: first those with a preferred name or type, then those of types in trouble.
+fn keep_workers(job_types: &mut [JobType], limit: usize, prefer: &str) -> Vec<Unlisted> {
+    let prefer = prefer.to_lowercase();
+    let matches = |name: &str| name.to_lowercase().contains(&prefer);
+    let mut ranked = Vec::new();
+    for (index, JobType { report, state, .. }) in job_types.iter_mut().enumerate() {
+        let is_fine = !matches!(state, State::Failing | State::NoWorker | State::Stalled);
+        for worker in report.workers.drain(..) {
+            let is_other = !matches(&report.name.job_type) && !matches(&worker.name);
+            ranked.push(((is_other, is_fine), index, worker));
+        }
+    }
+    ranked.sort_by_key(|(rank, ..)| *rank);
+    let mut unlisted = vec![Unlisted::default(); job_types.len()];
+    for (place, (_, index, worker)) in ranked.into_iter().enumerate() {
+        if place < limit {
+            job_types[index].report.workers.push(worker);
+        } else {
+            unlisted[index].workers += 1;
+            unlisted[index].connected += usize::from(worker.connected);
+        }
+    }
+    unlisted
 }
 
 fn bad_request(request: &HttpRequest, error: &impl ToString) -> HttpResponse {
@@ -63,12 +108,15 @@ pub(super) async fn all(
     let Listing { report, gateways } = listing.with(rules.iter().map(name_of));
     let selected =
         report.job_types.into_iter().filter(|report| parameters.selects(&report.name.job_type));
-    json_response(&Workers {
+    let mut listed = Workers {
         job_types: selected.map(|report| job_type_of(report, &rules, backlog)).collect(),
         gateways,
         truncated: report.truncated,
         limits: WORKER_LIMITS,
-    })
+    };
+    let Some(limit) = parameters.limit else { return json_response(&listed) };
+    let unlisted = keep_workers(&mut listed.job_types, limit, &parameters.prefer);
+    json_response(&LimitedWorkers { listed, unlisted })
 }
 
 /// With a job type, it leaves out only the problems of other types: the rest may be the cause.
@@ -127,4 +175,30 @@ async fn disconnect(
     let outcomes = gateway.workers().disconnect(&name, parameters.job_type, whole_fleet).await;
     let gateways = confirmations(outcomes);
     HttpResponse::Accepted().json(Disconnection { worker: name, open_calls, gateways })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beegate_rest_model::workers::WorkerReport;
+
+    #[test]
+    fn a_limit_keeps_preferred_workers_and_those_in_trouble_and_counts_the_others() {
+        let mut types = [(State::Paused, ["a", "Pod-7"]), (State::Failing, ["c", "d"])].map(
+            |(state, names)| {
+                let mut job_type = JobType { state, ..JobType::default() };
+                let worker = |name: &str| WorkerReport {
+                    name: name.into(),
+                    connected: name == "a",
+                    ..Default::default()
+                };
+                job_type.report.workers = names.map(worker).into();
+                job_type
+            },
+        );
+        let unlisted = keep_workers(&mut types, 2, "pod");
+        assert_eq!(unlisted, [1, 0].map(|connected| Unlisted { workers: 1, connected }));
+        let workers = types.iter().flat_map(|job_type| &job_type.report.workers);
+        assert_eq!(workers.map(|worker| &worker.name).collect::<Vec<_>>(), ["Pod-7", "c"]);
+    }
 }

@@ -6,7 +6,7 @@ use super::caller::{Caller, ClusterTenancy};
 use super::refused;
 use crate::physical_tenant;
 use beegate_actors::gateway::Gateway;
-use beegate_auth::{Access, Authenticator, Identity, Refusal};
+use beegate_auth::{Access, Authenticator, Identity, LastToken, Refusal};
 use beegate_config::{Config, MultiTenancy};
 use beegate_model::{Frontend, Release};
 use beegate_request_log::{Client, note};
@@ -43,12 +43,16 @@ impl Guard {
     pub async fn caller(
         &self,
         authorization: Option<&[u8]>,
+        last: Option<&LastToken>,
         client: &Client,
         physical_tenant: Option<&Gateway>,
     ) -> Result<Arc<Caller>, Refusal> {
         let (certificate, peer) = (client.certificate.as_ref(), client.peer.map(|peer| peer.ip()));
         let group = physical_tenant.map(Gateway::group);
-        let access = self.authenticator.authenticate(authorization, certificate, peer, group).await;
+        let access = self
+            .authenticator
+            .authenticate_after(last, authorization, certificate, peer, group)
+            .await;
         let access = access.inspect_err(|refusal| {
             refused::record(&self.gateway, *refusal, authorization.unwrap_or_default(), peer);
             let frontend = match self.frontend {

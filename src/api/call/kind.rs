@@ -62,7 +62,7 @@ mod tests {
         for kind in
             [CommandKind::CompleteJob, CommandKind::UpdateJob, CommandKind::UpdateJobTimeout]
         {
-            assert_eq!(CallKind::Command(kind).purpose(), Purpose::Priority, "{kind:?}");
+            assert_eq!(CallKind::Command(kind).purpose(), Purpose::JobResult, "{kind:?}");
         }
         assert_eq!(CallKind::Jobs.purpose(), Purpose::Priority);
         let creation = CallKind::Command(CommandKind::CreateProcessInstance);

@@ -29,6 +29,7 @@ mod large;
 mod name_limit;
 mod refused;
 pub(crate) mod topology;
+pub(crate) mod unread;
 mod user_task;
 mod versioned;
 

@@ -11,25 +11,26 @@ use futures::FutureExt as _;
 use h2::RecvStream;
 use h2::server::SendResponse;
 use http::request::Parts;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::framing::framed;
 use super::head::Head;
 use super::jobs::{Encoder, Form, Jobs};
-use super::library::Library;
+use super::library::{Library, workers_poll};
 use super::renewal::{Owner, Renewal, Renewals};
 use super::request::{self, BodyRules};
-use super::response::{Response, Stop};
+use super::response::{Response, Stop, unless_evicted};
 use super::rpcs::{Action, Input, Rpc};
 use super::services::{self, Services};
 use super::status::status;
 use super::topology;
 use super::transport::ClientSocket;
-use crate::call::{self, Caller, Guard, NameLimit};
+use crate::call::{self, Caller, Guard, NameLimit, unread};
 use crate::fleet::Fleet;
 use crate::physical_tenant;
 use crate::proxies::Proxies;
 use beegate_actors::gateway::{Gateway, JobDeliveries, Purpose, RequestBytes, SessionHandle};
+use beegate_auth::LastToken;
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
 use beegate_metrics::grpc::GrpcMetrics;
@@ -68,6 +69,7 @@ pub struct Connection {
     socket: Rc<ClientSocket>,
     /// For calls without credentials and without a physical tenant.
     scope: Rc<Scope>,
+    last_token: LastToken,
 }
 
 /// A call's caller and the handles for its physical tenant.
@@ -99,7 +101,8 @@ enum Content {
 impl Connection {
     pub fn new(common: Arc<Common>, socket: Rc<ClientSocket>, session: SessionHandle) -> Rc<Self> {
         let (caller, gateway) = (Arc::clone(&common.anonymous), common.gateway.clone());
-        Rc::new(Self { common, socket, scope: Rc::new(Scope { caller, gateway, session }) })
+        let scope = Rc::new(Scope { caller, gateway, session });
+        Rc::new(Self { common, socket, scope, last_token: LastToken::default() })
     }
 
     /// Serves a call in its own task on this thread.
@@ -130,7 +133,8 @@ impl Connection {
         };
         let entry =
             gateway.request_log().begin(client, Frontend::Grpc, operation, head.request_log);
-        let (open, bytes) = (self.scope.session.activity().begin(), gateway.request_bytes(purpose));
+        let open = self.scope.session.activity().begin();
+        let bytes = self.scope.session.request_bytes(purpose);
         let call = Call { request, head, rpc, others: open.others(), bytes };
         (call, Response::new(back, entry, metrics.begin(path), open))
     }
@@ -155,7 +159,16 @@ impl Connection {
         let content = response.wait(pin!(self.execute(call, body))).await;
         response.note().request_bytes = call.bytes.held() as u64;
         match content? {
-            Content::Message(message) => response.send(message).await?,
+            Content::Message(message) => {
+                match unread::charge(&self.common.gateway, message.len()) {
+                    None => response.send(message).await?,
+                    // After UNAVAILABLE, the client would repeat a command that was executed.
+                    charge => {
+                        Box::pin(unless_evicted(charge, Code::Aborted, response.send(message)))
+                            .await?
+                    }
+                }
+            }
             Content::Service(body) => services::relay(body, response).await?,
             Content::Jobs(jobs) => return Ok(Some(jobs)),
         }
@@ -197,9 +210,14 @@ impl Connection {
                 Content::Jobs(self.jobs(deliveries, Form::Poll, gateway))
             }
             Action::Stream => {
-                let deliveries = session.stream_jobs(input.stream()?).end_when(caller.revoked());
-                let form = Form::Stream(Library::of(call.head.request_log.user_agent));
+                let agent = call.head.request_log.user_agent;
+                let deliveries = session.stream_jobs_for(input.stream()?, workers_poll(agent));
+                let deliveries = deliveries.end_when(caller.revoked());
+                let form = Form::Stream(Library::of(agent));
                 let renewal = self.renewal(call, input, session).map(Box::new);
+                if renewal.is_some() {
+                    session.pin_caller();
+                }
                 Content::Jobs(Jobs { renewal, ..self.jobs(deliveries, form, gateway) })
             }
             Action::Topology => {
@@ -223,8 +241,12 @@ impl Connection {
         if let Some(guard) = &self.common.guard
             && !self.common.services.is_open_for(call.request.uri.path())
         {
-            let caller =
-                guard.caller(call.head.authorization, scope.session.client(), tenant.as_ref());
+            let caller = guard.caller(
+                call.head.authorization,
+                Some(&self.last_token),
+                scope.session.client(),
+                tenant.as_ref(),
+            );
             let caller = caller.await.map_err(|refusal| match refusal.is_unavailable() {
                 true => Status::unavailable(refusal.grpc_message()),
                 false => Status::unauthenticated(refusal.grpc_message()),

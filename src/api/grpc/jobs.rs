@@ -9,13 +9,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use futures::{FutureExt as _, TryFutureExt as _};
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::convert::activated;
 use super::framing::{self, PREFIX};
 use super::library::Library;
 use super::renewal::Renewal;
-use super::response::{Response, Stop};
+use super::response::{Response, Stop, unless_evicted};
 use super::status::status;
 use super::transport::ClientSocket;
 use crate::call;
@@ -118,7 +118,19 @@ impl Jobs {
     ) -> Result<(), Stop> {
         let failed = |error| status(&error, self.encoder.compatibility);
         let first = self.encoder.clone().first(first.map_err(failed)?).await;
-        let (first, mut messages) = first.map_err(failed)?;
+        let (first, messages) = first.map_err(failed)?;
+        let charge = first.delivery.charge.clone();
+        let sending = pin!(self.send_encoded(first, messages, response));
+        unless_evicted(charge, Code::Unavailable, sending).await
+    }
+
+    async fn send_encoded(
+        &mut self,
+        first: Outgoing,
+        mut messages: Vec<u8>,
+        response: &mut Response,
+    ) -> Result<(), Stop> {
+        let failed = |error| status(&error, self.encoder.compatibility);
         let window = response.window(BURST).await?;
         let mut last = Some(first).filter(|first| !first.delivery.time_left().is_zero());
         if last.is_none() {

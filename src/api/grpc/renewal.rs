@@ -90,7 +90,7 @@ impl Renewal {
             compatibility,
         };
         let session = self.session.clone().with_expiry(caller.expires());
-        Ok(Some(session.stream_jobs(input.stream()?).end_when(caller.revoked())))
+        Ok(Some(session.stream_jobs_for(input.stream()?, true).end_when(caller.revoked())))
     }
 
     async fn next_caller(&mut self) -> Option<Arc<Caller>> {
@@ -98,7 +98,7 @@ impl Renewal {
         loop {
             self.tokens.changed().await.ok()?;
             let header = self.tokens.borrow_and_update().clone();
-            match self.guard.caller(Some(&header), self.session.client(), tenant).await {
+            match self.guard.caller(Some(&header), None, self.session.client(), tenant).await {
                 Ok(caller) => return Some(caller),
                 Err(refusal) => {
                     event!(Debug, "stream_not_renewed", cause = escaped(refusal.grpc_message()))

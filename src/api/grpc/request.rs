@@ -6,7 +6,7 @@
 //! rejected, as on the JVM gateway (gateway-behaviour §1).
 
 use std::future::poll_fn;
-use std::task::Poll;
+use std::task::{Poll, ready};
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes};
@@ -19,6 +19,7 @@ use super::response::Stop;
 use super::status::{status, too_large};
 use beegate_actors::gateway::RequestBytes;
 use beegate_config::Compatibility;
+use beegate_error::GatewayError;
 
 const NOT_ANNOUNCED: &str = "Can't decode compressed gRPC message as compression not configured";
 
@@ -44,8 +45,18 @@ pub fn read(
     let mut reader = Reader::new(bytes, rules);
     // Most messages arrive with their headers and need no timer.
     let mut timer = None;
+    let mut room = None;
     poll_fn(move |cx| {
-        while let Poll::Ready(data) = body.poll_data(cx)? {
+        loop {
+            if let State::NoRoom(refusal, first) = &mut reader.state {
+                let start = || Box::pin(bytes.wait_for(reader.left, GatewayError::clone(refusal)));
+                let waited = ready!(room.get_or_insert_with(start).as_mut().poll(cx));
+                waited.map_err(|error| status(&error, rules.compatibility))?;
+                let first = std::mem::take(first);
+                reader.state = State::Plain(Vec::new());
+                reader.take(first)?;
+            }
+            let Poll::Ready(data) = body.poll_data(cx)? else { break };
             let Some(data) = data else { return Poll::Ready(Ok(reader.finish()?)) };
             body.flow_control().release_capacity(data.len())?;
             reader.take(data)?;
@@ -74,6 +85,8 @@ struct Reader<'a> {
 enum State<'a> {
     /// The prefix, and how many of its bytes have arrived.
     Prefix([u8; PREFIX], usize),
+    /// The budget has refused the message, of which these bytes came with the prefix.
+    NoRoom(Box<GatewayError>, Bytes),
     Plain(Vec<u8>),
     Compressed(Box<Inflate<'a>>),
     Whole(Bytes),
@@ -95,6 +108,10 @@ impl<'a> Reader<'a> {
             let [flag, length @ ..] = *prefix;
             self.left = u32::from_be_bytes(length) as usize;
             self.state = self.begin(flag)?;
+            if let State::NoRoom(_, first) = &mut self.state {
+                *first = data;
+                return Ok(());
+            }
         }
         let left = self.left.checked_sub(data.len());
         self.left = left.ok_or_else(|| Status::internal("Too many requests"))?;
@@ -109,7 +126,7 @@ impl<'a> Reader<'a> {
             State::Compressed(inflate) => {
                 inflate.push(&data).map_err(|e| refusal(e, self.rules))?
             }
-            State::Prefix(..) | State::Whole(_) => {}
+            State::Prefix(..) | State::NoRoom(..) | State::Whole(_) => {}
         }
         Ok(())
     }
@@ -121,7 +138,7 @@ impl<'a> Reader<'a> {
             _ if self.left > limit => Err(too_large(limit, Some(self.left), compatibility)),
             0 => match self.bytes.hold(self.left) {
                 Ok(()) => Ok(State::Plain(Vec::new())),
-                Err(error) => Err(status(&error, compatibility)),
+                Err(error) => Ok(State::NoRoom(Box::new(error), Bytes::new())),
             },
             1 if gzip => Ok(State::Compressed(Box::new(Inflate::new(self.bytes, limit)))),
             1 => Err(Status::internal(NOT_ANNOUNCED)),
@@ -135,6 +152,7 @@ impl<'a> Reader<'a> {
             (State::Whole(message), _) => Ok(std::mem::take(message)),
             (State::Plain(message), 0) => Ok(std::mem::take(message).into()),
             (State::Compressed(inflate), 0) => inflate.finish().map_err(|e| refusal(e, self.rules)),
+            (State::NoRoom(error, _), _) => Err(status(error, self.rules.compatibility)),
             (State::Prefix(_, 0), _) => Err(Status::internal("Half-closed without a request")),
             _ => Err(Status::internal("Encountered end-of-stream mid-frame")),
         }

@@ -5,6 +5,7 @@
 
 use std::future::poll_fn;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -18,7 +19,8 @@ use tonic::{Code, Status};
 
 use super::framing;
 use super::transport::ClientSocket;
-use beegate_actors::gateway::ActiveCall;
+use crate::call::unread;
+use beegate_actors::gateway::{ActiveCall, Charge};
 use beegate_metrics::grpc::RunningCall;
 use beegate_request_log::{self as request_log, Call, Note};
 
@@ -155,9 +157,10 @@ impl Response {
         if messages.is_empty() {
             body.reserve_capacity(0);
         }
+        let total = messages.len();
         while !messages.is_empty() {
             let window = window(body, messages.len()).await?;
-            body.send_data(messages.split_to(window.min(messages.len())), false)?;
+            body.send_data(unread::next_piece(&mut messages, window, total), false)?;
         }
         Ok(())
     }
@@ -229,6 +232,19 @@ impl Response {
         self.entry.add_response_bytes(text.len());
         body.send_data(text, true)?;
         Ok(Code::Internal)
+    }
+}
+
+/// Awaits `sending`, or fails with `code` if the client does not read and the memory of `charge` is needed.
+pub async fn unless_evicted(
+    charge: Option<Arc<Charge>>,
+    code: Code,
+    sending: impl Future<Output = Result<(), Stop>>,
+) -> Result<(), Stop> {
+    tokio::select! {
+        biased;
+        sent = sending => sent,
+        () = unread::eviction(charge) => Err(Status::new(code, unread::EVICTED).into()),
     }
 }
 

@@ -23,6 +23,7 @@ use super::problem::Problem;
 use super::request::media::{self, ResponseFormat};
 use super::request::multipart::Part;
 use super::request::user_agent;
+use super::response::evictable::evictable;
 use super::response::jobs_body::JobsBody;
 use super::transport::connection::Connection;
 use super::unknown_fields::Circumstances;
@@ -188,7 +189,11 @@ impl Call<'_> {
     async fn json_of(&self, reply: Reply, respond: WriteResponse) -> Result<HttpResponse, Problem> {
         let (bytes, style) = (call::reply_bytes(&reply), self.style());
         let write = move || object(bytes, style, |o| respond(&reply, o)).map_err(Problem::from);
-        Ok(self.ok(call::write_response(bytes, write).await?))
+        let json = call::write_response(bytes, write).await?;
+        Ok(match call::unread::charge(self.gateway(), json.len()) {
+            None => self.ok(json),
+            charge => self.ok(evictable(JobsBody::new(json, Vec::new(), false), charge)),
+        })
     }
 
     fn ok(&self, json: impl MessageBody + 'static) -> HttpResponse {
@@ -401,6 +406,7 @@ impl Call<'_> {
         if half_close.is_eof() && !may_wait {
             return self.json(|fields| fields.array("jobs", |_| Ok(())));
         }
-        Ok(self.ok(JobsBody::new(json, deliveries, half_close.is_eof())))
+        let charge = deliveries.first().and_then(|delivery| delivery.charge.clone());
+        Ok(self.ok(evictable(JobsBody::new(json, deliveries, half_close.is_eof()), charge)))
     }
 }

@@ -38,7 +38,7 @@ use super::transport::connection::Connection;
 use super::transport::framing;
 use crate::call::{self, Caller, Guard};
 use crate::physical_tenant;
-use beegate_actors::gateway::{Gateway, Purpose};
+use beegate_actors::gateway::{Gateway, Purpose, RequestBytes};
 use beegate_auth::Refusal;
 use beegate_error::GatewayError;
 use beegate_model::{self as model, Key, event};
@@ -190,9 +190,12 @@ async fn guarded(
             .await;
     };
     let value = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
+    let last = request.conn_data::<Connection>().map(|connection| &connection.last_token);
     let caller = match is_public(&route) && !frontend.emulate_8_6 {
         true => Ok(Arc::clone(&frontend.anonymous)),
-        false => guard.caller(value, client(request, frontend), physical_tenant.as_ref()).await,
+        false => {
+            guard.caller(value, last, client(request, frontend), physical_tenant.as_ref()).await
+        }
     };
     let mut response = match caller {
         Ok(caller) => serve(request, payload, frontend, &caller, physical_tenant, route).await,
@@ -383,7 +386,7 @@ async fn respond(
     };
     let kind = found.endpoint.body;
     // Held until there is a response.
-    let bytes = frontend.gateway.request_bytes(found.endpoint.kind().purpose());
+    let bytes = request_bytes(request, frontend, found.endpoint.kind().purpose());
     let body = match kind {
         Body::None => Bytes::new(),
         _ => match frontend.read(request.headers(), payload, frontend.body_max, &bytes).await {
@@ -438,6 +441,13 @@ async fn respond(
         result = Box::pin(forward_command(&call)).await;
     }
     result.unwrap_or_else(|problem| failed(problem, frontend, path))
+}
+
+fn request_bytes(request: &HttpRequest, frontend: &Frontend, purpose: Purpose) -> RequestBytes {
+    match request.conn_data::<Connection>() {
+        Some(Connection { session: Ok(session), .. }) => session.request_bytes(purpose),
+        _ => frontend.gateway.request_bytes(purpose),
+    }
 }
 
 fn failed(mut problem: Problem, frontend: &Frontend, path: &str) -> HttpResponse {

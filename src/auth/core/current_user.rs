@@ -77,7 +77,7 @@ impl CurrentUser {
             Some(name) => Subject::user(name),
             None => Subject::client(&client_id(claims, principal)?),
         };
-        let token = claims.stable();
+        let token = claims.stable(&principal.omitted);
         let resolved = sorted(self.groups.iter().flatten());
         let in_token = |group: &String| token.values().any(|claim| mentions(claim, group));
         let from_token = match source {

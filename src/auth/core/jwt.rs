@@ -135,9 +135,10 @@ impl Claims {
 
     /// The claims that describe the bearer rather than this token, and so survive a refresh.
     #[must_use]
-    pub fn stable(&self) -> Map<String, Value> {
+    pub fn stable(&self, omitted: &[String]) -> Map<String, Value> {
         let mut claims = self.0.as_object().cloned().unwrap_or_default();
         claims.retain(|name, _| !["exp", "iat", "jti", "nbf"].contains(&name.as_str()));
+        claims.retain(|name, _| !omitted.contains(name));
         claims
     }
 

@@ -16,6 +16,8 @@ pub struct PrincipalClaims {
     pub groups: ClaimPath,
     /// Whether a token that has both a name and a client id belongs to the user.
     pub prefer_username: bool,
+    /// The claims that brokers do not get.
+    pub omitted: Vec<String>,
 }
 
 impl PrincipalClaims {
@@ -27,6 +29,7 @@ impl PrincipalClaims {
             client_id: settings.client_id_claim.clone(),
             groups: settings.groups_claim.clone(),
             prefer_username: settings.prefer_username_claim,
+            omitted: settings.omitted_claims.clone(),
         }
     }
 
@@ -39,7 +42,7 @@ impl PrincipalClaims {
         let client_id = self.client_id(claims)?;
         let is_user = client_id.is_none() || (self.prefer_username && username.is_some());
         let (username, client_id) = if is_user { (username, None) } else { (None, client_id) };
-        let (groups, token) = (self.groups(claims)?, claims.stable());
+        let (groups, token) = (self.groups(claims)?, claims.stable(&self.omitted));
         Ok(Subject { username, client_id, groups, token, ..Subject::default() })
     }
 

@@ -35,6 +35,7 @@ pub struct Authentication {
     pub client_id_claim: ClaimPath,
     pub prefer_username_claim: bool,
     pub groups_claim: ClaimPath,
+    pub omitted_claims: Vec<String>,
     #[serde(with = "value::duration")]
     pub tenants_cache: Duration,
     #[serde(with = "value::duration")]

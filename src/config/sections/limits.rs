@@ -19,6 +19,8 @@ pub struct Limits {
     pub max_queue_time: Duration,
     #[serde(with = "value::size")]
     pub request_bytes: usize,
+    #[serde(with = "value::size")]
+    pub response_bytes: usize,
     pub sessions: usize,
     pub connections: usize,
     pub connections_per_address: usize,
@@ -27,6 +29,7 @@ pub struct Limits {
     pub reads: usize,
     pub job_streams: usize,
     pub polled_jobs: usize,
+    pub library_polled_jobs: usize,
     pub pushed_jobs: usize,
     #[serde(with = "value::size")]
     pub pushed_bytes: usize,

@@ -93,6 +93,11 @@ impl Layers {
             && !release.is_before_8_8()
             && merge.sources.get("broker.camunda_version") != Some(&Source::Preset)
             && !merge.sources.contains_key("rest.reject_unknown_fields");
+        if merge.sources.contains_key("limits.polled_jobs")
+            && !merge.sources.contains_key("limits.library_polled_jobs")
+        {
+            config.limits.library_polled_jobs = config.limits.polled_jobs;
+        }
         merge.check_profiles(&config)?;
         merge.check_extensions(&config)?;
         merge.warnings.extend(config.cautions());

@@ -51,6 +51,7 @@ mod tests {
         "authentication.issuer",
         "authentication.issuer_backend_url",
         "authentication.jwks_url",
+        "authentication.omitted_claims",
         "authentication.provider",
         "authentication.tenant_mapping",
         "authentication.tenants_claim",

@@ -282,3 +282,14 @@ fn the_printed_configuration_loads_to_the_same() {
     let again = file(&loaded.to_commented_toml()).load().expect("printed form is valid");
     assert_eq!(again.config, loaded.config);
 }
+
+#[test]
+fn an_explicit_limit_on_polled_jobs_applies_to_libraries_too() {
+    for (keys, expected) in
+        [("", 1), ("polled_jobs = 32", 32), ("polled_jobs = 8\nlibrary_polled_jobs = 2", 2)]
+    {
+        let file = Some(("gate.toml".to_owned(), format!("[limits]\n{keys}")));
+        let loaded = Layers { file, ..Layers::default() }.load().expect("valid");
+        assert_eq!(loaded.config.limits.library_polled_jobs, expected, "{keys}");
+    }
+}

@@ -196,6 +196,7 @@ impl Config {
             ("limits.in_flight_per_session", self.limits.in_flight_per_session),
             ("limits.in_flight_per_partition", self.limits.in_flight_per_partition),
             ("limits.request_bytes", self.limits.request_bytes),
+            ("limits.response_bytes", self.limits.response_bytes),
             ("limits.sessions", self.limits.sessions),
             ("limits.connections", self.limits.connections),
             ("limits.calls_per_connection", self.limits.calls_per_connection),

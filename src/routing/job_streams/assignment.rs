@@ -2,21 +2,23 @@
 
 use uuid::Uuid;
 
-use super::state::{Client, ClientId, Effect, JobStreams, Origin, Poll, Report, Stream, Waiting};
+use super::state::{
+    Client, ClientId, Effect, JobStreams, Origin, Poll, PollLimits, Report, Stream, Waiting,
+};
 use crate::job_timing::CLIENT_WAIT_MAX;
 use beegate_model::{Millis, StreamJobs};
 
 impl<J> Stream<J> {
     /// The next client in turn that has room. A polled job is for those below their limit, unless
     /// pushes have filled them all since the poll began.
-    fn next_client(&mut self, origin: Origin, polled_jobs: usize) -> Option<ClientId> {
-        let limit = self.poll_limit(polled_jobs);
-        let has_demand = |client: &Client| client.demand(limit) > 0;
+    fn next_client(&mut self, origin: Origin, limits: PollLimits) -> Option<ClientId> {
+        let has_demand = |client: &Client| self.demand(client, limits) > 0;
         let is_for_any = origin == Origin::Push || !self.clients.values().any(has_demand);
-        let turn = if is_for_any { &mut self.last_pushed_to } else { &mut self.last_polled_for };
-        let mut circle = self.clients.range(ClientId(turn.0 + 1)..).chain(&self.clients);
+        let last = if is_for_any { self.last_pushed_to } else { self.last_polled_for };
+        let mut circle = self.clients.range(ClientId(last.0 + 1)..).chain(&self.clients);
         let (next, _) =
             circle.find(|(_, client)| client.has_room() && (is_for_any || has_demand(client)))?;
+        let turn = if is_for_any { &mut self.last_pushed_to } else { &mut self.last_polled_for };
         *turn = *next;
         Some(*next)
     }
@@ -59,6 +61,9 @@ impl<J> JobStreams<J> {
         }
         if let Some(client) = stream.next_client(origin, self.polled_jobs) {
             out.push(stream.send(job, bytes, client));
+            if stream.has_outdated_poll(self.polled_jobs) {
+                self.cancel_poll(id, out);
+            }
         } else if !stream.is_stalled && self.waiting_bytes.enter(bytes) {
             let until = now + CLIENT_WAIT_MAX.min(Millis(stream.params.timeout_ms / 4));
             stream.waiting.push_back(Waiting { job, bytes, origin, until });
@@ -100,6 +105,9 @@ impl<J> JobStreams<J> {
         client.buffered.jobs -= report.freed.jobs;
         client.buffered.bytes -= report.freed.bytes;
         client.in_progress -= report.ended;
+        if report.timed_out && !std::mem::replace(&mut client.has_timed_out, true) {
+            self.cancel_poll(stream_id, out);
+        }
         self.fill(stream_id, now, out);
     }
 

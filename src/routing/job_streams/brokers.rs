@@ -9,8 +9,10 @@ use beegate_model::{MemberId, Millis};
 
 /// Delay before a failed request is retried (command-api §4.7).
 pub(super) const RETRY: Millis = Millis(1_000);
-/// Interval at which a registration is refreshed.
-const VERIFY: Millis = Millis(30_000);
+/// Interval at which registrations that may be lost are repeated.
+pub(super) const REVIEW: Millis = Millis(30_000);
+/// The age at which a registration is repeated without a reason.
+pub(super) const REFRESH: Millis = Millis(600_000);
 
 impl<J> Stream<J> {
     /// Adds the stream at the brokers that are ready, or removes it, as it now requires. A request
@@ -113,11 +115,36 @@ impl<J> JobStreams<J> {
             // Even a failed add may have reached the broker.
             *registration = Registration::Removing;
             out.push(Effect::Remove { stream, broker: broker.clone() });
+        } else if success {
+            *registration = Registration::Confirmed(now + REFRESH);
+            self.review_at.get_or_insert(now + REVIEW);
         } else {
-            let due = now + if success { VERIFY } else { RETRY };
-            *registration =
-                if success { Registration::Confirmed(due) } else { Registration::AddAt(due) };
-            self.retries.insert((due, stream, broker.clone()));
+            *registration = Registration::AddAt(now + RETRY);
+            self.retries.insert((now + RETRY, stream, broker.clone()));
+        }
+    }
+
+    /// A broker has announced jobs. It does that for returned and timed-out ones, but also if it has
+    /// lost the streams of their type.
+    pub fn announced(&mut self, broker: &MemberId, job_type: String) {
+        if self.review_at.is_some() {
+            self.announced.entry(broker.clone()).or_default().insert(job_type);
+        }
+    }
+
+    /// Repeats the registrations that are old, or that a broker may have lost.
+    pub(super) fn review_registrations(&mut self, now: Millis, out: &mut Vec<Effect<J>>) {
+        let announced = std::mem::take(&mut self.announced);
+        self.review_at = (!self.streams.is_empty()).then_some(now + REVIEW);
+        for (id, Stream { params, brokers, .. }) in &mut self.streams {
+            for (broker, registration) in brokers {
+                let Registration::Confirmed(due) = *registration else { continue };
+                let types = announced.get(broker);
+                if due <= now || types.is_some_and(|types| types.contains(&params.job_type)) {
+                    *registration = Registration::Adding;
+                    out.push(Effect::Add { stream: *id, broker: broker.clone() });
+                }
+            }
         }
     }
 
@@ -146,7 +173,7 @@ impl<J> JobStreams<J> {
         }
     }
 
-    /// Retries failed requests, and refreshes registrations that brokers may have lost.
+    /// Retries failed requests.
     pub(super) fn retry_due(&mut self, now: Millis, out: &mut Vec<Effect<J>>) {
         while self.retries.first().is_some_and(|(at, ..)| *at <= now) {
             let Some((at, stream, broker)) = self.retries.pop_first() else { return };
@@ -154,7 +181,7 @@ impl<J> JobStreams<J> {
             let Some(registration) = entry.and_then(|entry| entry.brokers.get_mut(&broker)) else {
                 continue;
             };
-            if [Registration::Confirmed(at), Registration::AddAt(at)].contains(registration) {
+            if *registration == Registration::AddAt(at) {
                 *registration = Registration::Adding;
                 out.push(Effect::Add { stream, broker });
             } else if *registration == Registration::RemoveAt(at) {

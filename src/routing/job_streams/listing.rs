@@ -33,9 +33,10 @@ impl<J> JobStreams<J> {
             let confirmed =
                 brokers.filter(|(_, state)| matches!(state, Registration::Confirmed(_)));
             let worker_polls = stream.own_polls.is_some();
-            let limit = stream.poll_limit(self.polled_jobs);
-            let is_full = stream.clients.values().all(|client| client.demand(limit) == 0);
-            let is_blocked = is_full && limit > 0 && !worker_polls && stream.may_have_backlog;
+            let is_full = stream.clients.values().all(|client| {
+                (1..=client.in_progress).contains(&stream.poll_limit(client, self.polled_jobs))
+            });
+            let is_blocked = is_full && !worker_polls && stream.may_have_backlog;
             StreamInfo {
                 id: *id,
                 params: &stream.params,

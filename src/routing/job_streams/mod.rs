@@ -4,7 +4,7 @@
 //! tenants share one stream and its id (cluster-protocol §8.3). Invariants:
 //!
 //! - A stream is registered with every broker while it has clients and no rule. Registrations are
-//!   refreshed periodically, because a broker can lose them silently.
+//!   repeated if a broker restarts or announces jobs that it should push, and otherwise rarely.
 //! - A pushed job goes to the next client in turn that has room in its buffer. Otherwise it waits
 //!   briefly, and is refused before its broker would time out. Results play no part.
 //! - Without a rule, the gateway polls only for a worker that does not, and only while a client has
@@ -27,7 +27,7 @@ use uuid::Uuid;
 
 pub use listing::StreamInfo;
 pub use push_delay::PushDelays;
-pub use state::{Buffer, ClientId, Effect, JobStreams, Origin, Report};
+pub use state::{Buffer, ClientId, Effect, JobStreams, Origin, PollLimits, Report};
 
 use crate::job_rules::Coverage;
 use crate::job_timing::{FIRST_POLL_WAIT, POLLER_MEMORY};
@@ -49,6 +49,8 @@ pub struct NewClient {
     pub coverage: Coverage,
     /// Identifies the polls of its worker.
     pub poller: PollerId,
+    /// Whether the workers of its library poll beside their streams.
+    pub library_polls: bool,
 }
 
 impl<J> JobStreams<J> {
@@ -63,7 +65,9 @@ impl<J> JobStreams<J> {
             brokers: BTreeMap::new(),
             retries: BTreeSet::new(),
             timers: BTreeSet::new(),
-            polled_jobs: 0,
+            announced: BTreeMap::new(),
+            review_at: None,
+            polled_jobs: PollLimits::default(),
             pollers,
             waiting_bytes: WaitingBytes { held: 0, total: waiting_bytes },
             next_id: id,
@@ -90,7 +94,7 @@ impl<J> JobStreams<J> {
 
     /// Adds a client to the stream with its parameters.
     pub fn open(&mut self, new: NewClient, now: Millis, out: &mut Vec<Effect<J>>) -> ClientId {
-        let NewClient { params, fresh_id, buffer, coverage, poller } = new;
+        let NewClient { params, fresh_id, buffer, coverage, poller, library_polls } = new;
         let id = *self.by_params.entry(params.clone()).or_insert(fresh_id);
         let stream = self.streams.entry(id).or_insert_with(|| {
             self.timers.insert((now + FIRST_POLL_WAIT, id));
@@ -113,7 +117,13 @@ impl<J> JobStreams<J> {
         });
         self.next_id += 1;
         let client_id = ClientId(self.next_id);
-        let client = Client { capacity: buffer, buffered: Buffer::default(), in_progress: 0 };
+        let client = Client {
+            capacity: buffer,
+            buffered: Buffer::default(),
+            in_progress: 0,
+            library_polls,
+            has_timed_out: false,
+        };
         stream.clients.insert(client_id, client);
         stream.update_registrations(id, &self.brokers, out);
         self.stream_of.insert(client_id, id);
@@ -146,7 +156,7 @@ impl<J> JobStreams<J> {
     #[must_use]
     pub fn next_deadline(&self) -> Option<Millis> {
         let retry = self.retries.first().map(|(at, ..)| *at);
-        self.timers.first().map(|(at, _)| *at).into_iter().chain(retry).min()
+        self.timers.first().map(|(at, _)| *at).into_iter().chain(retry).chain(self.review_at).min()
     }
 
     /// Processes the timers that are due.
@@ -156,6 +166,9 @@ impl<J> JobStreams<J> {
             self.fill(id, now, out);
         }
         self.retry_due(now, out);
+        if self.review_at.is_some_and(|at| at <= now) {
+            self.review_registrations(now, out);
+        }
     }
 }
 

@@ -5,7 +5,7 @@
 
 use uuid::Uuid;
 
-use super::state::{Client, Effect, JobStreams, Poll, Stream};
+use super::state::{Client, Effect, JobStreams, Poll, PollLimits, Stream};
 use crate::job_rules::Coverage;
 use crate::job_timing::STREAM_POLL_PAUSE;
 use crate::workers::PollSize;
@@ -18,24 +18,32 @@ const POLL_JOBS: usize = 256;
 const POLL_BYTES: usize = 1 << 20;
 
 impl<J> Stream<J> {
-    /// The gateway polls for a client while it has fewer jobs in progress than this. `configured`
-    /// is `limits.polled_jobs`.
-    pub(super) fn poll_limit(&self, configured: usize) -> usize {
+    /// The gateway polls for the client while it has fewer jobs in progress than this.
+    pub(super) fn poll_limit(&self, client: &Client, limits: PollLimits) -> usize {
+        let configured =
+            if client.library_polls { limits.library.min(limits.any) } else { limits.any };
         match (self.coverage, self.own_polls) {
             (Coverage::None, Some(_)) => 0,
+            // It may still be working on the jobs that a poll would fetch again.
+            (Coverage::None, None) if client.has_timed_out => configured.min(1),
             (Coverage::None, None) => configured,
             // These polls replace the pushes: beside a stream, a worker's own are up to a minute apart.
             (_, Some(PollSize::FreeCapacity(jobs))) => jobs,
-            (Coverage::SomeTenants, _) => configured.max(CLIENT_BATCH),
+            (Coverage::SomeTenants, _) => limits.any.max(CLIENT_BATCH),
             (Coverage::AllTenants, _) => usize::MAX,
         }
     }
-}
 
-impl Client {
-    /// How many jobs may be polled for it.
-    pub(super) fn demand(&self, limit: usize) -> usize {
-        limit.saturating_sub(self.in_progress).min(CLIENT_BATCH)
+    /// Whether a burst of pushes has taken all the room that a large, waiting poll was opened for.
+    /// That poll would fetch the burst again when it times out.
+    pub(super) fn has_outdated_poll(&self, limits: PollLimits) -> bool {
+        matches!(self.poll, Poll::Open { asked: CLIENT_BATCH.., received: 0, .. })
+            && self.clients.values().all(|client| self.demand(client, limits) == 0)
+    }
+
+    /// How many jobs may be polled for the client.
+    pub(super) fn demand(&self, client: &Client, limits: PollLimits) -> usize {
+        self.poll_limit(client, limits).saturating_sub(client.in_progress).min(CLIENT_BATCH)
     }
 }
 
@@ -49,13 +57,13 @@ impl<J> JobStreams<J> {
         // Never cleared, because a worker does not poll while its jobs run, however long.
         let latest = self.pollers.latest(stream.poller, stream.polls_count_since);
         stream.own_polls = latest.or(stream.own_polls);
-        let limit = stream.poll_limit(self.polled_jobs);
-        if limit == 0 {
+        if stream.coverage == Coverage::None && stream.own_polls.is_some() {
             return;
         }
         let most = (POLL_BYTES / stream.job_bytes.max(1)).clamp(1, POLL_JOBS);
         let readers = stream.clients.values().filter(|client| client.has_room());
-        let demands = readers.map(|client| client.demand(limit)).filter(|jobs| *jobs > 0);
+        let demands =
+            readers.map(|client| stream.demand(client, self.polled_jobs)).filter(|jobs| *jobs > 0);
         let asked = demands.take(most).sum::<usize>().min(most);
         if asked > 0 {
             stream.poll = Poll::Open { since: now, asked, received: 0 };
@@ -80,7 +88,7 @@ impl<J> JobStreams<J> {
     /// Applies `limits.polled_jobs` and the job rules.
     pub fn configure(
         &mut self,
-        polled_jobs: usize,
+        polled_jobs: PollLimits,
         coverage: impl Fn(&StreamJobs) -> Coverage,
         now: Millis,
         out: &mut Vec<Effect<J>>,
@@ -93,7 +101,7 @@ impl<J> JobStreams<J> {
         }
     }
 
-    /// Ends the stream's poll, which would otherwise fetch the jobs that the stream refuses.
+    /// Ends the stream's poll, which would otherwise fetch jobs that its clients cannot take.
     pub(super) fn cancel_poll(&mut self, id: Uuid, out: &mut Vec<Effect<J>>) {
         let Some(stream) = self.streams.get_mut(&id) else { return };
         stream.may_have_backlog = true;

@@ -73,6 +73,17 @@ pub struct Report {
     pub freed: Buffer,
     /// How many are no longer in progress.
     pub ended: usize,
+    /// Whether one of those has timed out.
+    pub timed_out: bool,
+}
+
+/// The gateway polls for a client while it has fewer jobs in progress than this.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PollLimits {
+    /// `limits.polled_jobs`.
+    pub any: usize,
+    /// `limits.library_polled_jobs`.
+    pub library: usize,
 }
 
 /// How a job reached its stream.
@@ -149,12 +160,15 @@ pub struct JobStreams<J> {
     pub(super) stream_of: BTreeMap<ClientId, Uuid>,
     /// Known brokers, and whether each is ready for registrations.
     pub(super) brokers: BTreeMap<MemberId, bool>,
-    /// Scheduled retries and refreshes. Some may be obsolete.
+    /// Scheduled retries. Some may be obsolete.
     pub(super) retries: BTreeSet<(Millis, Uuid, MemberId)>,
     /// When a stream may poll, or one of its jobs has waited too long. Some may be obsolete.
     pub(super) timers: BTreeSet<(Millis, Uuid)>,
-    /// `limits.polled_jobs`.
-    pub(super) polled_jobs: usize,
+    /// The job types that each broker has announced instead of pushing them, since the last review.
+    pub(super) announced: BTreeMap<MemberId, BTreeSet<String>>,
+    /// When the registrations are next reviewed.
+    pub(super) review_at: Option<Millis>,
+    pub(super) polled_jobs: PollLimits,
     pub(super) pollers: Arc<Pollers>,
     pub(super) waiting_bytes: WaitingBytes,
     pub(super) next_id: u64,
@@ -193,6 +207,8 @@ pub(super) struct Client {
     pub(super) capacity: Buffer,
     pub(super) buffered: Buffer,
     pub(super) in_progress: usize,
+    pub(super) library_polls: bool,
+    pub(super) has_timed_out: bool,
 }
 
 impl Client {

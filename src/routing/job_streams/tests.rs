@@ -1,6 +1,6 @@
 //! Tests of the registry's invariants.
 
-use super::brokers::RETRY;
+use super::brokers::{REFRESH, RETRY, REVIEW};
 use super::waiting_bytes::WAITING_BYTES;
 use super::*;
 use crate::job_timing::{CLIENT_WAIT_MAX, STREAM_POLL_PAUSE};
@@ -28,7 +28,11 @@ fn poller(name: &str) -> PollerId {
 }
 
 fn freed(bytes: usize) -> Report {
-    Report { freed: Buffer { jobs: 1, bytes }, ended: 0 }
+    Report { freed: Buffer { jobs: 1, bytes }, ..Report::default() }
+}
+
+fn limits(any: usize) -> PollLimits {
+    PollLimits { any, library: 1 }
 }
 
 fn broker(id: &str) -> MemberId {
@@ -67,6 +71,7 @@ struct Rig {
     /// The clients whose connections take each job at once.
     readers: Vec<ClientId>,
     jobs: u32,
+    library_polls: bool,
 }
 
 impl Rig {
@@ -77,11 +82,11 @@ impl Rig {
     fn sharing(waiting_bytes: Arc<AtomicUsize>) -> Self {
         let mut streams = JobStreams::new(0, waiting_bytes, Arc::default());
         let mut out = Vec::new();
-        streams.configure(POLLED_JOBS, |_| Coverage::None, Millis(0), &mut out);
+        streams.configure(limits(POLLED_JOBS), |_| Coverage::None, Millis(0), &mut out);
         streams.broker_joined(broker("0"), &mut out);
         streams.cleaned(&broker("0"), &mut out);
         assert_eq!(std::mem::take(&mut out), [Effect::RemoveAll { broker: broker("0") }]);
-        Self { streams, out, now: Millis(0), readers: Vec::new(), jobs: 0 }
+        Self { streams, out, now: Millis(0), readers: Vec::new(), jobs: 0, library_polls: false }
     }
 
     fn effects(&mut self) -> Vec<Effect<u32>> {
@@ -95,6 +100,7 @@ impl Rig {
             buffer: BUFFER,
             coverage: Coverage::None,
             poller: poller(worker),
+            library_polls: self.library_polls,
         };
         self.streams.open(new, self.now, &mut self.out)
     }
@@ -170,7 +176,7 @@ impl Rig {
     }
 
     fn configure(&mut self, polled_jobs: usize, coverage: Coverage) {
-        self.streams.configure(polled_jobs, |_| coverage, self.now, &mut self.out);
+        self.streams.configure(limits(polled_jobs), |_| coverage, self.now, &mut self.out);
         self.wait(Millis(0));
     }
 
@@ -231,7 +237,7 @@ fn equal_clients_share_a_registration_and_a_poll_that_end_with_the_last_of_them(
 }
 
 #[test]
-fn a_failed_add_is_repeated_and_a_good_one_verified() {
+fn a_failed_add_is_repeated_and_a_good_one_only_rarely() {
     let mut rig = Rig::new();
     rig.open("w", 1);
     rig.effects();
@@ -243,8 +249,9 @@ fn a_failed_add_is_repeated_and_a_good_one_verified() {
     assert_eq!(rig.info().confirmed_by, [&broker("0")]);
     rig.wait(FIRST_POLL_WAIT);
     rig.effects();
-    assert_eq!(rig.streams.next_deadline(), Some(RETRY + Millis(30_000)), "no timer while idle");
-    rig.wait(Millis(30_000));
+    rig.wait(REFRESH - REVIEW);
+    assert_eq!(rig.effects(), []);
+    rig.wait(REVIEW);
     assert_eq!(rig.effects(), [add(1, "0")]);
 }
 
@@ -281,7 +288,7 @@ fn a_stream_that_got_a_rule_while_its_broker_was_away_is_removed_at_its_return()
     let mut rig = Rig::new();
     rig.join(true);
     rig.streams.broker_left(&broker("0"));
-    rig.streams.configure(POLLED_JOBS, |_| Coverage::AllTenants, rig.now, &mut rig.out);
+    rig.streams.configure(limits(POLLED_JOBS), |_| Coverage::AllTenants, rig.now, &mut rig.out);
     rig.effects();
     rig.streams.clean_broker_joined(&broker("0"), &mut rig.out);
     assert_eq!(rig.effects(), [remove(1, "0")]);
@@ -453,4 +460,60 @@ fn registries_share_the_limit_for_queued_jobs() {
     drop(first);
     second.push(1);
     assert_eq!(second.refused(), 1);
+}
+
+#[test]
+fn a_stream_is_registered_again_where_its_jobs_are_announced() {
+    let mut rig = Rig::new();
+    rig.configure(0, Coverage::None);
+    rig.join(true);
+    for (at, job_type, expected) in [("0", "other", 0), ("1", "t", 0), ("0", "t", 1)] {
+        rig.streams.announced(&broker(at), job_type.to_owned());
+        rig.wait(REVIEW);
+        assert_eq!(rig.effects(), vec![add(1, "0"); expected], "{at}, {job_type}");
+    }
+}
+
+#[test]
+fn a_library_whose_workers_poll_gets_one_job_at_a_time() {
+    let mut rig = Rig::new();
+    let generated = rig.join(true);
+    rig.library_polls = true;
+    let official = rig.join(true);
+    rig.serve_backlog();
+    assert_eq!((rig.sent_to(generated), rig.sent_to(official)), (32, 1));
+}
+
+#[test]
+fn after_a_timeout_a_client_gets_one_job_at_a_time() {
+    let mut rig = Rig::new();
+    let client = rig.join(true);
+    rig.wait(FIRST_POLL_WAIT);
+    rig.push(2);
+    let timeout = Report { ended: 1, timed_out: true, ..Report::default() };
+    rig.streams.reported(client, timeout, rig.now, &mut rig.out);
+    rig.polled(0);
+    assert_eq!(rig.requests(), [poll(1, 32), cancel(1)]);
+    rig.finish(client, 1);
+    assert_eq!(rig.requests(), [poll(1, 1)]);
+}
+
+#[test]
+fn more_pollers_are_remembered_than_are_listed() {
+    let pollers = Pollers::default();
+    for number in 0..10_000 {
+        pollers.record(poller(&number.to_string()), PollSize::Batch, Millis(number));
+    }
+    assert_eq!(pollers.latest(poller("0"), Millis(0)), Some(PollSize::Batch));
+}
+
+#[test]
+fn a_burst_of_pushes_ends_the_waiting_poll() {
+    let mut rig = Rig::new();
+    rig.join(true);
+    rig.wait(FIRST_POLL_WAIT);
+    rig.push(31);
+    assert_eq!(rig.requests(), [poll(1, 32)]);
+    rig.push(2);
+    assert_eq!(rig.requests(), [cancel(1)]);
 }

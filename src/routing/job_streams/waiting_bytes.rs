@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// Maximum total size of queued jobs, across all streams.
-pub(super) const WAITING_BYTES: usize = 64 << 20;
+pub(super) const WAITING_BYTES: usize = 16 << 20;
 
 /// One registry's share of the limit, released on drop.
 #[derive(Debug)]

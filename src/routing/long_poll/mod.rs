@@ -8,11 +8,10 @@
 //!   the leader advances. An empty response counts only for the epoch in which the request was
 //!   sent, so a notification that overtakes the response causes another request.
 //! - **No request storm.** A partition gets one request at a time, and more only while it keeps
-//!   returning jobs. Other polls wait for the result. One request covers all waiting polls with the
-//!   same parameters, so one job costs one request however many polls there are. An empty response
-//!   is trusted until a notification arrives or the probe interval elapses.
-//! - **No more partitions than needed.** A new poll requests all its jobs from one partition, and
-//!   only the remainder from others.
+//!   returning jobs. Other polls wait for the result. An empty response is trusted until a
+//!   notification arrives or the probe interval elapses.
+//! - **Few round trips.** A poll splits its demand over up to [`FAN_OUT`] partitions at once,
+//!   announced ones first. A partition that probably has enough gets all of it.
 //! - **Oldest first.** A partition that may have jobs is assigned to the oldest waiting poll.
 //! - **Overload is not emptiness.** A partition that failed is retried after a backoff. The JVM
 //!   gateway fails the poll at once, so its client polls again and adds to the load. Here the poll
@@ -21,16 +20,18 @@
 //!   asks for more than it can take. Other polls skip a slow partition while it has a request.
 //! - **Rules hold.** Every request passes the [`Gate`](crate::job_rules::Gate). Polls that it holds
 //!   back wait as if there were no jobs.
+//! - **Bounded memory.** Every request reserves [bytes](crate::response_bytes). Polls that find none
+//!   wait, and continue oldest first.
 //!
-//! Clients see the behaviour of command-api §4: every poll makes a pass over all partitions, a pass
-//! that finds jobs completes the poll, and the timeout starts after the first empty pass.
+//! Clients see the behaviour of command-api §4: a poll makes a pass over the partitions, a pass that
+//! finds jobs completes the poll, and the timeout starts after the first empty pass.
 
 mod ids;
-mod parked;
 mod pass;
 mod poll;
 mod queue;
 mod scheduler;
+mod selection;
 #[cfg(test)]
 mod simulation;
 #[cfg(test)]
@@ -38,6 +39,7 @@ mod tests;
 mod types;
 
 pub use ids::{ActivationId, PollId};
+pub use poll::FAN_OUT;
 pub use queue::QueueKey;
 pub use scheduler::{LongPolls, TooManyPolls};
 pub use types::{NewPoll, Output, PartitionResponse, Settings, Share, Wait};

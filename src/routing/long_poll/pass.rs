@@ -1,24 +1,38 @@
 //! A poll's passes over the partitions: advancing, ending and restarting them.
 
 use super::ids::{ActivationId, PollId};
-use super::poll::{Poll, Request};
-use super::queue::{Clock, Queue, QueueKey};
+use super::poll::Request;
+use super::queue::QueueKey;
 use super::scheduler::LongPolls;
+use super::selection::{Selection, select};
 use super::types::{Output, Wait};
 use crate::job_rules::Admission;
-use beegate_model::{Millis, PartitionId};
+use crate::job_timing::{MEMORY_RETRY, MEMORY_WAIT_MIN};
+use beegate_model::Millis;
 
 /// Maximum number of queues without polls that are retained for their partition state.
 const MAX_IDLE_QUEUES: usize = 4096;
 
+/// The outcome of an attempt to send a request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Attempt {
+    Sent,
+    NothingToSend,
+    NoMemory,
+}
+
 impl LongPolls {
+    fn is_overloaded(&self, key: &QueueKey, now: Millis) -> bool {
+        self.queues.get(key).is_some_and(|queue| {
+            let mut state = self.ring.iter().filter_map(|p| queue.partitions.get(p));
+            queue.held_until <= now && state.any(|state| state.is_exhausted())
+        })
+    }
+
     /// Ends a poll that timed out. While a partition is overloaded, "no jobs" would be a guess.
     pub(super) fn expire(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) {
         let Some(poll) = self.polls.get(&id) else { return };
-        let overloaded = self.queues.get(&poll.queue).is_some_and(|queue| {
-            let mut state = self.ring.iter().filter_map(|p| queue.partitions.get(p));
-            queue.held_until <= now && state.any(|state| state.is_exhausted())
-        });
+        let overloaded = self.is_overloaded(&poll.queue, now);
         let wants_jobs = poll.remaining > 0 && poll.delivered == 0;
         let output = if overloaded && wants_jobs {
             Output::Exhausted { poll: id }
@@ -30,36 +44,54 @@ impl LongPolls {
 
     /// Queries the next partitions of the pass, or ends the pass.
     pub(super) fn step(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) {
-        while self.request_next(id, now, out) {}
-        if self.polls.get(&id).is_some_and(|poll| poll.is_parked()) {
-            self.end_pass(id, now, out);
+        let mut attempt = Attempt::Sent;
+        while attempt == Attempt::Sent {
+            attempt = self.request_next(id, now, out);
+        }
+        let Some(poll) = self.polls.get(&id).filter(|poll| poll.is_parked()) else { return };
+        if attempt == Attempt::NothingToSend || poll.delivered > 0 {
+            return self.end_pass(id, now, out);
+        }
+        let wait = match poll.wait {
+            Wait::Never => MEMORY_WAIT_MIN,
+            Wait::For(wait) => wait.max(MEMORY_WAIT_MIN),
+        };
+        self.end_by(id, now + wait);
+        self.without_memory.insert(id);
+        self.memory_retry.get_or_insert(now + MEMORY_RETRY);
+    }
+
+    /// Continues the polls that wait for memory, as far as there is some.
+    pub(super) fn retry_for_memory(&mut self, now: Millis, out: &mut Vec<Output>) {
+        self.memory_retry = None;
+        for id in std::mem::take(&mut self.without_memory) {
+            let Some(key) = self.polls.get(&id).map(|poll| poll.queue.clone()) else { continue };
+            let queue = self.queues.get(&key);
+            if queue.is_some_and(|queue| self.memory.jobs_per_poll(&queue.account, 1) == 0) {
+                self.without_memory.insert(id);
+                self.memory_retry = Some(now + MEMORY_RETRY);
+            } else {
+                self.step(id, now, out);
+                self.wake(&key, now, out);
+            }
         }
     }
 
-    /// Sends one more request for this poll. Returns `false` if no partition is left or the poll
-    /// must wait.
-    fn request_next(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) -> bool {
+    /// Sends one more request for this poll, if it can.
+    fn request_next(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) -> Attempt {
         let clock = self.clock(now);
-        let Some(poll) = self.polls.get_mut(&id) else { return false };
-        let Some(queue) = self.queues.get_mut(&poll.queue) else { return false };
-        if poll.wait != Wait::Never && queue.held_until > now {
-            return false;
-        }
-        let Some(partition) = next_eligible(poll, queue, &self.ring, clock) else {
-            return false;
+        let Some(poll) = self.polls.get_mut(&id) else { return Attempt::NothingToSend };
+        let Some(queue) = self.queues.get_mut(&poll.queue) else { return Attempt::NothingToSend };
+        let Some(Selection { partition, jobs, is_probe }) = select(poll, queue, &self.ring, clock)
+        else {
+            return Attempt::NothingToSend;
         };
-        let max_jobs = poll.share(queue.state_mut(partition).full_responses > 0);
-        if max_jobs <= 0 {
-            poll.todo.push_front(partition);
-            return false;
+        let job_bytes = queue.expected_job_bytes();
+        let room = self.memory.jobs_per_poll(&queue.account, job_bytes).saturating_sub(poll.jobs());
+        if room == 0 {
+            return Attempt::NoMemory;
         }
-        let for_others = if poll.wait == Wait::Never || queue.state_mut(partition).is_slow {
-            0
-        } else {
-            let eligible = self.ring.iter().filter(|p| queue.is_eligible(**p, clock)).count();
-            queue.parked.reserve(poll.params, eligible)
-        };
-        let (key, wanted) = (&poll.queue, max_jobs.saturating_add(for_others));
+        let (key, wanted) = (&poll.queue, i32::try_from(jobs.min(room)).unwrap_or(i32::MAX));
         let permit = match self.gate.admit(&key.job_type, &key.tenant_ids, wanted, now) {
             Admission::Free => None,
             Admission::Permit(permit) => {
@@ -68,43 +100,50 @@ impl LongPolls {
             }
             Admission::Wait(until) => {
                 queue.held_until = until;
-                queue.parked.release(poll.params, for_others);
-                poll.todo.push_front(partition);
-                return false;
+                return Attempt::NothingToSend;
             }
         };
-        let granted = permit.as_ref().map_or(wanted, |permit| permit.jobs);
-        let own = max_jobs.min(granted);
-        queue.parked.release(poll.params, for_others - (granted - own));
+        let max_jobs = permit.as_ref().map_or(wanted, |permit| permit.jobs);
+        let expected_jobs = if is_probe { 0 } else { max_jobs.unsigned_abs() as usize };
+        let reservation =
+            self.memory.reserve(&queue.account, job_bytes.saturating_mul(expected_jobs));
+        poll.todo.iter_mut().for_each(|todo| todo.retain(|other| *other != partition));
+        poll.sent += 1;
         poll.requests += 1;
-        poll.requested += own;
-        queue.state_mut(partition).in_flight += 1;
+        poll.requested += max_jobs;
         queue.requests += 1;
-        let (max_jobs, for_others) = (granted, granted - own);
+        let state = queue.state_mut(partition);
+        state.in_flight += 1;
+        state.asked_at = now;
         let request = Request {
             queue: poll.queue.clone(),
             poll: id,
             params: poll.params,
             partition,
             max_jobs,
-            for_others,
             epoch: queue.epoch_of(partition),
             at: now,
             permit,
+            reservation: Some(reservation),
         };
         let activation = ActivationId(self.next());
         self.requests.insert(activation, request);
         out.push(Output::Activate { activation, poll: id, partition, max_jobs });
-        true
+        Attempt::Sent
     }
 
     fn end_pass(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) {
-        let Some(poll) = self.polls.get_mut(&id) else { return };
+        let Some(poll) = self.polls.get(&id) else { return };
         if poll.delivered > 0 {
             return self.finish(Output::Complete { poll: id }, id, now, out);
         }
-        let waits = poll.wait != Wait::Never && !self.settings.overload_ends_polls;
-        if poll.exhausted && !waits {
+        let fails = match poll.wait {
+            Wait::Never => poll.exhausted,
+            Wait::For(_) => {
+                self.settings.overload_ends_polls && self.is_overloaded(&poll.queue, now)
+            }
+        };
+        if fails {
             return self.finish(Output::Exhausted { poll: id }, id, now, out);
         }
         let wait = match poll.wait {
@@ -114,17 +153,24 @@ impl LongPolls {
         if poll.expired {
             return self.expire(id, now, out);
         }
-        // A waiting poll does not need capacity for a list of all partitions.
-        poll.todo.shrink_to_fit();
-        if poll.deadline.is_none() {
-            let at = now + wait;
-            poll.deadline = Some(at);
-            self.timers.insert((at, id));
+        self.end_by(id, now + wait);
+        let Some(poll) = self.polls.get_mut(&id).filter(|poll| poll.remaining > 0) else { return };
+        let Some(queue) = self.queues.get_mut(&poll.queue) else { return };
+        if let Some(skipped) = poll.todo.take().filter(|_| poll.sent > 0) {
+            queue.first_pass_ended(skipped, now);
         }
-        if poll.remaining > 0
-            && let Some(queue) = self.queues.get_mut(&poll.queue)
-        {
-            queue.parked.insert(id, poll.params, poll.remaining);
+        poll.since = Millis(i64::MIN);
+        queue.parked.insert(id);
+    }
+
+    /// Sets the poll's deadline, unless it has an earlier one.
+    fn end_by(&mut self, id: PollId, at: Millis) {
+        let Some(poll) = self.polls.get_mut(&id) else { return };
+        if poll.deadline.is_none_or(|deadline| at < deadline) {
+            if let Some(later) = poll.deadline.replace(at) {
+                self.timers.remove(&(later, id));
+            }
+            self.timers.insert((at, id));
         }
     }
 
@@ -147,7 +193,7 @@ impl LongPolls {
             self.timers.remove(&(at, id));
         }
         if let Some(queue) = self.queues.get_mut(&poll.queue) {
-            queue.parked.remove(id, poll.params, poll.remaining);
+            queue.parked.remove(&id);
             queue.polls = queue.polls.saturating_sub(1);
             queue.used_at = now;
             if queue.polls == 0 {
@@ -160,19 +206,11 @@ impl LongPolls {
     /// Assigns each eligible partition to the oldest waiting poll.
     pub(super) fn wake(&mut self, key: &QueueKey, now: Millis, out: &mut Vec<Output>) {
         let clock = self.clock(now);
-        while let Some(queue) = self.queues.get_mut(key) {
-            let Some(id) = queue.parked.first() else { break };
-            if !self.ring.iter().any(|partition| queue.is_eligible(*partition, clock)) {
-                break;
-            }
-            let Some(poll) = self.polls.get_mut(&id) else { break };
-            queue.parked.remove(id, poll.params, poll.remaining);
-            let pass = queue.next_pass(&self.ring);
-            poll.todo = pass.into();
-            poll.since = Millis(i64::MIN);
-            poll.exhausted = false;
-            // The jobs may be on any partition, so several are queried at once.
-            poll.first = false;
+        while let Some(queue) = self.queues.get_mut(key)
+            && !queue.parked.is_empty()
+            && self.ring.iter().any(|partition| queue.is_eligible(*partition, clock))
+            && let Some(id) = queue.parked.pop_first()
+        {
             self.step(id, now, out);
         }
         self.schedule_wake(key, now);
@@ -203,31 +241,4 @@ impl LongPolls {
             self.wakes.insert((at, key.clone()));
         }
     }
-}
-
-/// Removes and returns the next partition of the pass that may have jobs for the poll.
-fn next_eligible(
-    poll: &mut Poll,
-    queue: &mut Queue,
-    ring: &[PartitionId],
-    clock: Clock,
-) -> Option<PartitionId> {
-    let can_wait = poll.wait != Wait::Never;
-    while let Some(partition) = poll.todo.pop_front() {
-        if poll.expired || ring.binary_search(&partition).is_err() {
-            continue;
-        }
-        let state = *queue.state_mut(partition);
-        if can_wait {
-            if state.is_busy() || queue.is_empty(partition, poll.since, clock) {
-                continue;
-            }
-            if state.retry_at > clock.now {
-                poll.exhausted = state.is_exhausted();
-                continue;
-            }
-        }
-        return Some(partition);
-    }
-    None
 }

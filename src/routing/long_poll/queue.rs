@@ -1,17 +1,22 @@
 //! The scheduler's state for one job type, set of tenants and caller.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::parked::Parked;
+use super::ids::PollId;
+use crate::response_bytes::Account;
 use beegate_model::{Backoff, Millis, PartitionId};
 
 /// The delay before a failed partition is retried.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(5) };
 /// Maximum number of concurrent requests to a partition that keeps returning jobs.
 const MAX_WIDTH: u32 = 64;
+/// The job size that a queue reserves until it has seen a job. It is large at first, when a backlog
+/// may be waiting, and is halved by each of the first empty responses.
+const UNKNOWN_JOB_BYTES: usize = 512 << 10;
+const UNKNOWN_HALVINGS: u32 = 3;
 
 /// Identifies the jobs that one request can activate. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -54,13 +59,15 @@ pub(super) struct Clock {
 pub(super) struct EmptyResponse {
     pub(super) epoch: u64,
     pub(super) sent_at: Millis,
+    /// When its probe interval began.
+    pub(super) trusted_from: Millis,
     /// When a tenant that a rule excluded from the request may be requested again.
     pub(super) complete_at: Millis,
 }
 
 impl EmptyResponse {
     fn trusted_until(self, probe: Millis) -> Millis {
-        (self.sent_at + probe).min(self.complete_at)
+        (self.trusted_from + probe).min(self.complete_at)
     }
 }
 
@@ -74,8 +81,8 @@ pub(super) struct PartitionState {
     /// Consecutive responses that may have left jobs behind.
     pub(super) full_responses: u32,
     pub(super) empty: Option<EmptyResponse>,
-    /// Whether its last response took so long that other polls may end before the next one.
-    pub(super) is_slow: bool,
+    /// When it was last queried.
+    pub(super) asked_at: Millis,
     /// The end of the backoff.
     pub(super) retry_at: Millis,
     /// Consecutive failures.
@@ -117,7 +124,7 @@ pub(super) struct Queue {
     pub(super) epoch: u64,
     pub(super) partitions: BTreeMap<PartitionId, PartitionState>,
     /// Waiting polls that take jobs, oldest first.
-    pub(super) parked: Parked,
+    pub(super) parked: BTreeSet<PollId>,
     /// Number of open polls.
     pub(super) polls: usize,
     /// Number of requests in flight.
@@ -135,6 +142,10 @@ pub(super) struct Queue {
     pub(super) held_until: Millis,
     /// The last request that a limit admitted, so that the queues under one limit take turns.
     pub(super) last_admitted: u64,
+    /// The size of its recent jobs.
+    pub(super) job_bytes: Option<usize>,
+    pub(super) empty_responses: u32,
+    pub(super) account: Account,
 }
 
 impl Queue {
@@ -142,14 +153,32 @@ impl Queue {
         self.partitions.entry(partition).or_default()
     }
 
+    /// The bytes to reserve for each job.
+    pub(super) fn expected_job_bytes(&self) -> usize {
+        self.job_bytes.unwrap_or(UNKNOWN_JOB_BYTES >> self.empty_responses.min(UNKNOWN_HALVINGS))
+    }
+
+    /// The partition's last response, if that left no jobs and none were announced since.
+    pub(super) fn last_empty(&self, state: &PartitionState) -> Option<EmptyResponse> {
+        state.empty.filter(|empty| empty.epoch == self.epoch + state.notifications)
+    }
+
     /// Whether the partition is assumed to have no jobs, based on a request sent at or after
     /// `since`.
-    pub(super) fn is_empty(&self, partition: PartitionId, since: Millis, clock: Clock) -> bool {
-        let state = self.partitions.get(&partition).and_then(|state| state.empty);
-        state.is_some_and(|e| {
-            let is_stale = e.epoch != self.epoch_of(partition);
-            !is_stale && e.sent_at >= since && clock.now < e.trusted_until(clock.probe)
-        })
+    pub(super) fn is_empty(&self, state: &PartitionState, since: Millis, clock: Clock) -> bool {
+        self.last_empty(state)
+            .is_some_and(|e| e.sent_at >= since && clock.now < e.trusted_until(clock.probe))
+    }
+
+    /// Starts the probe interval of the partitions that a first pass has queried together with the
+    /// poll's timeout. Otherwise a poll that is as long would probe just before its end.
+    pub(super) fn first_pass_ended(&mut self, mut skipped: Vec<PartitionId>, now: Millis) {
+        skipped.sort_unstable();
+        let queried =
+            self.partitions.iter_mut().filter(|(id, _)| skipped.binary_search(id).is_err());
+        for empty in queried.filter_map(|(_, state)| state.empty.as_mut()) {
+            empty.trusted_from = now;
+        }
     }
 
     /// Grows with every notification that may concern the partition.
@@ -163,7 +192,7 @@ impl Queue {
         self.held_until <= clock.now
             && !state.is_busy()
             && state.retry_at <= clock.now
-            && !self.is_empty(partition, Millis(i64::MIN), clock)
+            && !self.is_empty(&state, Millis(i64::MIN), clock)
     }
 
     /// The partitions of one pass, from the cursor around.
@@ -180,10 +209,10 @@ impl Queue {
     /// The next time at which a partition becomes eligible without any input.
     pub(super) fn next_wake(&self, ring: &[PartitionId], probe: Millis) -> Option<Millis> {
         let times = ring.iter().filter_map(|partition| {
-            let state = self.partitions.get(partition).filter(|state| state.in_flight == 0)?;
-            let empty = state.empty.filter(|e| e.epoch == self.epoch_of(*partition));
+            let state = self.partitions.get(partition).copied().unwrap_or_default();
+            let empty = self.last_empty(&state);
             let trusted_until = empty.map_or(Millis(i64::MIN), |e| e.trusted_until(probe));
-            Some(trusted_until.max(state.retry_at))
+            (state.in_flight == 0).then_some(trusted_until.max(state.retry_at))
         });
         times.min().map(|at| at.max(self.held_until)).filter(|at| at.0 < i64::MAX)
     }

@@ -8,7 +8,7 @@ use super::poll::{Poll, Request};
 use super::queue::{Clock, EmptyResponse, PartitionState, Queue, QueueKey};
 use super::types::{NewPoll, Output, PartitionResponse, Settings, Share};
 use crate::job_rules::{Gate, Permit};
-use crate::job_timing::SLOW_RESPONSE;
+use crate::response_bytes::{Charge, ResponseBytes};
 use beegate_model::{Millis, PartitionId};
 
 /// How long notifications are distrusted after jobs were found without one.
@@ -35,19 +35,23 @@ pub struct LongPolls {
     pub(super) wakes: BTreeSet<(Millis, QueueKey)>,
     pub(super) idle: usize,
     pub(super) gate: Arc<Gate>,
+    pub(super) memory: Arc<ResponseBytes>,
+    /// The polls that wait for memory, of which some may have ended, and when they try again.
+    pub(super) without_memory: BTreeSet<PollId>,
+    pub(super) memory_retry: Option<Millis>,
     pub(super) next_id: u64,
 }
 
 impl LongPolls {
-    /// A scheduler without polls and partitions.
+    /// A scheduler without polls, partitions and a limit on memory.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
-        Self::with_ids_from(settings, 0)
+        Self::with_ids_from(settings, 0, ResponseBytes::new(usize::MAX))
     }
 
     /// A scheduler with ids above `id`, so that they differ from those of its predecessor.
     #[must_use]
-    pub fn with_ids_from(settings: Settings, id: u64) -> Self {
+    pub fn with_ids_from(settings: Settings, id: u64, memory: Arc<ResponseBytes>) -> Self {
         Self {
             settings,
             ring: Vec::new(),
@@ -58,6 +62,9 @@ impl LongPolls {
             wakes: BTreeSet::new(),
             idle: 0,
             gate: Arc::default(),
+            memory,
+            without_memory: BTreeSet::new(),
+            memory_retry: None,
             next_id: id,
         }
     }
@@ -85,6 +92,19 @@ impl LongPolls {
     /// must be charged for each job before [`LongPolls::responded`].
     pub fn permit(&mut self, request: ActivationId) -> Option<&mut Permit> {
         self.requests.get_mut(&request)?.permit.as_deref_mut()
+    }
+
+    /// Takes the memory that a request has reserved, to hold it until its jobs have left.
+    pub fn reservation(&mut self, request: ActivationId) -> Option<Charge> {
+        self.requests.get_mut(&request)?.reservation.take()
+    }
+
+    /// Records the average size of the jobs in a response, before [`LongPolls::responded`].
+    pub fn measured(&mut self, request: ActivationId, job_bytes: usize) {
+        let Some(request) = self.requests.get(&request) else { return };
+        let Some(queue) = self.queues.get_mut(&request.queue) else { return };
+        // It falls slowly, because a type may have jobs of very different sizes.
+        queue.job_bytes = Some(job_bytes.max(queue.job_bytes.unwrap_or(0) / 8 * 7));
     }
 
     /// Number of open polls.
@@ -116,7 +136,7 @@ impl LongPolls {
     pub fn next_deadline(&self) -> Option<Millis> {
         let timer = self.timers.first().map(|(at, _)| *at);
         let wake = self.wakes.first().map(|(at, _)| *at);
-        timer.into_iter().chain(wake).min()
+        timer.into_iter().chain(wake).chain(self.memory_retry).min()
     }
 
     /// Panics if a poll is waiting although a partition is eligible.
@@ -169,6 +189,8 @@ impl LongPolls {
         now: Millis,
         out: &mut Vec<Output>,
     ) -> Result<PollId, TooManyPolls> {
+        // Older polls go first.
+        self.retry_for_memory(now, out);
         let id = PollId(self.next());
         if !self.queues.contains_key(&new.queue) {
             self.queues.insert(new.queue.clone(), Queue::default());
@@ -196,8 +218,8 @@ impl LongPolls {
             delivered: 0,
             requests: 0,
             delivering: 0,
-            first: true,
-            todo: todo.into(),
+            sent: 0,
+            todo: Some(todo),
             since,
             deadline: None,
             expired: false,
@@ -230,8 +252,9 @@ impl LongPolls {
         let Some(mut request) = self.requests.remove(&request) else { return Vec::new() };
         self.release(&request);
         self.record_response(&request, response, now);
-        // Unused tokens must be back before the next request.
+        // Unused tokens and bytes must be back before the next request.
         request.permit = None;
+        request.reservation = None;
         let alive = self.polls.contains_key(&request.poll);
         let shares = match response {
             PartitionResponse::Jobs { count, truncated } if count > 0 => {
@@ -256,12 +279,10 @@ impl LongPolls {
         if let Some(queue) = self.queues.get_mut(&request.queue) {
             let state = queue.state_mut(request.partition);
             state.in_flight = state.in_flight.saturating_sub(1);
-            queue.parked.release(request.params, request.for_others);
         }
         if let Some(poll) = self.polls.get_mut(&request.poll) {
             poll.requests = poll.requests.saturating_sub(1);
-            poll.requested = poll.requested.saturating_sub(request.max_jobs - request.for_others);
-            poll.first = false;
+            poll.requested = poll.requested.saturating_sub(request.max_jobs);
         }
     }
 
@@ -280,7 +301,6 @@ impl LongPolls {
                 let unannounced =
                     count > 0 && state.empty.is_some_and(|e| e.epoch == request.epoch);
                 state.responded();
-                state.is_slow = now > request.at + SLOW_RESPONSE;
                 let requested = usize::try_from(request.max_jobs).unwrap_or(0);
                 let full = count > 0 && (truncated || count >= requested);
                 state.full_responses =
@@ -288,11 +308,13 @@ impl LongPolls {
                 state.empty = (!full && !truncated).then_some(EmptyResponse {
                     epoch: request.epoch,
                     sent_at: request.at,
+                    trusted_from: request.at,
                     complete_at,
                 });
                 if truncated && count == 0 && repeated >= MAX_EMPTY_TRUNCATIONS {
                     state.failed(false, now);
                 }
+                queue.empty_responses = queue.empty_responses.saturating_add(u32::from(count == 0));
                 if unannounced {
                     queue.unannounced_until = now + UNANNOUNCED;
                 }
@@ -317,44 +339,38 @@ impl LongPolls {
                 if poll.empty_truncations < MAX_EMPTY_TRUNCATIONS =>
             {
                 poll.empty_truncations += 1;
-                poll.todo.push_front(request.partition);
+                poll.repeat(request.partition, &self.ring);
             }
             _ => {}
         }
         self.step(request.poll, now, out);
     }
 
-    /// Distributes activated jobs: first to the requesting poll, then to the oldest waiting polls
-    /// with the same parameters.
+    /// Gives activated jobs to their poll or, if that is gone, to the oldest waiting polls with the
+    /// same parameters.
     fn assign(&mut self, request: &Request, count: usize, truncated: bool) -> Vec<Share> {
-        let full = count >= usize::try_from(request.max_jobs).unwrap_or(0);
+        if let Some(poll) = self.polls.get_mut(&request.poll) {
+            let has_more = truncated || count >= usize::try_from(request.max_jobs).unwrap_or(0);
+            if has_more {
+                poll.repeat(request.partition, &self.ring);
+            }
+            let count = count.min(poll.capacity());
+            poll.assign(count);
+            return vec![Share { poll: request.poll, count }];
+        }
+        let Some(queue) = self.queues.get_mut(&request.queue) else { return Vec::new() };
         let mut shares = Vec::new();
         let mut left = count;
-        let mut requester = Some(request.poll);
-        while left > 0 {
-            let Some(queue) = self.queues.get_mut(&request.queue) else { break };
-            let Some(id) = requester.take().or_else(|| queue.parked.first_in(request.params))
-            else {
-                break;
-            };
-            let Some(poll) = self.polls.get_mut(&id).filter(|poll| poll.capacity() > 0) else {
-                continue;
-            };
-            if queue.parked.remove(id, poll.params, poll.remaining) {
-                // It has received jobs, so it needs no further pass.
-                poll.todo.clear();
-            }
+        queue.parked.retain(|id| {
+            let heir =
+                self.polls.get_mut(id).filter(|poll| left > 0 && poll.params == request.params);
+            let Some(poll) = heir else { return true };
             let count = left.min(poll.capacity());
             left -= count;
             poll.assign(count);
-            if truncated {
-                poll.todo.push_front(request.partition);
-            } else if full {
-                // The partition returned its full share and may have more.
-                poll.todo.push_back(request.partition);
-            }
-            shares.push(Share { poll: id, count });
-        }
+            shares.push(Share { poll: *id, count });
+            false
+        });
         shares
     }
 
@@ -424,6 +440,9 @@ impl LongPolls {
     pub fn set_partitions(&mut self, ring: Vec<PartitionId>, now: Millis, out: &mut Vec<Output>) {
         let gained: Vec<_> = ring.iter().filter(|p| !self.ring.contains(p)).copied().collect();
         self.ring = ring;
+        for todo in self.polls.values_mut().filter_map(|poll| poll.todo.as_mut()) {
+            todo.retain(|partition| self.ring.binary_search(partition).is_ok());
+        }
         for queue in self.queues.values_mut() {
             for partition in &gained {
                 if let Some(state) = queue.partitions.get_mut(partition) {
@@ -447,6 +466,9 @@ impl LongPolls {
         while let Some((at, id)) = self.timers.first().copied().filter(|(at, _)| *at <= now) {
             self.timers.remove(&(at, id));
             self.timed_out(id, now, out);
+        }
+        if self.memory_retry.is_some_and(|at| at <= now) {
+            self.retry_for_memory(now, out);
         }
         while self.wakes.first().is_some_and(|(at, _)| *at <= now) {
             for key in self.take_due_queues(now) {

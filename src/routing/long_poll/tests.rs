@@ -150,7 +150,7 @@ fn the_oldest_waiting_poll_gets_the_first_job() {
     respond_all_empty(&mut polls, out, 0);
     let (next, _) = arrive(&mut polls, 1, Wait::For(NEVER), 1);
     let out = outputs(|out| polls.notified("t", &[], Millis(2), out));
-    let [Output::Activate { activation, poll, max_jobs: 2, .. }] = out[..] else {
+    let [Output::Activate { activation, poll, max_jobs: 1, .. }] = out[..] else {
         panic!("{out:?}")
     };
     assert_eq!(poll, oldest);
@@ -158,17 +158,9 @@ fn the_oldest_waiting_poll_gets_the_first_job() {
     let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
     let shares = polls.responded(activation, jobs, Millis(3), &mut out);
     assert_eq!(shares, [Share { poll: oldest, count: 1 }]);
-    assert_eq!(out, [], "there is no second one for the next poll");
+    assert!(matches!(out[..], [Output::Activate { poll, max_jobs: 1, .. }] if poll == next));
     let end = outputs(|out| polls.taken(oldest, 1, 1, Millis(4), out));
     assert_eq!(end, [Output::Complete { poll: oldest }]);
-    // With two jobs, one request serves both polls.
-    arrive(&mut polls, 1, Wait::For(NEVER), 5);
-    let out = outputs(|out| polls.notified("t", &[], Millis(6), out));
-    let [Output::Activate { activation, max_jobs: 2, .. }] = out[..] else { panic!("{out:?}") };
-    let jobs = PartitionResponse::Jobs { count: 2, truncated: false };
-    let shares = polls.responded(activation, jobs, Millis(7), &mut Vec::new());
-    assert_eq!(shares.iter().map(|share| share.count).collect::<Vec<_>>(), [1, 1]);
-    assert_eq!(shares[0].poll, next);
 }
 
 /// The load that one job causes does not depend on the number of waiting workers.
@@ -178,7 +170,7 @@ fn one_job_costs_at_most_one_request_per_partition() {
         let mut polls = LongPolls::new(settings(NEVER, 1_000));
         polls.set_partitions(partitions(3), Millis(0), &mut Vec::new());
         for _ in 0..waiting {
-            let (_, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
+            let (_, out) = arrive(&mut polls, 32, Wait::For(NEVER), 0);
             respond_all_empty(&mut polls, out, 0);
         }
         let mut out = outputs(|out| polls.notified("t", &[], Millis(1), out));
@@ -217,8 +209,7 @@ fn only_partitions_that_may_have_notified_are_queried() {
     assert_eq!(poll, id);
 }
 
-/// Polls with different parameters cannot share jobs, so each sends its own request: sequentially
-/// at first, then concurrently while there are jobs.
+/// Each poll sends its own request: sequentially at first, then concurrently while there are jobs.
 #[test]
 fn concurrency_grows_while_a_partition_returns_jobs() {
     let mut polls = LongPolls::new(settings(NEVER, 1_000));
@@ -401,11 +392,11 @@ fn a_partition_that_filled_its_share_is_queried_again() {
 
 #[test]
 fn no_request_is_sent_during_a_delivery() {
-    let mut polls = scheduler(5);
-    let (id, out) = arrive(&mut polls, 30, Wait::Never, 0);
+    let mut polls = scheduler(20);
+    let (id, out) = arrive(&mut polls, 160, Wait::Never, 0);
     let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     let out = outputs(|out| _ = polls.responded(activation, NO_JOBS, Millis(1), out));
-    assert_eq!(out.len(), 3, "the fan-out");
+    assert_eq!(out.len(), 16, "the fan-out");
     let [Output::Activate { activation, .. }, ..] = out[..] else { panic!("{out:?}") };
     let jobs = PartitionResponse::Jobs { count: 4, truncated: false };
     assert_eq!(outputs(|out| _ = polls.responded(activation, jobs, Millis(1), out)), []);
@@ -430,7 +421,6 @@ fn a_slow_partition_delays_one_poll_which_gets_its_jobs() {
     let mut out = Vec::new();
     let shares = polls.responded(slow, jobs, Millis(5_000), &mut out);
     assert_eq!(shares, [Share { poll: first, count: 1 }]);
-    // The third poll may end before the next response, so nothing is activated for it.
     let [Output::Activate { poll, max_jobs: 1, .. }] = out[..] else { panic!("{out:?}") };
     assert_eq!(poll, second);
 }

@@ -245,7 +245,7 @@ impl Ledger {
             |job: &Activation| result.outcome == Outcome::Returned && job.since > result.at;
         let id =
             self.jobs.range(running).next().filter(|(_, job)| !is_later(job)).map(|(id, _)| *id);
-        let Some(job) = id.and_then(|id| self.jobs.remove(&id)) else { return false };
+        let Some(mut job) = id.and_then(|id| self.jobs.remove(&id)) else { return false };
         match result.outcome {
             Outcome::Extended(timeout) => {
                 self.track(Activation { deadline: result.at + timeout, ..job });
@@ -257,22 +257,22 @@ impl Ledger {
             }
             Outcome::Returned => {
                 self.count(
-                    job.worker,
+                    job.worker.id,
                     JobCounts { returned: 1, ..JobCounts::default() },
                     result.at,
                 );
             }
             Outcome::TimedOut => {
+                job.watch.iter_mut().for_each(|watch| watch.timed_out = true);
                 self.count(
-                    job.worker,
+                    job.worker.id,
                     JobCounts { timed_out: 1, ..JobCounts::default() },
                     result.at,
                 );
             }
             _ => {}
         }
-        if let (Some(traceparent), Some(row)) = (job.traceparent, self.workers.0.get(&job.worker)) {
-            let worker = &row.value.worker;
+        if let Activation { traceparent: Some(traceparent), worker, .. } = job {
             let (job_type, worker) = (worker.job_type.job_type.clone(), worker.name.clone());
             traced.push(TracedJob { traceparent, job_type, worker, result });
         }
@@ -318,7 +318,7 @@ impl Ledger {
             worker.name == name && job_type.iter().all(|only| *only == worker.job_type.job_type)
         };
         for job in self.jobs.values_mut() {
-            if self.workers.0.get(&job.worker).is_some_and(|row| is_selected(&row.value.worker)) {
+            if is_selected(&job.worker) {
                 job.watch = None;
             }
         }
@@ -329,8 +329,7 @@ impl Ledger {
     pub fn limited_jobs(&self, rules: &JobRules, now: Millis) -> Vec<LimitedJob> {
         let limited = |job: &Activation| {
             let scopes = rules.scopes_of(&job.watch.as_ref()?.slots);
-            let worker = self.workers.0.get(&job.worker).map(|row| row.value.worker.name.clone());
-            let worker = worker.unwrap_or_default();
+            let worker = job.worker.name.clone();
             Some(LimitedJob { key: job.key, worker, time_left: job.deadline - now, scopes })
         };
         self.jobs.values().filter(|job| job.is_limited()).filter_map(limited).collect()
@@ -351,7 +350,7 @@ impl Ledger {
         let mut counts: BTreeMap<_, _> =
             self.workers.0.iter().map(|(id, row)| (*id, row.value.jobs)).collect();
         for job in self.jobs.values() {
-            counts.entry(job.worker).and_modify(|counts| counts.in_progress += 1);
+            counts.entry(job.worker.id).and_modify(|counts| counts.in_progress += 1);
         }
         counts
     }
@@ -371,7 +370,7 @@ impl Ledger {
         }
         let mut held_since = BTreeMap::new();
         for job in self.jobs.values() {
-            let earliest = held_since.entry(job.worker).or_insert(job.since);
+            let earliest = held_since.entry(job.worker.id).or_insert(job.since);
             *earliest = job.since.min(*earliest);
         }
         let mut workers = BTreeMap::<u64, Vec<WorkerReport>>::new();

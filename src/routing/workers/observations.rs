@@ -90,6 +90,18 @@ pub(super) struct Worker {
     pub(super) name: String,
 }
 
+impl Worker {
+    fn new(worker: WorkerRef<'_>) -> Arc<Self> {
+        let WorkerRef { physical_tenant, job_type, name } = worker;
+        Arc::new(Self {
+            id: id(&worker),
+            type_id: id(&(physical_tenant, job_type)),
+            job_type: type_name(physical_tenant, job_type),
+            name: shortened(name),
+        })
+    }
+}
+
 /// The calls that one client opened between two collections. Each open one holds a reference.
 #[derive(Debug)]
 pub(super) struct Calls {
@@ -166,7 +178,7 @@ pub(super) struct Activation {
     /// When it was activated.
     pub(super) since: Millis,
     pub(super) deadline: Millis,
-    pub(super) worker: u64,
+    pub(super) worker: Arc<Worker>,
     pub(super) traceparent: Option<Box<str>>,
     pub(super) watch: Option<Box<Watch>>,
 }
@@ -258,15 +270,8 @@ impl Observations {
             return None;
         }
         let activity = self.workers.entry(worker_id).or_insert_with(|| {
-            let WorkerRef { physical_tenant, job_type, name } = worker;
-            let worker = Worker {
-                id: worker_id,
-                type_id: id(&(physical_tenant, job_type)),
-                job_type: type_name(physical_tenant, job_type),
-                name: shortened(name),
-            };
             let (jobs, failures) = Default::default();
-            Activity { worker: Arc::new(worker), jobs, failures, at: now }
+            Activity { worker: Worker::new(worker), jobs, failures, at: now }
         });
         activity.at = activity.at.max(now);
         Some(activity)
@@ -317,17 +322,17 @@ impl Observations {
     ) {
         let Some(activity) = self.activity(worker, now) else { return };
         activity.jobs.activated += jobs.len() as u64;
-        let worker = activity.worker.id;
-        jobs.for_each(|job| self.track(worker, job, timeout, now));
+        let worker = Arc::clone(&activity.worker);
+        jobs.for_each(|job| self.track(Arc::clone(&worker), job, timeout, now));
     }
 
     /// Records a job that a stopping gateway has activated and counted.
     pub fn adopted(&mut self, worker: WorkerRef<'_>, job: NewJob, time_left: Millis, now: Millis) {
         self.activity(worker, now);
-        self.track(id(&worker), job, time_left, now);
+        self.track(Worker::new(worker), job, time_left, now);
     }
 
-    fn track(&mut self, worker: u64, job: NewJob, timeout: Millis, now: Millis) {
+    fn track(&mut self, worker: Arc<Worker>, job: NewJob, timeout: Millis, now: Millis) {
         let NewJob { key, traceparent, watch } = job;
         let job =
             Activation { key, since: now, deadline: now + timeout, worker, traceparent, watch };

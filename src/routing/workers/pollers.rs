@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::table::{Table, id};
 use crate::job_timing::POLLER_REMINDER;
 use beegate_model::{ActivateJobs, DEFAULT_TENANT, Millis};
-use beegate_rest_model::workers::LIMITS;
+
+/// How many of the latest pollers are remembered at least. Each takes about 100 bytes.
+const POLLERS_MIN: usize = 100_000;
 
 /// What a worker's polls and its stream have in common. They may use different connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,8 +70,8 @@ impl Pollers {
     /// Records a poll. Returns whether the fleet is due to be reminded of this worker.
     pub fn record(&self, poller: PollerId, size: PollSize, now: Millis) -> bool {
         let mut table = self.0.lock();
-        if table.0.len() >= 2 * LIMITS.workers {
-            table.trim(Millis(i64::MIN), LIMITS.workers);
+        if table.0.len() >= POLLERS_MIN + POLLERS_MIN / 4 {
+            table.trim(Millis(i64::MIN), POLLERS_MIN);
         }
         let poller = table.touch(poller.0, now, || Poller { size, next_reminder: now });
         poller.size = size;

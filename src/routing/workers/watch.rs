@@ -8,7 +8,7 @@ use crate::job_rules::Slots;
 /// Follows the jobs of a stream's client.
 pub trait Observer: Debug + Send + Sync {
     /// Called once for each job, when it is no longer in progress. It must not block.
-    fn ended(&self);
+    fn ended(&self, timed_out: bool);
 }
 
 /// Accompanies a job while its worker is busy with it. Dropping it reports the end.
@@ -16,13 +16,15 @@ pub trait Observer: Debug + Send + Sync {
 pub struct Watch {
     observer: Option<Arc<dyn Observer>>,
     pub(super) slots: Slots,
+    pub(super) timed_out: bool,
 }
 
 impl Watch {
     /// Returns `None` for a job that nothing counts.
     #[must_use]
     pub fn new(observer: Option<Arc<dyn Observer>>, slots: Slots) -> Option<Box<Self>> {
-        (observer.is_some() || !slots.is_empty()).then(|| Box::new(Self { observer, slots }))
+        (observer.is_some() || !slots.is_empty())
+            .then(|| Box::new(Self { observer, slots, timed_out: false }))
     }
 }
 
@@ -31,7 +33,7 @@ impl Drop for Watch {
         // First, so that the poll that the observer may start finds them free.
         self.slots = Slots::default();
         if let Some(observer) = &self.observer {
-            observer.ended();
+            observer.ended(self.timed_out);
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::http::Request;
 
 const MEBIBYTE: usize = 1 << 20;
 
-async fn create(fixture: &Fixture, id: &str, size: usize) {
+pub(super) async fn create(fixture: &Fixture, id: &str, size: usize) {
     let variables = json!({ "text": "x".repeat(size) });
     let body = json!({ "processDefinitionId": id, "variables": variables }).to_string();
     let response = fixture.post("/v2/process-instances", body.as_bytes()).await;
@@ -89,7 +89,7 @@ async fn a_pushed_job_that_fits_no_message_fails_too() {
 }
 
 /// Polls until it has this many jobs.
-async fn take_until(
+pub(super) async fn take_until(
     jobs: &mut Vec<pb::ActivatedJob>,
     client: &mut pb::gateway_client::GatewayClient<tonic::transport::Channel>,
     count: usize,

@@ -1,4 +1,4 @@
-//! Job streams that outlive the token with which they were opened.
+//! Job streams and connections that outlive the token with which they were opened.
 
 use harness::TEST_TIMEOUT;
 
@@ -125,4 +125,28 @@ fn a_stream_of_the_node_sdk_continues_only_with_its_callers_token_and_rights() {
             assert!(refused.message().contains("tenant is not authorized"), "{refused}");
         },
     );
+}
+
+#[test]
+fn a_connection_accepts_its_last_token_only_unchanged_and_while_its_key_is_published() {
+    let oidc = |config: &mut Config, provider: &Provider| {
+        provider.oidc(config);
+        config.authentication.keys_refresh = Duration::from_millis(200);
+        config.authentication.keys_cooldown = Duration::from_millis(100);
+    };
+    with_fixture(false, oidc, |fixture, provider| async move {
+        let token = short(&provider, 3600);
+        fixture.topology(&token).await.expect("valid");
+        let (signed, signature) = token.rsplit_once('.').expect("three parts");
+        let forged = format!("{signed}.{}", "A".repeat(signature.len()));
+        assert_eq!(
+            fixture.topology(&forged).await.expect_err("forged").code(),
+            Code::Unauthenticated
+        );
+        provider.state.lock().unwrap().keys = tokens::jwks(&[&Signer::rsa("k2", RSA_2, "RS512")]);
+        let mut retry = harness::Retry::default();
+        while fixture.topology(&token).await.is_ok() {
+            retry.pause("the token outlives its key").await;
+        }
+    });
 }

@@ -1,12 +1,14 @@
 //! The jobs of a partition's response, on their way to a client or a stream.
 
 use std::fmt::Debug;
+use std::sync::Arc;
 
 use crate::jobs::delivery::ActivatedJob;
 use crate::jobs::job_return::{JobReturn, JobReturner, NOT_SENT, ReturnReason};
 use crate::jobs::lock::JobLock;
 use beegate_model::Millis;
 use beegate_routing::job_rules::{Permit, Slots};
+use beegate_routing::response_bytes::Charge;
 
 /// A job that was polled for a stream.
 #[derive(Debug)]
@@ -17,6 +19,8 @@ pub struct PolledJob {
     pub lock: JobLock,
     /// What it takes of the limits on jobs in progress.
     pub slots: Slots,
+    /// The memory of its batch.
+    pub charge: Option<Arc<Charge>>,
 }
 
 /// Takes over the jobs of a stream's poll. It is dropped when the poll ends.
@@ -31,6 +35,7 @@ pub(super) struct Activated {
     /// The slots of each job; empty if no rule applies.
     pub(super) slots: Vec<Slots>,
     pub(super) lock: JobLock,
+    pub(super) memory: Option<Arc<Charge>>,
     /// The reason if they are returned.
     pub(super) why: ReturnReason,
     pub(super) returner: JobReturner,
@@ -53,7 +58,12 @@ impl Activated {
     pub(super) fn for_stream(&mut self, count: usize) -> Vec<PolledJob> {
         let mut slots = split_front(&mut self.slots, count).into_iter();
         let lock = self.lock;
-        let polled = |job| PolledJob { job, lock, slots: slots.next().unwrap_or_default() };
+        let polled = |job| PolledJob {
+            job,
+            lock,
+            slots: slots.next().unwrap_or_default(),
+            charge: self.memory.clone(),
+        };
         split_front(&mut self.jobs, count).into_iter().map(polled).collect()
     }
 }

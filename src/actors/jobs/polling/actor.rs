@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use actix::{Actor, Context, Handler, Supervised};
 
 use super::activated::{Activated, StreamPoller};
-use super::batch::{command, is_exhausted, poll_params, read, restricted};
+use super::batch::{Batch, command, is_exhausted, poll_params, read, restricted};
 use super::gauges::Gauges;
 use super::wait::wait;
 use crate::jobs::job_return::{JobReturner, ReturnReason};
@@ -78,12 +78,12 @@ pub struct JobsAvailable {
 #[derive(Clone, Copy, Debug)]
 pub struct Reconfigured;
 
-/// A partition's response: its jobs, and whether the batch was truncated.
+/// A partition's response.
 struct Responded {
     activation: ActivationId,
     poll: PollId,
     partition: PartitionId,
-    outcome: Result<(Activated, bool), GatewayError>,
+    outcome: Result<Batch, GatewayError>,
 }
 
 /// What the frontend did with a delivery.
@@ -141,7 +141,8 @@ impl JobActivation {
     pub(super) fn new(parts: Arc<ActivationParts>) -> Self {
         let incarnation = parts.gauges.incarnations.fetch_add(1, Relaxed);
         let settings = settings(&parts.shared.config());
-        let polls = LongPolls::with_ids_from(settings, incarnation << INCARNATION_SHIFT);
+        let memory = Arc::clone(&parts.shared.admission().responses);
+        let polls = LongPolls::with_ids_from(settings, incarnation << INCARNATION_SHIFT, memory);
         let mut actor = Self {
             polls,
             open: BTreeMap::new(),
@@ -261,23 +262,7 @@ impl JobActivation {
     fn perform_one(&mut self, output: Output, thread: Option<usize>, out: &mut Vec<Output>) {
         match output {
             Output::Activate { activation, poll, partition, max_jobs } => {
-                let open = self.open.get(&poll).filter(|open| !open.caller.is_gone());
-                match open {
-                    Some(open) => {
-                        let thread = thread.unwrap_or(match open.poller {
-                            Poller::Client { thread } => thread,
-                            Poller::Stream(_) => self.parts.thread,
-                        });
-                        let tenants = self.polls.permit(activation).and_then(|permit| {
-                            permit.note_timeout(Millis(open.request.timeout_ms));
-                            permit.tenants.take()
-                        });
-                        let restricted = tenants.map(|tenants| restricted(&open.request, tenants));
-                        let request = restricted.as_ref().unwrap_or(&open.request);
-                        self.activate(activation, poll, request, partition, max_jobs, thread);
-                    }
-                    None => self.withdraw(activation, poll, out),
-                }
+                self.activate(activation, poll, partition, max_jobs, thread, out);
             }
             Output::Complete { poll } => {
                 if let Some(open) = self.end(poll) {
@@ -310,14 +295,27 @@ impl JobActivation {
     }
 
     fn activate(
-        &self,
+        &mut self,
         activation: ActivationId,
         poll: PollId,
-        request: &ActivateJobs,
         partition: PartitionId,
         max_jobs: i32,
-        thread: usize,
+        thread: Option<usize>,
+        out: &mut Vec<Output>,
     ) {
+        let Some(open) = self.open.get(&poll).filter(|open| !open.caller.is_gone()) else {
+            return self.withdraw(activation, poll, out);
+        };
+        let thread = thread.unwrap_or(match open.poller {
+            Poller::Client { thread } => thread,
+            Poller::Stream(_) => self.parts.thread,
+        });
+        let tenants = self.polls.permit(activation).and_then(|permit| {
+            permit.note_timeout(Millis(open.request.timeout_ms));
+            permit.tenants.take()
+        });
+        let restricted = tenants.map(|tenants| restricted(&open.request, tenants));
+        let request = restricted.as_ref().unwrap_or(&open.request);
         let (value, authorization) = command(request, max_jobs);
         self.parts.gauges.activations.fetch_add(1, Relaxed);
         self.parts.mailbox.cell().sent();
@@ -333,12 +331,9 @@ impl JobActivation {
         };
         let (mailbox, returner) = (self.parts.mailbox.clone(), self.parts.returner.clone());
         let lock = JobLock { since: self.now(), timeout: Millis(request.timeout_ms) };
+        let reservation = self.polls.reservation(activation);
         let responded = move |response: CommandResult| {
-            let activated = |(jobs, truncated)| {
-                let why = ReturnReason::Late;
-                (Activated { jobs, slots: Vec::new(), lock, why, returner }, truncated)
-            };
-            let outcome = response.and_then(|reply| read(&reply)).map(activated);
+            let outcome = response.and_then(|reply| read(&reply, reservation, lock, returner));
             mailbox.send(Responded { activation, poll, partition, outcome });
         };
         self.parts.submitter.submit_on(thread, command, ReplyTo::Callback(Box::new(responded)));
@@ -348,8 +343,15 @@ impl JobActivation {
         let Responded { activation, poll, partition, outcome } = responded;
         let now = self.now();
         let mut out = Vec::new();
+        if let Ok(Batch { job_bytes: Some(bytes), .. }) = outcome {
+            self.polls.measured(activation, bytes);
+        }
         match outcome {
-            Ok((mut jobs, truncated)) => {
+            Ok(Batch { jobs: None, .. }) => {
+                let response = PartitionResponse::Failed { exhausted: false };
+                self.polls.responded(activation, response, now, &mut out);
+            }
+            Ok(Batch { jobs: Some(mut jobs), truncated, .. }) => {
                 jobs.why = ReturnReason::NotSent;
                 if let Some(permit) = self.polls.permit(activation) {
                     jobs.charge(permit, now);

@@ -1,22 +1,47 @@
 //! Encodes the ActivateJobs command and decodes its response.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::activated::Activated;
 use crate::jobs::delivery::ActivatedJob;
+use crate::jobs::job_return::{JobReturner, ReturnReason};
+use crate::jobs::lock::JobLock;
 use crate::jobs::tenants::TENANT_FILTER;
 use beegate_error::GatewayError;
 use beegate_model::{ActivateJobs, Authorization, ErrorCode, Key, Reply};
+use beegate_routing::response_bytes::Charge;
 use beegate_wire::record::{JobBatchRecord, Record as _, with_properties};
 
-/// The jobs in a reply, and whether the batch was truncated.
-pub(super) fn read(reply: &Reply) -> Result<(Vec<ActivatedJob>, bool), GatewayError> {
+/// A partition's response.
+pub(super) struct Batch {
+    /// `None` if they found no memory, and went back.
+    pub(super) jobs: Option<Activated>,
+    /// Their average size in memory, if there are any.
+    pub(super) job_bytes: Option<usize>,
+    pub(super) truncated: bool,
+}
+
+/// Decodes a reply, and counts its size in place of the `reservation`.
+pub(super) fn read(
+    reply: &Reply,
+    reservation: Option<Charge>,
+    lock: JobLock,
+    returner: JobReturner,
+) -> Result<Batch, GatewayError> {
     let batch = JobBatchRecord::from_bytes(&reply.value)
         .map_err(|e| GatewayError::Internal(format!("unreadable job batch: {e}")))?;
     let jobs = batch.job_keys.into_iter().zip(batch.jobs);
-    let jobs = jobs.map(|(key, record)| ActivatedJob { key: Key(key), record }).collect();
-    Ok((jobs, batch.truncated))
+    let jobs: Vec<_> = jobs.map(|(key, record)| ActivatedJob { key: Key(key), record }).collect();
+    let bytes = reply.value.len() + size_of_val(&jobs[..]);
+    let job_bytes = bytes.checked_div(jobs.len());
+    let memory = job_bytes.and(reservation).and_then(|charge| charge.settle(bytes)).map(Arc::new);
+    let fits = memory.is_some() || jobs.is_empty();
+    let why = if fits { ReturnReason::Late } else { ReturnReason::NotSent };
+    let jobs = Activated { jobs, slots: Vec::new(), lock, memory, why, returner };
+    Ok(Batch { jobs: fits.then_some(jobs), job_bytes, truncated: batch.truncated })
 }
 
 /// The record and the authorization of the command (command-api §2.7).

@@ -39,8 +39,8 @@ impl Activated {
         let of = jobs.len();
         let mailbox = parts.mailbox.clone();
         let taken = move |count| mailbox.send(Progress::Taken { poll, count, of });
-        JobDelivery::new(jobs, Box::new(settle))
-            .with_on_taken(Box::new(taken))
-            .until(self.lock.deliver_by(), parts.shared.clock())
+        let mut delivery = JobDelivery::new(jobs, Box::new(settle));
+        delivery.charge.clone_from(&self.memory);
+        delivery.with_on_taken(Box::new(taken)).until(self.lock.deliver_by(), parts.shared.clock())
     }
 }

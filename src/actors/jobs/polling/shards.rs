@@ -17,9 +17,7 @@ use crate::shared::{Shared, ViewChanged};
 use crate::submitter::Submitter;
 use beegate_metrics::polls::WaitingPolls;
 use beegate_model::ActivateJobs;
-
-/// How many deliveries of a poll may wait for its client.
-const POLL_CAPACITY: usize = 16;
+use beegate_routing::long_poll::FAN_OUT;
 
 /// The mailboxes of the job activation actors. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -82,7 +80,7 @@ impl Shards {
         queue: DeliveryQueue,
     ) -> &Mailbox<JobActivation> {
         let actor = self.of(&poll.job_type);
-        let caller = JobCaller::new(queue, POLL_CAPACITY, KIND);
+        let caller = JobCaller::new(queue, FAN_OUT, KIND);
         actor.send(Activate { poll, poller: Poller::Client { thread }, caller });
         actor
     }

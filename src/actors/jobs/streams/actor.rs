@@ -17,7 +17,7 @@ use super::published::Published;
 use super::reports::Reports;
 use super::warning::Warning;
 use crate::jobs::job_return::JobReturner;
-use crate::jobs::polling::{self, Reconfigured};
+use crate::jobs::polling::{self, JobsAvailable, Reconfigured};
 use crate::jobs::queue::{CallerLeft, JobCaller};
 use crate::runtime::alarm::Alarm;
 use crate::runtime::counter::Counted;
@@ -28,7 +28,9 @@ use beegate_error::GatewayError;
 use beegate_model::{BrokerId, MemberId, Millis, Release, StreamJobs};
 use beegate_net::Messenger;
 use beegate_routing::job_rules::Gate;
-use beegate_routing::job_streams::{Buffer, ClientId, Effect, JobStreams, NewClient, PushDelays};
+use beegate_routing::job_streams::{
+    Buffer, ClientId, Effect, JobStreams, NewClient, PollLimits, PushDelays,
+};
 use beegate_routing::workers::WorkerRef;
 use beegate_runtime::random;
 use beegate_wire::Address;
@@ -54,6 +56,8 @@ const INCARNATION_SHIFT: u32 = 48;
 pub struct Open {
     /// The request.
     pub stream: StreamJobs,
+    /// Whether the workers of the client's library poll beside their streams.
+    pub library_polls: bool,
     /// Receives the jobs.
     pub caller: JobCaller,
 }
@@ -203,7 +207,7 @@ impl JobStreamActor {
             });
             return Vec::new();
         };
-        let Open { stream: params, caller } = open;
+        let Open { stream: params, library_polls, caller } = open;
         let JobStreamParts { shared, shard, .. } = &self.parts;
         let job_type = params.job_type.clone();
         let worker = params.worker.clone();
@@ -218,6 +222,7 @@ impl JobStreamActor {
                 name: &worker,
             }
             .poller(&params.tenant_ids),
+            library_polls,
             params,
         };
         let mut out = Vec::new();
@@ -276,7 +281,9 @@ impl JobStreamActor {
 
     /// Applies the current settings and rules.
     fn configure(&mut self, context: &mut Context<Self>) {
-        let polled_jobs = self.parts.shared.config().limits.polled_jobs;
+        let limits = self.parts.shared.config().limits.clone();
+        let polled_jobs =
+            PollLimits { any: limits.polled_jobs, library: limits.library_polled_jobs };
         let now = self.now();
         let mut out = Vec::new();
         self.streams.configure(polled_jobs, |stream| coverage(&self.gate, stream), now, &mut out);
@@ -428,6 +435,17 @@ impl Handler<Mail<Recreate>> for JobStreamActor {
             self.streams.recreate(broker, &mut out);
         }
         self.finish(out, context);
+    }
+}
+
+impl Handler<Mail<JobsAvailable>> for JobStreamActor {
+    type Result = ();
+
+    fn handle(&mut self, mail: Mail<JobsAvailable>, _: &mut Self::Context) {
+        let JobsAvailable { job_type, sender } = mail.open();
+        if let Some((broker, _)) = self.brokers.iter().find(|(_, peer)| peer.address == sender) {
+            self.streams.announced(broker, job_type);
+        }
     }
 }
 

@@ -70,25 +70,35 @@ impl JobStreamActor {
             let text = "the push arrived too late".to_owned();
             return responder.reply(failure(StreamErrorCode::Exhausted, text, 0));
         };
+        // A client's buffer takes one job of any size, so it does not bound the large ones.
+        let mut charge = None;
+        if bytes > self.parts.shared.config().limits.pushed_bytes {
+            charge = self.parts.shared.admission().responses.admit_push(bytes).map(Arc::new);
+            if charge.is_none() {
+                self.refused += 1;
+                let text = "limits.response_bytes is reached".to_owned();
+                return responder.reply(failure(StreamErrorCode::Exhausted, text, 0));
+            }
+        }
         // Waiting pushes are bounded by a byte limit.
         responder.hold();
         let lock = JobLock { since: now - delay, timeout };
         let push = Some(OpenPush(Some(responder)));
-        let job = Box::new(StreamJob { job, lock, bytes, slots: Slots::default(), push });
+        let job = Box::new(StreamJob { job, lock, bytes, slots: Slots::default(), charge, push });
         self.streams.offer(stream, job, bytes, Origin::Push, now, out);
     }
 
     pub(super) fn polled(&mut self, stream: Uuid, jobs: Vec<PolledJob>, out: &mut Effects) {
         let now = self.now();
         self.parts.shared.workers().polled_for_stream();
-        for PolledJob { job, lock, slots } in jobs {
+        for PolledJob { job, lock, slots, charge } in jobs {
             let activated = Millis(job.record.deadline) - lock.timeout;
             if let Some(delays) = &mut self.delays {
                 delays.calibrate(job.key, activated, lock.since, now);
             }
             let variables = job.record.variables.as_msgpack().len();
             let bytes = JOB_BYTES + variables + job.record.custom_headers.0.len();
-            let job = Box::new(StreamJob { job, lock, bytes, slots, push: None });
+            let job = Box::new(StreamJob { job, lock, bytes, slots, charge, push: None });
             self.streams.offer(stream, job, bytes, Origin::Poll, now, out);
         }
     }
@@ -96,7 +106,7 @@ impl JobStreamActor {
     /// Hands a job to a client. A push is accepted first: if the gateway dies in between, the job
     /// stays locked instead of running twice.
     pub(super) fn send(&mut self, job: StreamJob, id: ClientId) {
-        let StreamJob { job, lock, bytes, slots, push } = job;
+        let StreamJob { job, lock, bytes, slots, charge, push } = job;
         let Some(client) = self.clients.get(&id) else { return };
         let watch = Watch::new(Some(client.reports.clone()), slots);
         let reports = Arc::clone(&client.reports);
@@ -121,7 +131,8 @@ impl JobStreamActor {
             let is_delivered = returner.settle(&returns, delivered) > 0;
             reports.settled(bytes, is_delivered);
         };
-        let delivery = JobDelivery::new(vec![job], Box::new(settle));
+        let mut delivery = JobDelivery::new(vec![job], Box::new(settle));
+        delivery.charge = charge;
         client.caller.send(delivery.until(lock.deliver_by(), shared.clock()));
     }
 

@@ -1,5 +1,7 @@
 //! The jobs of a stream, and the messages about them.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use uuid::Uuid;
 
@@ -10,6 +12,7 @@ use crate::jobs::polling::PolledJob;
 use beegate_net::Responder;
 use beegate_routing::job_rules::Slots;
 use beegate_routing::job_streams::ClientId;
+use beegate_routing::response_bytes::Charge;
 use beegate_wire::record::JobPush;
 
 /// What the poll of a stream reports.
@@ -35,6 +38,7 @@ pub(super) struct StreamJob {
     pub lock: JobLock,
     pub bytes: usize,
     pub slots: Slots,
+    pub charge: Option<Arc<Charge>>,
     /// `None` for a polled job.
     pub push: Option<OpenPush>,
 }

@@ -54,9 +54,10 @@ impl Reports {
 }
 
 impl Observer for Reports {
-    fn ended(&self) {
+    fn ended(&self, timed_out: bool) {
         let mut pending = self.pending.lock();
         pending.report.ended += 1;
+        pending.report.timed_out |= timed_out;
         self.announce(pending);
     }
 }
@@ -96,7 +97,7 @@ mod tests {
         let (reports, notified) = reports();
         reports.settled(1, false);
         assert_eq!((notified.try_iter().count(), reports.take().freed.jobs), (1, 1));
-        reports.ended();
+        reports.ended(false);
         assert_eq!((notified.try_iter().count(), reports.take().ended), (1, 1));
     }
 }

@@ -2,7 +2,7 @@
 
 import { $, buttons, code, free, num, rows, state, text, tone } from './dom.js';
 import { NONE, count, span } from './format.js';
-import { change, refreshNow, show } from './gateway.js';
+import { change, queries, refreshNow, show } from './gateway.js';
 
 const ROWS_MAX = 200;
 const VALUES_MAX = 3;
@@ -93,13 +93,13 @@ const counts = ({ jobs }) => [
 
 function typeRow(type) {
   const paused = type.rules.find((rule) => rule.kind === 'pause' && !rule.tenant);
-  const connected = type.workers.filter((one) => one.connected).length;
+  const connected = type.workers.filter((one) => one.connected).length + type.unlisted.connected;
   return {
     key: keyOf(type),
     cells: [
       free(nameOf(type)),
       typeState(type),
-      num(`${connected} of ${type.workers.length}`),
+      num(`${connected} of ${type.workers.length + type.unlisted.workers}`),
       num(ago(type.announced_ms_ago)),
       openJobs(type.backlog),
       num(type.backlog.oldest_age_ms === null ? NONE : span(type.backlog.oldest_age_ms)),
@@ -154,10 +154,12 @@ function draw() {
   const matches = (name) => name.toLowerCase().includes(wanted);
   const urgency = (type) => Number(TONES[type.state] === 'bad') * 2 + Number(type.rules.length > 0);
   const types = latest.job_types
+    .map((type, index) => ({ ...type, unlisted: latest.unlisted[index] }))
     .filter((type) => matches(type.job_type) || type.workers.some((one) => matches(one.name)))
     .sort((a, b) => urgency(b) - urgency(a));
   const workers = types.flatMap((type) => type.workers.map((worker) => [type, worker]));
   const { gateways, truncated } = latest;
+  const isCut = types.length > ROWS_MAX || types.some((type) => type.unlisted.workers > 0);
   const uncounted = types.find((type) => type.backlog.error)?.backlog.error;
   const missing = gateways.filter((one) => !one.responded).map((one) => one.member_id);
   text(
@@ -165,7 +167,7 @@ function draw() {
     [
       gateways.length > 1 ? `From ${gateways.length - missing.length} of ${gateways.length} gateways.` : '',
       missing.length > 0 ? `No response from ${missing.join(', ')}.` : '',
-      Math.max(types.length, workers.length) > ROWS_MAX ? `The first ${ROWS_MAX} rows are shown; use the filter.` : '',
+      isCut ? `The first ${ROWS_MAX} rows are shown; use the filter.` : '',
       truncated ? 'There are more names than a gateway lists.' : '',
       uncounted ? `Open jobs are not counted: ${uncounted}.` : '',
     ]
@@ -175,7 +177,7 @@ function draw() {
   rows($('type-rows'), types.slice(0, ROWS_MAX).map(typeRow), 'no job type is known');
   rows(
     $('worker-rows'),
-    workers.slice(0, ROWS_MAX).map((pair) => workerRow(...pair)),
+    workers.map((pair) => workerRow(...pair)),
     'no worker has asked for jobs',
   );
   rows($('rule-rows'), latest.job_types.flatMap((type) => type.rules).map(ruleRow), 'no job type is paused or limited');
@@ -198,6 +200,7 @@ $('rule-form').addEventListener('submit', (event) => {
   else send('POST', jobType, 'pause', options, 'is paused');
 });
 $('workers-filter').addEventListener('input', draw);
+queries.set('/workers', () => `?limit=${ROWS_MAX}&prefer=${encodeURIComponent($('workers-filter').value.trim())}`);
 show(['/workers'], 1, (workers) => {
   latest = workers;
   draw();

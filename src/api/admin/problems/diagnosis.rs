@@ -78,9 +78,7 @@ impl Diagnosis {
 
     async fn repeat(&self) {
         loop {
-            // Each gateway asks all others, so a large fleet asks less often.
-            let seconds = self.gateway.fleet().view().members.len().clamp(5, 15);
-            tokio::time::sleep(Duration::from_secs(seconds as u64)).await;
+            tokio::time::sleep(interval(self.gateway.fleet().view().members.len())).await;
             if self.gateway.is_stopping() {
                 return;
             }
@@ -175,6 +173,12 @@ impl Diagnosis {
     }
 }
 
+/// Each gateway asks all others, so a larger fleet asks less often: a gateway then writes and reads
+/// at most one report in 2 s, however many there are.
+fn interval(gateways: usize) -> Duration {
+    Duration::from_secs((2 * gateways.saturating_sub(1) as u64).max(5))
+}
+
 fn reload_error(config: &LiveConfig) -> Option<String> {
     let snapshot = config.stats().refused.then(|| config.snapshot())?;
     Some(list(
@@ -197,5 +201,13 @@ fn log_changes(earlier: &[Problem], current: &[Problem]) {
             evidence = escaped(problem.evidence),
             next_step = escaped(problem.next_step)
         );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_rate_of_a_gateways_reports_does_not_grow_with_the_fleet() {
+        assert_eq!([1, 3, 6, 51].map(|size| super::interval(size).as_secs()), [5, 5, 10, 100]);
     }
 }

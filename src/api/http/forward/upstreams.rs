@@ -29,6 +29,8 @@ use beegate_runtime::clock::instant;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an idle connection is pooled: shorter than servers keep it open.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Bounds the head of a response, and each of the few chunks that a forwarded body has in memory.
+const BUFFER_MAX: usize = 32 << 10;
 /// Cheap, present in every version, and behind the cluster's authentication if it has one.
 const PROBE_PATH: &str = "/v2/topology";
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -139,6 +141,7 @@ impl Upstream {
             Client::builder(TokioExecutor::new())
                 .pool_timer(TokioTimer::new())
                 .pool_idle_timeout(IDLE_TIMEOUT)
+                .http1_max_buf_size(BUFFER_MAX)
                 .build(self.connector.clone())
         });
         client.request(request)

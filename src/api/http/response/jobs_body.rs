@@ -7,17 +7,19 @@ use std::task::{Context, Poll};
 use actix_web::body::{BodySize, MessageBody};
 use bytes::Bytes;
 
+use crate::call::unread;
 use beegate_actors::gateway::JobDelivery;
 
 /// The body is written in pieces, so that the last one is taken only when the others have been sent.
 /// With the head, a piece fits into the 64 KiB that rustls sends in one write.
-const PIECE: usize = 63 * 1024;
+pub(super) const PIECE: usize = 63 * 1024;
 
 /// The JSON of activated jobs. They are delivered with its last piece (ADR 0008). If the body is
 /// dropped earlier, because the client is gone, they return to the broker.
 #[derive(Debug)]
 pub(in crate::http) struct JobsBody {
     rest: Bytes,
+    total: usize,
     deliveries: Vec<JobDelivery>,
     /// Whether to send the head alone first. If a client that has half-closed its connection is
     /// gone, its system resets the connection before a job is sent.
@@ -31,7 +33,7 @@ impl JobsBody {
         deliveries: Vec<JobDelivery>,
         is_half_closed: bool,
     ) -> Self {
-        Self { rest: json.into(), deliveries, probes: is_half_closed }
+        Self { total: json.len(), rest: json.into(), deliveries, probes: is_half_closed }
     }
 }
 
@@ -46,7 +48,7 @@ impl MessageBody for JobsBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<io::Result<Bytes>>> {
-        let Self { rest, deliveries, probes } = &mut *self;
+        let Self { rest, total, deliveries, probes } = &mut *self;
         if std::mem::take(probes) {
             context.waker().wake_by_ref();
             return Poll::Pending;
@@ -58,7 +60,7 @@ impl MessageBody for JobsBody {
             }
             deliveries.drain(..).for_each(JobDelivery::delivered);
         }
-        Poll::Ready((!rest.is_empty()).then(|| Ok(rest.split_to(PIECE.min(rest.len())))))
+        Poll::Ready((!rest.is_empty()).then(|| Ok(unread::next_piece(rest, PIECE, *total))))
     }
 }
 

@@ -13,6 +13,7 @@ use crate::addresses::Counted;
 use crate::cross_origin::Arrived;
 use crate::limits::goaway::CloseSignal;
 use beegate_actors::gateway::{Activity, SessionHandle};
+use beegate_auth::LastToken;
 use beegate_error::GatewayError;
 use beegate_request_log::Client;
 
@@ -23,6 +24,7 @@ pub(in crate::http) struct Connection {
     pub(in crate::http) session: Result<SessionHandle, GatewayError>,
     /// The client as it appears in the request log.
     pub(in crate::http) client: Arc<Client>,
+    pub(in crate::http) last_token: LastToken,
     /// Its activity counters.
     pub(in crate::http) activity: Arc<Activity>,
     /// Whether the client should reconnect. HTTP/2 gets GOAWAY at once, HTTP/1.1 `Connection:
@@ -128,6 +130,7 @@ impl Connection {
             activity,
             close_signal: CloseSignal::default(),
             timeouts: Rc::default(),
+            last_token: LastToken::default(),
             half_close: Rc::new(half_close),
             arrived,
             _permit: permit,

@@ -62,7 +62,7 @@ fn okta_client() -> Value {
 fn configured(username: &str, client_id: &str, groups: &str, prefer: bool) -> PrincipalClaims {
     let [username, client_id, groups] =
         [username, client_id, groups].map(|path| path.parse().expect("a path"));
-    PrincipalClaims { username, client_id, groups, prefer_username: prefer }
+    PrincipalClaims { username, client_id, groups, prefer_username: prefer, omitted: Vec::new() }
 }
 
 /// `user:<name>` or `client:<id>`, followed by the groups if there are any.
@@ -173,4 +173,17 @@ fn the_id_of_a_client_comes_from_its_token() {
             assert_eq!(via_cluster(&me, token, principal), Err(Refusal::UnknownClient));
         }
     }
+}
+
+#[test]
+fn the_pods_of_a_service_are_one_subject_unless_their_rights_may_differ() {
+    let defaults = PrincipalClaims::new(&beegate_config::Config::defaults().authentication);
+    let subject = |principal: &PrincipalClaims, pod: &str, role: &str| {
+        let token = json!({"sub": "orders", "clientHost": pod, "uti": pod, "roles": [role]});
+        principal.subject(&Claims::trusted(token)).expect("accepted")
+    };
+    assert_eq!(subject(&defaults, "a", "worker"), subject(&defaults, "b", "worker"));
+    assert_ne!(subject(&defaults, "a", "worker"), subject(&defaults, "a", "guest"));
+    let complete = PrincipalClaims { omitted: Vec::new(), ..defaults };
+    assert_eq!(subject(&complete, "a", "worker").token["clientHost"], "a");
 }

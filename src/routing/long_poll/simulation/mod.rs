@@ -2,6 +2,7 @@
 //! notifications, responses, failures, elections and disconnects. No schedule may lose a wake-up or
 //! a job, or break the order of arrival.
 
+mod large;
 mod world;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};

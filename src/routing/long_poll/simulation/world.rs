@@ -324,7 +324,6 @@ impl World {
                     self.all.iter().filter(|_| rng.random_ratio(2, 3)).copied().collect();
                 self.elect(with_leader);
             }
-            // Sometimes long enough for a response to count as slow.
             23 => self.advance(Millis(rng.random_range(0..1_500))),
             _ => {}
         }

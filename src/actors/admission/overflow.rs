@@ -1,0 +1,112 @@
+//! Job results beyond `limits.request_bytes`.
+//!
+//! Such a result stays unread until there is room. But unread bodies fill the window of their HTTP/2
+//! connection, which also stops its admitted ones, so waiting alone could end in a deadlock. One
+//! connection at a time may therefore borrow, and send all its results.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use super::budget::Budget;
+
+/// The most that a connection buffers for unread bodies.
+const WINDOW: usize = 1 << 20;
+
+/// The connection of a job's result.
+#[derive(Debug)]
+pub(crate) struct Sender {
+    pub session: u64,
+    /// Its commands.
+    pub in_flight: Budget,
+    /// How long the result may wait.
+    pub patience: Duration,
+}
+
+/// The bytes that are borrowed, and those that wait.
+#[derive(Debug, Default)]
+pub(super) struct Overflow(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    borrower: u64,
+    borrowed: usize,
+    /// By session.
+    waiting: BTreeMap<u64, usize>,
+}
+
+impl Overflow {
+    /// Succeeds if no other session has borrowed, and this one stays within `limit`.
+    pub fn borrow(&self, session: u64, bytes: usize, limit: usize) -> bool {
+        let mut state = self.0.lock();
+        let is_free = state.borrowed == 0 || state.borrower == session;
+        let succeeds = is_free && state.borrowed + bytes <= limit;
+        if succeeds {
+            state.borrower = session;
+            state.borrowed += bytes;
+        }
+        succeeds
+    }
+
+    pub fn repay(&self, bytes: usize) {
+        if bytes > 0 {
+            self.0.lock().borrowed -= bytes;
+        }
+    }
+
+    /// Whether the sender may be waiting only for itself: it has borrowed, and no response is due.
+    pub fn is_stuck(&self, sender: &Sender) -> bool {
+        let state = self.0.lock();
+        (state.borrowed == 0 || state.borrower == sender.session) && sender.in_flight.used() == 0
+    }
+
+    /// Counts a body as waiting, unless the connections would then buffer more than `limit`.
+    pub fn wait(&self, session: u64, bytes: usize, limit: usize) -> Option<Waiting<'_>> {
+        let mut state = self.0.lock();
+        *state.waiting.entry(session).or_default() += bytes;
+        let buffered: usize = state.waiting.values().map(|bytes| WINDOW.min(*bytes)).sum();
+        drop(state);
+        Some(Waiting { overflow: self, session, bytes }).filter(|_| buffered <= limit)
+    }
+}
+
+/// Counts a body as waiting until it is dropped.
+pub(super) struct Waiting<'a> {
+    overflow: &'a Overflow,
+    session: u64,
+    bytes: usize,
+}
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        let waiting = &mut self.overflow.0.lock().waiting;
+        if let Some(all) = waiting.remove(&self.session).filter(|all| *all > self.bytes) {
+            waiting.insert(self.session, all - self.bytes);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_session_at_a_time_borrows_up_to_the_limit() {
+        let overflow = Overflow::default();
+        let attempts = [(1, 60), (2, 1), (1, 41), (1, 40)];
+        let borrowed = attempts.map(|(session, bytes)| overflow.borrow(session, bytes, 100));
+        assert_eq!(borrowed, [true, false, false, true]);
+        overflow.repay(100);
+        assert!(overflow.borrow(2, 1, 100));
+    }
+
+    #[test]
+    fn the_waiting_bodies_of_a_connection_count_as_its_window() {
+        let overflow = Overflow::default();
+        let waiting = [1, 1, 2, 3].map(|session| overflow.wait(session, 3 * WINDOW, 2 * WINDOW));
+        assert_eq!(waiting.each_ref().map(Option::is_some), [true, true, true, false]);
+        drop(waiting);
+        assert!(overflow.0.lock().waiting.is_empty());
+    }
+}

@@ -1,0 +1,270 @@
+//! The scheduler before 120 partitions, one round trip at a time: its requests, delays and memory.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::super::*;
+use crate::response_bytes::{BATCH_BYTES, Charge, ResponseBytes};
+use beegate_model::{Millis, PartitionId};
+
+const PARTITIONS: u16 = 120;
+const BROKERS: u16 = 10;
+const ROUND_TRIP: Millis = Millis(20);
+const BUDGET: usize = 64 << 20;
+/// What the connection of a client that does not read still takes.
+const WINDOW: usize = 1 << 20;
+/// The 5 s after which frontends fail an unread response, if polls wait.
+const EVICTION_TRIPS: usize = 250;
+const LONG: Wait = Wait::For(Millis(10_000));
+
+struct Client {
+    job_type: usize,
+    reads: bool,
+    jobs: usize,
+    unsent: Vec<Charge>,
+    has_ended: bool,
+    unread_trips: usize,
+}
+
+struct Cluster {
+    polls: LongPolls,
+    memory: Arc<ResponseBytes>,
+    now: Millis,
+    out: Vec<Output>,
+    job_bytes: usize,
+    jobs: BTreeMap<(usize, PartitionId), usize>,
+    clients: BTreeMap<PollId, Client>,
+    is_overloaded: bool,
+    requests: usize,
+    returned: usize,
+    peak: usize,
+}
+
+impl Cluster {
+    fn new(job_bytes: usize) -> Self {
+        let settings = Settings {
+            probe_interval: Millis(10_000),
+            polls_per_queue: 10_000,
+            overload_ends_polls: false,
+        };
+        let memory = ResponseBytes::new(BUDGET);
+        let mut polls = LongPolls::with_ids_from(settings, 0, Arc::clone(&memory));
+        let (now, mut out) = (Millis(1_000_000), Vec::new());
+        polls.set_partitions((1..=PARTITIONS).map(PartitionId).collect(), now, &mut out);
+        let (jobs, clients) = Default::default();
+        Self {
+            polls,
+            memory,
+            now,
+            out,
+            job_bytes,
+            jobs,
+            clients,
+            is_overloaded: false,
+            requests: 0,
+            returned: 0,
+            peak: 0,
+        }
+    }
+
+    fn poll(&mut self, job_type: usize, wait: Wait, reads: bool) -> PollId {
+        let queue = QueueKey::new(&job_type.to_string(), &[]);
+        let new = NewPoll { queue, params: 0, max_jobs: 32, wait };
+        let id = self.polls.arrive(new, self.now, &mut self.out).unwrap();
+        self.clients.insert(
+            id,
+            Client {
+                job_type,
+                reads,
+                jobs: 0,
+                unsent: Vec::new(),
+                has_ended: false,
+                unread_trips: 0,
+            },
+        );
+        id
+    }
+
+    /// Adds jobs, which the partition's broker announces.
+    fn add(&mut self, job_type: usize, partition: u16, count: usize) {
+        *self.jobs.entry((job_type, PartitionId(partition))).or_default() += count;
+        let led = (1..=PARTITIONS).filter(|other| other % BROKERS == partition % BROKERS);
+        let led: Vec<_> = led.map(PartitionId).collect();
+        self.polls.notified(&job_type.to_string(), &led, self.now, &mut self.out);
+    }
+
+    fn add_backlog(&mut self, job_type: usize) {
+        (1..=PARTITIONS).for_each(|partition| self.add(job_type, partition, 1_000));
+    }
+
+    /// Responds to the requests in flight. Clients read a response one round trip after its end.
+    fn round_trip(&mut self) {
+        self.now = self.now + ROUND_TRIP;
+        for client in self.clients.values_mut().filter(|client| client.has_ended) {
+            client.unread_trips += 1;
+            let is_evicted = client.unread_trips.is_multiple_of(EVICTION_TRIPS)
+                && client.unsent.iter().any(Charge::is_contended);
+            if is_evicted || client.reads || client.jobs * self.job_bytes <= WINDOW {
+                client.unsent.clear();
+            }
+        }
+        for output in std::mem::take(&mut self.out) {
+            if let Output::Activate { activation, poll, partition, max_jobs } = output {
+                self.respond(activation, poll, partition, max_jobs as usize);
+            }
+        }
+        self.polls.handle_timeout(self.now, &mut self.out);
+        self.polls.assert_no_lost_wake_up(self.now);
+        for output in &self.out {
+            if let Output::Complete { poll } = output {
+                self.clients.get_mut(poll).unwrap().has_ended = true;
+            }
+        }
+    }
+
+    fn respond(&mut self, request: ActivationId, poll: PollId, at: PartitionId, max_jobs: usize) {
+        self.requests += 1;
+        let client = self.clients.get_mut(&poll).unwrap();
+        let open = self.jobs.entry((client.job_type, at)).or_default();
+        let count = max_jobs.min(*open).min(BATCH_BYTES / self.job_bytes);
+        let mut response =
+            PartitionResponse::Jobs { count, truncated: count < max_jobs.min(*open) };
+        if self.is_overloaded {
+            response = PartitionResponse::Failed { exhausted: true };
+        } else if count > 0 {
+            self.polls.measured(request, self.job_bytes);
+            match self.polls.reservation(request).unwrap().settle(count * self.job_bytes) {
+                Some(charge) => client.unsent.push(charge),
+                None => response = PartitionResponse::Failed { exhausted: false },
+            }
+        }
+        self.returned += count;
+        for share in self.polls.responded(request, response, self.now, &mut self.out) {
+            assert_eq!(share.poll, poll);
+            *open -= share.count;
+            self.returned -= share.count;
+            client.jobs += share.count;
+            self.polls.taken(poll, share.count, share.count, self.now, &mut self.out);
+        }
+        self.peak = self.peak.max(self.memory.used());
+    }
+
+    fn run(&mut self, round_trips: usize) {
+        (0..round_trips).for_each(|_| self.round_trip());
+    }
+
+    /// The round trips until the poll ends, and its jobs.
+    fn finish(&mut self, poll: PollId) -> (usize, usize) {
+        for trips in 0..1_000 {
+            if self.clients[&poll].has_ended {
+                return (trips, self.clients[&poll].jobs);
+            }
+            self.round_trip();
+        }
+        panic!("the poll does not end");
+    }
+}
+
+#[test]
+fn an_announced_job_takes_one_round_trip_and_the_partitions_of_its_broker() {
+    let mut cluster = Cluster::new(1_000);
+    let poll = cluster.poll(0, LONG, true);
+    cluster.run(9);
+    assert_eq!(cluster.requests, 120);
+    cluster.add(0, 117, 1);
+    assert_eq!((cluster.finish(poll), cluster.requests), ((1, 1), 120 + 12));
+}
+
+#[test]
+fn announced_partitions_overtake_a_probe() {
+    let mut cluster = Cluster::new(1_000);
+    let poll = cluster.poll(0, Wait::For(Millis(60_000)), true);
+    while cluster.requests <= 120 {
+        cluster.round_trip();
+    }
+    cluster.add(0, 117, 1);
+    let (trips, jobs) = cluster.finish(poll);
+    assert!(trips <= 3 && jobs == 1, "{jobs} jobs after {trips} round trips");
+}
+
+#[test]
+fn a_poll_as_long_as_the_probe_interval_asks_each_partition_once() {
+    let mut cluster = Cluster::new(1_000);
+    let poll = cluster.poll(0, LONG, true);
+    assert_eq!((cluster.finish(poll).1, cluster.requests), (0, 120));
+}
+
+#[test]
+fn backpressure_narrows_the_fan_out() {
+    let mut cluster = Cluster::new(1_000);
+    cluster.is_overloaded = true;
+    cluster.poll(0, LONG, true);
+    cluster.run(11);
+    assert_eq!(cluster.requests, 1 + 10 * 3);
+}
+
+#[test]
+fn a_burst_activates_only_what_the_polls_take() {
+    let mut cluster = Cluster::new(1_000);
+    let polls = [(); 8].map(|()| cluster.poll(0, LONG, true));
+    cluster.run(20);
+    cluster.add_backlog(0);
+    assert_eq!((polls.map(|poll| cluster.finish(poll).1), cluster.returned), ([32; 8], 0));
+}
+
+#[test]
+fn a_thousand_polls_get_jobs_of_a_backlog_within_the_budget_and_without_returns() {
+    for (job_bytes, types) in
+        [(11_000, 1), (100_000, 1), (100_000, 50), (1_000_000, 1), (1_000_000, 50)]
+    {
+        let mut cluster = Cluster::new(job_bytes);
+        (0..types).for_each(|job_type| cluster.add_backlog(job_type));
+        let polls: Vec<_> = (0..1_000).map(|n| cluster.poll(n % types, LONG, true)).collect();
+        let served = polls.into_iter().filter(|poll| cluster.finish(*poll).1 > 0).count();
+        assert_eq!((served, cluster.returned), (1_000, 0), "{job_bytes}, {types}");
+        assert!(cluster.peak <= BUDGET + BATCH_BYTES, "{job_bytes}, {types}: {}", cluster.peak);
+    }
+}
+
+#[test]
+fn jobs_that_are_much_larger_than_before_go_back_instead_of_exceeding_the_budget() {
+    let mut cluster = Cluster::new(100);
+    cluster.add_backlog(0);
+    let first = cluster.poll(0, LONG, true);
+    cluster.finish(first);
+    cluster.job_bytes = 100_000;
+    let polls: Vec<_> = (0..200).map(|_| cluster.poll(0, LONG, true)).collect();
+    assert!(polls.into_iter().all(|poll| cluster.finish(poll).1 > 0));
+    assert!(cluster.returned > 0 && cluster.peak <= BUDGET + BATCH_BYTES, "{}", cluster.peak);
+}
+
+#[test]
+fn stalled_readers_do_not_starve_others() {
+    // Small batches fit into the window. Jobs above it hold their memory until an eviction.
+    for (job_bytes, healthy_type, most_trips) in [(100_000, 0, 1), (2_000_000, 1, EVICTION_TRIPS)] {
+        let mut cluster = Cluster::new(job_bytes);
+        (0..2).for_each(|job_type| cluster.add_backlog(job_type));
+        (0..300).for_each(|_| _ = cluster.poll(0, LONG, false));
+        cluster.run(20);
+        assert!(cluster.memory.used() >= BUDGET / 8);
+        let healthy = cluster.poll(healthy_type, LONG, true);
+        let (trips, jobs) = cluster.finish(healthy);
+        assert!(
+            trips <= most_trips && jobs > 0,
+            "{job_bytes}: {jobs} jobs after {trips} round trips"
+        );
+    }
+}
+
+#[test]
+fn even_a_poll_without_a_timeout_waits_for_memory_but_not_for_ever() {
+    let mut cluster = Cluster::new(1_000);
+    cluster.add_backlog(0);
+    let held = cluster.memory.charge(BUDGET);
+    let first = cluster.poll(0, Wait::Never, true);
+    assert_eq!((cluster.finish(first), cluster.requests), ((250, 0), 0));
+    let second = cluster.poll(0, Wait::Never, true);
+    cluster.run(5);
+    drop(held);
+    assert_eq!(cluster.finish(second), (2, 32));
+}

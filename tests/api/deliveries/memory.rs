@@ -1,0 +1,92 @@
+//! Jobs and their results when the gateway's budgets for bytes are used up.
+
+use beegate::api::grpc::proto as pb;
+use futures::future::join_all;
+use harness::{eventually, soon};
+use serde_json::json;
+use tonic::Code;
+
+use super::limits::{create, take_until};
+use super::streams::{narrow, open, registered};
+use crate::fixture::{Fixture, poll, task_process};
+
+const JOB_BYTES: usize = 600_000;
+
+/// A gateway in which one unread job makes all polls wait.
+async fn tight() -> Fixture {
+    let fixture = Fixture::start(|config| config.limits.response_bytes = JOB_BYTES).await;
+    fixture.deploy(&task_process("p", "t")).await.expect("deploys");
+    fixture
+}
+
+async fn another_worker_gets_the_job(fixture: &Fixture) {
+    take_until(&mut Vec::new(), &mut fixture.client().await, 1).await;
+    eventually("the memory is free", || fixture.gateway.limits()[3].used == 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_unread_poll_gives_up_its_memory_and_its_job() {
+    let fixture = tight().await;
+    create(&fixture, "p", JOB_BYTES).await;
+    let request = pb::ActivateJobsRequest { timeout: 3_600_000, ..poll("t", 1, 60_000) };
+    let stalled = narrow(&fixture).await.activate_jobs(request).await.expect("begins");
+    another_worker_gets_the_job(&fixture).await;
+    let status = stalled.into_inner().message().await.expect_err("was cut off");
+    assert!(matches!(status.code(), Code::Unavailable | Code::Internal), "{status}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn so_does_a_stream_with_a_large_job() {
+    let fixture = tight().await;
+    let _stalled = narrow(&fixture).await.stream_activated_jobs(open("t")).await.expect("opens");
+    registered(&fixture, 1).await;
+    create(&fixture, "p", JOB_BYTES).await;
+    another_worker_gets_the_job(&fixture).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn so_does_a_poll_over_rest() {
+    let fixture = tight().await;
+    create(&fixture, "p", JOB_BYTES).await;
+    let socket = tokio::net::TcpStream::connect(fixture.rest).await.expect("connects");
+    let (mut client, connection) = h2::client::handshake(socket).await.expect("speaks HTTP/2");
+    tokio::spawn(connection);
+    let head = http::Request::post(format!("http://{}/v2/jobs/activation", fixture.rest));
+    let head = head.header("content-type", "application/json").body(()).expect("a request");
+    let (response, mut body) = client.send_request(head, false).expect("sends");
+    let request = json!({ "type": "t", "timeout": 3_600_000, "maxJobsToActivate": 1 });
+    body.send_data(request.to_string().into(), true).expect("sends");
+    let stalled = soon(response).await.expect("begins");
+    assert_eq!(stalled.status(), 200);
+    another_worker_gets_the_job(&fixture).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn results_wait_for_room() {
+    let fixture = Fixture::start(|config| {
+        config.limits.request_bytes = 4 << 20;
+        config.cluster.request_timeout = harness::TEST_TIMEOUT;
+    })
+    .await;
+    // Leaves them only what one connection at a time may borrow.
+    let others = fixture.gateway.request_bytes(beegate::actors::gateway::Purpose::Priority);
+    others.hold(4 << 20).expect("fits");
+    let (job_key, variables) = ((1 << 51) + 1, json!({ "text": "x".repeat(450_000) }));
+    let over_grpc = async |_| {
+        let client = fixture.client().await;
+        let variables = variables.to_string();
+        let request = pb::CompleteJobRequest { job_key, variables, ..Default::default() };
+        let complete = async |_| client.clone().complete_job(request.clone()).await;
+        // Together they exceed the window of their connection.
+        join_all((0..4).map(complete)).await
+    };
+    let body = json!({ "variables": variables }).to_string();
+    let path = format!("/v2/jobs/{job_key}/completion");
+    let over_rest = (0..2).map(|_| fixture.post(&path, body.as_bytes()));
+    let (grpc, rest) = tokio::join!(join_all((0..3).map(over_grpc)), join_all(over_rest));
+    // Only the broker knows that there is no such job.
+    for response in grpc.into_iter().flatten() {
+        assert_eq!(response.expect_err("no job").code(), Code::NotFound);
+    }
+    assert!(rest.iter().all(|response| response.status == 404), "{rest:?}");
+}
