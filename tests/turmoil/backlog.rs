@@ -12,9 +12,11 @@ use tokio::time::{Instant, sleep};
 use crate::commands;
 use crate::hosts::{self, BROKER, SharedState, WORK, gateway_name};
 
-const JOBS: usize = 3_000;
+const JOBS: usize = 12_000;
 /// The worker finishes this many jobs in each tick.
-const SPEED: usize = 2;
+const SPEED: usize = 16;
+/// What an operator would set for such a worker: the default of 32 is its work of two ticks.
+const POLLED_JOBS: usize = 1_024;
 const TICK: Duration = Duration::from_millis(1);
 const FIRST_POLL_WAIT: Duration = Duration::from_secs(2);
 
@@ -31,13 +33,15 @@ fn a_stream_keeps_a_fast_worker_busy_without_flooding_it() -> turmoil::Result {
     let state = SharedState::new();
     sim.host(BROKER, move || hosts::broker(state.clone()));
     sim.client(gateway_name(0), async {
-        let (gateway, _shutdown) = hosts::start_gateway(hosts::config(), 0).await?;
+        let mut config = hosts::config();
+        config.limits.polled_jobs = POLLED_JOBS;
+        let (gateway, _shutdown) = hosts::start_gateway(config, 0).await?;
         let info = SessionInfo { frontend: Frontend::Grpc, peer: None, principal: None };
         let session = gateway.open_session(info)?;
         create_backlog(&session).await?;
         let began = Instant::now();
         let most_in_progress = drain(&session).await?;
-        assert!(most_in_progress <= 32, "{most_in_progress} jobs were in progress");
+        assert!(most_in_progress <= POLLED_JOBS, "{most_in_progress} jobs were in progress");
         let work = TICK * u32::try_from(JOBS / SPEED)?;
         assert!(
             began.elapsed() < FIRST_POLL_WAIT + 2 * work,

@@ -15,6 +15,7 @@ use crate::hosts::{self, BROKER, SharedState, WORK};
 use crate::scenario::simulation;
 
 pub const HOST: &str = "gateways";
+pub const FIRST_PORT: u16 = 27_000;
 
 /// Runs `test` beside a broker.
 pub fn run<T: 'static>(seed: u64, test: impl Future<Output = T> + 'static) -> T {
@@ -40,7 +41,7 @@ pub struct Member {
 /// Starts a gateway in each of these fleets, and deploys [`WORK`].
 pub async fn gateways<const N: usize>(fleets: [&str; N]) -> [Member; N] {
     let mut members = Vec::new();
-    for (fleet, port) in fleets.into_iter().zip(27_000..) {
+    for (fleet, port) in fleets.into_iter().zip(FIRST_PORT..) {
         members.push(start(fleet, port).await.expect("the gateway starts"));
     }
     // Gossip finds the leaders and the fleet, and then the deployment reaches all partitions.
@@ -50,7 +51,7 @@ pub async fn gateways<const N: usize>(fleets: [&str; N]) -> [Member; N] {
     std::array::from_fn(|_| members.remove(0))
 }
 
-async fn start(fleet: &str, port: u16) -> turmoil::Result<Member> {
+pub async fn start(fleet: &str, port: u16) -> turmoil::Result<Member> {
     let mut config = hosts::config();
     config.fleet.member_id = format!("gateway-{port}");
     config.fleet.cluster_id = fleet.to_owned();

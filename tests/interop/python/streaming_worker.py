@@ -1,32 +1,25 @@
 """A worker for test_job_streams.py, which describes the arguments."""
 
 import asyncio
+import os
 import sys
-import urllib.request
 
 import grpc
-from pyzeebe import ZeebeWorker
-
-
-def authorized(details):
-    with urllib.request.urlopen(sys.argv[2]) as response:
-        return details._replace(metadata=grpc.aio.Metadata(("authorization", response.read().decode())))
-
-
-class Authorize(grpc.aio.UnaryUnaryClientInterceptor):
-    async def intercept_unary_unary(self, continuation, details, request):
-        return await continuation(authorized(details), request)
-
-
-class AuthorizeStream(grpc.aio.UnaryStreamClientInterceptor):
-    async def intercept_unary_stream(self, continuation, details, request):
-        return await continuation(authorized(details), request)
+from pyzeebe import ZeebeWorker, create_oauth2_client_credentials_channel
 
 
 async def main():
-    worker = ZeebeWorker(
-        grpc.aio.insecure_channel(sys.argv[1], interceptors=[Authorize(), AuthorizeStream()]), stream_enabled=True
+    # Both the issuer and the gateway are on loopback, without TLS.
+    os.environ["OAUTHLIB_INSECURE_TRANSPORT"] = "1"
+    channel = create_oauth2_client_credentials_channel(
+        grpc_address=sys.argv[1],
+        client_id="worker",
+        client_secret="only for this test",
+        authorization_server=sys.argv[2],
+        audience="zeebe-api",
+        channel_credentials=grpc.local_channel_credentials(),
     )
+    worker = ZeebeWorker(channel, stream_enabled=True)
 
     @worker.task("python")
     async def handle():

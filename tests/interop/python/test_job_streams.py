@@ -1,8 +1,9 @@
 """Checks that official libraries still get pushes after their token has expired and after a restart.
 
 BEEGATE_WORKERS is a JSON object of job types and the commands of their workers. Each command is given
-the gRPC address and a URL for tokens, and completes its jobs. The libraries also poll, which would hide
-a lost stream, so the test reads the gateway's count of accepted pushes.
+the gRPC address, a URL for tokens and a file to cache them in. It uses its library's OAuth provider, and
+completes its jobs. The libraries also poll, which would hide a lost stream, so the test reads the
+gateway's count of accepted pushes.
 """
 
 import json
@@ -32,7 +33,7 @@ MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
 
 
 class Issuer(Provider):
-    """Issues tokens at /token: for POST as in OAuth, and for GET as the value of a header."""
+    """Issues tokens for any client credentials."""
 
     protocol_version = "HTTP/1.0"
     lifetime = TOKEN_SECONDS
@@ -44,16 +45,6 @@ class Issuer(Provider):
     def do_POST(self):
         self.rfile.read(int(self.headers["Content-Length"]))
         self.respond(200, {"access_token": self.token(), "token_type": "Bearer", "expires_in": self.lifetime})
-
-    def do_GET(self):
-        if self.path != "/token":
-            super().do_GET()
-            return
-        header = f"Bearer {self.token()}".encode()
-        self.send_response(200)
-        self.send_header("Content-Length", str(len(header)))
-        self.end_headers()
-        self.wfile.write(header)
 
 
 def until(what, condition):
@@ -103,7 +94,8 @@ def main(stack):
     ]
     front = stack.enter_context(gateway(*settings))
     for library, command in WORKERS.items():
-        worker = subprocess.Popen([*command, front.grpc, f"{issuer_url}/token"], stdin=subprocess.PIPE)
+        cache = Path(stack.enter_context(tempfile.TemporaryDirectory())) / "tokens"
+        worker = subprocess.Popen([*command, front.grpc, f"{issuer_url}/token", cache], stdin=subprocess.PIPE)
         stack.callback(stack.enter_context(worker).kill)
         wait_for_stream(front, library)
 

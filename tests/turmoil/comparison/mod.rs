@@ -1,7 +1,7 @@
 //! Runs the same workloads against a fleet and against a model of a plain gateway.
 //!
 //! The fleet must not run more jobs twice, exceed a poll's maximum, give a broken replica more
-//! jobs, or finish later.
+//! jobs, or finish later. [`Price`] lists the exceptions.
 
 mod cluster;
 mod fleet;
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use crate::stage;
 use worker::Library;
-use workload::{Kind, Workload};
+use workload::{Kind, OVERLOAD, Outcome, Workload};
 
 /// The fleet may take a tenth longer, plus this. The model has no network, and one queue instead of
 /// three partitions.
@@ -21,26 +21,77 @@ const TIME_TOLERANCE: Duration = Duration::from_secs(3);
 /// Brokers choose streams at random, so a broken replica's share of the jobs varies by this much.
 const SHARE_TOLERANCE: f64 = 0.1;
 
+/// Where the fleet may be worse, because it polls for streams and ends them with their tokens.
+#[derive(Default)]
+struct Price {
+    ran_twice: usize,
+    beyond_maximum: usize,
+    time: Duration,
+}
+
+impl Price {
+    fn of(kind: Kind, library: Library) -> Self {
+        match (kind, library) {
+            // A poll that is already open fetches the first jobs that time out.
+            (Kind::Overload, _) => Self { ran_twice: OVERLOAD / 4, ..Self::default() },
+            (Kind::Restart, _) => Self { beyond_maximum: 1, ..Self::default() },
+            // A job that falls between two streams waits for the next poll.
+            (Kind::Expiry, Library::Node) => {
+                Self { time: Duration::from_secs(30), ..Self::default() }
+            }
+            _ => Self::default(),
+        }
+    }
+}
+
+/// Whether the workload has caused the trouble that it is about.
+fn has_occurred(kind: Kind, library: Library, ours: &Outcome, plain: &Outcome) -> bool {
+    let in_both = |occurred: fn(&Outcome) -> bool| occurred(ours) && occurred(plain);
+    match kind {
+        Kind::Overload => in_both(|run| run.late >= OVERLOAD / 2),
+        Kind::Timeouts => in_both(|run| run.ran_twice >= 10),
+        // Node's first polls have taken the whole backlog.
+        Kind::Restart => {
+            in_both(|run| run.ended_streams > 0)
+                && (ours.beyond_maximum > 0 || library == Library::Node)
+        }
+        Kind::Burst => in_both(|run| run.most_at_once >= 48),
+        Kind::Expiry => ours.ended_streams >= 2,
+        Kind::SlowBroker => in_both(|run| run.slowest_creation >= Duration::from_millis(900)),
+        Kind::Failing => in_both(|run| run.broken_share > 0.0),
+        Kind::Extended => in_both(|run| run.late > 0),
+        Kind::Long | Kind::Mixed | Kind::Cancelled | Kind::ResultsElsewhere => true,
+    }
+}
+
 /// Compares every kind of workload, and returns a line for each.
 pub fn run(seed: u64) -> String {
     let mut report = String::new();
-    let mut is_worse = false;
+    let mut has_failed = false;
     for (index, kind) in Kind::ALL.into_iter().enumerate() {
-        let library = Library::ALL[(seed as usize + index) % Library::ALL.len()];
+        let library = match kind {
+            Kind::Overload => Library::Generated,
+            _ => Library::OFFICIAL[(seed as usize + index) % Library::OFFICIAL.len()],
+        };
         let workload = move || Workload::new(kind, library, seed);
         let plain = stage::run(seed, async move { workload().run(plain::Plain::new(seed)).await });
         let ours =
             stage::run(seed, async move { workload().run(fleet::Fleet::start().await).await });
         assert_eq!(plain.unfinished, 0, "{kind:?} is too much for {library:?}");
+        let price = Price::of(kind, library);
         let holds = ours.unfinished == 0
-            && ours.ran_twice <= plain.ran_twice
-            && ours.beyond_maximum == 0
+            && ours.ran_twice <= plain.ran_twice + price.ran_twice
+            && ours.beyond_maximum <= price.beyond_maximum
             && ours.broken_share <= plain.broken_share + SHARE_TOLERANCE
-            && ours.took <= plain.took.mul_f64(1.1) + TIME_TOLERANCE;
-        is_worse |= !holds;
-        let verdict = if holds { "ok" } else { "WORSE" };
+            && ours.took <= plain.took.mul_f64(1.1) + TIME_TOLERANCE + price.time;
+        let verdict = match (holds, has_occurred(kind, library, &ours, &plain)) {
+            (true, true) => "ok",
+            (true, false) => "NOT REACHED",
+            (false, _) => "WORSE",
+        };
+        has_failed |= verdict != "ok";
         report += &format!("\n{verdict}: {kind:?}, {library:?}: {ours:?}; plain: {plain:?}");
     }
-    assert!(!is_worse, "SIM_SEED={seed}{report}");
+    assert!(!has_failed, "SIM_SEED={seed}{report}");
     report
 }

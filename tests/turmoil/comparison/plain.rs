@@ -1,9 +1,9 @@
 //! A model of a broker behind a gateway that only forwards (cluster-protocol §8).
 //!
 //! A new or failed job is pushed to a random stream whose connection has room. Every other job,
-//! including one that has timed out, waits for a poll.
+//! including one that has timed out, waits for a poll. Streams outlive their tokens.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use beegate::model::Key;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
-use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep};
+use tokio::sync::{Notify, mpsc};
+use tokio::time::{Instant, sleep, sleep_until};
 
-use super::cluster::{Call, Cluster, Job, RETRIES, Update};
+use super::cluster::{Call, Cluster, DOWNTIME, Job, RETRIES, Update};
 
 const ROUND_TRIP: Duration = Duration::from_millis(20);
 
@@ -23,12 +23,24 @@ pub struct Plain {
     jobs: RefCell<BTreeMap<Key, (Job, Instant)>>,
     streams: RefCell<Vec<(Call, mpsc::Sender<Job>)>>,
     rng: RefCell<StdRng>,
+    paused_until: Cell<Instant>,
+    restarts: Notify,
 }
 
 impl Plain {
     pub fn new(seed: u64) -> Self {
         let rng = StdRng::seed_from_u64(seed).into();
-        Self { jobs: RefCell::default(), streams: RefCell::default(), rng }
+        Self {
+            jobs: RefCell::default(),
+            streams: RefCell::default(),
+            rng,
+            paused_until: Instant::now().into(),
+            restarts: Notify::new(),
+        }
+    }
+
+    async fn round_trip(&self) {
+        sleep_until(self.paused_until.get().max(Instant::now()) + ROUND_TRIP).await;
     }
 
     fn publish(&self, job: Job) {
@@ -56,7 +68,7 @@ impl Plain {
 
 impl Cluster for Plain {
     async fn create(&self, number: usize) -> Key {
-        sleep(ROUND_TRIP).await;
+        self.round_trip().await;
         let key = Key(number as i64);
         self.publish(Job { key, number, retries: RETRIES });
         key
@@ -69,7 +81,7 @@ impl Cluster for Plain {
     async fn poll(&self, call: Call, max_jobs: usize, wait: Option<Duration>) -> Vec<Job> {
         let end = Instant::now() + wait.unwrap_or_default();
         loop {
-            sleep(ROUND_TRIP).await;
+            self.round_trip().await;
             let jobs = self.activate(call, max_jobs);
             if !jobs.is_empty() || Instant::now() >= end {
                 return jobs;
@@ -79,10 +91,22 @@ impl Cluster for Plain {
 
     async fn stream(&self, call: Call, connection: mpsc::Sender<Job>) {
         self.streams.borrow_mut().push((call, connection));
+        self.restarts.notified().await;
+    }
+
+    async fn restart(&self) {
+        self.streams.take();
+        self.pause_broker(DOWNTIME).await;
+        self.restarts.notify_waiters();
+    }
+
+    async fn pause_broker(&self, time: Duration) {
+        self.paused_until.set(Instant::now() + time);
+        sleep(time).await;
     }
 
     async fn update(&self, _gateway: usize, job: Job, update: Update) {
-        sleep(ROUND_TRIP).await;
+        self.round_trip().await;
         let Some((stored, _)) = self.jobs.borrow_mut().remove(&job.key) else { return };
         match update {
             Update::Fail if job.retries > 1 => {

@@ -23,10 +23,12 @@ pub enum Library {
     Python,
     /// @camunda8/sdk 8.8.13 starts every job at once, and polls every 30 s without waiting.
     Node,
+    /// A generated client, which only streams.
+    Generated,
 }
 
 impl Library {
-    pub const ALL: [Self; 3] = [Self::Java, Self::Python, Self::Node];
+    pub const OFFICIAL: [Self; 3] = [Self::Java, Self::Python, Self::Node];
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +40,9 @@ pub enum Via {
 pub struct Settings {
     pub library: Library,
     pub max_jobs: usize,
-    pub stream: Call,
+    pub stream: Option<Call>,
+    /// Counts the streams that have ended. Each is opened again at once.
+    pub ended_streams: Rc<Cell<usize>>,
     pub poll: Call,
 }
 
@@ -70,7 +74,14 @@ pub async fn run(
             worker.start(job, Via::Stream).await;
         }
     };
-    tokio::join!(cluster.stream(worker.settings.stream, connection), read, worker.poll(cluster));
+    let stream = async {
+        let Some(call) = worker.settings.stream else { return };
+        loop {
+            cluster.stream(call, connection.clone()).await;
+            worker.settings.ended_streams.update(|count| count + 1);
+        }
+    };
+    tokio::join!(stream, read, worker.poll(cluster));
 }
 
 impl<H: AsyncFn(Job, Via) + 'static> Worker<H> {
@@ -83,6 +94,7 @@ impl<H: AsyncFn(Job, Via) + 'static> Worker<H> {
                 Library::Python if free == 0 => (0, None, 5_000),
                 Library::Java | Library::Python => (free, LONG_POLL, 0),
                 Library::Node => (32, None, 30_000),
+                Library::Generated => return,
             };
             if wanted > 0 {
                 let jobs = cluster.poll(poll, wanted, wait).await;

@@ -90,6 +90,12 @@ impl Ledger {
         entry.expect("was delivered").1 = Some(now);
     }
 
+    /// Whether the job was delivered before, and has not been failed since.
+    pub fn is_repeated(&self, delivery: &Delivery) -> bool {
+        let mut all = self.jobs[&delivery.job].deliveries.iter();
+        all.any(|(other, _)| other.at < delivery.at && other.retries == delivery.retries)
+    }
+
     pub fn failure_confirmed(&mut self, job: JobId, now: i64) {
         self.jobs.get_mut(&job).expect("was delivered").failed_at = Some(now);
     }

@@ -45,7 +45,7 @@ impl Worker {
             connection: 0,
             is_frozen: false,
             thawed_at: 0,
-            work: rng.random_range(100..200),
+            work: rng.random_range(250..450),
             inbox: VecDeque::new(),
             unread: 0,
             busy_until: 0,
@@ -77,11 +77,6 @@ impl Worker {
 
     pub fn reconnect(&mut self, gateway: usize) {
         self.gateway = gateway;
-        self.connection += 1;
-    }
-
-    pub fn stop(&mut self) {
-        self.is_frozen = true;
         self.connection += 1;
     }
 

@@ -21,9 +21,12 @@ const WORKERS: usize = 4;
 const LOAD: f64 = 2.0;
 /// The time in which every gateway learns of a rule, and the jobs from before it arrive.
 const SPREADING: i64 = 3_000;
-/// The share of jobs that a healthy worker may finish too late. Polls and streams take jobs
-/// without knowing their worker's speed.
+/// The share of runs that repeat a job and end too late again, in a healthy worker. First runs do not
+/// count, because no gateway paces the pushes of a burst.
 const LATE_MAX: f64 = 0.02;
+/// After each timeout, the polls for all streams race for a job, and most are for frozen workers
+/// (ADR 0017). A job starves if the healthy one never wins.
+const STARVATION: i64 = 20 * TIMEOUT;
 
 /// Statistics of a run.
 #[derive(Debug, Default, PartialEq)]
@@ -31,6 +34,7 @@ pub struct Outcome {
     deliveries: usize,
     finished: usize,
     late: usize,
+    late_again: usize,
     unconfirmed_pushes: usize,
 }
 
@@ -57,12 +61,12 @@ pub fn run(seed: u64, events: u64) -> Outcome {
     }
     world.drain();
     let ledger = world.state.ledger.borrow();
-    let Outcome { finished, late, .. } = world.outcome;
-    if late as f64 > finished as f64 * LATE_MAX {
-        world.fail(&format!("healthy workers finished {late} of {finished} jobs too late"));
+    let Outcome { finished, late_again, .. } = world.outcome;
+    if late_again as f64 > finished as f64 * LATE_MAX {
+        world.fail(&format!("healthy workers repeated {late_again} of {finished} jobs too late"));
     }
     let deliveries = ledger.deliveries;
-    Outcome { deliveries, finished, late, unconfirmed_pushes: ledger.unconfirmed_pushes }
+    Outcome { deliveries, unconfirmed_pushes: ledger.unconfirmed_pushes, ..world.outcome }
 }
 
 impl World {
@@ -135,6 +139,8 @@ impl World {
         self.outcome.finished += 1;
         let is_late = now > delivery.deadline && delivery.activated() > worker.thawed_at;
         self.outcome.late += usize::from(is_late);
+        self.outcome.late_again +=
+            usize::from(is_late && state.ledger.borrow().is_repeated(&delivery));
         // A failure that arrives after the deadline would break another worker's lock.
         let may_fail = delivery.retries == RETRIES && now + HOLD_MAX + 3_000 < delivery.deadline;
         let failure = (may_fail && self.rng.random_bool(0.1)).then_some(RETRIES - 1);
@@ -163,8 +169,7 @@ impl World {
         let gateway = self.any_gateway();
         match self.rng.random_range(0..20) {
             0..3 => {
-                // Pushes are not paced, so a larger burst would time out in the workers' queues.
-                let count = self.rng.random_range(60..160);
+                let count = self.rng.random_range(100..400);
                 self.record(&format!("{count} instances are created"));
                 self.state.to_create.update(|waiting| waiting + count);
             }
@@ -273,7 +278,7 @@ impl World {
         self.state.ledger.borrow_mut().rule = (!remove).then_some((rule, self.now()));
     }
 
-    /// Checks that every job completes, although all workers but one that streams have stopped.
+    /// Checks that every job completes, although all workers but one that streams are frozen.
     fn drain(&mut self) {
         self.has_load = false;
         if self.state.ledger.borrow().rule.is_some() {
@@ -285,12 +290,12 @@ impl World {
         while open > 0 {
             // Only for the last jobs, to keep the run short.
             if open < 50 {
-                self.state.workers.borrow_mut()[1..].iter_mut().for_each(Worker::stop);
+                self.state.workers.borrow_mut()[1..].iter_mut().for_each(|w| w.is_frozen = true);
             }
             self.run(1_000);
             if self.open_jobs() < open {
                 progress_at = self.now();
-            } else if self.now() > progress_at + 4 * TIMEOUT {
+            } else if self.now() > progress_at + STARVATION {
                 self.fail(&format!("{open} jobs starve"));
             }
             open = self.open_jobs();

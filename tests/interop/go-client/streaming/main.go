@@ -3,30 +3,13 @@ package main
 
 import (
 	"context"
-	"io"
 	"log"
-	"net/http"
 	"os"
 
 	"github.com/camunda/zeebe/clients/go/v8/pkg/entities"
 	"github.com/camunda/zeebe/clients/go/v8/pkg/worker"
 	"github.com/camunda/zeebe/clients/go/v8/pkg/zbc"
 )
-
-type tokens struct{ url string }
-
-func (t tokens) ApplyCredentials(_ context.Context, headers map[string]string) error {
-	response, err := http.Get(t.url)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	token, err := io.ReadAll(response.Body)
-	headers["Authorization"] = string(token)
-	return err
-}
-
-func (tokens) ShouldRetryRequest(context.Context, error) bool { return false }
 
 func complete(client worker.JobClient, job entities.Job) {
 	if _, err := client.NewCompleteJobCommand().JobKey(job.Key).Send(context.Background()); err != nil {
@@ -35,10 +18,24 @@ func complete(client worker.JobClient, job entities.Job) {
 }
 
 func main() {
+	cache, err := zbc.NewOAuthYamlCredentialsCache(os.Args[3])
+	if err != nil {
+		log.Fatal(err)
+	}
+	tokens, err := zbc.NewOAuthCredentialsProvider(&zbc.OAuthProviderConfig{
+		ClientID:               "worker",
+		ClientSecret:           "only for this test",
+		Audience:               "zeebe-api",
+		AuthorizationServerURL: os.Args[2],
+		Cache:                  cache,
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
 	client, err := zbc.NewClient(&zbc.ClientConfig{
 		GatewayAddress:         os.Args[1],
 		UsePlaintextConnection: true,
-		CredentialsProvider:    tokens{os.Args[2]},
+		CredentialsProvider:    tokens,
 	})
 	if err != nil {
 		log.Fatal(err)

@@ -13,7 +13,7 @@ use crate::figures::ms;
 use crate::stage::{Stage, start_beegate};
 use crate::verdict::Verdicts;
 
-/// The interval at which streams are always registered again with every broker, plus a margin.
+/// The time in which a stream is registered again at a broker that has lost it, plus a margin.
 const REGISTERED: Duration = Duration::from_secs(45);
 /// The time limit for jobs that nothing delays.
 const SOON: Duration = Duration::from_secs(30);

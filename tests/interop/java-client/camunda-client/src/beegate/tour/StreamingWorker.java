@@ -4,30 +4,23 @@ import io.camunda.client.CamundaClient;
 import io.camunda.client.CredentialsProvider;
 import java.io.IOException;
 import java.net.URI;
-import java.nio.charset.StandardCharsets;
 
 /** A worker for test_job_streams.py, which describes the arguments. */
 public final class StreamingWorker {
-  private record Tokens(URI url) implements CredentialsProvider {
-    @Override
-    public void applyCredentials(CredentialsApplier applier) throws IOException {
-      try (var token = url.toURL().openStream()) {
-        applier.put("Authorization", new String(token.readAllBytes(), StandardCharsets.UTF_8));
-      }
-    }
-
-    @Override
-    public boolean shouldRetryRequest(StatusCode code) {
-      return false;
-    }
-  }
-
   public static void main(String[] arguments) throws IOException {
+    var tokens =
+        CredentialsProvider.newCredentialsProviderBuilder()
+            .clientId("worker")
+            .clientSecret("only for this test")
+            .audience("zeebe-api")
+            .authorizationServerUrl(arguments[1])
+            .credentialsCachePath(arguments[2])
+            .build();
     var client =
         CamundaClient.newClientBuilder()
             .grpcAddress(URI.create("http://" + arguments[0]))
             .preferRestOverGrpc(false)
-            .credentialsProvider(new Tokens(URI.create(arguments[1])))
+            .credentialsProvider(tokens)
             .build();
     client
         .newWorker()
