@@ -5,6 +5,7 @@
 mod go_client;
 mod hop;
 mod page;
+mod plain_gateway;
 mod references;
 mod run;
 mod sections;

@@ -2,6 +2,7 @@
 
 mod client;
 mod clients;
+mod cluster;
 mod json_server;
 mod request;
 mod security;
@@ -18,6 +19,7 @@ use tokio::runtime::Runtime;
 use crate::gateway::{Backend, Gateway};
 pub use client::Target;
 pub use clients::Clients;
+pub use cluster::Cluster;
 pub use json_server::JsonServer;
 pub use request::{Call, Load, search_result};
 pub use security::{Credentials, Security};

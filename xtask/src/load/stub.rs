@@ -68,39 +68,13 @@ impl Stall {
 impl Stub {
     /// Starts a broker whose jobs have these variables.
     pub(super) async fn start(partitions: u16, variables: &str) -> Result<Self> {
-        let (listener, udp) = net::bind("127.0.0.1", 0).await?;
-        let address = Address::new("127.0.0.1", listener.local_addr()?.port());
-        let options =
-            EndpointOptions { connect_timeout: Duration::from_secs(5), frame_bytes_max: 32 << 20 };
-        let endpoint = Endpoint::new("zeebe-cluster", address.clone(), options);
-        let messenger = Messenger::new(endpoint.clone(), Default::default());
-        let (candidate, (added, streams)) = (Candidate::new(), watch::channel(Streams::new()));
+        let (added, streams) = watch::channel(Streams::new());
         let stall = Stall::default();
         let job = job(variables)?;
         let responses = Responses::new(&job, variables)?;
-        let mut handlers = handlers(partitions, job, responses, added, stall.clone());
-        candidate.register(&mut handlers);
-        tokio::spawn(listener.serve(
-            endpoint,
-            handlers.into(),
-            Default::default(),
-            CancellationToken::new(),
-        ));
-        let member = MembershipOptions {
-            id: MemberId::new("0"),
-            version: Version::new(8, 6, 0),
-            properties: [(PROPERTY.to_owned(), info(&address, partitions).to_property()?)].into(),
-            // A gateway under valgrind responds slowly.
-            config: SwimConfig { probe_timeout: TEST_TIMEOUT.into(), ..SwimConfig::default() },
-            contact_points: Vec::new(),
-            seed: 1,
-        };
-        let ((events, mut seen), membership) = (mpsc::channel(64), candidate.membership());
-        tokio::spawn(candidate.run(member, messenger.clone(), udp, events));
-        tokio::spawn(async move {
-            while seen.recv().await.is_some() {}
-            drop(membership);
-        });
+        let handlers = handlers(partitions, job, responses, added, stall.clone());
+        let messenger = serve(Seat { node: 0, brokers: 1, partitions }, handlers).await?;
+        let address = messenger.endpoint().advertised().clone();
         Ok(Self { address, stall, messenger, streams })
     }
 
@@ -148,6 +122,55 @@ impl Stub {
     }
 }
 
+/// A broker's place in its cluster.
+#[derive(Clone, Copy)]
+pub(super) struct Seat {
+    pub node: u16,
+    pub brokers: u16,
+    pub partitions: u16,
+}
+
+impl Seat {
+    /// The partitions that it leads.
+    pub fn led(self) -> impl Iterator<Item = u16> {
+        (self.node + 1..=self.partitions).step_by(self.brokers.into())
+    }
+}
+
+/// Starts a member that gossips its seat, and serves `handlers`.
+pub(super) async fn serve(seat: Seat, mut handlers: Handlers) -> Result<Messenger> {
+    let (listener, udp) = net::bind("127.0.0.1", 0).await?;
+    let address = Address::new("127.0.0.1", listener.local_addr()?.port());
+    let options =
+        EndpointOptions { connect_timeout: Duration::from_secs(5), frame_bytes_max: 32 << 20 };
+    let endpoint = Endpoint::new("zeebe-cluster", address.clone(), options);
+    let messenger = Messenger::new(endpoint.clone(), Default::default());
+    let candidate = Candidate::new();
+    candidate.register(&mut handlers);
+    tokio::spawn(listener.serve(
+        endpoint,
+        handlers.into(),
+        Default::default(),
+        CancellationToken::new(),
+    ));
+    let member = MembershipOptions {
+        id: MemberId::new(seat.node.to_string()),
+        version: Version::new(8, 6, 0),
+        properties: [(PROPERTY.to_owned(), info(&address, seat).to_property()?)].into(),
+        // A gateway under valgrind responds slowly.
+        config: SwimConfig { probe_timeout: TEST_TIMEOUT.into(), ..SwimConfig::default() },
+        contact_points: Vec::new(),
+        seed: 1,
+    };
+    let ((events, mut seen), membership) = (mpsc::channel(64), candidate.membership());
+    tokio::spawn(candidate.run(member, messenger.clone(), udp, events));
+    tokio::spawn(async move {
+        while seen.recv().await.is_some() {}
+        drop(membership);
+    });
+    Ok(messenger)
+}
+
 fn handlers(
     partitions: u16,
     job: JobRecord,
@@ -190,7 +213,7 @@ fn replying(
     move |message, responder| reply(responder, handler(message))
 }
 
-fn reply(responder: Responder, response: Result<Bytes, DecodeError>) {
+pub(super) fn reply(responder: Responder, response: Result<Bytes, DecodeError>) {
     match response {
         Ok(payload) => responder.reply(payload),
         Err(error) => responder.error(error.to_string()),
@@ -210,8 +233,6 @@ impl Responses {
         let batch = JobBatchRecord {
             job_keys: vec![KEY.0; BATCH],
             jobs: vec![job.clone(); BATCH],
-            // Otherwise a gateway that combines several polls would consider the partition empty.
-            truncated: true,
             ..Default::default()
         };
         let orders = format!(r#"{{"orders":[{}]}}"#, [variables; BATCH].join(","));
@@ -253,7 +274,7 @@ impl Responses {
     }
 }
 
-fn job(variables: &str) -> Result<JobRecord> {
+pub(super) fn job(variables: &str) -> Result<JobRecord> {
     Ok(JobRecord {
         job_type: "charge-card".to_owned(),
         worker: "worker".to_owned(),
@@ -270,12 +291,12 @@ fn job(variables: &str) -> Result<JobRecord> {
     })
 }
 
-fn info(address: &Address, partitions: u16) -> BrokerInfo {
-    let all = || (1..=partitions).map(PartitionId);
+fn info(address: &Address, seat: Seat) -> BrokerInfo {
+    let all = || seat.led().map(PartitionId);
     BrokerInfo {
-        node_id: BrokerId(0),
-        partitions_count: partitions.into(),
-        cluster_size: 1,
+        node_id: BrokerId(seat.node.into()),
+        partitions_count: seat.partitions.into(),
+        cluster_size: seat.brokers.into(),
         replication_factor: 1,
         addresses: vec![(COMMAND_API.to_owned(), address.to_string())],
         roles: all().map(|id| (id, PartitionRole::Leader)).collect(),
@@ -285,7 +306,7 @@ fn info(address: &Address, partitions: u16) -> BrokerInfo {
     }
 }
 
-fn encoded(message: &impl Message) -> Bytes {
+pub(super) fn encoded(message: &impl Message) -> Bytes {
     let mut out = BytesMut::new();
     message.encode(&mut out);
     out.freeze()

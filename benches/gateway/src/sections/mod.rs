@@ -7,6 +7,7 @@ mod cost;
 pub mod growth;
 mod idle;
 mod latency;
+mod polling;
 mod scaling;
 
 use anyhow::Result;
@@ -23,7 +24,8 @@ pub struct Table {
     pub sections: &'static [Section],
 }
 
-pub const TABLES: [Table; 5] = [
+pub const TABLES: [Table; 6] = [
+    Table { name: "polling", header: polling::HEADER, sections: &[("polling", polling::rows)] },
     Table {
         name: "costs",
         header: cost::HEADER,

@@ -1,0 +1,230 @@
+//! What polling costs the brokers of a cluster, how soon a job is found, and a backlog's memory.
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+use beegate_proto::gateway as pb;
+use pb::gateway_client::GatewayClient;
+use tempfile::TempDir;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tonic::transport::Channel;
+use xtask::gateway::{Backend, Gateway};
+use xtask::load::{Cluster, usage};
+
+use crate::plain_gateway::PlainGateway;
+use crate::run::{Run, median, rounded};
+
+pub const HEADER: &str = "\
+| partitions, brokers | load of a job type | figure | lower bound | beegate | plain gateway (model) |
+|---|---|---|---:|---:|---:|";
+
+/// Partitions and brokers.
+const SIZES: [(u16, u16); 3] = [(3, 3), (30, 10), (120, 10)];
+const LOADS: [Load; 4] = [
+    Load { name: "20 pollers, idle", pollers: 20, jobs_per_second: 0 },
+    Load { name: "20 pollers, 1 job a second", pollers: 20, jobs_per_second: 1 },
+    Load { name: "1 poller, 1 job a second", pollers: 1, jobs_per_second: 1 },
+    Load { name: "1 poller, 20 jobs a second", pollers: 1, jobs_per_second: 20 },
+];
+const SECONDS: usize = 40;
+/// The Java client's defaults. The wait is also the gateway's probe interval.
+const MAX_JOBS: usize = 32;
+const WAIT_SECONDS: f64 = 10.0;
+const JOB_BYTES: usize = 11_000;
+const PATIENCE: Duration = Duration::from_secs(90);
+
+#[derive(Clone, Copy)]
+struct Load {
+    name: &'static str,
+    pollers: u32,
+    jobs_per_second: usize,
+}
+
+#[derive(Clone)]
+enum Front {
+    Beegate { channel: Channel, internal_port: u16 },
+    Plain(Arc<PlainGateway>),
+}
+
+/// One job type behind one kind of gateway.
+#[derive(Clone)]
+struct Queue {
+    cluster: Arc<Cluster>,
+    front: Front,
+    job_type: String,
+    wait: Duration,
+}
+
+/// The key of each job, and when its poll ended.
+type PickUps = mpsc::UnboundedSender<Result<(i64, Instant)>>;
+
+pub fn rows(run: &Run) -> Result<Vec<String>> {
+    let (logs, mut rows) = (TempDir::new()?, Vec::new());
+    for (partitions, brokers) in SIZES {
+        let runtime = tokio::runtime::Runtime::new()?;
+        let cluster =
+            runtime.block_on(Cluster::start(brokers, partitions, run.seconds(0.05), JOB_BYTES))?;
+        let contacts = cluster.contact_points();
+        // All threads and the brokers share a few cores, which must not count as a fault.
+        let settings = [
+            "threads.data=16",
+            "limits.max_queue_time=0s",
+            "cluster.membership.probe_timeout=5s",
+            "cluster.connect_timeout=30s",
+            "cluster.request_timeout=60s",
+        ];
+        let log = logs.path().join("gateway.log");
+        let gateway = Gateway::start(&run.binary, Backend::Cluster(&contacts), &settings, log)?;
+        let mut lines = runtime.block_on(compare(run, &cluster, brokers, &gateway))?;
+        runtime.block_on(drain_backlog(run, &cluster, &gateway))?;
+        let peak = usage::peak(gateway.pid())? / f64::from(1 << 20);
+        lines.push(format!("1,000 pollers, backlog | peak memory, MiB | | {peak:.0} |"));
+        gateway.stop()?;
+        let mut size = format!(" {partitions}, {brokers}");
+        rows.extend(lines.iter().map(|line| format!("|{} | {line} |", std::mem::take(&mut size))));
+    }
+    Ok(rows)
+}
+
+async fn connect(gateway: &Gateway) -> Result<Front> {
+    let endpoint = Channel::from_shared(format!("http://127.0.0.1:{}", gateway.grpc))?;
+    Ok(Front::Beegate { channel: endpoint.connect().await?, internal_port: gateway.internal })
+}
+
+/// Runs all loads at once, each with a job type for beegate and one for the model.
+async fn compare(
+    run: &Run,
+    cluster: &Arc<Cluster>,
+    brokers: u16,
+    gateway: &Gateway,
+) -> Result<Vec<String>> {
+    let mut running = Vec::new();
+    for load in LOADS {
+        let start = |front, side: &str| {
+            let (job_type, wait) = (format!("{side}: {}", load.name), run.seconds(WAIT_SECONDS));
+            let queue = Queue { cluster: Arc::clone(cluster), front, job_type, wait };
+            let jobs = run.count(load.jobs_per_second * SECONDS);
+            tokio::spawn(queue.measure(load.pollers, jobs, run.seconds(SECONDS as f64)))
+        };
+        let plain = start(Front::Plain(PlainGateway::start()), "plain");
+        running.push((load, start(connect(gateway).await?, "beegate"), plain));
+    }
+    let cells = |values: [f64; 3]| values.map(rounded).join(" | ");
+    let mut lines = Vec::new();
+    for (Load { name, jobs_per_second, .. }, ours, plain) in running {
+        let ((ours, our_trips), (plain, plain_trips)) = (ours.await??, plain.await??);
+        if jobs_per_second == 0 {
+            let probes = f64::from(cluster.partitions) / WAIT_SECONDS;
+            lines.push(format!("{name} | activations a second | {}", cells([probes, ours, plain])));
+            continue;
+        }
+        let led = f64::from(cluster.partitions / brokers);
+        lines.push(format!("{name} | activations per job | {}", cells([led, ours, plain])));
+        let trips = cells([1.0, median(&our_trips), median(&plain_trips)]);
+        lines.push(format!("| round trips until pick-up | {trips}"));
+    }
+    Ok(lines)
+}
+
+/// Lets 1,000 pollers on 100 connections take a full batch each.
+async fn drain_backlog(run: &Run, cluster: &Arc<Cluster>, gateway: &Gateway) -> Result<()> {
+    let (job_type, wait) = ("backlog", run.seconds(WAIT_SECONDS));
+    let jobs = run.count(1_000) * MAX_JOBS;
+    for partition in (1..=cluster.partitions).cycle().take(jobs) {
+        cluster.create(job_type, partition);
+    }
+    let ((report, mut pick_ups), mut pollers) = (mpsc::unbounded_channel(), JoinSet::new());
+    for _ in 0..run.count(100) {
+        let front = connect(gateway).await?;
+        let queue = Queue { cluster: Arc::clone(cluster), front, job_type: job_type.into(), wait };
+        for _ in 0..10 {
+            pollers.spawn(queue.clone().work(report.clone()));
+        }
+    }
+    for _ in 0..jobs {
+        timeout(PATIENCE, pick_ups.recv()).await?.context("no poller is left")??;
+    }
+    Ok(())
+}
+
+impl Queue {
+    /// The activations per job, or per second if there is none, and each job's round trips.
+    async fn measure(self, pollers: u32, jobs: usize, time: Duration) -> Result<(f64, Vec<f64>)> {
+        let ((report, mut pick_ups), mut running) = (mpsc::unbounded_channel(), JoinSet::new());
+        for _ in 0..pollers {
+            running.spawn(self.clone().work(report.clone()));
+            sleep(self.wait / pollers).await;
+        }
+        let (began, before) = (Instant::now(), self.cluster.activations(&self.job_type));
+        let mut created = HashMap::new();
+        for number in 0..jobs {
+            sleep_until(began + time.mul_f64(number as f64 / jobs as f64)).await;
+            let now = Instant::now();
+            created.insert(self.create(number)?, now);
+        }
+        sleep_until(began + time).await;
+        let activations = (self.cluster.activations(&self.job_type) - before) as f64;
+        let mut trips = Vec::new();
+        while !created.is_empty() || !pick_ups.is_empty() {
+            let (key, at) =
+                timeout(PATIENCE, pick_ups.recv()).await?.context("no poller is left")??;
+            let waited = at - created.remove(&key).context("a job came twice")?;
+            trips.push(waited.div_duration_f64(self.cluster.round_trip));
+        }
+        Ok((activations / if jobs == 0 { time.as_secs_f64() } else { jobs as f64 }, trips))
+    }
+
+    /// Creates and announces a job on a pseudo-random partition.
+    fn create(&self, number: usize) -> Result<i64> {
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(number);
+        let partition = 1 + (hash % u64::from(self.cluster.partitions)) as u16;
+        let key = self.cluster.create(&self.job_type, partition);
+        match &self.front {
+            Front::Beegate { internal_port, .. } => {
+                self.cluster.announce(&self.job_type, partition, *internal_port)?
+            }
+            Front::Plain(gateway) => gateway.notifications.notify_one(),
+        }
+        Ok(key)
+    }
+
+    /// Polls until nobody listens.
+    async fn work(self, report: PickUps) -> Result<()> {
+        loop {
+            match self.poll().await {
+                Ok(keys) => {
+                    keys.into_iter().try_for_each(|key| report.send(Ok((key, Instant::now()))))?
+                }
+                Err(error) => return Ok(report.send(Err(error))?),
+            }
+        }
+    }
+
+    async fn poll(&self) -> Result<Vec<i64>> {
+        let channel = match &self.front {
+            Front::Beegate { channel, .. } => channel.clone(),
+            Front::Plain(gateway) => {
+                return Ok(gateway.poll(&self.cluster, &self.job_type, MAX_JOBS, self.wait).await);
+            }
+        };
+        let request = pb::ActivateJobsRequest {
+            r#type: self.job_type.clone(),
+            worker: "bench".to_owned(),
+            timeout: 300_000,
+            max_jobs_to_activate: MAX_JOBS as i32,
+            request_timeout: self.wait.as_millis().try_into()?,
+            ..Default::default()
+        };
+        let mut response = GatewayClient::new(channel).activate_jobs(request).await?.into_inner();
+        let mut keys = Vec::new();
+        while let Some(batch) = response.message().await? {
+            keys.extend(batch.jobs.iter().map(|job| job.key));
+        }
+        Ok(keys)
+    }
+}
