@@ -295,11 +295,12 @@ impl LongPolls {
         if request.permit.is_some() {
             queue.held_until = Millis(0);
         }
+        // A job may have been announced while the request was under way.
+        let epoch = queue.epoch_of(request.partition);
         let state = queue.state_mut(request.partition);
         match response {
             PartitionResponse::Jobs { count, truncated } => {
-                let unannounced =
-                    count > 0 && state.empty.is_some_and(|e| e.epoch == request.epoch);
+                let unannounced = count > 0 && state.empty.is_some_and(|e| e.epoch == epoch);
                 state.responded();
                 let requested = usize::try_from(request.max_jobs).unwrap_or(0);
                 let full = count > 0 && (truncated || count >= requested);

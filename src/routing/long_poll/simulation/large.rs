@@ -268,3 +268,18 @@ fn even_a_poll_without_a_timeout_waits_for_memory_but_not_for_ever() {
     drop(held);
     assert_eq!(cluster.finish(second), (2, 32));
 }
+
+#[test]
+fn a_probe_that_meets_an_announced_job_does_not_make_later_polls_ask_everywhere() {
+    let mut cluster = Cluster::new(1_000);
+    let first = cluster.poll(0, Wait::For(Millis(60_000)), true);
+    while cluster.requests < 2 * 120 - 16 {
+        cluster.round_trip();
+    }
+    let Output::Activate { partition, .. } = cluster.out[0] else { panic!("no probe") };
+    cluster.add(0, partition.0, 1);
+    assert_eq!(cluster.finish(first).1, 1);
+    cluster.poll(0, LONG, true);
+    cluster.run(20);
+    assert!(cluster.requests <= 2 * 120 + 12, "{}", cluster.requests);
+}
