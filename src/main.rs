@@ -47,6 +47,10 @@ fn main() -> ExitCode {
         }
         Some(Task::Check(check)) => check::configuration(check, &loaded),
         _ if arguments.check_config => check::configuration(&CheckArguments::default(), &loaded),
+        #[cfg(feature = "broker")]
+        Some(Task::Dev(dev)) if dev.is_supervisor() => {
+            tools::dev_cluster::supervisor::run(dev, &loaded)
+        }
         _ => serve(&arguments, loaded),
     }
 }
@@ -60,7 +64,7 @@ fn load(arguments: &Arguments) -> Result<Loaded, Vec<String>> {
         }
         _ => vec![error.to_string()],
     })?;
-    if arguments.dev().is_some() {
+    if arguments.dev().is_some_and(|dev| !dev.is_member()) {
         tools::dev::validate(&loaded).map_err(|error| vec![error])?;
     }
     loaded.config.validate()?;

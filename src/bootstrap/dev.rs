@@ -46,9 +46,11 @@ pub(super) struct Dev {
 }
 
 impl Dev {
-    pub(super) fn new(arguments: &DevArguments) -> Result<Self, DevError> {
+    pub(super) fn new(arguments: &DevArguments, config: &Config) -> Result<Self, DevError> {
         let watch = &arguments.watch;
-        let watcher = (!watch.is_empty()).then(|| Watcher::new(watch)).transpose()?;
+        // In a cluster, one broker deploys for all.
+        let deploys = !arguments.is_member() || config.broker.node_id == 0;
+        let watcher = (deploys && !watch.is_empty()).then(|| Watcher::new(watch)).transpose()?;
         Ok(Self { arguments: arguments.clone(), watcher, session: None })
     }
 
@@ -62,7 +64,7 @@ impl Dev {
         let has_leaders =
             || (1..=config.broker.partitions).all(|id| gateway.view().has_leader(PartitionId(id)));
         // The other brokers of an embedded cluster may start much later.
-        while config.broker.cluster_size == 1 && !has_leaders() {
+        while config.broker.starts_alone() && !has_leaders() {
             if started.elapsed() > LEADERS_TIMEOUT {
                 return Err(DevError::NoLeaders);
             }
@@ -90,6 +92,9 @@ impl Dev {
         }
         if let Some((watcher, session)) = self.watcher.zip(self.session) {
             actix_rt::spawn(watcher.run(async move |models| deploy(&session, models).await));
+        }
+        if self.arguments.is_member() {
+            return;
         }
         let view = gateway.view();
         let version = view.oldest_leader().map_or("8", |(_, broker)| &broker.version);

@@ -49,7 +49,7 @@ impl Embedded {
         if !config.embedded_broker() {
             return Ok(None);
         }
-        let dev = dev.map(Dev::new).transpose()?;
+        let dev = dev.map(|dev| Dev::new(dev, config)).transpose()?;
         let broker = broker::start(&config.broker, &config.cluster)?;
         if let Some(reads) = broker.reads() {
             config.use_embedded_broker(reads);
@@ -69,7 +69,7 @@ impl Embedded {
         config: &Config,
         gateway: &Gateway,
     ) -> Result<(), EmbeddedError> {
-        if config.broker.cluster_size == 1 {
+        if config.broker.starts_alone() {
             wait_for_leaders(gateway, config.broker.partitions).await;
         }
         if let Some(seed) = self.seed.take() {
@@ -93,6 +93,11 @@ impl Embedded {
         if let Some(dev) = self.dev.take() {
             dev.start(config, addresses, gateway, &self.broker, lifecycle.clone());
         }
+    }
+
+    /// The broker as a member of its cluster.
+    pub(super) fn node(&self) -> Arc<broker::Node> {
+        self.broker.node()
     }
 
     /// The broker's controls for process tests, served on the monitoring port.

@@ -7,6 +7,8 @@
 mod dev;
 #[cfg_attr(not(feature = "broker"), path = "not_embedded.rs")]
 mod embedded;
+#[cfg(feature = "broker")]
+mod member;
 mod reload;
 mod security;
 #[cfg(feature = "broker")]
@@ -108,8 +110,20 @@ pub fn run(live: &LiveConfig, dev: Option<&DevArguments>) -> Result<(), RunError
     }
     let mut config = Config::clone(&live.config());
     tls::check(&config).map_err(RunError::Tls)?;
+    #[cfg(feature = "broker")]
+    let member = dev.filter(|dev| dev.is_member()).map(|_| member::Member::attach());
+    #[cfg(feature = "broker")]
+    let member = member.transpose().map_err(RunError::Signals)?;
     let mut embedded = Embedded::start(&mut config, dev)?;
-    let result = actix_rt::System::new().block_on(serve(&config, live, embedded.as_mut(), started));
+    let serving = serve(
+        &config,
+        live,
+        embedded.as_mut(),
+        #[cfg(feature = "broker")]
+        member,
+        started,
+    );
+    let result = actix_rt::System::new().block_on(serving);
     match (embedded, &result) {
         (Some(embedded), Ok(()) | Err(RunError::Fatal(_))) => embedded.stop(),
         (Some(embedded), Err(_)) => embedded.abandon(),
@@ -123,6 +137,7 @@ async fn serve(
     config: &Config,
     live: &LiveConfig,
     mut embedded: Option<&mut Embedded>,
+    #[cfg(feature = "broker")] member: Option<member::Member>,
     started: Instant,
 ) -> Result<(), RunError> {
     let mut signals = Signals::new().map_err(RunError::Signals)?;
@@ -159,6 +174,11 @@ async fn serve(
         log::warn!("event=open_to_the_network {warning}");
     }
     notify_systemd(NotifyState::Ready);
+    #[cfg(feature = "broker")]
+    if let Some(member) = member {
+        let broker = embedded.as_deref().map(Embedded::node);
+        member.start(config, frontends.addresses(), gateway.clone(), broker);
+    }
     if let Some(embedded) = embedded {
         embedded.announce(config, frontends.addresses(), &gateway, &frontends.lifecycle);
     }

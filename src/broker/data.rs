@@ -81,7 +81,7 @@ impl DataDirectory {
         let data = Self {
             path: path.clone(),
             purging: path.join(format!("purging-{}", config.node_id)),
-            is_new: is_empty && config.cluster_size == 1,
+            is_new: is_empty && config.starts_alone(),
             existed,
             lock: Mutex::new(is_empty.then_some(lock)),
         };

@@ -5,6 +5,7 @@ use std::thread::JoinHandle;
 
 use tokio_util::sync::CancellationToken;
 
+use crate::cluster::Node;
 use crate::controls::Controls;
 use crate::data::DataDirectory;
 use crate::error::BrokerError;
@@ -44,6 +45,12 @@ impl BrokerHandle {
     #[must_use]
     pub fn controls(&self) -> Controls {
         self.components.controls.clone()
+    }
+
+    /// The broker as a member of its cluster.
+    #[must_use]
+    pub fn node(&self) -> Arc<Node> {
+        Arc::clone(&self.components.context.node)
     }
 
     /// The base URL of the HTTP API for searches and lookups, without `/v2`.

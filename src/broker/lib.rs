@@ -10,7 +10,8 @@
 //!
 //! With a data directory, each partition writes its events to a log file there before it releases
 //! any output. Brokers that share a directory form one cluster: each partition has one leader and
-//! no replica, is unavailable while that leader is down, and can be handed over.
+//! no replica, and can be handed over. It is unavailable while that leader is down, unless
+//! `broker.failover` lets another broker take it.
 //!
 //! The ports and all engines share one thread with a current-thread runtime, so engines need no
 //! locks. Blocking I/O runs on other threads: one for each partition's log, one that writes the search
@@ -65,6 +66,7 @@ use error::PARTITIONS_MAX;
 
 use partition::{Engines, LeadError, Processor};
 
+pub use cluster::Node;
 pub use controls::Controls;
 pub use data::has_data;
 pub use dry_run::deploy as dry_run;

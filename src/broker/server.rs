@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use super::access::Authority;
-use super::cluster::{Node, configuration, member, siblings};
+use super::cluster::{Failover, Node, configuration, member, siblings};
 use super::commands::management::{Kind, Management};
 use super::commands::{CommandApi, Context, batches, history};
 use super::controls::{self, Controls};
@@ -111,6 +111,8 @@ pub struct Components {
     pub exporting: Arc<ExportingMode>,
     /// The controls for process tests.
     pub controls: Controls,
+    /// Holds this broker's lock, which must outlast its open logs.
+    failover: Option<Arc<Failover>>,
 }
 
 /// The partitions that a broker leads at startup, and the stored setting of its clock.
@@ -123,6 +125,7 @@ impl Components {
         data: Option<Arc<DataDirectory>>,
         engines: &Engines<P>,
     ) -> Result<(Self, Started<P>), BrokerError> {
+        let failover = Failover::start(config)?;
         let exporting = Arc::new(ExportingMode::default());
         let path = data.as_deref().map(DataDirectory::path);
         let exporters = Exporters::start(&config.export_to, path, &exporting)?;
@@ -153,7 +156,8 @@ impl Components {
             time: Time::system(),
         });
         let controls = Controls::new(Arc::clone(&context), data);
-        Ok((Self { context, jobs: Arc::new(jobs), sinks, exporting, controls }, (leaders, clock)))
+        let jobs = Arc::new(jobs);
+        Ok((Self { context, jobs, sinks, exporting, controls, failover }, (leaders, clock)))
     }
 
     fn environment<P>(&self, engines: Engines<P>, limits: Limits) -> Environment<P> {
@@ -286,7 +290,11 @@ impl<P: Processor> Server<P> {
 
     /// Serves the ports until `stop` is cancelled. Call [`Server::start`] first.
     pub async fn run(self, stop: CancellationToken) {
-        let Components { context, jobs, .. } = self.components;
+        let Components { context, jobs, failover, .. } = self.components;
+        if let Some(failover) = failover {
+            let takeovers = failover.run(Arc::clone(&context.node), Arc::clone(&jobs));
+            task::spawn(stop.clone().run_until_cancelled_owned(takeovers));
+        }
         let (events, reactions) = mpsc::channel::<Event>(EVENTS_MAX);
         task::spawn(Arc::clone(&jobs).follow(context.metadata.subscribe()));
         task::spawn(member::follow(Arc::clone(&context.node), jobs, reactions));

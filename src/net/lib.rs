@@ -44,7 +44,3 @@ pub use peer::MessengerOptions;
 pub use reply::{RequestError, counted_as};
 pub use stream::Stream;
 pub use transport::Transport;
-
-/// Subject of the request that makes an embedded broker transfer a partition's leadership. The
-/// payload is `PARTITION BROKER`, in decimal.
-pub const HAND_OVER: &str = "beegate-hand-over-partition";

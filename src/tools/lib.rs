@@ -7,6 +7,7 @@
 pub mod cli;
 mod client;
 mod commands;
+pub mod dev_cluster;
 mod error;
 pub mod features;
 pub mod output;

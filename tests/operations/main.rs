@@ -7,6 +7,7 @@ mod commands;
 mod debugging;
 mod defaults;
 mod dev;
+mod dev_cluster;
 mod dev_process;
 mod embedded;
 mod explanations;

@@ -72,12 +72,6 @@ cargo xtask <command>
                             Maven, Python and Node
   differential [--all]      compare models, expressions and decisions with the libraries of Camunda
                             8.6 to 8.10; needs Java 21, Maven and Python
-  cluster up [--brokers 3] [--partitions 3] [--ports 27000]
-                            start a cluster of embedded brokers on loopback, one process each
-  cluster lead PARTITION BROKER [--ports 27000]
-                            transfer leadership of a partition to a broker
-  cluster down [--ports 27000]
-                            stop the processes that `up` started
   faults [--short] [--only NAME] [--ports 30000]
                             kill, suspend and move brokers under load, and check requests and jobs
   storage [SEED...]         mix kills, full disks, locks and slow exporters under load, and compare
@@ -115,9 +109,6 @@ fn main() -> ExitCode {
         ["shipping"] => shipping::run_tour(),
         ["kubernetes"] => shipping::run_kubernetes(),
         ["keycloak"] => shipping::run_keycloak(),
-        ["cluster", "up", options @ ..] => cluster::Shape::from_args(options).and_then(cluster::up),
-        ["cluster", "lead", words @ ..] => cluster::lead(words),
-        ["cluster", "down", options @ ..] => cluster::down(options),
         ["faults" | "soak", ..] => run(cargo()
             .args(["run", "--quiet", "--package", "beegate-faults", "--"])
             .args(&arguments)),

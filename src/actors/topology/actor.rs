@@ -153,7 +153,12 @@ impl Topology {
         }
         for change in changes {
             let Some(event) = BrokerEvent::of(change) else { continue };
-            event!(Info, "broker_seen", change = quoted(format!("{change:?}")));
+            match &event {
+                BrokerEvent::Added(broker) => event!(Info, "broker_seen", broker, change = "added"),
+                BrokerEvent::Removed(broker) => {
+                    event!(Info, "broker_seen", broker, change = "removed")
+                }
+            }
             self.parts.shared.publish_broker_event(&event);
         }
         self.learn_groups(event);

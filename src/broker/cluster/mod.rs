@@ -2,8 +2,10 @@
 
 mod announcement;
 pub mod configuration;
+mod failover;
 pub mod member;
 mod node;
 pub mod siblings;
 
+pub use failover::Failover;
 pub use node::Node;

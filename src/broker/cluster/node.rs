@@ -1,5 +1,6 @@
 //! This broker's identity in the cluster and its view of the other members.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::AtomicI64;
 
 use super::announcement::broker_info;
@@ -36,8 +37,11 @@ impl Node {
     /// # Errors
     /// There are more partitions than the encoding allows.
     pub fn announcement(&self) -> Result<String, beegate_wire::broker_info::TooMany> {
+        self.info().to_property()
+    }
+
+    fn info(&self) -> BrokerInfo {
         broker_info(&self.leadership, &self.command_address, &self.partitions, &self.version)
-            .to_property()
     }
 
     /// Gossips the current roles and health of the partitions.
@@ -57,6 +61,20 @@ impl Node {
             Some((term, &known.member.address))
         });
         leading.max_by_key(|(term, _)| *term).map(|(_, address)| address.clone())
+    }
+
+    /// The leader of each partition: the broker that claims it with the highest term.
+    pub fn leaders(&self) -> BTreeMap<PartitionId, BrokerId> {
+        let members = self.membership.members();
+        let others = members.others.iter().filter_map(|known| {
+            BrokerInfo::from_property(known.member.properties.get(PROPERTY)?).ok()
+        });
+        let mut claims = Vec::new();
+        for BrokerInfo { node_id, leader_terms, .. } in others.chain([self.info()]) {
+            claims.extend(leader_terms.into_iter().map(|(id, term)| (term, id, node_id)));
+        }
+        claims.sort_unstable();
+        claims.into_iter().map(|(_, partition, leader)| (partition, leader)).collect()
     }
 
     /// Transfers the leadership of a partition to another broker.

@@ -12,7 +12,6 @@ use crate::reply::unknown_sender;
 use beegate_config as config;
 use beegate_engine::PartitionMessage;
 use beegate_model::{BrokerId, MemberId, PartitionId, event};
-use beegate_net::HAND_OVER;
 use beegate_net::{Handlers, Message, Responder};
 use beegate_wire::address::Address;
 
@@ -85,7 +84,7 @@ pub async fn notify_leader(node: Arc<Node>, partition: PartitionId, leader: Brok
     }
 }
 
-/// Registers the handlers for other brokers and for `cargo xtask cluster lead`.
+/// Registers the handlers for other brokers.
 pub fn register(handlers: &mut Handlers, node: &Arc<Node>, jobs: Arc<Jobs>) {
     let shared = Arc::clone(node);
     handlers.on(MESSAGE, move |message: Message, _: Responder| {
@@ -100,24 +99,13 @@ pub fn register(handlers: &mut Handlers, node: &Arc<Node>, jobs: Arc<Jobs>) {
     });
     let shared = Arc::clone(node);
     handlers.on(LEAD, move |message: Message, responder: Responder| {
-        let numbers = numbers(&message.payload);
-        match numbers.first().and_then(|id| shared.partitions.get(PartitionId(*id))) {
+        let id = std::str::from_utf8(&message.payload).ok().and_then(|id| id.parse().ok());
+        match id.and_then(|id| shared.partitions.get(PartitionId(id))) {
             Some(partition) => {
                 partition.lead(jobs.list_streams());
                 responder.reply(Bytes::new());
             }
             None => responder.error("no such partition"),
-        }
-    });
-    let shared = Arc::clone(node);
-    handlers.on(HAND_OVER, move |message: Message, responder: Responder| {
-        let result = match numbers(&message.payload)[..] {
-            [partition, to] => shared.hand_over(PartitionId(partition), BrokerId(i32::from(to))),
-            _ => Err("two numbers are expected: partition and broker".to_owned()),
-        };
-        match result {
-            Ok(()) => responder.reply(Bytes::new()),
-            Err(reason) => responder.error(reason),
         }
     });
 }
@@ -134,10 +122,4 @@ fn receive(node: &Node, message: &Message) -> Result<(), String> {
     let message = PartitionMessage::from_bytes(bytes).map_err(|error| error.to_string())?;
     partition.deliver(PartitionId(u16::from_be_bytes([from, from_low])), message);
     Ok(())
-}
-
-/// Parses space-separated numbers, up to the first token that is not one.
-fn numbers(payload: &[u8]) -> Vec<u16> {
-    let text = std::str::from_utf8(payload).unwrap_or_default();
-    text.split(' ').map_while(|number| number.parse().ok()).collect()
 }

@@ -2,7 +2,8 @@
 //!
 //! A single broker leads all partitions. Brokers that share a data directory are assigned
 //! partitions by node id. After a hand-over, a file in the directory names the leader. Only the
-//! current leader writes that file, so a partition never has two leaders.
+//! current leader writes that file, or a broker that holds its lock (`cluster/failover.rs`), so a
+//! partition never has two leaders.
 
 use std::fs;
 use std::io;
@@ -97,7 +98,7 @@ impl Leadership {
         leader.ok_or_else(|| named(&file, &"it names no leader"))
     }
 
-    /// Records another broker as the leader of a partition that this one leads.
+    /// Records the next leader of a partition. This broker must lead it, or hold its leader's lock.
     ///
     /// # Errors
     /// The leader file cannot be written. This broker remains the leader.

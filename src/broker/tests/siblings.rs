@@ -5,7 +5,6 @@ use std::path::Path;
 use super::process::{deploy, document, send_to};
 use super::*;
 use beegate_model::{CommandKind, PartitionId};
-use beegate_net::HAND_OVER;
 use beegate_wire::record::{
     JobBatchRecord, JobRecord, MessageRecord, ProcessInstanceCreationRecord, Record,
 };
@@ -84,10 +83,7 @@ async fn brokers_share_partitions_hand_them_over_and_restart() {
     // Another broker takes over partition 2 with its state.
     let refused = refused(&zero, "command-api-2", reply::encode(&command(""))).await;
     assert_eq!(refused.0, ErrorCode::PartitionLeaderMismatch);
-    let requested = messenger()
-        .request(one.internal_address(), HAND_OVER, Bytes::from_static(b"2 0"), TIMEOUT)
-        .await;
-    requested.unwrap();
+    one.node().hand_over(PartitionId(2), beegate_model::BrokerId(0)).unwrap();
     eventually("the leader changes", || leads(&zero, 2) && !leads(&one, 2)).await;
     send_to(&zero, 2, CommandKind::CompleteJob, jobs[0], JobRecord::default().to_bytes()).await;
     eventually("it subscribes", || count(&two, 3, "message_subscriptions") == 1).await;

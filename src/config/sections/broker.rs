@@ -17,6 +17,7 @@ pub struct Broker {
     pub partitions: u16,
     pub cluster_size: u16,
     pub contact_points: Vec<String>,
+    pub failover: bool,
     pub data: String,
     pub finished_instances: u32,
     #[serde(with = "value::size")]
@@ -98,6 +99,12 @@ impl Broker {
     #[must_use]
     pub const fn has_search(&self) -> bool {
         self.finished_instances > 0 && self.cluster_size == 1
+    }
+
+    /// Whether it leads every partition at startup, because it is the only broker or the first.
+    #[must_use]
+    pub const fn starts_alone(&self) -> bool {
+        self.cluster_size == 1 || (self.failover && self.contact_points.is_empty())
     }
 
     /// Whether the broker records events for searches, exporters and subscribers.

@@ -90,7 +90,16 @@ impl Config {
                 if !(0..i32::from(size)).contains(&self.broker.node_id) {
                     errors.push(format!("`broker.node_id` must be from 0 to {}", size - 1));
                 }
-                if self.broker.contact_points.is_empty() || self.broker.data.is_empty() {
+                // A new leader does not know how far the last one has exported.
+                if self.broker.failover && !self.broker.export_to.is_empty() {
+                    errors.push(
+                        "`broker.export_to` needs a single broker, or `broker.failover = false`"
+                            .to_owned(),
+                    );
+                }
+                // Broker 0 can wait for the others to contact it.
+                let is_lost = self.broker.contact_points.is_empty() && self.broker.node_id != 0;
+                if is_lost || self.broker.data.is_empty() {
                     errors.push(format!(
                         "`broker.cluster_size` is {size}: `broker.contact_points` must name the \
                          brokers and `broker.data` a directory that they share"

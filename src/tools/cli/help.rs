@@ -6,7 +6,7 @@ use clap::{Arg, Args as _, Command};
 use crate::client::GatewayOptions;
 
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Develop", &["dev", "example", "check", "deploy", "run", "test", "evaluate"]),
+    ("Develop", &["dev", "example", "check", "deploy", "run", "test", "evaluate", "fault"]),
     (
         "Inspect and repair",
         &["processes", "decisions", "instances", "incidents", "resolve", "events"],

@@ -14,8 +14,8 @@ use clap_complete::Shell;
 use crate::commands::listing::Listing;
 use crate::commands::{
     broadcast, check, clock, convert, decisions, definitions, deploy, dev, doctor, evaluate,
-    events, health, incidents, instances, job_types, jobs, password, publish, resolve, run, start,
-    status, tasks, timers, verify, workers,
+    events, fault, health, incidents, instances, job_types, jobs, password, publish, resolve, run,
+    start, status, tasks, timers, verify, workers,
 };
 use crate::error::CallError;
 use crate::output::print;
@@ -36,6 +36,7 @@ Configuration keys come from the file, the JVM gateway's environment variables, 
 
 Examples:
   beegate dev --watch models/ --data ./data
+  beegate dev --brokers 3 --gateways 2
   beegate run order.bpmn --variables '{\"orderId\": 7, \"amount\": 20}'
   beegate test
   beegate test -- mvn test
@@ -98,6 +99,8 @@ pub struct Arguments {
 pub enum Task {
     /// Runs the embedded broker for development: on loopback, for the newest clients.
     Dev(dev::DevArguments),
+    /// Kills, stops, freezes or starts a process of `dev --brokers N`, or moves a leader.
+    Fault(fault::FaultArguments),
     /// Prints a small process to try things with, or writes a project with its tests.
     Example {
         /// Writes the process and its test cases into this folder.
@@ -234,6 +237,7 @@ impl Task {
                 ExitCode::from(crate::error::BAD_CONFIGURATION)
             }
             Self::Example { folder } => example::run(folder.as_deref()),
+            Self::Fault(args) => fault::run(args, loader),
             Self::HashPassword => password::run(),
             Self::Convert { file } => convert::run(file),
             Self::Completions { shell } => completions(*shell),
@@ -315,7 +319,9 @@ impl Arguments {
             ("port_offset", self.port_offset.map(|offset| offset.to_string())),
         ];
         let short = short.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?)));
-        let overrides = self.set.iter().cloned().chain(short).collect();
+        let member = self.dev().into_iter().flat_map(|dev| &dev.member);
+        let member = member.filter_map(|setting| key_and_value(setting).ok());
+        let overrides = self.set.iter().cloned().chain(short).chain(member).collect();
         let preset = self.dev().map_or_else(Preset::default, dev::DevArguments::preset);
         Loader { file: self.config.clone(), overrides, preset }
     }

@@ -5,17 +5,18 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 
 use clap::Args;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
 
 use crate::output::{json_line, printable};
 use beegate_config::{Config, Loaded, Preset};
 
 /// What differs from the defaults of plain `beegate`. The file and the environment override it.
-const DEFAULTS: [(&str, &str); 6] = [
+const DEFAULTS: [(&str, &str); 7] = [
     // A model that deploys here must deploy in production, so our extensions are off.
     ("broker.camunda_version", "8.10"),
     // What every client expects from 8.7 on.
     ("rest.keys", "string"),
+    ("grpc.reflection", "true"),
     ("log.level", "warn"),
     // It logs an error when a client uses the wrong port or protocol, which the client reports.
     ("log.modules", "actix_http::h1::dispatcher=off"),
@@ -46,6 +47,18 @@ pub struct DevArguments {
     #[arg(long, value_name = "N")]
     pub(crate) partitions: Option<u16>,
 
+    /// Runs a cluster with this many brokers, each in its own process. See `beegate fault`.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=40))]
+    pub(crate) brokers: Option<u16>,
+
+    /// Runs a cluster with this many gateways. Their ports are ten apart.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=40))]
+    pub(crate) gateways: Option<u16>,
+
+    /// A setting that the supervisor of a cluster gives to this process. It overrides all others.
+    #[arg(long, value_name = "KEY=VALUE", hide = true)]
+    pub(crate) member: Vec<String>,
+
     /// Deploys the models in this file or folder, and again whenever they change. Can be repeated.
     #[arg(long, value_name = "FILE|FOLDER")]
     pub watch: Vec<PathBuf>,
@@ -73,7 +86,62 @@ pub struct Addresses {
     pub admin: Option<SocketAddr>,
 }
 
+/// The addresses of a process, as clients on this machine write them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+pub struct Urls {
+    /// The admin port, if it is enabled.
+    pub admin: Option<String>,
+    /// The gRPC port, as `HOST:PORT`.
+    pub grpc: String,
+    /// The monitoring port.
+    pub monitoring: Option<String>,
+    /// The REST port, if it is enabled.
+    pub rest: Option<String>,
+    /// The contact point of a broker in a cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub internal: Option<String>,
+}
+
+impl Urls {
+    /// The URLs of a gateway's listeners.
+    #[must_use]
+    pub fn new(config: &Config, addresses: Addresses) -> Self {
+        let url = |address: Option<SocketAddr>, tls: bool, base_path: &str| {
+            let scheme = if tls { "https" } else { "http" };
+            address.map(|address| format!("{scheme}://{}{base_path}", reachable(address)))
+        };
+        let Config { rest, monitoring, admin, .. } = config;
+        Self {
+            admin: url(addresses.admin, admin.tls.enabled, ""),
+            grpc: reachable(addresses.grpc).to_string(),
+            monitoring: url(
+                addresses.monitoring,
+                monitoring.tls.enabled,
+                monitoring.base_path.as_ref(),
+            ),
+            rest: url(addresses.rest, rest.tls.enabled, rest.base_path.as_ref()),
+            internal: None,
+        }
+    }
+}
+
 impl DevArguments {
+    /// Whether this process starts the members of a cluster, instead of serving.
+    #[must_use]
+    pub const fn is_supervisor(&self) -> bool {
+        (self.brokers.is_some() || self.gateways.is_some()) && !self.is_member()
+    }
+
+    /// Whether a supervisor has started this process.
+    #[must_use]
+    pub const fn is_member(&self) -> bool {
+        !self.member.is_empty()
+    }
+
+    pub(crate) const fn prints_json(&self) -> bool {
+        self.ephemeral || self.json
+    }
+
     /// The settings. The hosts are fixed, because a `config.toml` for production usually has
     /// wildcards.
     pub(crate) fn preset(&self) -> Preset {
@@ -105,21 +173,11 @@ impl DevArguments {
     /// The banner, or the line of JSON.
     #[must_use]
     pub fn announcement(&self, config: &Config, addresses: Addresses, version: &str) -> String {
-        let url = |address: Option<SocketAddr>, tls: bool, base_path: &str| {
-            let scheme = if tls { "https" } else { "http" };
-            address.map(|address| format!("{scheme}://{}{base_path}", reachable(address)))
-        };
-        let Config { rest, monitoring, admin, .. } = config;
-        let grpc = reachable(addresses.grpc).to_string();
-        let rest = url(addresses.rest, rest.tls.enabled, rest.base_path.as_ref());
-        let monitoring =
-            url(addresses.monitoring, monitoring.tls.enabled, monitoring.base_path.as_ref());
-        let admin = url(addresses.admin, admin.tls.enabled, "");
-        if self.ephemeral || self.json {
-            let line =
-                json!({"grpc": grpc, "rest": rest, "monitoring": monitoring, "admin": admin});
-            return json_line(&line);
+        let urls = Urls::new(config, addresses);
+        if self.prints_json() {
+            return json_line(&urls);
         }
+        let Urls { grpc, rest, monitoring, admin, .. } = urls;
         let data = match config.broker.data.as_str() {
             "" => "in memory (--data FOLDER keeps it)".to_owned(),
             folder => printable(folder),

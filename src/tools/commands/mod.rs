@@ -12,6 +12,7 @@ pub mod dev;
 pub mod doctor;
 pub mod evaluate;
 pub mod events;
+pub mod fault;
 pub mod fleet;
 pub mod health;
 pub mod incidents;

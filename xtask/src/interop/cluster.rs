@@ -11,7 +11,6 @@ use crate::cache;
 use crate::cluster::{Cluster, Shape};
 use crate::gateway::{self, Backend, Gateway};
 
-/// Not the ports of `cluster up`: a developer's cluster may be running.
 const PORTS: u16 = 28500;
 /// A gateway must serve traffic within this time of starting.
 const JOIN_LIMIT: Duration = Duration::from_secs(2);
@@ -24,7 +23,7 @@ pub fn run(options: &[&str]) -> Result<()> {
     let (tours, libraries) = (Tours::prepare()?, Libraries::prepare()?);
     let binary = gateway::build()?;
     let gateway_only = xtask::gateway_only::build()?;
-    let shape = Shape { ports: PORTS, ..Shape::default() }.with_args(options)?;
+    let shape = Shape::at(PORTS).with_args(options)?;
     let cluster = Cluster::start(shape)?;
     let points = cluster.shape.contact_points();
     let log = cache()?.join("interop-cluster.log");
@@ -33,7 +32,7 @@ pub fn run(options: &[&str]) -> Result<()> {
     let join = gateway.ready_after;
     println!("joined and ready after {:.1} ms", join.as_secs_f64() * 1000.0);
     ensure!(join < JOIN_LIMIT, "joining took {join:?}, more than {JOIN_LIMIT:?}");
-    let admins = (0..cluster.shape.brokers).map(|node| url(cluster.shape.broker_ports(node).admin));
+    let admins = (0..cluster.shape.brokers).map(|node| url(cluster.shape.admin_port(node)));
     let embedded = admins.collect::<Vec<_>>().join(",");
     let target = Target { embedded, ..Target::beegate(&gateway) };
     tours.run(&target)?;
@@ -51,7 +50,7 @@ pub fn run(options: &[&str]) -> Result<()> {
 /// Checks that every broker added the gateway and none removed it.
 fn check_membership(cluster: &Cluster) -> Result<()> {
     for node in 0..cluster.shape.brokers {
-        let log = std::fs::read_to_string(cluster.broker_log(node))?;
+        let log = cluster.broker_log(node)?;
         // The gateway in the same process also logs membership changes.
         let of_broker = |line: &&str| line.contains("broker::cluster::member]");
         let count = |event: &str| {

@@ -35,7 +35,7 @@ kinds! {
     BrokerUnresponsive "broker_unresponsive", Critical after 3 s:
         "Check the broker's process, its disk and the network. If it is frozen, restart it.";
     NoLeader "no_leader", Critical after 10 s:
-        "Restore a majority of the replicas, and read their brokers' logs.";
+        "Bring back the partition's brokers, or a majority of them, and read their logs.";
     BrokersMissing "brokers_missing", Warning after 40 s:
         "Find out why the missing brokers have stopped or cannot join.";
     PartitionUnhealthy "partition_unhealthy", Warning after 30 s:

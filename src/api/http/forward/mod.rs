@@ -126,7 +126,7 @@ impl Drop for Pending {
 /// The error for a search or lookup when there is no upstream.
 pub(super) fn not_configured() -> Problem {
     let detail = "This needs the cluster's secondary storage, but `rest.reads_from` is empty: set it \
-                  to the addresses of the cluster's REST API";
+                  to the addresses of the cluster's REST API, or run `beegate dev` with a single broker";
     Problem::new(StatusCode::FORBIDDEN, "FORBIDDEN", detail)
 }
 

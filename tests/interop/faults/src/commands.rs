@@ -17,8 +17,6 @@ const RATE: u32 = 10;
 const BEFORE: Duration = Duration::from_secs(4);
 /// How long a broker is down.
 const AWAY: Duration = Duration::from_secs(4);
-/// The offset added to a moved broker's ports.
-const MOVED_BY: u16 = 500;
 /// Load after the recovery.
 const AFTER: Duration = Duration::from_secs(2);
 /// The time limit for discovering a restarted broker.
@@ -30,7 +28,7 @@ const UNTOUCHED: Duration = Duration::from_secs(3);
 const HANGING: Duration = Duration::from_secs(17);
 
 /// Runs the selected cases.
-pub async fn play(stage: &mut Stage, options: &Options, verdicts: &mut Verdicts) {
+pub async fn play(stage: &Stage, options: &Options, verdicts: &mut Verdicts) {
     let pause = Duration::from_secs(if options.short { 15 } else { 60 });
     for (name, in_short) in
         [("kill", true), ("lead", true), ("terminate", false), ("moved", false), ("pause", true)]
@@ -39,9 +37,9 @@ pub async fn play(stage: &mut Stage, options: &Options, verdicts: &mut Verdicts)
             continue;
         }
         let done = match name {
-            "kill" => gone(stage, "KILL", verdicts).await,
+            "kill" => gone(stage, "kill", verdicts).await,
             "lead" => handed_over(stage, verdicts).await,
-            "terminate" => gone(stage, "TERM", verdicts).await,
+            "terminate" => gone(stage, "stop", verdicts).await,
             "moved" => moved(stage, verdicts).await,
             _ => stop_and_go(stage, pause, verdicts).await,
         };
@@ -49,17 +47,16 @@ pub async fn play(stage: &mut Stage, options: &Options, verdicts: &mut Verdicts)
     }
 }
 
-/// A leader is terminated by a signal and restarted.
-async fn gone(stage: &Stage, signal: &str, verdicts: &mut Verdicts) -> Result<()> {
-    verdicts.begin(&format!("a leader gets SIG{signal} and restarts"));
+/// A leader is killed or stopped, and restarted.
+async fn gone(stage: &Stage, action: &str, verdicts: &mut Verdicts) -> Result<()> {
+    verdicts.begin(&format!("{action} a leader, and start it again"));
     let (victim, affected) = stage.victim()?;
     let load = Load::start(stage, RATE);
     tokio::time::sleep(BEFORE).await;
-    let fault = strike(&load, &affected, || stage.cluster.signal(victim, signal))?;
-    stage.cluster.wait_until_gone(victim, HANGING)?;
+    let fault =
+        strike(&load, &affected, || stage.cluster.fault(&format!("{action} broker {victim}")))?;
     tokio::time::sleep(AWAY).await;
-    stage.cluster.start_broker(victim)?;
-    stage.cluster.wait_until_ready(victim)?;
+    stage.cluster.fault(&format!("start broker {victim}"))?;
     check_samples(&recover(load, &fault).await?, &fault, verdicts);
     all_is_well(stage, verdicts).await;
     Ok(())
@@ -73,7 +70,7 @@ async fn handed_over(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     tokio::time::sleep(BEFORE).await;
     let fault = strike(&load, &affected, || {
         affected.iter().try_for_each(|partition| {
-            stage.cluster.hand_over(u16::try_from(*partition)?, (victim + 1) % 3)
+            stage.cluster.fault(&format!("move {partition} {}", (victim + 1) % 3))
         })
     })?;
     load.wait_until_served(&affected, load.now(), RECOVERY).await?;
@@ -85,7 +82,7 @@ async fn handed_over(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     let began = load.now();
     while !home(&leaders) && load.now() < began + RECOVERY {
         tokio::time::sleep(Duration::from_millis(50)).await;
-        leaders = stage.cluster.leaders();
+        leaders = stage.cluster.leaders()?;
     }
     verdicts.check("rebalancing moves them back", home(&leaders), &format!("{leaders:?}"));
     let samples = recover(load, &fault).await?;
@@ -101,28 +98,23 @@ async fn stop_and_go(stage: &Stage, pause: Duration, verdicts: &mut Verdicts) ->
     let (victim, affected) = stage.victim()?;
     let load = Load::start(stage, RATE);
     tokio::time::sleep(BEFORE).await;
-    let mut fault = strike(&load, &affected, || stage.cluster.signal(victim, "STOP"))?;
+    let fault =
+        strike(&load, &affected, || stage.cluster.fault(&format!("freeze broker {victim}")))?;
     tokio::time::sleep(pause).await;
-    stage.cluster.signal(victim, "CONT")?;
-    let struck = std::mem::replace(&mut fault.at, load.now());
-    let samples = recover(load, &fault).await?;
-    fault.at = struck;
-    check_samples(&samples, &fault, verdicts);
+    stage.cluster.fault(&format!("start broker {victim}"))?;
+    check_samples(&recover(load, &fault).await?, &fault, verdicts);
     all_is_well(stage, verdicts).await;
     Ok(())
 }
 
 /// A broker restarts with the same id on other ports, as when its machine is replaced.
-async fn moved(stage: &mut Stage, verdicts: &mut Verdicts) -> Result<()> {
+async fn moved(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     verdicts.begin("a broker restarts at another address");
     let (node, _) = stage.victim()?;
-    for (step, by) in [("away", MOVED_BY), ("back", 0)] {
+    for (step, option) in [("away", " --new-ports"), ("back", "")] {
         println!("  broker {node} moves {step}");
-        stage.cluster.signal(node, "KILL")?;
-        stage.cluster.wait_until_gone(node, HANGING)?;
-        stage.cluster.shape.moved.insert(node, by);
-        stage.cluster.start_broker(node)?;
-        stage.cluster.wait_until_ready(node)?;
+        stage.cluster.fault(&format!("kill broker {node}"))?;
+        stage.cluster.fault(&format!("start broker {node}{option}"))?;
         let load = Load::start(stage, RATE);
         let served = load.wait_until_served(&stage.partitions(), load.now(), RECOVERY).await;
         load.finish().await;
@@ -143,7 +135,7 @@ fn strike(load: &Load, affected: &[i32], harm: impl FnOnce() -> Result<()>) -> R
 /// Waits until the partitions are served again, and stops the load shortly after.
 async fn recover(load: Load, fault: &Fault) -> Result<Vec<Sample>> {
     let affected: Vec<i32> = fault.affected.iter().copied().collect();
-    let served = load.wait_until_served(&affected, fault.at, RECOVERY).await;
+    let served = load.wait_until_served(&affected, load.now(), RECOVERY).await;
     tokio::time::sleep(AFTER).await;
     let samples = load.finish().await;
     served.map(|()| samples)

@@ -29,9 +29,6 @@ pub struct Group {
     pub p99_before: Duration,
     /// The 99th percentile of latency after the fault.
     pub p99_after: Duration,
-    /// The time from the fault to the first success of a request sent after it, on the slowest
-    /// partition.
-    pub first_success: Option<Duration>,
     /// The longest time after the fault without a successful response.
     pub pause: Duration,
 }
@@ -94,28 +91,12 @@ impl Figures {
         };
         let hit = |kind| matches!(kind, Kind::Keyed(p) if fault.affected.contains(&p));
         let spared = |kind| matches!(kind, Kind::Keyed(p) if !fault.affected.contains(&p));
-        let hit_samples = group(&hit);
-        let mut affected = Group::of(&hit_samples, fault.at);
-        affected.first_success = fault
-            .affected
-            .iter()
-            .map(|&partition| first_success(&hit_samples, partition, fault.at))
-            .collect::<Option<Vec<_>>>()
-            .and_then(|firsts| firsts.into_iter().max());
         Self {
-            affected,
+            affected: Group::of(&group(&hit), fault.at),
             others: Group::of(&group(&spared), fault.at),
             creates: Group::of(&group(&|kind| kind == Kind::Create), fault.at),
         }
     }
-}
-
-fn first_success(samples: &[&Sample], partition: i32, at: Duration) -> Option<Duration> {
-    samples
-        .iter()
-        .filter(|s| s.kind == Kind::Keyed(partition) && s.start >= at && s.failure.is_none())
-        .map(|sample| sample.end() - at)
-        .min()
 }
 
 fn longest_pause(samples: &[&Sample], at: Duration) -> Duration {
@@ -149,8 +130,6 @@ fn code_name(code: Code) -> String {
 /// Prints the statistics and the error messages.
 pub fn print(figures: &Figures) {
     let Figures { affected, others, creates } = figures;
-    let first = affected.first_success.map_or("never".to_owned(), ms);
-    println!("  affected partitions, first success after the fault: {first} ms");
     for (name, group) in
         [("affected partitions", affected), ("other partitions", others), ("creations", creates)]
     {

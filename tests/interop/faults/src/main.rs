@@ -5,6 +5,7 @@
 
 mod client;
 mod commands;
+mod failover;
 mod figures;
 mod jobs;
 mod load;
@@ -17,6 +18,7 @@ mod verdict;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
+use xtask::cluster::Shape;
 
 use stage::Stage;
 use verdict::Verdicts;
@@ -84,7 +86,12 @@ fn run(words: &[&str]) -> Result<()> {
 
 async fn faults(options: &Options) -> Result<()> {
     let mut verdicts = Verdicts::default();
-    let mut stage = Stage::set(options.ports).await?;
+    if options.wants("failover", true) {
+        verdicts.begin("survivors take over from killed leaders");
+        let done = failover::play(options, &mut verdicts).await;
+        done.unwrap_or_else(|error| verdicts.broke(&error));
+    }
+    let stage = Stage::set(Shape::at(options.ports)).await?;
     jobs::play(&stage, options, &mut verdicts).await;
     membership::play(&stage, options, &mut verdicts).await;
     if options.wants("overload", true) {
@@ -92,6 +99,6 @@ async fn faults(options: &Options) -> Result<()> {
         let done = overload::play(&stage, &mut verdicts).await;
         done.unwrap_or_else(|error| verdicts.broke(&error));
     }
-    commands::play(&mut stage, options, &mut verdicts).await;
+    commands::play(&stage, options, &mut verdicts).await;
     verdicts.conclude()
 }

@@ -62,8 +62,7 @@ fn leave(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
         Ok(members(&stage.beegate)?.iter().any(|member| member == id))
     })
     .context("the new member was never seen")?;
-    let log = stage.cluster.broker_log(0);
-    let told = || Ok::<_, anyhow::Error>(std::fs::read_to_string(&log)?);
+    let told = || stage.cluster.broker_log(0);
     let logged = told()?.len();
     let took = leaver.stop()?;
     let began = Instant::now();

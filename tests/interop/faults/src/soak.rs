@@ -25,7 +25,7 @@ const SLOPE_MAX: f64 = 300.0;
 /// Runs the soak test and prints the results.
 pub async fn run(options: &Options) -> Result<()> {
     let mut verdicts = Verdicts::default();
-    let stage = Stage::set(options.ports).await?;
+    let stage = Stage::set(xtask::cluster::Shape::at(options.ports)).await?;
     let minutes = options.minutes;
     idle(&stage, minutes).await?;
     verdicts.begin(&format!("{minutes} minutes of mixed load"));

@@ -21,8 +21,7 @@ pub struct Stage {
 
 impl Stage {
     /// Starts a cluster of three brokers with a gateway in front.
-    pub async fn set(ports: u16) -> Result<Self> {
-        let shape = Shape { ports, ..Shape::default() };
+    pub async fn set(shape: Shape) -> Result<Self> {
         let cluster = Cluster::start(shape)?;
         cluster.wait_for_leaders(Duration::from_secs(30))?;
         let beegate = start_beegate(&cluster, "faults-beegate", &[])?;

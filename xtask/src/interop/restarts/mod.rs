@@ -45,7 +45,7 @@ const SETTINGS: &[&str] = &[
 
 /// Runs only this suite, on a cluster of its own.
 pub fn alone(options: &[&str]) -> Result<()> {
-    let shape = Shape { ports: PORTS, ..Shape::default() }.with_args(options)?;
+    let shape = Shape::at(PORTS).with_args(options)?;
     let cluster = Cluster::start(shape)?;
     run(&gateway::build()?, &cluster)?;
     cluster.stop()
@@ -159,30 +159,28 @@ impl<'a> Stage<'a> {
     /// Moves each partition to the next broker, and back.
     fn move_leaders(&mut self) -> Result<()> {
         for (partition, leader) in self.cluster.wait_for_leaders(TIMEOUT)? {
-            self.cluster.hand_over(partition, (leader + 1) % self.cluster.shape.brokers)?;
-            self.cluster.hand_over(partition, leader)?;
+            for broker in [(leader + 1) % self.cluster.shape.brokers, leader] {
+                self.cluster.fault(&format!("move {partition} {broker}"))?;
+            }
         }
         Ok(())
     }
 
     fn restart_broker(&self, node: u16) -> Result<()> {
-        self.cluster.signal(node, "TERM")?;
-        self.cluster.wait_until_gone(node, TIMEOUT)?;
+        self.cluster.fault(&format!("stop broker {node}"))?;
         self.bring_back(node)
     }
 
     fn kill_broker(&mut self) -> Result<()> {
         let began = now()?;
-        self.cluster.signal(0, "KILL")?;
-        self.cluster.wait_until_gone(0, TIMEOUT)?;
+        self.cluster.fault("kill broker 0")?;
         self.kills.push(began..now()? + NOTICE_MS);
         self.bring_back(0)
     }
 
     fn bring_back(&self, node: u16) -> Result<()> {
         std::thread::sleep(DOWNTIME);
-        self.cluster.start_broker(node)?;
-        self.cluster.wait_until_ready(node)
+        self.cluster.fault(&format!("start broker {node}"))
     }
 
     fn add_gateway(&mut self) -> Result<()> {

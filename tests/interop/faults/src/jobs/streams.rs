@@ -32,18 +32,16 @@ pub async fn survive(stage: &Stage, ledger: &Ledger, verdicts: &mut Verdicts) ->
     };
     pushed("a stream gets jobs of every partition", &all, SOON).await;
     let (victim, away) = stage.victim()?;
-    stage.cluster.signal(victim, "KILL")?;
-    stage.cluster.wait_until_gone(victim, SOON)?;
+    stage.cluster.fault(&format!("kill broker {victim}"))?;
     let rest = all.iter().filter(|partition| !away.contains(partition)).copied().collect();
     pushed("it gets them without the broker that died", &rest, SOON).await;
-    stage.cluster.start_broker(victim)?;
-    stage.cluster.wait_until_ready(victim)?;
+    stage.cluster.fault(&format!("start broker {victim}"))?;
     let ready = Instant::now();
     wait_for_streams(stage, 1, REGISTERED).await?;
     println!("  registered again {} ms after the broker was ready", ms(ready.elapsed()));
     pushed("it gets the jobs of the restarted broker", &all, REGISTERED).await;
     for partition in &away {
-        stage.cluster.hand_over(u16::try_from(*partition)?, (victim + 1) % 3)?;
+        stage.cluster.fault(&format!("move {partition} {}", (victim + 1) % 3))?;
     }
     pushed("it gets those of partitions that moved", &all, SOON).await;
     stage.rebalance()?;
@@ -140,7 +138,7 @@ async fn pushed_from(
 /// Waits until every broker has the expected number of job streams, and returns the elapsed time.
 async fn wait_for_streams(stage: &Stage, wanted: u64, limit: Duration) -> Result<Duration> {
     let known = |node| {
-        let port = stage.cluster.shape.broker_ports(node).admin;
+        let port = stage.cluster.shape.admin_port(node);
         let (_, body) = http_request("GET", port, "/broker", Duration::from_secs(2)).ok()?;
         let told: serde_json::Value = serde_json::from_str(&body).ok()?;
         told["job_stream_registrations"].as_u64()

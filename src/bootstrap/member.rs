@@ -1,0 +1,117 @@
+//! What a process does as a member of `beegate dev --brokers N`: it reports to the supervisor,
+//! follows its orders, and ends with it.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+
+use beegate_actors::gateway::Gateway;
+use beegate_broker::Node;
+use beegate_config::Config;
+use beegate_model::{BrokerId, PartitionId};
+use beegate_tools::dev::{Addresses, Urls};
+use beegate_tools::dev_cluster::messages::{Order, Report};
+use beegate_tools::dev_cluster::os;
+use beegate_tools::output::{print, warn};
+
+/// How often the state is compared with the last report.
+const INTERVAL: Duration = Duration::from_millis(50);
+
+/// The connection to the supervisor.
+pub(super) struct Member {
+    hand_overs: mpsc::UnboundedReceiver<(PartitionId, BrokerId)>,
+}
+
+impl Member {
+    /// From here on, the process ends with its supervisor.
+    pub(super) fn attach() -> io::Result<Self> {
+        os::resume_when_orphaned()?;
+        let (sender, hand_overs) = mpsc::unbounded_channel();
+        std::thread::spawn(move || read_orders(&sender));
+        Ok(Self { hand_overs })
+    }
+
+    /// Reports until the runtime ends: about the broker if there is one, or else about the gateway.
+    pub(super) fn start(
+        mut self,
+        config: &Config,
+        addresses: Addresses,
+        gateway: Gateway,
+        broker: Option<Arc<Node>>,
+    ) {
+        let mut report = listeners(config, addresses, broker.as_deref());
+        actix_rt::spawn(async move {
+            let mut reported = Report::default();
+            loop {
+                match &broker {
+                    Some(node) => {
+                        while let Ok((partition, to)) = self.hand_overs.try_recv() {
+                            node.hand_over(partition, to).unwrap_or_else(warn);
+                        }
+                        observe_broker(node, &mut report);
+                    }
+                    None => observe_gateway(&gateway, &mut report),
+                }
+                if report != reported {
+                    print(serde_json::json!(report));
+                    reported.clone_from(&report);
+                }
+                tokio::time::sleep(INTERVAL).await;
+            }
+        });
+    }
+}
+
+/// Standard input ends only if the supervisor has died, because it stops its members by signals.
+fn read_orders(hand_overs: &mpsc::UnboundedSender<(PartitionId, BrokerId)>) {
+    let mut temporary = None;
+    for line in io::stdin().lines().map_while(Result::ok) {
+        match serde_json::from_str(&line) {
+            Ok(Order::CleanUp(folder)) => temporary = Some(folder),
+            Ok(Order::HandOver { partition, broker }) => {
+                let hand_over = (PartitionId(partition), BrokerId(broker.into()));
+                hand_overs.send(hand_over).unwrap_or_else(warn);
+            }
+            Err(error) => warn(format!("unknown order: {error}")),
+        }
+    }
+    // All members try this at once, and nobody is left to read an error.
+    let _removed = temporary.map(std::fs::remove_dir_all);
+    #[expect(clippy::disallowed_methods, reason = "it must end even while it starts or hangs")]
+    std::process::exit(1);
+}
+
+/// The part of a report that does not change.
+fn listeners(config: &Config, addresses: Addresses, broker: Option<&Node>) -> Report {
+    let internal = broker.map(|node| node.messenger.endpoint().advertised());
+    let ports = [
+        ("grpc.port", Some(addresses.grpc.port())),
+        ("rest.port", addresses.rest.map(|address| address.port())),
+        ("monitoring.port", addresses.monitoring.map(|address| address.port())),
+        ("admin.port", addresses.admin.map(|address| address.port())),
+        ("broker.command_port", broker.map(|node| node.command_address.port)),
+        ("broker.internal_port", internal.map(|address| address.port)),
+    ];
+    Report {
+        urls: Urls { internal: internal.map(ToString::to_string), ..Urls::new(config, addresses) },
+        ports: ports.into_iter().filter_map(|(key, port)| Some((key.to_owned(), port?))).collect(),
+        version: broker.map(|node| node.version.clone()).unwrap_or_default(),
+        ..Report::default()
+    }
+}
+
+fn observe_broker(node: &Node, report: &mut Report) {
+    report.leaders = node.leaders().into_iter().map(|(id, leader)| (id.0, leader.0)).collect();
+    let members = node.membership.members();
+    report.peers = members.others.iter().map(|known| known.member.id.to_string()).collect();
+}
+
+fn observe_gateway(gateway: &Gateway, report: &mut Report) {
+    let (view, fleet) = (gateway.view(), gateway.fleet().view());
+    let partitions = view.partitions.iter().filter(|_| !view.awaits_configuration);
+    report.leaders = partitions.filter_map(|it| Some((it.id.0, it.leader?.0))).collect();
+    let usable = fleet.members.iter().filter(|member| member.is_usable());
+    report.peers = usable.map(|member| member.announcement.member_id.clone()).collect();
+}

@@ -1,0 +1,59 @@
+//! `beegate fault`: asks the supervisor of a `beegate dev` cluster for a fault.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Args;
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::TcpStream;
+
+use crate::dev_cluster::messages::{Fault, Status, control_address};
+use crate::error::{CallError, execute};
+use crate::output::{json_line, print_result};
+use beegate_config::Loader;
+
+/// Longer than the supervisor waits, so that it can say what for.
+const TIMEOUT: Duration = Duration::from_secs(150);
+const RESPONSE_BYTES: u64 = 1 << 20;
+
+/// Arguments of `beegate fault`.
+#[derive(Args, Debug)]
+pub struct FaultArguments {
+    #[command(subcommand)]
+    fault: Fault,
+
+    /// The `control` address in the JSON of `beegate dev` [default: 127.0.0.1:26509].
+    #[arg(long, value_name = "HOST:PORT", global = true)]
+    address: Option<String>,
+
+    /// Prints the processes as JSON.
+    #[arg(long, global = true)]
+    json: bool,
+}
+
+pub(crate) fn run(arguments: &FaultArguments, loader: &Loader) -> ExitCode {
+    execute(async {
+        let address = match &arguments.address {
+            Some(address) => address.clone(),
+            None => control_address(&loader.load().map_err(CallError::Configuration)?.config)
+                .to_string(),
+        };
+        let response = request(&address, arguments.fault).await.map_err(|error| {
+            CallError::Failed(format!(
+                "no cluster of `beegate dev` responds at {address}: {error}\n\
+                 start one with `beegate dev --brokers 3 --gateways 2`, or pass its --port-offset"
+            ))
+        })?;
+        let status = response.map_err(CallError::Failed)?;
+        print_result(arguments.json, &status, status.tables().trim_start());
+        Ok(ExitCode::SUCCESS)
+    })
+}
+
+async fn request(address: &str, fault: Fault) -> std::io::Result<Result<Status, String>> {
+    let mut connection = TcpStream::connect(address).await?;
+    connection.write_all((json_line(&fault) + "\n").as_bytes()).await?;
+    let (mut reader, mut line) = (BufReader::new(connection.take(RESPONSE_BYTES)), String::new());
+    tokio::time::timeout(TIMEOUT, reader.read_line(&mut line)).await??;
+    Ok(serde_json::from_str(&line)?)
+}

@@ -1,0 +1,149 @@
+//! `beegate dev --brokers N --gateways N` and `beegate fault`.
+
+use std::collections::BTreeSet;
+
+use harness::{eventually, ports};
+use serde_json::{Value, json};
+
+use crate::dev_process::{Dev, Folder, Running, assert_has, service};
+use crate::process::{beegate, run};
+
+fn try_fault(dev: &Dev, words: &str) -> (i32, String, String) {
+    let options = ["fault", "--json", "--address", dev.address("control")];
+    run(beegate().args(options).args(words.split(' ')))
+}
+
+#[track_caller]
+fn fault(dev: &Dev, words: &str) -> Value {
+    let (code, out, err) = try_fault(dev, words);
+    assert_eq!(code, 0, "{words}: {err}");
+    serde_json::from_str(&out).expect("JSON")
+}
+
+/// The partitions of each broker.
+fn leaders(status: &Value) -> Value {
+    let brokers = status["brokers"].as_array().expect("a list");
+    brokers.iter().map(|broker| broker["partitions"].clone()).collect()
+}
+
+fn pids(status: &Value) -> BTreeSet<u64> {
+    let lists = ["brokers", "gateways"].map(|role| status[role].as_array().expect("a list"));
+    lists.into_iter().flatten().filter_map(|member| member["pid"].as_u64()).collect()
+}
+
+/// The state in `/proc`, such as `T` for frozen; `None` if the process has ended.
+fn state(pid: u64) -> Option<char> {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    stat.rsplit_once(") ")?.1.chars().next().filter(|state| *state != 'Z')
+}
+
+/// The first of 40 consecutive ports. Another test could take a random one during a restart.
+fn port_range() -> u16 {
+    loop {
+        let ports = ports::free(40).expect("free ports");
+        if ports.windows(2).all(|pair| pair[0] + 1 == pair[1]) {
+            return ports[0];
+        }
+    }
+}
+
+#[tokio::test]
+async fn acknowledged_instances_survive_every_fault_and_a_smaller_cluster() {
+    let (models, data, first) = (Folder::new(), Folder::new(), port_range());
+    models.write("pay.bpmn", &service("pay"));
+    models.write("seed.json", r#"{"start": [{"process": "pay", "times": 6}]}"#);
+    let command = format!("--set=broker.command_port={first}");
+    let internal = format!("--set=broker.internal_port={}", first + 1);
+    let (seed, data) = (format!("--seed={}", models.path()), format!("--data={}", data.path()));
+    let mut dev = Dev::start(&["--brokers=3", &seed, &data, &command, &internal]);
+    assert_eq!(leaders(&fault(&dev, "status")), json!([[1], [2], [3]]));
+    dev.instance("pay", "{}");
+
+    // The only running broker takes the dead one's partition, but not the frozen one's.
+    fault(&dev, "freeze broker 2");
+    assert_eq!(leaders(&fault(&dev, "kill broker 0")), json!([[], [1, 2], [3]]));
+    for (words, error) in [
+        ("move 3 1", "broker 2 is not running"),
+        ("move 1 0", "broker 0 is not running"),
+        ("move 4 1", "there is no partition 4, only 1 to 3"),
+        ("kill gateway 1", "there is no gateway 1, only 0 to 0"),
+    ] {
+        let (code, _, err) = try_fault(&dev, words);
+        assert_eq!(code, 2, "{words}");
+        assert_has(&err, error);
+    }
+    fault(&dev, "start broker 2");
+    assert_eq!(leaders(&fault(&dev, "stop broker 1")), json!([[], [], [1, 2, 3]]));
+    fault(&dev, "start broker 0");
+    let status = fault(&dev, "move 2 0");
+    assert_eq!(leaders(&status), json!([[2], [], [1, 3]]));
+    dev.instance("pay", "{}");
+
+    drop(dev.process.child.stdin.take());
+    assert_eq!(dev.process.ended().await, Some(0));
+    assert!(pids(&status).into_iter().all(|pid| state(pid).is_none()));
+    let dev = Dev::start(&["--brokers=2", &data]);
+    assert_eq!(leaders(&fault(&dev, "status")), json!([[1, 3], [2]]));
+    let mut jobs = 0;
+    eventually("all jobs are activated", || {
+        jobs += dev.ok("jobs pay --hold 1h --json").matches("\"processInstanceKey\"").count();
+        jobs >= 8
+    })
+    .await;
+    assert_eq!(jobs, 8);
+}
+
+#[tokio::test]
+async fn nothing_outlives_a_killed_supervisor() {
+    let temporary = Folder::new();
+    let arguments = ["dev", "--ephemeral", "--brokers=2", "--gateways=2"];
+    let mut dev = Dev::of(beegate().args(arguments).env("TMPDIR", temporary.path()));
+    let status = fault(&dev, "freeze broker 1");
+    assert_eq!(status["gateways"][0]["grpc"], dev.address("grpc"));
+    let pids = pids(&status);
+    let files = || std::fs::read_dir(temporary.path()).expect("a folder").count();
+    assert_eq!((pids.len(), files()), (4, 1));
+    eventually("one is frozen", || pids.iter().any(|pid| state(*pid) == Some('T'))).await;
+    dev.process.child.kill().expect("killed");
+    eventually("all have ended", || pids.iter().all(|pid| state(*pid).is_none())).await;
+    assert_eq!(files(), 0);
+}
+
+#[tokio::test]
+async fn gateways_in_front_of_one_broker_have_its_searches_and_its_release() {
+    let models = Folder::new();
+    models.write("pay.bpmn", &service("pay"));
+    let dev = Dev::start(&["--gateways=2", "--camunda=8.8", "--watch", models.path()]);
+    let key = dev.instance("pay", "{}");
+    assert_has(&dev.ok("instances list"), &key);
+    assert_has(&dev.ok("status"), " 8.8.");
+    let url = format!("http://{}/", dev.address("control"));
+    let request =
+        harness::web::client().post(url).body("\n{\"Kill\":{\"role\":\"Broker\",\"id\":0}}\n");
+    assert!(request.send().await.is_err());
+    assert_eq!(pids(&fault(&dev, "status")).len(), 3, "a web page causes no fault");
+}
+
+#[tokio::test]
+async fn a_member_that_cannot_start_ends_the_cluster_with_its_cause() {
+    let taken = std::net::TcpListener::bind(ports::address()).expect("free");
+    let port = format!("rest.port={}", taken.local_addr().expect("bound").port());
+    let export = format!("broker.export_to=http://{}", ports::address());
+    for (setting, code, cause) in [
+        (port, 1, "gateway 0: cannot listen on"),
+        (export, 78, "broker 0: `broker.export_to` needs a single broker"),
+    ] {
+        let arguments = ["dev", "--ephemeral", "--brokers=2", "--set", &setting];
+        let mut dev = Running::start(beegate().args(arguments));
+        assert_eq!(dev.ended().await, Some(code));
+        assert_has(&dev.err.rest(), cause);
+    }
+}
+
+#[test]
+fn a_fault_without_a_cluster_says_how_to_start_one() {
+    let address = ports::address().to_string();
+    let (code, _, err) = run(beegate().args(["fault", "status", "--address", &address]));
+    assert_eq!(code, 2);
+    assert_has(&err, "beegate dev --brokers 3");
+}
