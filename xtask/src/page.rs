@@ -44,21 +44,17 @@ pub fn run_tour() -> Result<()> {
     }
     guarded.stop()?;
     open.stop()?;
-    let mut tour = script(&python, "trouble_tour.py");
-    run(tour.env("BEEGATE_BINARY", &binary).env("BEEGATE_ARTIFACTS", &artifacts))?;
-    shoot(&artifacts, 0)
+    for name in ["trouble_tour.py", "map_tour.py"] {
+        let mut tour = script(&python, name);
+        run(tour.env("BEEGATE_BINARY", &binary).env("BEEGATE_ARTIFACTS", &artifacts))?;
+    }
+    screenshots(&artifacts)
 }
 
 /// Saves the images of the manual in a folder.
 pub fn screenshots(folder: &Path) -> Result<()> {
-    shoot(folder, 120)
-}
-
-/// Takes the screenshots. `seconds` of traffic fill the charts of the admin page.
-fn shoot(folder: &Path, seconds: u32) -> Result<()> {
     browser()?;
     let mut script = script(Path::new("python3"), "screenshots.py");
-    script.arg(seconds.to_string());
     run(script
         .env("BEEGATE_BINARY", gateway::build()?.canonicalize()?)
         .env("BEEGATE_ARTIFACTS", folder))

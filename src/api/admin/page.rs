@@ -6,7 +6,8 @@ use crate::assets::{Page, files, respond};
 
 const PAGE: Page = Page(files!(
     "page": "page.html", "main.js", "gateway.js", "cluster.js", "fleet.js", "clients.js", "requests.js",
-    "settings.js", "verdict.js", "charts.js", "workers.js", "admin.css"
+    "settings.js", "verdict.js", "charts.js", "workers.js", "admin.css", "map.js", "map-lanes.js",
+    "map.css"
 ));
 
 /// Whether the request is for the page rather than for data.
@@ -23,6 +24,6 @@ pub(super) fn handle(request: &HttpRequest) -> Option<HttpResponse> {
 mod tests {
     #[test]
     fn the_page_is_complete_and_small() {
-        crate::assets::check(&super::PAGE, 100_000);
+        crate::assets::check(&super::PAGE, 120_000);
     }
 }

@@ -11,7 +11,7 @@ AXE = {
 # Numbers everything that Tab must reach, and returns how many there are.
 FOCUSABLE = """
 const all = [...document.querySelectorAll('a[href], button, input, select, [tabindex="0"]')]
-  .filter((element) => element.checkVisibility({ visibilityProperty: true }) && !element.disabled);
+  .filter((element) => element.checkVisibility({ visibilityProperty: true }) && !element.disabled && element.tabIndex >= 0);
 all.forEach((element, index) => { element.dataset.stop = index; });
 return all.length;
 """

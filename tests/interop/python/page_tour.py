@@ -276,7 +276,7 @@ def themes(page: Page) -> None:
         browser.prefer(color_scheme=scheme)
         grounds[scheme] = browser.run(ground)
         # Controls may still be in the transition from the previous theme.
-        browser.run("for (const one of document.getAnimations()) one.finish()")
+        browser.run("for (const one of document.getAnimations()) if (one instanceof CSSTransition) one.finish()")
         poor = browser.run(CONTRAST)
         check(not poor, f"every text has contrast enough in the {scheme} theme", poor[:5])
         page.shoot(scheme)

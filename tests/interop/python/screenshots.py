@@ -1,19 +1,14 @@
-"""Makes the images of the manual: runs BEEGATE_BINARY with our own models and saves them in BEEGATE_ARTIFACTS.
-
-The argument is the number of seconds of traffic for the charts of the admin page.
-"""
+"""Makes the images of the manual: runs BEEGATE_BINARY with our own models and saves them in BEEGATE_ARTIFACTS."""
 
 import base64
-import itertools
 import os
 import subprocess
-import sys
 import tempfile
-import time
 from pathlib import Path
 from typing import Any
 
 from browser import Browser
+from dev_cluster import busy_cluster
 from launcher import TIMEOUT, Gateway, gateway, request
 from pages import ARTIFACTS, Page, eventually
 
@@ -75,16 +70,11 @@ def task(page: Page, broker: Gateway) -> None:
     shoot(page, "task", f"{broker.rest}/#tasks/{key}", {"task-fields": "Amount to pay"}, "#task")
 
 
-def admin(page: Page, broker: Gateway, seconds: float) -> None:
-    """The admin page after orders have been processed for this long."""
-    page.browser.open("about:blank")
-    end = time.monotonic() + seconds
-    for number in itertools.takewhile(lambda _: time.monotonic() < end, itertools.count(2000)):
-        start(broker, "order", orderId=f"o-{number}", amount=20)
-        work(broker, "charge-card")
-        request(f"{broker.rest}/v2/messages/publication", {"name": "parcel-received", "correlationKey": f"o-{number}"})
-        time.sleep(0.1)
-    shoot(page, "admin", broker.admin, {"facts": "serving"}, "#overview")
+def admin(page: Page) -> None:
+    """The map, after a leader was killed."""
+    with busy_cluster("shop", "shop", "shop", "billing", "billing", "shipping") as cluster:
+        cluster.fault("kill broker 1")
+        shoot(page, "admin", cluster.admin, {"map-brokers": "missing"}, "#live-map")
 
 
 def main() -> None:
@@ -98,7 +88,7 @@ def main() -> None:
         orders(page, broker)
         browser.size(WIDTH, 1400)
         task(page, broker)
-        admin(page, broker, float(sys.argv[1]))
+        admin(page)
 
 
 if __name__ == "__main__":

@@ -46,8 +46,8 @@ def workers(page: Page, other: Gateway, stub: GatewayStub) -> None:
     shows(page, "worker-rows", HOSTILE)
     eventually("a worker at another gateway ends it", lambda: "No worker" not in page.text("problems"), TIMEOUT)
     check(page.browser.run("return window.pwned === undefined"), "a worker's name stays text")
-    link = page.browser.run("return document.querySelector('#other-gateways a').href")
-    check(link == f"{other.admin}/", "a link leads to the other gateway", link)
+    link = lambda: page.browser.run("return document.querySelector('#map-fleet a')?.href")
+    eventually("a link leads to the other gateway", lambda: link() == f"{other.admin}/", TIMEOUT)
 
 
 def rules(page: Page, other: Gateway) -> None:
@@ -108,11 +108,19 @@ def folded_for_dev(page: Page) -> None:
     command = [os.environ["BEEGATE_BINARY"], "dev", "--ephemeral"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env={}) as dev:
         assert dev.stdout
-        page.browser.open(json.loads(dev.stdout.readline())["admin"])
+        admin = json.loads(dev.stdout.readline())["admin"]
+        page.browser.open(admin)
         is_folded = lambda: page.browser.run("return document.getElementById('fleet').hidden")
         eventually("dev hides the fleet", is_folded, TIMEOUT)
         page.browser.run("document.getElementById('all-sections').click()")
         check(not is_folded(), "a button shows it")
+        page.browser.run("document.getElementById('all-sections').click()")
+        top = lambda: page.browser.run("return document.getElementById('actors').getBoundingClientRect().top")
+        for origin in ("this page", "another page"):
+            page.browser.open(f"{admin}/#actors")
+            page.live()
+            eventually(f"a link from {origin} opens a section", lambda: not is_folded() and 0 < top() < 200, TIMEOUT)
+            page.browser.open("about:blank")
 
 
 def main() -> None:

@@ -1,10 +1,10 @@
 // The gateways of this fleet.
 
-import { $, code, link, make, num, rows, state, text } from './dom.js';
+import { $, code, link, num, rows, state, text } from './dom.js';
 import { NONE, count, span } from './format.js';
 import { show } from './gateway.js';
 
-function status(member) {
+export function status(member) {
   if (member.suspect) return state('bad', 'unreachable');
   if (member.draining) return state('warn', 'draining');
   if (member.stale) return state('warn', 'load is stale');
@@ -23,7 +23,7 @@ function note({ cluster_id: id, members, internal_load_balancing: internal, igno
 }
 
 /** The admin URLs of the other gateways. One that stops responding keeps its link. */
-const urls = new Map();
+export const urls = new Map();
 
 function name({ member_id: id }) {
   return urls.has(id) ? link(urls.get(id), id, 'code') : code(id);
@@ -69,17 +69,4 @@ function fleet(view) {
 show(['/fleet'], 1, fleet);
 show(['/workers'], 1, ({ gateways }) => {
   for (const { member_id: id, admin_url: url } of gateways) if (/^https?:/.test(url)) urls.set(id, url);
-  const others = gateways
-    .filter((one) => urls.has(one.member_id))
-    .map((one) => one.member_id)
-    .sort();
-  const links = $('other-gateways');
-  links.hidden = others.length === 0;
-  const content = JSON.stringify(others.map((id) => [id, urls.get(id)]));
-  if (links.dataset.content === content) return;
-  links.dataset.content = content;
-  links.replaceChildren(
-    `This is ${gateways.find((one) => one.own).member_id}. Other gateways of the fleet:`,
-    ...others.flatMap((id) => [' ', make('a', { href: urls.get(id) }, id)]),
-  );
 });

@@ -1,0 +1,124 @@
+"""Tests the admin page's map: on a cluster of `beegate dev` with faults, and with the data of a large one.
+
+BEEGATE_BINARY is the binary to start. Screenshots go to BEEGATE_ARTIFACTS.
+"""
+
+import re
+
+from browser import Browser
+from dev_cluster import Cluster, busy_cluster
+from launcher import TIMEOUT
+from page_checks import CONTRAST, OVERFLOW, STRUCTURE
+from pages import ARTIFACTS, HOSTILE, Page, check, eventually
+
+RIGHT = "\ue014"
+LANES = """return [...document.querySelectorAll('#map-brokers li')].map((lane) =>
+    [lane.dataset.key, lane.dataset.tone,
+     lane.querySelector('.wire').innerText, lane.querySelector('.node').innerText])"""
+# Multiplies the real responses to 30 brokers and 150 partitions. Broker 17 is slow, and 23 is silent.
+ENLARGE = """
+const send = fetch;
+const times = (length, make) => Array.from({ length }, (_, index) => make(index));
+const changes = {
+  '/cluster': (view) => ({ ...view, cluster_size: 30,
+    brokers: times(30, (id) => ({ ...view.brokers[0], id, internal_address: `broker-${id}:26502` })),
+    members: times(30, (id) => ({ ...view.members[0], id: `${id}`, state: 'Alive', address: `broker-${id}:26502` })) }),
+  '/partitions': ([first]) => times(150, (index) => ({ ...first, id: index + 1, leader: index % 30,
+    requests: Math.round(performance.now() / 20), latency_ms: index % 30 === 17 ? 120 : 4,
+    health: index % 30 === 23 ? 'silent' : 'healthy' })),
+};
+window.fetch = async (path, options) => {
+  const [response, change] = [await send(path, options), changes[path.split('?')[0]]];
+  return change ? Response.json(change(await response.json())) : response;
+};
+"""
+CLIPPED = """return [...document.querySelectorAll('#map-brokers :is(b, small, button, .wire)')]
+    .filter((one) => one.scrollWidth > one.clientWidth + 1).map((one) => one.innerText)"""
+
+
+def shows(page: Page, id: str, pattern: str) -> None:
+    eventually(f"#{id} shows '{pattern}'", lambda: re.search(pattern, page.text(id)), TIMEOUT)
+
+
+def lane(page: Page, broker: int, pattern: str) -> None:
+    lines = lambda: [" ".join(" ".join(one).split()) for one in page.browser.run(LANES)]
+    matches = lambda: any(re.match(f"{broker} {pattern}", line) for line in lines())
+    eventually(f"broker {broker} is '{pattern}'", matches, TIMEOUT)
+
+
+def legible(page: Page, name: str) -> None:
+    for scheme in ("dark", "light"):
+        page.browser.prefer(color_scheme=scheme, reduced_motion="reduce")
+        check(not (poor := page.browser.run(CONTRAST)), f"the {name} map has contrast in the {scheme} theme", poor[:5])
+        page.browser.screenshot(ARTIFACTS / f"map-{name}-{scheme}.png", whole=False)
+    check(not (wrong := page.browser.run(CLIPPED) + page.browser.run(OVERFLOW)), "nothing is cut off", wrong)
+
+
+def healthy(page: Page) -> None:
+    for broker in range(3):
+        lane(page, broker, rf"(busy|warn) [\d.]+/s · .* leads partition {broker + 1}$")
+    shows(page, "map-fleet", r"gateway-1\s+serving")
+    shows(page, "map-clients", r"shop\s+REST · 2 sessions")
+    shows(page, "map-clients", "<img")
+    bottom = page.browser.run("return document.getElementById('live-map').getBoundingClientRect().bottom")
+    check(bottom < 900, "the map is on the first screen", bottom)
+    check(page.browser.run("return document.getElementById('security').hidden"), "without a warning above it")
+    check(not (wrong := page.browser.run(STRUCTURE)), "the structure is in order", wrong)
+
+
+def actors(page: Page) -> None:
+    facts = r"\s+State\s+running\s+Mailbox\s+\d+ waiting\s+Handled\s+[\d,]+\s+Restarts\s+0"
+    page.focus("#map-clients button")
+    for keys, name in (
+        ((), r"Session #\d+"), (("TAB",), "Topology"), (("TAB",), "Dispatcher"),
+        (("TAB", "TAB", "TAB", RIGHT), "Leader connection of partition 2"),
+    ):
+        page.browser.press(*keys, "ENTER")
+        shows(page, "map-actor", name + facts)
+    legible(page, "healthy")
+
+
+def faults(page: Page, cluster: Cluster) -> None:
+    cluster.fault("kill broker 1")
+    lane(page, 1, "bad (unreachable|missing) Broker 1 leads nothing")
+    shows(page, "map-brokers", "partitions (1, 2|2, 3)")
+    focused = page.browser.run("return document.activeElement.dataset.key")
+    check(focused == "leader-connection 2", "the focus follows the partition", focused)
+    cluster.fault("freeze broker 2")
+    lane(page, 2, "bad")
+    cluster.fault("kill gateway 1")
+    eventually("a dead gateway does not serve", lambda: "serving" not in page.text("map-fleet"), TIMEOUT)
+    legible(page, "faults")
+    for member in ("broker 2", "gateway 1"):
+        cluster.fault(f"start {member}")
+    lane(page, 2, "(busy|warn)")
+    shows(page, "map-fleet", r"gateway-1\s+serving")
+
+
+def large(page: Page) -> None:
+    page.browser.run(ENLARGE)
+    lane(page, 17, "warn .* 120 ms · slow")
+    lanes = page.browser.run(LANES)
+    first = [one[:2] for one in lanes[:3]]
+    check(len(lanes) == 30 and first == [["17", "warn"], ["23", "bad"], ["0", "busy"]], "trouble comes first", first)
+    height = page.browser.run("return document.getElementById('map-grid').offsetHeight")
+    check(height < 950, "each of 30 brokers takes one line", height)
+    page.browser.size(1280, 1300)
+    legible(page, "large")
+
+
+def main() -> None:
+    ARTIFACTS.mkdir(parents=True, exist_ok=True)
+    with busy_cluster("shop", "shop", HOSTILE) as cluster, Browser(ARTIFACTS / "chromedriver-map.log") as browser:
+        page = Page(browser, "map")
+        browser.size(1280, 900)
+        browser.open(cluster.admin)
+        healthy(page)
+        actors(page)
+        faults(page, cluster)
+        large(page)
+        page.quiet("at the end")
+
+
+if __name__ == "__main__":
+    main()
