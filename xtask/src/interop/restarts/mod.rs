@@ -23,7 +23,6 @@ use crate::gateway::{self, Backend, Gateway};
 use crate::{cache, root};
 use calls::Calls;
 
-/// Not the ports of `cluster up`: a developer's cluster may be running.
 const PORTS: u16 = 28600;
 const GATEWAYS: usize = 2;
 /// Java over gRPC and over REST, and TypeScript.
