@@ -123,6 +123,7 @@ def calls(chance: random.Random) -> Iterator[tuple[str, bool]]:
                 wrong = chance.randrange(len(signature)) if round % 5 == 4 else None
                 kinds = ["?" if at == wrong else kind for at, kind in enumerate(signature)]
                 yield f"{name}({', '.join(value(kind, chance) for kind in kinds)})", round == 0
+            yield from ((f"{name}({only})", False) for only in VALUES.get(signature, []))
 
 
 def is_signature(words: list[str]) -> bool:
@@ -137,6 +138,19 @@ def operations(chance: random.Random) -> Iterator[str]:
         yield from (f"{operand}.{name}" for name in chance.sample(PROPERTIES, 6))
         yield from (f"{operand} instance of {name}" for name in chance.sample(TYPES.split(", "), 3))
         yield from (f"-{operand}", f"string({operand})")
+
+
+def java_texts() -> Iterator[str]:
+    """Line ends in patterns, with and without backtracking, and the names of time zones."""
+    patterns = r".+ (?s).+ (?s:a.). [.$] $ ^ (?m)$ (?m)^ (?m)^.*$ (?i)B.?$ \\Z \\z \\R \\v".split()
+    texts = ["", r"a\nb\n", r"a\r\nb\r\n", r"a\rb\r", r"a.b\n\n", "a\u0085b\u2028"]
+    for pattern, text, prefix in itertools.product(patterns, texts, ["", "(?!x)"]):
+        yield f'replace("{text}", "{prefix}{pattern}", "<$0>")'
+    for zone in "GMT+2 UTC-05:30 UT+0130 GMT+0 GMT-00:30 UT UTC GMT +2 -0530 Etc/GMT+2 GMT+19 gmt+2 CET+1".split():
+        moved = f'date and time(@"2026-01-31T10:00:00Z", "{zone}")'
+        yield from (moved, f"string({moved})", f"{moved}.timezone")
+    for zone in ["+02:00[GMT+02:00]", "Z[UTC]", "@UTC+02:00", "@GMT+2"]:
+        yield f'date and time("2026-01-31T10:00:00{zone}") + @"P1D"'
 
 
 def nested(depth: int, chance: random.Random) -> str:
@@ -155,8 +169,11 @@ def mistyped(text: str, chance: random.Random) -> str:
 
 def cases() -> Iterator[Case]:
     chance = random.Random(2)
-    found = dict(calls(chance)) | {text: True for text in split(SYNTAX)}
+    called = list(calls(chance))
+    found = dict(called) | {text: True for text, always in called if always}
+    found |= {text: True for text in split(SYNTAX)}
     others = list(operations(chance)) + [nested(2, chance) for _ in range(1500)]
     others += [mistyped(nested(2, chance), chance) for _ in range(700)]
+    others += java_texts()
     for text, always in (dict.fromkeys(others, False) | found).items():
         yield Case("expression", text, text, [VARIABLES], always)

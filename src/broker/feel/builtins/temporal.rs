@@ -10,7 +10,7 @@ use crate::eval::evaluator::Evaluator;
 use crate::model::number::Number;
 use crate::model::temporal::{parse_date, parse_date_time, parse_duration, parse_time};
 use crate::model::value::Value;
-use crate::model::zone::Zone;
+use crate::model::zone::{Zone, with_full_offset};
 
 pub(super) const TABLE: &[Builtin] = &[
     builtin("now", &[&[]], |this, _| Ok(now(this).map(|at| Value::DateTime(at, Some(Zone::UTC))))),
@@ -186,8 +186,8 @@ fn date_and_time(this: &mut Evaluator<'_>, args: &[Value]) -> Outcome {
         }),
         [Value::DateTime(at, zone), Value::String(name)] => {
             let there = match zone {
-                Some(zone) => zone.moved(*at, name),
-                None => Zone::named(name, *at),
+                Some(zone) => zone.moved(*at, &with_full_offset(name)),
+                None => Zone::named(&with_full_offset(name), *at),
             };
             let unknown = || FeelError::Failed(format!("Unknown time-zone ID: {name}"));
             let (at, zone) = there.ok_or_else(unknown)?;

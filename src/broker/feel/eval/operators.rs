@@ -259,7 +259,7 @@ fn time_property(time: civil::Time, zone: Option<&Zone>, name: &str) -> Option<V
             let offset = seconds.map(SignedDuration::from_secs);
             return Some(offset.map_or(Value::Null, Value::Duration));
         }
-        "timezone" => return Some(Value::from(zone.and_then(Zone::name))),
+        "timezone" => return Some(Value::from(zone.and_then(Zone::name).as_deref())),
         _ => return None,
     };
     Some(Value::from(number))

@@ -61,9 +61,13 @@ fn parse_clock(text: &str) -> Option<(civil::Time, &str)> {
 
 /// `10:30:00`, `10:30:00+02:00` or `10:30:00@Europe/Berlin`.
 pub(crate) fn parse_time(text: &str) -> Option<(civil::Time, Option<Zone>)> {
-    let (time, rest) = parse_clock(text.strip_prefix('T').unwrap_or(text))?;
+    let text = text.strip_prefix('T').unwrap_or(text);
+    let end_of_day = text.strip_prefix("24:00:00").map(|rest| (civil::Time::midnight(), rest));
+    let (time, rest) = parse_clock(text).or(end_of_day)?;
     let zone = match (rest, rest.strip_prefix('@')) {
         ("", _) => None,
+        // With a zone, Camunda needs the seconds.
+        _ if text.len() - rest.len() < "10:30:00".len() => return None,
         (_, Some(name)) => Some(Zone::of_day(name)?),
         (offset, None) => Some(Zone::fixed(parse_offset(offset)?)),
     };
@@ -180,9 +184,9 @@ pub(crate) fn parse_parts(text: &str) -> Option<DurationParts> {
     Some(DurationParts { months, exact, has_months, has_exact })
 }
 
-/// Parses a duration of one of FEEL's two types. A mix of both is invalid.
+/// Parses a duration of one of FEEL's two types. Only timers may have a mix of both, or weeks.
 pub(crate) fn parse_duration(text: &str) -> Option<Value> {
-    let parts = parse_parts(text)?;
+    let parts = parse_parts(text).filter(|_| !text.contains('W'))?;
     match (parts.has_months, parts.has_exact) {
         (true, false) => Some(Value::Months(parts.months)),
         (false, true) => Some(Value::Duration(parts.exact)),

@@ -2,17 +2,23 @@
 //!
 //! The rules are compiled in, so a name means the same on every machine.
 
+use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use jiff::SignedDuration;
 use jiff::civil;
 use jiff::tz::{Offset, TimeZone};
 
+/// What can precede the offset in the name of a fixed zone, as in `GMT+02:00`.
+const PREFIXES: [&str; 3] = ["GMT", "UTC", "UT"];
+
 /// An offset from UTC, and the region that it was derived from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Zone {
     offset: Offset,
     region: Option<TimeZone>,
+    /// An index of [`PREFIXES`], which keeps values small.
+    prefix: Option<u8>,
 }
 
 /// Looks up a region such as `Europe/Berlin`.
@@ -23,31 +29,43 @@ fn region(name: &str) -> Option<TimeZone> {
 
 impl Zone {
     /// UTC itself.
-    pub const UTC: Zone = Zone { offset: Offset::UTC, region: None };
+    pub const UTC: Zone = Zone { offset: Offset::UTC, region: None, prefix: None };
 
     /// A fixed offset.
     #[must_use]
     pub fn fixed(offset: Offset) -> Zone {
-        Zone { offset, region: None }
+        Zone { offset, region: None, prefix: None }
+    }
+
+    /// `+02:00`, `GMT+02:00` or `GMT`.
+    fn of_offset(name: &str) -> Option<Zone> {
+        let mut prefixes = (0..).zip(PREFIXES);
+        let prefixed = prefixes.find_map(|(at, text)| Some((Some(at), name.strip_prefix(text)?)));
+        let (prefix, offset) = prefixed.unwrap_or((None, name));
+        let offset = if PREFIXES.contains(&name) { Offset::UTC } else { parse_offset(offset)? };
+        Some(Zone { offset, region: None, prefix })
     }
 
     /// Resolves `name` for a local date and time. A time in a daylight saving gap moves forward.
     pub(crate) fn named(name: &str, at: civil::DateTime) -> Option<(civil::DateTime, Zone)> {
-        if let Some(offset) = parse_offset(name) {
-            return Some((at, Zone::fixed(offset)));
+        if let Some(zone) = Zone::of_offset(name) {
+            return Some((at, zone));
         }
         Zone::in_region(region(name)?, at)
     }
 
     fn in_region(region: TimeZone, at: civil::DateTime) -> Option<(civil::DateTime, Zone)> {
         let zoned = region.to_ambiguous_zoned(at).compatible().ok()?;
-        Some((zoned.datetime(), Zone { offset: zoned.offset(), region: Some(region) }))
+        Some((
+            zoned.datetime(),
+            Zone { offset: zoned.offset(), region: Some(region), prefix: None },
+        ))
     }
 
     /// Resolves `name` for a time of day, using the region's standard offset.
     pub(crate) fn of_day(name: &str) -> Option<Zone> {
-        if let Some(offset) = parse_offset(name) {
-            return Some(Zone::fixed(offset));
+        if let Some(zone) = Zone::of_offset(name) {
+            return Some(zone);
         }
         let region = region(name)?;
         let offset = |month| {
@@ -58,7 +76,7 @@ impl Zone {
         };
         let (winter, summer) = (offset(1)?, offset(7)?);
         let offset = if winter.0 { summer.1 } else { winter.1 };
-        Some(Zone { offset, region: Some(region) })
+        Some(Zone { offset, region: Some(region), prefix: None })
     }
 
     /// The offset from UTC.
@@ -67,20 +85,27 @@ impl Zone {
         self.offset
     }
 
-    /// The name of the region.
+    /// Its name, unless it is a bare offset.
     #[must_use]
-    pub fn name(&self) -> Option<&str> {
-        self.region.as_ref()?.iana_name()
+    pub fn name(&self) -> Option<Cow<'_, str>> {
+        Some(match self.prefix.map(|index| PREFIXES[usize::from(index)]) {
+            Some(prefix) if self.offset == Offset::UTC => prefix.into(),
+            Some(prefix) => with_full_offset(&format!("{prefix}{}", self.offset)).into(),
+            None => self.region.as_ref()?.iana_name()?.into(),
+        })
     }
 
     /// The same instant in the zone called `name`.
     pub(crate) fn moved(&self, at: civil::DateTime, name: &str) -> Option<(civil::DateTime, Zone)> {
         let instant = self.offset.to_timestamp(at).ok()?;
-        if let Some(offset) = parse_offset(name) {
-            return Some((offset.to_datetime(instant), Zone::fixed(offset)));
+        if let Some(zone) = Zone::of_offset(name) {
+            return Some((zone.offset.to_datetime(instant), zone));
         }
         let zoned = instant.to_zoned(region(name)?);
-        Some((zoned.datetime(), Zone { offset: zoned.offset(), region: Some(region(name)?) }))
+        Some((
+            zoned.datetime(),
+            Zone { offset: zoned.offset(), region: Some(region(name)?), prefix: None },
+        ))
     }
 
     /// The local date and time `duration` after `at`.
@@ -91,7 +116,7 @@ impl Zone {
     ) -> Option<(civil::DateTime, Zone)> {
         let instant = self.offset.to_timestamp(at).ok()?.checked_add(duration).ok()?;
         let offset = self.region.as_ref().map_or(self.offset, |region| region.to_offset(instant));
-        Some((offset.to_datetime(instant), Zone { offset, region: self.region.clone() }))
+        Some((offset.to_datetime(instant), Zone { offset, ..self.clone() }))
     }
 
     /// Resolves this zone for another local date and time.
@@ -121,6 +146,19 @@ impl Zone {
     pub(crate) fn since_midnight(&self, time: civil::Time) -> SignedDuration {
         time.duration_since(civil::Time::midnight())
             - SignedDuration::from_secs(i64::from(self.offset.seconds()))
+    }
+}
+
+/// Completes the short offsets that Java accepts in the id of a zone, as in `GMT+2` and `+0200`.
+pub(crate) fn with_full_offset(name: &str) -> String {
+    let start = name.trim_end_matches(|c: char| c.is_ascii_digit());
+    let is_offset =
+        start.strip_suffix(['+', '-']).is_some_and(|it| it.is_empty() || PREFIXES.contains(&it));
+    let digits = &name[start.len()..];
+    match digits.len() {
+        1 | 2 if is_offset => format!("{start}{digits:0>2}:00"),
+        4 if is_offset => format!("{start}{}:{}", &digits[..2], &digits[2..]),
+        _ => name.to_owned(),
     }
 }
 

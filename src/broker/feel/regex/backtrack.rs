@@ -9,7 +9,8 @@ use std::cell::OnceCell;
 use fancy_regex::{Regex, RegexBuilder};
 
 use super::captures::Captures;
-use super::syntax::{MAX_COMPILED, compile_steps, may_ignore_case};
+use super::lines;
+use super::syntax::{MAX_COMPILED, compile_steps, may_ignore_case, token_len};
 use crate::error::FeelError;
 use crate::model::budget::Budget;
 
@@ -41,7 +42,10 @@ impl Backtracker {
         flags: &str,
         budget: &mut Budget,
     ) -> Result<Option<Backtracker>, FeelError> {
-        let Some(pattern) = metered(pattern, flags.contains('x')) else { return Ok(None) };
+        let pattern = lines::translate(pattern, flags, &lines::LOOK_AROUND);
+        let Some(pattern) = pattern.and_then(|it| metered(&it, flags.contains('x'))) else {
+            return Ok(None);
+        };
         let has_reference = |rest: &str| rest.starts_with(|c| matches!(c, '1'..='9' | 'k'));
         let folds_references =
             pattern.split('\\').skip(1).any(has_reference) && may_ignore_case(&pattern, flags);
@@ -174,44 +178,4 @@ fn open_group(token: &str, mode: &mut Mode) -> Option<String> {
         _ => {}
     }
     Some(token.to_owned())
-}
-
-/// Returns the length of the first token of `pattern`, in bytes.
-fn token_len(pattern: &str, extended: bool) -> Option<usize> {
-    let through = |ends: &[char]| pattern.find(ends).map(|at| at + 1);
-    let digits = |rest: &[u8]| rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
-    match pattern.as_bytes() {
-        [b'\\', b'p' | b'P' | b'x' | b'u', b'{', ..] | [b'{', ..] => through(&['}']),
-        [b'\\', b'k', ..] => through(&['>']),
-        [b'\\', b'p' | b'P', ..] => Some(3),
-        [b'\\', b'x', ..] => Some(4),
-        [b'\\', b'u', ..] => Some(6),
-        [b'\\', rest @ ..] if digits(rest) > 0 => Some(1 + digits(rest)),
-        [b'\\', ..] => Some(1 + pattern[1..].chars().next()?.len_utf8()),
-        [b'(', b'?', ..] => through(&['=', '!', '>', ':', ')']),
-        [b'[', ..] => class_len(pattern),
-        [b'#', ..] if extended => through(&['\n']).or(Some(pattern.len())),
-        _ => pattern.chars().next().map(char::len_utf8),
-    }
-}
-
-/// Returns the length of the character class at the start of `pattern`, in bytes.
-fn class_len(pattern: &str) -> Option<usize> {
-    let mut depth = 0;
-    let mut chars = pattern.char_indices().peekable();
-    while let Some((at, c)) = chars.next() {
-        match c {
-            '\\' => drop(chars.next()),
-            '[' => {
-                depth += 1;
-                chars.next_if(|(_, c)| *c == '^');
-                // A leading `]` is a literal.
-                chars.next_if(|(_, c)| *c == ']');
-            }
-            ']' if depth == 1 => return Some(at + 1),
-            ']' => depth -= 1,
-            _ => {}
-        }
-    }
-    None
 }

@@ -5,6 +5,7 @@
 
 mod backtrack;
 mod captures;
+mod lines;
 mod search;
 mod syntax;
 

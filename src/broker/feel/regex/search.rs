@@ -2,11 +2,11 @@
 //! searches, it charges every visited state to the budget.
 
 use regex_automata::nfa::thompson::{Config, NFA, State, WhichCaptures};
-use regex_automata::util::look::LookMatcher;
 use regex_automata::util::primitives::StateID;
 use regex_automata::util::syntax;
 
 use super::captures::Captures;
+use super::lines;
 use super::syntax::MAX_COMPILED;
 use crate::error::FeelError;
 use crate::model::budget::Budget;
@@ -21,7 +21,6 @@ const POSITIONS_PER_VISIT: usize = 32;
 /// A pattern compiled to an NFA.
 pub(super) struct Automaton {
     nfa: NFA,
-    look: LookMatcher,
     /// Number of group boundaries recorded: 2 if only the entire match is needed.
     slots: usize,
 }
@@ -66,13 +65,14 @@ impl Automaton {
             .ignore_whitespace(flags.contains('x'));
         let captures = if groups { WhichCaptures::All } else { WhichCaptures::Implicit };
         let config = Config::new().nfa_size_limit(Some(MAX_COMPILED)).which_captures(captures);
-        let compiled = NFA::compiler().configure(config).syntax(syntax).build(pattern);
+        let pattern = lines::translate(pattern, flags, &lines::MARKERS)?;
+        let compiled = NFA::compiler().configure(config).syntax(syntax).build(&pattern);
         let nfa = compiled.ok()?;
         let slots = nfa.group_info().slot_len().max(2);
         if nfa.states().len().saturating_mul(slots) > MAX_POSITIONS {
             return None;
         }
-        Some(Automaton { nfa, look: LookMatcher::new(), slots })
+        Some(Automaton { nfa, slots })
     }
 
     /// The number of states.
@@ -184,7 +184,7 @@ impl Search<'_> {
                 threads.order.push(state);
                 match pattern.nfa.state(state) {
                     State::Look { look, next } => {
-                        if !pattern.look.matches(*look, text.as_bytes(), at) {
+                        if !lines::matches(*look, text, at) {
                             break;
                         }
                         state = *next;

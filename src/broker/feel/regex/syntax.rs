@@ -6,6 +6,9 @@ const MAX_PATTERN: usize = 1_000;
 /// Maximum size of a compiled pattern, in bytes.
 pub(super) const MAX_COMPILED: usize = 256 * 1024;
 
+/// Java's line terminators, as the content of a class.
+pub(super) const TERMINATORS: &str = r"\n\r\x85\u2028\u2029";
+
 /// Java's POSIX classes `\p{…}`, which match only ASCII.
 const CLASSES: [(&str, &str); 13] = [
     ("Lower", "[a-z]"),
@@ -53,7 +56,9 @@ fn translate_escape<'a>(escape: &'a str, out: &mut String) -> Option<&'a str> {
         's' => "[ \\t\\n\\x0B\\f\\r]",
         'S' => "[^ \\t\\n\\x0B\\f\\r]",
         'h' => "[ \\t\\xA0\\u{1680}\\u{180e}\\u{2000}-\\u{200a}\\u{202f}\\u{205f}\\u{3000}]",
-        'Z' => "\\n?\\z",
+        'v' => r"[\n-\r\x85\u2028\u2029]",
+        'R' => r"(?:\r\n|[\n-\r\x85\u2028\u2029])",
+        'Z' => "(?-m:$)",
         '<' => "<",
         '>' => ">",
         'Q' => {
@@ -116,7 +121,7 @@ pub(super) fn compile_steps(pattern: &str, flags: &str) -> usize {
 
 /// Whether a class may list much of Unicode: with a negated class inside it, or a long range.
 fn has_wide_class(pattern: &str) -> bool {
-    let mut depth = 0_usize;
+    let (pattern, mut depth) = (pattern.replace(TERMINATORS, "n"), 0_usize);
     let mut chars = pattern.chars().filter(|c| !c.is_ascii_whitespace()).peekable();
     while let Some(c) = chars.next() {
         match c {
@@ -144,4 +149,44 @@ fn has_wide_class(pattern: &str) -> bool {
         }
     }
     false
+}
+
+/// Returns the length of the first token of `pattern`, in bytes.
+pub(super) fn token_len(pattern: &str, extended: bool) -> Option<usize> {
+    let through = |ends: &[char]| pattern.find(ends).map(|at| at + 1);
+    let digits = |rest: &[u8]| rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
+    match pattern.as_bytes() {
+        [b'\\', b'p' | b'P' | b'x' | b'u', b'{', ..] | [b'{', ..] => through(&['}']),
+        [b'\\', b'k', ..] => through(&['>']),
+        [b'\\', b'p' | b'P', ..] => Some(3),
+        [b'\\', b'x', ..] => Some(4),
+        [b'\\', b'u', ..] => Some(6),
+        [b'\\', rest @ ..] if digits(rest) > 0 => Some(1 + digits(rest)),
+        [b'\\', ..] => Some(1 + pattern[1..].chars().next()?.len_utf8()),
+        [b'(', b'?', ..] => through(&['=', '!', '>', ':', ')']),
+        [b'[', ..] => class_len(pattern),
+        [b'#', ..] if extended => through(&['\n']).or(Some(pattern.len())),
+        _ => pattern.chars().next().map(char::len_utf8),
+    }
+}
+
+/// Returns the length of the character class at the start of `pattern`, in bytes.
+fn class_len(pattern: &str) -> Option<usize> {
+    let mut depth = 0;
+    let mut chars = pattern.char_indices().peekable();
+    while let Some((at, c)) = chars.next() {
+        match c {
+            '\\' => drop(chars.next()),
+            '[' => {
+                depth += 1;
+                chars.next_if(|(_, c)| *c == '^');
+                // A leading `]` is a literal.
+                chars.next_if(|(_, c)| *c == ']');
+            }
+            ']' if depth == 1 => return Some(at + 1),
+            ']' => depth -= 1,
+            _ => {}
+        }
+    }
+    None
 }

@@ -137,7 +137,7 @@ impl Cycle {
     #[must_use]
     pub fn after(&self, last: Millis) -> Option<Millis> {
         let zone = self.zone.clone().unwrap_or(Zone::UTC);
-        let region = zone.name().and_then(|name| TimeZone::get(name).ok());
+        let region = zone.name().and_then(|name| TimeZone::get(&name).ok());
         let zone = region.unwrap_or_else(|| TimeZone::fixed(zone.offset()));
         let last = Timestamp::from_millisecond(last.0).ok()?.to_zoned(zone);
         let calendar = Span::new().try_months(self.interval.months).ok()?;
