@@ -77,6 +77,8 @@ async fn events_are_printed_as_text_and_as_records() {
     let records = Events::of(&gateway, &["--json", "--about", "variable"]);
     let record: Value = serde_json::from_str(&records.first(&gateway)).expect("JSON");
     assert_eq!((&record["intent"], &record["valueType"]), (&"CREATED".into(), &"VARIABLE".into()));
+    let next: Value = serde_json::from_str(&records.first(&gateway)).expect("JSON");
+    assert!(record["position"].as_u64() < next["position"].as_u64(), "{record} {next}");
 
     let (code, _, error) =
         run(beegate().args(["events", "--address", address(&gateway.monitoring)]));

@@ -49,11 +49,10 @@ struct Partition {
 }
 
 impl Progress {
-    /// Starts without progress. A million records per second can be exported before a restart would
-    /// repeat a number.
+    /// Starts without progress.
     #[must_use]
     pub fn new(now: Millis) -> Self {
-        Self { first: since_2024(now) << 10, partitions: BTreeMap::new() }
+        Self { first: first_position(now), partitions: BTreeMap::new() }
     }
 
     /// Skips the records that were already exported, and numbers the rest.
@@ -138,6 +137,11 @@ impl Partition {
         *count += 1;
         Exported { count: *count, record }
     }
+}
+
+/// A million records per second can be numbered from here before a restart would repeat a number.
+pub fn first_position(now: Millis) -> u64 {
+    since_2024(now) << 10
 }
 
 /// The progress file of the exporter with this number.

@@ -103,9 +103,14 @@ pub fn refuses_output(tx: &Transaction<'_>, bytes: usize) -> Option<String> {
 }
 
 fn over_budget(config: &EngineConfig, state: &State) -> String {
+    let (bytes, largest) = state.memory().into_iter().max().unwrap_or_default();
+    let remedy = match bytes == state.messages.variable_bytes() {
+        true => "let them expire, shorten their time to live",
+        false => "finish or cancel process instances",
+    };
     format!(
-        "variables take {} bytes in this partition, whose share of `broker.variables_size` is {}; \
-         finish or cancel process instances, or raise the limit",
+        "{largest} take {bytes} of the {} bytes in this partition, whose share of \
+         `broker.variables_size` is {}; {remedy}, or raise the limit",
         state.variable_bytes(),
         config.max_variable_bytes
     )

@@ -96,13 +96,21 @@ impl State {
     /// The memory of variables, and of everything else whose size clients and models decide.
     #[must_use]
     pub fn variable_bytes(&self) -> usize {
-        self.variables.bytes()
-            + self.messages.variable_bytes()
-            + self.loops.bytes()
-            + self.user_tasks.bytes()
-            + self.jobs.bytes()
-            + self.agents.bytes()
-            + self.incidents.bytes()
+        self.memory().iter().map(|(bytes, _)| bytes).sum()
+    }
+
+    /// The parts of [`Self::variable_bytes`], with their names.
+    #[must_use]
+    pub fn memory(&self) -> [(usize, &'static str); 7] {
+        [
+            (self.variables.bytes(), "variables"),
+            (self.messages.variable_bytes(), "buffered messages"),
+            (self.loops.bytes(), "multi-instance collections"),
+            (self.user_tasks.bytes(), "user tasks"),
+            (self.jobs.bytes(), "jobs"),
+            (self.agents.bytes(), "agent instances"),
+            (self.incidents.bytes(), "incidents"),
+        ]
     }
 
     /// The deleted definitions that still have running instances on this partition.

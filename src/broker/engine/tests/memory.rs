@@ -207,6 +207,15 @@ fn over_the_budget_new_work_is_refused_until_other_work_ends() {
 }
 
 #[test]
+fn a_refusal_names_what_fills_the_budget() {
+    let mut cluster = Cluster::configured(1, |config| config.max_variable_bytes = LARGE);
+    cluster.publish(1, "m", "k", 1_000, large("z"));
+    let engine = &cluster.engines[0];
+    let reason = crate::execution::overload::full(&engine.config, &engine.state).expect("full");
+    assert!(reason.starts_with("buffered messages take") && reason.contains("expire"), "{reason}");
+}
+
+#[test]
 fn a_process_that_fills_twice_the_budget_by_itself_gets_an_incident() {
     let mut cluster = Cluster::configured(1, |config| config.max_variable_bytes = 5 * LARGE);
     let own = io(&[("=large + string(item)", "own")], &[]);
