@@ -95,6 +95,7 @@ fn engines(config: &config::Broker) -> Engines<Engine> {
     let options = beegate_engine::ProcessOptions {
         ordered_inputs: config.input_mappings == config::MappingMode::Ordered,
         ordered_outputs: config.output_mappings == config::MappingMode::Ordered,
+        conditions_in_file_order: config.conditions_in_file_order,
         unique_business_ids: config.unique_business_ids,
     };
     let max_variable_bytes = config.variables_size / usize::from(partitions.max(1));

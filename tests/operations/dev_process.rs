@@ -206,10 +206,11 @@ pub fn failing(id: &str) -> String {
     model(id, "serviceTask", r#"<zeebe:taskDefinition type="=missing"/>"#)
 }
 
-/// The process `loan` and its decision `risk`.
+/// The process `loan` without its overlapping conditions, and its decision `risk`.
 pub fn loan() -> [(&'static str, String); 2] {
+    let process = include_str!("../interop/resources/page/loan.bpmn");
     [
-        ("loan.bpmn", include_str!("../interop/resources/page/loan.bpmn").to_owned()),
+        ("loan.bpmn", process.replace("&lt; 5000", r#"&lt; 5000 and risk != "low""#)),
         ("risk.dmn", include_str!("../interop/resources/page/risk.dmn").to_owned()),
     ]
 }

@@ -1,12 +1,11 @@
 //! Tests of the explanations in `beegate instances describe`.
 
-use crate::dev_process::{Dev, Folder, assert_has, model};
+use crate::dev_process::{Dev, Folder, assert_has, loan, model};
 
 #[test]
 fn a_description_explains_the_instance() {
     let (dev, folder) = (Dev::start(&[]), Folder::new());
-    folder.write("loan.bpmn", include_str!("../interop/resources/page/loan.bpmn"));
-    folder.write("risk.dmn", include_str!("../interop/resources/page/risk.dmn"));
+    loan().iter().for_each(|(name, content)| drop(folder.write(name, content)));
     dev.ok(&format!("deploy {}", folder.path()));
     let key = dev.ok(r#"start loan --variables {"loanId":"l-1","amount":200}"#);
     dev.ok("publish withdrawm --key l-1 --ttl 0s");

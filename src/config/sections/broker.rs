@@ -36,6 +36,7 @@ pub struct Broker {
     pub camunda_version: CamundaVersion,
     pub input_mappings: MappingMode,
     pub output_mappings: MappingMode,
+    pub conditions_in_file_order: bool,
     pub unique_business_ids: bool,
     #[serde(deserialize_with = "crate::host::deserialize")]
     pub host: String,

@@ -46,11 +46,11 @@ impl Graph<'_> {
         match &element.kind {
             ElementKind::PassTask(_) | ElementKind::CallActivity(_) => true,
             ElementKind::IntermediateThrowEvent(throw) => !matches!(throw, Throw::Message(_)),
-            ElementKind::ScriptTask(_) => self.chosen >= Some(Release::V8_7),
+            ElementKind::ScriptTask(_) => self.chosen >= Some(Release::V8_6),
             ElementKind::IntermediateCatchEvent(Trigger::Link) => {
                 self.chosen >= Some(Release::V8_8)
             }
-            ElementKind::DecisionTask(_) => self.chosen >= Some(Release::V8_10),
+            ElementKind::DecisionTask(_) => self.chosen >= Some(Release::V8_8),
             _ => false,
         }
     }

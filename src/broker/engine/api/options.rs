@@ -1,4 +1,4 @@
-//! The rules of execution that are configurable in Camunda too.
+//! The rules of execution that are configurable.
 
 /// All are off by default, as in Camunda.
 #[derive(Clone, Copy, Debug, Default)]
@@ -7,6 +7,8 @@ pub struct ProcessOptions {
     pub ordered_inputs: bool,
     /// The same for output mappings.
     pub ordered_outputs: bool,
+    /// Whether a gateway's conditions count in the order of the file, whatever the release.
+    pub conditions_in_file_order: bool,
     /// Whether a process may have only one running root instance per business id.
     pub unique_business_ids: bool,
 }

@@ -39,7 +39,7 @@ fn choose(
     tx: &Transaction<'_>,
     context: &Context,
     branching: Branching,
-    select: fn(&[Candidate]) -> Result<Vec<FlowIndex>, Failure>,
+    select: fn(&[&Candidate]) -> Result<Vec<FlowIndex>, Failure>,
 ) -> Result<Vec<FlowIndex>, Failure> {
     let candidate = |flow: &FlowIndex| {
         let is_default = Some(*flow) == branching.default;
@@ -52,7 +52,12 @@ fn choose(
         }
     };
     let candidates: Vec<Candidate> = context.element().outgoing.iter().map(candidate).collect();
-    let taken = select(&candidates).and_then(|flows| match flows.is_empty() {
+    let mut ordered = Vec::from_iter(&candidates);
+    // Camunda's engine reads the flows from last to first, although its manual says otherwise.
+    if tx.config.release.is_some() && !tx.config.options.conditions_in_file_order {
+        ordered.reverse();
+    }
+    let taken = select(&ordered).and_then(|flows| match flows.is_empty() {
         true => branching.default.map(|default| vec![default]).ok_or_else(no_flow),
         false => Ok(flows),
     });
@@ -82,7 +87,7 @@ impl Candidate {
 
 /// The first flow whose condition is true. A flow without a condition is taken only if it is the
 /// only one.
-fn first(candidates: &[Candidate]) -> Result<Vec<FlowIndex>, Failure> {
+fn first(candidates: &[&Candidate]) -> Result<Vec<FlowIndex>, Failure> {
     for candidate in candidates {
         if candidate.holds()?.unwrap_or(candidates.len() == 1) {
             return Ok(vec![candidate.choice.flow]);
@@ -92,13 +97,15 @@ fn first(candidates: &[Candidate]) -> Result<Vec<FlowIndex>, Failure> {
 }
 
 /// All flows whose condition is true or absent, except the default flow.
-fn every(candidates: &[Candidate]) -> Result<Vec<FlowIndex>, Failure> {
+fn every(candidates: &[&Candidate]) -> Result<Vec<FlowIndex>, Failure> {
     let mut flows = Vec::new();
     for candidate in candidates {
         if candidate.holds()?.unwrap_or(!candidate.choice.is_default) {
             flows.push(candidate.choice.flow);
         }
     }
+    // Like those of any fork, the branches start in the order of the file.
+    flows.sort();
     Ok(flows)
 }
 

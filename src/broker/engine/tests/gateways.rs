@@ -30,6 +30,28 @@ fn an_exclusive_gateway_takes_the_flow_whose_condition_holds() {
 }
 
 #[test]
+fn a_release_evaluates_conditions_from_last_to_first() {
+    let tasks = [start("s"), gateway("exclusive", "x"), task("a", "a"), task("b", "b")].concat();
+    let body = [tasks, flows("s>x"), when("x", "a", "=a"), when("x", "b", "=b")];
+    let newest = Some(Release::V8_10);
+    for (release, in_file_order, first, second) in
+        [(newest, false, "b", "a"), (newest, true, "a", "b"), (None, false, "a", "b")]
+    {
+        let mut cluster = Cluster::configured(1, |config| {
+            config.release = release;
+            config.options.conditions_in_file_order = in_file_order;
+        });
+        cluster.deploy(&process("p", &body.concat()));
+        for variables in [json!({"a": true, "b": true}), json!({first: true})] {
+            cluster.create(1, "p", variables);
+            cluster.take(1, first);
+        }
+        cluster.create(1, "p", json!({second: true}));
+        assert_eq!(cluster.incidents(1).len(), 1, "{first} is null");
+    }
+}
+
+#[test]
 fn conditions_know_only_the_functions_of_the_chosen_release() {
     let model = branching().replace("amount &gt; 100", "from json(&quot;true&quot;)");
     for (release, incidents) in [(Release::V8_8, 1), (Release::V8_9, 0)] {
