@@ -146,11 +146,15 @@ def groups_incidents(page: Page) -> None:
     go(page, f"#instances/{fixed}")
     press(page, "waits-rows", "Resolve")
     has(page, "an incident that recurs is reported", "notice", "The incident occurred again")
+    inside = "return document.activeElement.closest('#instance') !== null"
+    eventually("and the focus stays in the view", lambda: page.browser.run(inside))
     press(page, "waits-rows", "Set its variables…")
     write(page, "#dialog textarea", '{"weight": 31}')
     press(page, "dialog", "Set")
     has(page, "a variable is set", "variables-rows", "31")
     go(page, "#incidents?q=weight")
+    hidden = "return document.querySelector('#notice').hidden"
+    eventually("the notice ends with its view", lambda: page.browser.run(hidden))
     press(page, "incidents-rows", "Resolve all…")
     press(page, "dialog", "Resolve 2 incidents")
     has(page, "a group reports those that recur", "notice", "Resolved 1 of 2 incidents.", "1 occurred again")

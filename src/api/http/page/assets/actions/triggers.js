@@ -51,8 +51,8 @@ function byCondition(definition, condition, given) {
 }
 
 function showInstances({ processDefinitionKey }, sentence) {
-  notice('good', sentence);
   location.hash = `#processes/${processDefinitionKey}?state=all`;
+  notice('good', sentence);
 }
 
 async function byTimer(definition, event) {

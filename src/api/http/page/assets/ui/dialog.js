@@ -1,7 +1,7 @@
 // The modal dialog that collects the input of an action.
 
 import { $, make, text } from '../dom.js';
-import { reload } from './live.js';
+import { keepFocus, reload } from './live.js';
 
 let onSubmit = null;
 
@@ -48,7 +48,7 @@ export function wireDialog() {
       const submit = onSubmit;
       await submit();
       if (onSubmit === submit) dialog.close();
-      reload();
+      reload().then(() => keepFocus());
     } catch (error) {
       text($('dialog-wrong'), error.message);
     }

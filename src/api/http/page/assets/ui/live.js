@@ -46,6 +46,14 @@ export async function reload() {
   if (changes && !paused && !isLoginVisible()) timer = setTimeout(reload, Math.max(INTERVAL, took * 5));
 }
 
+/** If an action has lost the focus, returns it to its button, or else to the view's heading. */
+export function keepFocus(button) {
+  for (const target of [button, document.querySelector('main > section:not([hidden]) h2')]) {
+    const focused = document.activeElement;
+    if (focused === document.body || focused.closest('dialog:not([open])')) target?.focus({ preventScroll: true });
+  }
+}
+
 function showItem(problem) {
   if (!section) return;
   if (!problem) section.removeAttribute('data-state');

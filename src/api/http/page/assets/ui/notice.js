@@ -1,14 +1,15 @@
 // The banner that reports the result of an action.
 
 import { $, make, text } from '../dom.js';
-import { reload } from './live.js';
+import { address } from './address.js';
+import { keepFocus, reload } from './live.js';
 
-/** A notice survives one change of view. */
-let isNew = false;
+/** The view that the notice belongs to. */
+let shownAt = null;
 
 /** Shows a notice, optionally with a link. */
 export function notice(kind, message, href, where) {
-  isNew = true;
+  shownAt = address().path;
   const banner = $('notice');
   banner.className = `banner ${kind}`;
   text(banner.firstElementChild, message);
@@ -18,8 +19,7 @@ export function notice(kind, message, href, where) {
 
 /** Called on each change of view, to hide an old notice. */
 export function age() {
-  if (!isNew) $('notice').hidden = true;
-  isNew = false;
+  if (address().path !== shownAt) $('notice').hidden = true;
 }
 
 export function wireNotice() {
@@ -41,5 +41,6 @@ export const buttonAction =
       notice('bad', error.message);
     }
     button.disabled = false;
-    reload();
+    await reload();
+    keepFocus(button);
   };

@@ -88,13 +88,13 @@ $('task-form').addEventListener('submit', async (event) => {
     await completeTask(completed, await fields.read());
     // The page of an instance names itself in the link to its task.
     const back = filterValue('back');
+    location.hash = `#${back || 'tasks'}`;
     notice(
       'good',
       `“${completed.name}” is completed.`,
       !back && `#instances/${completed.processInstanceKey}`,
       'See its instance',
     );
-    location.hash = `#${back || 'tasks'}`;
   } catch (error) {
     text($('task-wrong'), error.message);
   }
