@@ -3,7 +3,7 @@
 
 #![allow(missing_docs, reason = "fields have a comment where their name is not enough")]
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use roxmltree::Node;
 use serde_json::Value;
@@ -13,6 +13,15 @@ use beegate_rest_model::tree::label;
 
 /// The property in which Modeler keeps an element's example data.
 const EXAMPLE_DATA: &str = "camundaModeler:exampleOutputJson";
+
+/// The defaults of the BPMN and DMN schemas, which Camunda's model libraries write out.
+const DEFAULTS: &str = "associationDirection=None behavior=All cancelActivity=true \
+    cancelRemainingInstances=true completionQuantity=1 eventGatewayType=Exclusive \
+    gatewayDirection=Unspecified hitPolicy=UNIQUE implementation=##WebService \
+    implementation=##unspecified instantiate=false isClosed=false isCollection=false \
+    isForCompensation=false isInterrupting=true isSequential=false isUnlimited=true \
+    itemKind=Information maximum=1 minimum=0 parallelMultiple=false preferredOrientation=Rule-as-Row \
+    processType=None startQuantity=1 testBefore=false textFormat=text/plain triggeredByEvent=false";
 
 /// The parts of a model file. One that is not well-formed has none; its deployment says why.
 #[derive(Debug, Default)]
@@ -67,6 +76,7 @@ pub struct Process {
 #[derive(Debug)]
 pub struct Element {
     pub id: String,
+    pub name: Option<String>,
     /// Its name on one line, or else its id.
     pub label: String,
     /// Its tag, such as `serviceTask`.
@@ -152,6 +162,11 @@ impl Outline {
         outline
     }
 
+    /// Whether `xml` is this model, apart from its formatting and its diagrams.
+    pub fn is_same_as(&self, xml: &str) -> bool {
+        content(&self.text).is_some_and(|own| Some(own) == content(xml))
+    }
+
     pub fn into_process(self, id: &str) -> Option<Process> {
         self.processes.into_iter().find(|process| process.id == id)
     }
@@ -220,6 +235,23 @@ impl Outline {
     }
 }
 
+/// A line for each element outside the diagrams, which does not depend on the formatting.
+fn content(xml: &str) -> Option<Vec<String>> {
+    let document = beegate_xml::parse(xml).ok()?;
+    let defaults = BTreeSet::from_iter(DEFAULTS.split(' ').filter_map(|it| it.split_once('=')));
+    let line = |node: Node<'_, '_>| {
+        let attributes = node.attributes().filter(|it| it.namespace().is_none());
+        let attributes = BTreeSet::from_iter(attributes.map(|it| (it.name(), it.value())));
+        let text =
+            String::from_iter(node.children().filter(Node::is_text).filter_map(|it| it.text()));
+        let children = node.children().filter(Node::is_element).count();
+        format!("{:?} {:?} {children} {}", node.tag_name(), &attributes - &defaults, text.trim())
+    };
+    let parts = document.root_element().children();
+    let parts = parts.filter(|part| !matches!(name(*part), "BPMNDiagram" | "DMNDI"));
+    Some(parts.flat_map(|part| part.descendants()).filter(Node::is_element).map(line).collect())
+}
+
 fn connector_expression(node: Node<'_, '_>) -> Option<ConnectorExpression> {
     let name = node.attribute("key").or(node.attribute("name"));
     let name = name.filter(|name| matches!(*name, "resultExpression" | "errorExpression"))?;
@@ -249,6 +281,7 @@ fn element(node: Node<'_, '_>) -> Element {
     let interrupts = node.attribute("cancelActivity").or(node.attribute("isInterrupting"));
     Element {
         id: id(node),
+        name: attribute(node, "name"),
         label: label(node.attribute("name"), &id(node)),
         kind: name(node).to_owned(),
         scope: id(scope),

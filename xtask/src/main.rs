@@ -31,6 +31,7 @@ cargo xtask <command>
                             (pyzeebe, zeebe-rs, curl); installs pyzeebe into a virtual environment
   interop --examples        run the projects in examples/, each with several brokers at once, and
                             the following suite
+  interop --starters        run Camunda's Spring starters under `beegate test`
   interop --json-cases      run the JSON cases of `beegate test` through the Java library
   interop --newest          run only the newest SDKs with the API contract, and MCP
   interop --xds             run only the clients that balance load over a fleet with xDS

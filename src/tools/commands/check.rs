@@ -14,7 +14,7 @@ use crate::output::hints::file_hint;
 use crate::output::{print, print_json, printable, warn};
 use crate::project::models::{self, Model};
 use beegate_config::{CamundaVersion, Loaded, Loader};
-use beegate_operations::outline::ConnectorExpression;
+use beegate_operations::outline::{ConnectorExpression, Outline};
 use beegate_runtime::clock::Clock;
 use beegate_tls as tls;
 
@@ -77,7 +77,8 @@ pub(crate) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
     let version = version(arguments, loader);
     let rejection = dry_run(Clock::system().now(), version, resources.collect()).err();
     let rejection = rejection.map(|reason| models::locate(&reason, &models));
-    let rejection = rejection.or_else(|| connector_errors(&models));
+    let errors = models.iter().flat_map(|model| connector_errors(&model.file(), &model.outline()));
+    let rejection = rejection.or_else(|| errors.reduce(|all, next| all + "\n" + &next));
     let ok = rejection.is_none() && !(arguments.strict && models.iter().any(Model::is_plain));
     let files: Vec<String> = models.iter().map(Model::file).collect();
     match (&rejection, &files[..]) {
@@ -96,17 +97,13 @@ pub(crate) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
 }
 
 /// A line for each expression that a broker deploys, but a connector runtime cannot parse.
-fn connector_errors(models: &[Model]) -> Option<String> {
-    let mut errors = Vec::new();
-    for (file, outline) in models.iter().map(|model| (model.file(), model.outline())) {
-        for ConnectorExpression { name, text, offset } in &outline.connector_expressions {
-            errors.extend(feel_error(text).map(|error| {
-                let line = outline.text[..*offset].matches('\n').count() + 1;
-                printable(&format!("{file}:{line}: the connector's {name} is invalid: {error}"))
-            }));
-        }
-    }
-    (!errors.is_empty()).then(|| errors.join("\n"))
+pub(super) fn connector_errors(file: &str, outline: &Outline) -> Vec<String> {
+    let error = |ConnectorExpression { name, text, offset }: &ConnectorExpression| {
+        let error = feel_error(text)?;
+        let line = outline.text[..*offset].matches('\n').count() + 1;
+        Some(printable(&format!("{file}:{line}: the connector's {name} is invalid: {error}")))
+    };
+    outline.connector_expressions.iter().filter_map(error).collect()
 }
 
 /// The release to check against. Models can be checked even if the configuration is invalid.

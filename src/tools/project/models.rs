@@ -20,16 +20,9 @@ const XML: &str = ".xml";
 const GENERATED: [&str; 2] = ["node_modules", "target"];
 /// Folders that hold build output if they are beside `src` or in the root of a project.
 const OUTPUT: [&str; 4] = ["bin", "build", "obj", "out"];
-/// What marks the root folder of a project.
-const MARKERS: [&str; 7] = [
-    ".git",
-    "pom.xml",
-    "build.gradle",
-    "build.gradle.kts",
-    "package.json",
-    "pyproject.toml",
-    "go.mod",
-];
+/// What marks the root folder of a project, besides `.git`.
+const BUILD_FILES: [&str; 6] =
+    ["pom.xml", "build.gradle", "build.gradle.kts", "package.json", "pyproject.toml", "go.mod"];
 
 /// Why there are no models.
 #[derive(Debug, thiserror::Error)]
@@ -165,7 +158,7 @@ pub(crate) fn find_sources(
 }
 
 /// Like [`find`], for the files of a kind that `walk` yields.
-pub(crate) fn find_by(
+fn find_by(
     paths: &[PathBuf],
     is_of_kind: fn(&Path) -> bool,
     walk: fn(&Path) -> WalkBuilder,
@@ -234,20 +227,28 @@ pub(crate) fn walker(root: &Path) -> WalkBuilder {
     walker
 }
 
-fn is_skipped(path: &Path, depth: usize) -> bool {
+pub(crate) fn is_skipped(path: &Path, depth: usize) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let is_gradle_copy = depth > 1 && path.ends_with("build/resources");
     is_gradle_copy || name.starts_with('.') || GENERATED.contains(&&*name)
 }
 
-fn is_output(path: &Path) -> bool {
-    let is_at_top = |parent: &Path| parent.join("src").is_dir() || is_project_root(parent);
+pub(crate) fn is_output(path: &Path) -> bool {
     ["dist", "bin/Debug", "bin/Release"].iter().any(|end| path.ends_with(end))
-        || (OUTPUT.iter().any(|name| path.ends_with(name)) && path.parent().is_some_and(is_at_top))
+        || (OUTPUT.iter().any(|name| path.ends_with(name)) && is_at_top(path))
+}
+
+/// Whether it is where build tools put their folders.
+pub(crate) fn is_at_top(path: &Path) -> bool {
+    path.parent().is_some_and(|parent| parent.join("src").is_dir() || is_project_root(parent))
 }
 
 pub(crate) fn is_project_root(folder: &Path) -> bool {
-    MARKERS.iter().any(|marker| folder.join(marker).exists())
+    folder.join(".git").exists() || has_build_file(folder)
+}
+
+pub(crate) fn has_build_file(folder: &Path) -> bool {
+    BUILD_FILES.iter().any(|name| folder.join(name).exists())
 }
 
 fn is_file(entry: &DirEntry) -> bool {

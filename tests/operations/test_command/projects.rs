@@ -5,9 +5,10 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use serde_json::json;
 
+use super::workers::PRELUDE;
 use super::{assert_has, assertion, case, create, has_result, report, test_in};
 use crate::dev_process::{Folder, model, script};
-use crate::process::run;
+use crate::process::{beegate, run};
 
 /// A project whose case expects the result 10.
 fn project(expression: &str) -> Folder {
@@ -21,8 +22,7 @@ fn project(expression: &str) -> Folder {
 #[test]
 fn a_failing_project_never_turns_green() {
     let (wrong, steps) = (script("p", "99"), case("fee", &[create("p"), has_result(10)]));
-    let models =
-        [&wrong, &script("p", "10 +"), &wrong[..wrong.len() / 2], &wrong.replace("true", "false")];
+    let models = [&wrong, &script("p", "10 +"), &wrong[..wrong.len() / 2]];
     let misspelt = [steps.replace("testCases", "tests"), steps.replace("instructions", "steps")];
     let files = [&steps, &steps, &steps, &steps, &steps[..40], &misspelt[0], &misspelt[1]];
     for seed in 0..40 {
@@ -35,8 +35,17 @@ fn a_failing_project_never_turns_green() {
         folder.write(&pick(&["src/p.bpmn", "src/Fee.BPMN", "src/z/p.bpmn"]), &pick(&models));
         folder.write(&pick(&["test/p.json", "test/a/P.TEST.JSON"]), &pick(&files));
         // An older copy would pass.
-        let old =
-            pick(&["a", "z", ".", "src", "dist", "target", "test/generated", "test/bin/Debug"]);
+        let old = pick(&[
+            "a",
+            "z",
+            ".",
+            "src",
+            "test",
+            "dist",
+            "target",
+            "test/generated",
+            "test/bin/Debug",
+        ]);
         folder.write(&format!("{old}/{}", pick(&["a.bpmn", "p copy.bpmn"])), &script("p", "10"));
         let here = pick(&[".", "test", "src", "other", &old]);
         let root =
@@ -45,6 +54,77 @@ fn a_failing_project_never_turns_green() {
             pick(&[&root, &format!("{}/", folder.path())]) + &pick(&["", "test", "src/../test"]);
         let (code, out, err) = run(&mut test_in(&format!("{}/{here}", folder.path()), &[&path]));
         assert!(code == 1 && out.contains("1 passed, 1 failed"), "seed {seed}: {out}{err}");
+    }
+}
+
+#[test]
+fn a_stale_copy_passes_in_no_mode() {
+    let (right, wrong) = (script("p", "10"), script("p", "99"));
+    let edits =
+        [&wrong, &script("p", "10 +"), &wrong[..wrong.len() / 2], &wrong.replace("true", "false")];
+    let binary = beegate().get_program().to_str().expect("UTF-8").to_owned();
+    let worker = PRELUDE.to_owned()
+        + r#"post activation '{"type": "a", "timeout": 1, "maxJobsToActivate": 1, "requestTimeout": -1}'"#;
+    for seed in 0..24 {
+        let (folder, mut random) = (Folder::new(), StdRng::seed_from_u64(seed));
+        let mut pick = |options: &[&str]| (*options.choose(&mut random).expect("some")).to_owned();
+        folder.write(&pick(&["pom.xml", "package.json", ".git/HEAD"]), "");
+        let cases = folder.write("test/p.json", &case("fee", &[create("p"), has_result(10)]));
+        let copy = pick(&["test/p.bpmn", "test/old/a.bpmn", "dist/p.bpmn", "target/p.bpmn"]);
+        let copy = folder.write(&copy, &right);
+        let modes: [&[&str]; 6] = [
+            &[],
+            &[&cases],
+            &["--filter", "fee"],
+            &["--exclude", "a.bpmn"],
+            &["--worker", &worker],
+            &["--", &binary, "run", &copy, "--timeout", "90s"],
+        ];
+        let (here, mode) = (pick(&[".", "test"]), modes[seed as usize % modes.len()]);
+        for (model, expected) in [(&right.replace("><", ">\n<"), 0), (&pick(&edits), 1)] {
+            folder.write("src/p.bpmn", model);
+            let mut command = test_in(&format!("{}/{here}", folder.path()), &["--strict"]);
+            let (code, out, err) = run(command.args(mode));
+            assert_eq!(code, expected, "seed {seed}: {out}{err}");
+        }
+    }
+}
+
+#[test]
+fn a_command_covers_only_the_content_that_it_deployed() {
+    let folder = project("10");
+    let rewritten = script("p", "10").replace(r#"id="start""#, "isInterrupting='true' id='start'");
+    for (deployed, percent) in [(rewritten, "100.0%"), (script("p", "9"), " 0.0%")] {
+        let file = folder.write("dist/p.bpmn", &deployed);
+        let mut command = test_in(folder.path(), &["--"]);
+        command.arg(beegate().get_program()).args(["run", &file, "--timeout", "90s"]);
+        let (_, out, err) = run(&mut command);
+        assert_has(&out, &[percent]);
+        assert_eq!(err.contains("that ran differs from src/p.bpmn"), percent != "100.0%", "{err}");
+    }
+}
+
+#[test]
+fn a_model_that_is_not_executable_loses_with_a_warning() {
+    let folder = project("10");
+    folder.write("docs/p.bpmn", &script("p", "1").replace("true", "false"));
+    let (code, out, _) = run(&mut test_in(folder.path(), &[]));
+    assert!(code == 0 && out.contains("docs/p.bpmn and src/p.bpmn differ"), "{out}");
+}
+
+#[test]
+fn a_mock_takes_exponents_and_a_failure_names_a_binding_that_bypasses_it() {
+    let folder = project("0");
+    folder.write("src/q.bpmn", &script("q", "1"));
+    let variables = json!({"result": [1e-7, {"a": "\",1e3,"}]});
+    let mock =
+        json!({"type": "MOCK_CHILD_PROCESS", "processDefinitionId": "q", "variables": variables});
+    let steps = [mock, create("p"), assertion("VARIABLES", json!({"variables": variables}))];
+    folder.write("test/p.json", &case("mocked", &steps));
+    for (binding, expected) in [("latest", "1 passed, 0 failed"), ("deployment", "has no effect")] {
+        let called = format!(r#"<zeebe:calledElement processId="q" bindingType="{binding}"/>"#);
+        folder.write("src/p.bpmn", &model("p", "callActivity", &called));
+        assert_has(&run(&mut test_in(folder.path(), &["--strict"])).1, &[expected]);
     }
 }
 
@@ -61,6 +141,11 @@ fn of_two_different_files_neither_wins_silently() {
 
     let folder = project("99");
     folder.write("test/p.bpmn", &script("p", "10"));
+    let (code, out, _) = run(&mut test_in(folder.path(), &["test/p.json"]));
+    assert!(code == 1 && out.contains("src/p.bpmn and test/p.bpmn differ"), "{out}");
+    let (_, out, _) = run(&mut test_in(folder.path(), &["test", "--exclude", "test/p.bpmn"]));
+    assert_has(&out, &["result = 99"]);
+    folder.write("test/pom.xml", "");
     let (code, all) = report(folder.path(), &["--strict"]);
     assert_eq!((code, &all["coverage"]["percent"]), (1, &json!(50.0)), "{all:#}");
     assert_has(&all["projectWarnings"].to_string(), &["src/p.bpmn never ran: test/p.bpmn"]);
@@ -73,10 +158,15 @@ fn skipped_files_are_named_unless_they_are_copies() {
     folder.write("dist/p.json", &case("a copy", &[]));
     assert_eq!(report(folder.path(), &["--strict"]).0, 0);
     folder.write("gen/q.json", &case("generated", &[create("q")]));
+    folder.write("test/target/r.json", &case("hidden", &[]));
+    folder.write("test/dist/p.json", &case("no copy", &[]));
     folder.write("gen/q.bpmn", &script("q", "1"));
     let (code, all) = report(folder.path(), &["--strict"]);
     assert_eq!(code, 1);
-    assert_has(&all["projectWarnings"].to_string(), &["gen/q.json is skipped"]);
+    assert_has(
+        &all["projectWarnings"].to_string(),
+        &["gen/q.json is skipped", "test/target/r.json is", "test/dist/p.json is"],
+    );
     assert_has(
         &report(folder.path(), &[".", "gen/q.json"]).1.to_string(),
         &["gen/q.bpmn is skipped"],
@@ -117,6 +207,23 @@ fn a_command_gets_no_address_of_another_cluster() {
     let mut command = test_in(folder.path(), &["--", "/usr/bin/env"]);
     let (_, out, _) = run(command.envs(names.map(|name| (name, "production.invalid"))));
     assert!(out.contains("ZEEBE_ADDRESS=127.0.0.1") && !out.contains("production"), "{out}");
+    for port in ["GRPC", "REST"] {
+        assert_has(&out, &[&format!("CAMUNDA_CLIENT_ZEEBE_{port}ADDRESS=http://127.0.0.1")]);
+    }
+    assert!(!out.contains("CONNECTIONMODE"), "it stops the Spring starter of 8.8: {out}");
+    folder.write("src/application.yml", "zeebe.client:\n  cloud:\n    clusterId: a");
+    assert_has(&run(&mut command).1, &["CONNECTIONMODE=ADDRESS", "CAMUNDA_CLIENT_MODE=\n"]);
+}
+
+#[test]
+fn an_ignored_folder_need_not_be_readable() {
+    let folder = project("10");
+    folder.write(".gitignore", "data/");
+    // Unlike a missing permission, this also stops root.
+    let link = folder.write("data/a", "") + "b";
+    std::os::unix::fs::symlink(&link, &link).expect("a link");
+    let (code, _, err) = run(&mut test_in(folder.path(), &["--", "true"]));
+    assert_eq!(code, 0, "{err}");
 }
 
 #[test]

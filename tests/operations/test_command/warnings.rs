@@ -2,14 +2,15 @@
 
 use serde_json::{Value, json};
 
-use super::{CASES, assert_has, assertion, cases, create, report, test_in};
-use crate::dev_process::{Folder, failing, service};
-use crate::process::run;
+use super::{CASES, assert_has, assertion, case, cases, create, report, test_in};
+use crate::dev_process::{Folder, failing, model, service};
+use crate::process::{beegate, run};
 
 #[test]
 fn each_warning_is_in_every_report_and_fails_a_strict_run() {
     let folder = Folder::new();
-    folder.write("p.bpmn", &service("p"));
+    folder
+        .write("p.bpmn", &service("p").replace(r#"id="step""#, r#"id="step" name="Pay&#10;back""#));
     folder.write("stuck.bpmn", &failing("stuck"));
     let table = std::fs::read_to_string(format!("{CASES}/fee.dmn")).expect("a table");
     folder.write("fee.dmn", &table.replace("FIRST", "UNIQUE").replace("(100", "[100"));
@@ -31,7 +32,19 @@ fn each_warning_is_in_every_report_and_fails_a_strict_run() {
     let active = assertion("PROCESS_INSTANCE", json!({"state": "IS_ACTIVE"}));
     let mut by_name = decided(1, "notMatchedRules", json!([5]));
     by_name[1]["decisionSelector"] = json!({"decisionDefinitionName": "Order fee"});
+    let mut member = asserted(
+        "VARIABLE",
+        json!({"variableName": "order", "satisfiesExpression": "order.staus != 1"}),
+    );
+    member[0]["variables"] = json!({"order": {"status": 1}});
     let expected = [
+        ("reads a missing member", member),
+        ("no element `Pay back`; did you mean Pay\\", never(json!([{"elementName": "Pay back"}]))),
+        ("first of 2 instances", vec![create("p"), create("p"), active.clone()]),
+        (
+            "first of 2 evaluations",
+            [1, 500].map(|it| decided(it, "matchedRules", json!([1]))).concat(),
+        ),
         ("no element `setp`; did you mean step?", never(json!([{"elementId": "setp"}]))),
         ("no element `to-step`", never(json!([{"elementId": "to-step"}]))),
         ("step 2, line 1: the assertion has nothing", never(json!([]))),
@@ -75,5 +88,57 @@ fn each_warning_is_in_every_report_and_fails_a_strict_run() {
         for text in [&out, &junit, &case["warnings"].to_string()] {
             assert_has(text, &[warning]);
         }
+    }
+}
+
+#[test]
+fn a_path_that_depends_on_the_order_of_conditions_is_a_warning() {
+    let folder = Folder::new();
+    let write = |kind, conditions: [&str; 2]| {
+        let [first, last] = conditions.map(|feel| {
+            format!(r#"sourceRef="step" targetRef="end"><conditionExpression>={feel}</conditionExpression></sequenceFlow>"#)
+        });
+        let flows = format!(r#"{first}<sequenceFlow id="last" {last}"#);
+        let xml = model("p", kind, "").replace(r#"sourceRef="step" targetRef="end"/>"#, &flows);
+        folder.write("p.bpmn", &xml)
+    };
+    folder.write("p.json", &case("starts", &[create("p")]));
+    for (kind, conditions, option, warns, missed) in [
+        ("exclusiveGateway", ["true", "true"], "--camunda=8.8", true, json!(["to-end"])),
+        (
+            "exclusiveGateway",
+            ["true", "true"],
+            "--set=broker.conditions_in_file_order=true",
+            true,
+            json!(["last"]),
+        ),
+        ("exclusiveGateway", ["null", "true"], "--camunda=8.8", true, json!(["to-end"])),
+        ("exclusiveGateway", ["null", "true"], "--camunda=8.6", false, json!(["to-end"])),
+        ("exclusiveGateway", ["true", "false"], "--camunda=8.8", false, json!(["last"])),
+        ("inclusiveGateway", ["true", "true"], "--camunda=8.8", false, json!([])),
+    ] {
+        write(kind, conditions);
+        let (_, all) = report(folder.path(), &[option]);
+        assert_eq!(all.to_string().contains("decided the path at `step`"), warns, "{all:#}");
+        assert_eq!(all["coverage"]["models"][0]["flows"]["missed"], missed, "{all:#}");
+    }
+    let file = write("exclusiveGateway", ["true", "true"]);
+    let mut command = test_in(folder.path(), &["--strict", "--"]);
+    let (code, _, err) =
+        run(command.arg(beegate().get_program()).args(["run", &file, "--timeout", "90s"]));
+    assert!(code == 1 && err.contains("decided the path"), "{err}");
+}
+
+#[test]
+fn what_check_refuses_is_a_warning() {
+    let folder = Folder::new();
+    let task = r#"<zeebe:taskDefinition type="a"/><zeebe:taskHeaders>
+        <zeebe:header key="resultExpression" value="={a:"/></zeebe:taskHeaders>"#;
+    folder.write("p.bpmn", &model("p", "serviceTask", task));
+    folder.write("q.bpmn", "<definitions");
+    folder.write("p.json", &case("starts", &[create("p")]));
+    for arguments in [&[][..], &["--", "true"]] {
+        let (_, out, err) = run(&mut test_in(folder.path(), arguments));
+        assert_has(&(out + &err), &["warning: p.bpmn:6: the connector's", "q.bpmn was rejected"]);
     }
 }

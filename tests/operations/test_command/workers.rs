@@ -7,7 +7,7 @@ use crate::dev_process::{Folder, service};
 use crate::process::run;
 
 /// Defines `poll`, which sets `key` to that of a job of the type `p`.
-const PRELUDE: &str = r#"
+pub(super) const PRELUDE: &str = r#"
     post() { curl -sS -H content-type:application/json -d "$2" "$CAMUNDA_BASE_URL/jobs/$1"; }
     poll() {
         key=$(post activation '{"type": "p", "timeout": 600000, "maxJobsToActivate": 1}' |
@@ -52,8 +52,49 @@ fn a_worker_that_ends_or_hangs_is_named() {
     };
     let (code, out, _) = with(&format!("{PRELUDE} poll; exit 3"), "90s");
     assert_eq!(code, 1);
-    assert_has(&out, &["jobs of p are still open", "exit status: 3"]);
+    assert_has(&out, &["step 2", "exit status: 3"]);
     let (code, _, err) = with("sleep 600", "100ms");
     assert_eq!(code, 2);
     assert_has(&err, &["`sleep 600` has asked for no job: --worker-timeout 100ms"]);
+}
+
+#[test]
+fn a_step_is_repeated_until_a_late_worker_has_acted() {
+    let folder = project();
+    let worker = PRELUDE.to_owned()
+        + r#"post activation '{"type": "a", "timeout": 1, "maxJobsToActivate": 1, "requestTimeout": -1}'
+        sleep 2; poll; post "$key/completion" '{"variables": {"result": 1}}'"#;
+    let (code, out, err) = run(&mut test_in(folder.path(), &["--worker", &worker]));
+    assert_eq!(code, 0, "{out}{err}");
+}
+
+#[test]
+fn a_job_that_is_kept_or_backs_off_fails_no_step() {
+    let folder = project();
+    let later = json!({"type": "INCREASE_TIME", "duration": "PT1H"});
+    let steps = [create("p"), has_result(0), later, has_result(1)];
+    folder.write("a.json", &case("later", &steps));
+    let tell = r#"instance=$(post search {} | sed 's/.*"processInstanceKey":"\([0-9]*\)".*/\1/')
+        curl -sS -X PUT -H content-type:application/json -d '{"variables": {"result": 0}}' \
+            "$CAMUNDA_BASE_URL/element-instances/$instance/variables""#;
+    for first in [":", r#"post "$key/failure" '{"retries": 1, "retryBackOff": 300000}'"#] {
+        let complete = r#"post "$key/completion" '{"variables": {"result": 1}}'"#;
+        let worker = format!("{PRELUDE} poll; {first}; {tell}; poll; {complete}");
+        let (code, out, err) = run(&mut test_in(folder.path(), &["--worker", &worker]));
+        assert_eq!(code, 0, "{out}{err}");
+    }
+}
+
+#[test]
+fn a_denial_waits_for_an_open_job_and_a_failure_says_why_no_worker_acts() {
+    let folder = project();
+    let end = json!({"elementSelectors": [{"elementId": "end"}], "state": "IS_NOT_ACTIVATED"});
+    folder.write("a.json", &case("denial", &[create("p"), assertion("ELEMENT_INSTANCES", end)]));
+    let complete = json!({"type": "COMPLETE_JOB", "jobSelector": {"jobType": "p"}});
+    folder.write("q.bpmn", &service("q"));
+    folder.write("b.json", &case("paused", &[create("q"), create("p"), has_result(1), complete]));
+    let worker = format!(r#"{PRELUDE} poll; sleep 0.2; post "$key/completion" {{}}"#);
+    let (_, out, _) = run(&mut test_in(folder.path(), &["--worker", &worker]));
+    assert_has(&out, &["FAIL  denial", "'p': the whole type is paused", "'q': none has", "purged"]);
+    assert!(!out.contains("run a --worker"), "{out}");
 }

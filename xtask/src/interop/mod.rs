@@ -16,6 +16,7 @@ mod proxies;
 mod recorded;
 mod restarts;
 mod rolling;
+mod starters;
 pub mod tours;
 mod traces;
 mod xds;
@@ -37,10 +38,11 @@ pub fn run(arguments: &[&str]) -> Result<()> {
         ["--examples"] => {
             let binary = gateway::build()?;
             // The JSON cases mostly wait for the library's polls.
-            let suites = [examples::check, json_cases::check];
+            let suites = [examples::check, json_cases::check, starters::check];
             xtask::concurrently(suites, |check| check(&binary)).map(drop)
         }
         ["--json-cases"] => json_cases::check(&gateway::build()?),
+        ["--starters"] => starters::check(&gateway::build()?),
         ["--job-streams"] => job_streams::check(&Tours::prepare()?, &gateway::build()?),
         ["--proxies"] => proxies::alone(),
         ["--opensearch"] => opensearch::alone(),
@@ -52,7 +54,7 @@ pub fn run(arguments: &[&str]) -> Result<()> {
         ["--fleet", brokers @ ..] => fleet::alone(brokers),
         other => {
             bail!(
-                "`interop` needs --embedded, --cluster, --examples, --job-streams, --json-cases, --newest, --opensearch, --proxies, --recorded, --restarts, --rolling HOST:PORT, --xds or \
+                "`interop` needs --embedded, --cluster, --examples, --job-streams, --json-cases, --newest, --opensearch, --proxies, --recorded, --restarts, --rolling HOST:PORT, --starters, --xds or \
                  --fleet, not {other:?}"
             )
         }

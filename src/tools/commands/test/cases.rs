@@ -155,6 +155,11 @@ pub(super) fn names(steps: &[Json]) -> BTreeSet<(&'static str, String)> {
     names
 }
 
+/// The [`names`] in the steps whose type starts with `prefix`.
+pub(super) fn names_in(prefix: &str, steps: &[Json]) -> BTreeSet<(&'static str, String)> {
+    names(&Vec::from_iter(steps.iter().filter(|step| kind(step).starts_with(prefix)).cloned()))
+}
+
 /// The `type` of a step.
 pub(super) fn kind(step: &Json) -> String {
     step.read::<Object>().unwrap_or_default().member("type").unwrap_or_default()

@@ -6,37 +6,22 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 
+use ignore::DirEntry;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Mutex;
 
-use super::broker::{Addresses, Broker, remove_variables};
+use super::broker::{Addresses, Broker};
+use super::environment::connect;
 use super::observer::{self, Observer};
 use super::project::Project;
-use crate::client::connection_variables;
 use crate::error::CallError;
 use crate::output::{print, warn};
 use crate::project::models;
 
 /// The file from which Camunda Process Test reads its settings, on the class path.
 const PROPERTIES: &str = "camunda-container-runtime.properties";
-/// The beginnings of further variables that lead a client to a cluster.
-const OTHER_CLUSTER: [&str; 13] = [
-    "CAMUNDA_CLIENT_AUTH_",
-    "CAMUNDA_CLIENT_CLOUD_",
-    "CAMUNDA_CLIENT_GRPC_ADDRESS",
-    "CAMUNDA_CLIENT_REST_ADDRESS",
-    "CAMUNDA_CLIENT_ZEEBE_BASE",
-    "CAMUNDA_CLIENT_ZEEBE_GRPC",
-    "CAMUNDA_CLIENT_ZEEBE_REST",
-    "CAMUNDA_CLUSTER_",
-    "ZEEBE_CLIENT_BROKER_",
-    "ZEEBE_CLIENT_CLOUD_",
-    "ZEEBE_GATEWAY_ADDRESS",
-    "ZEEBE_HOST",
-    "ZEEBE_PORT",
-];
 
 /// Runs the command, and prints what was left open if it fails. Returns its exit code.
 pub(super) async fn run<'a>(
@@ -60,44 +45,16 @@ pub(super) async fn run<'a>(
         error = observer::serve(listener, broker, &observer) => return Err(error.into()),
     };
     let mut observer = observer.into_inner();
-    observer.is_unused = broker.is_unused().await?;
+    if broker.is_unused().await? {
+        let warning = "the command never called this broker; it may have used another one";
+        observer.warnings.insert(warning.to_owned());
+    }
     observer.look(broker, "At the end").await;
     if !status.success() {
         print(observer.open.join("\n"));
     }
     let code = status.code().or(status.signal().map(|signal| 128 + signal));
     Ok((code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1), observer))
-}
-
-/// Sets the variables that Camunda's test libraries, SDKs and c8ctl read.
-pub(super) fn connect(command: &mut Command, addresses: &Addresses, monitoring: &str) {
-    // They could send the tests, or their credentials, to a real cluster.
-    connection_variables().for_each(|name| _ = command.env_remove(name));
-    remove_variables(command, &OTHER_CLUSTER);
-    for component in ["CONSOLE", "OPERATE", "OPTIMIZE", "TASKLIST"] {
-        command.env_remove(format!("CAMUNDA_{component}_BASE_URL"));
-    }
-    let Addresses { grpc, rest, .. } = addresses;
-    let grpc_url = format!("http://{grpc}");
-    command.envs([
-        ("CAMUNDA_RUNTIME_MODE", "REMOTE".to_owned()),
-        ("CAMUNDA_MONITORING_API_ADDRESS", monitoring.to_owned()),
-        ("CAMUNDA_BASE_URL", format!("{rest}/v2")),
-        ("CAMUNDA_PROCESSTEST_RUNTIMEMODE", "remote".to_owned()),
-        ("CAMUNDA_PROCESSTEST_REMOTE_CAMUNDAMONITORINGAPIADDRESS", monitoring.to_owned()),
-        ("CAMUNDA_PROCESSTEST_REMOTE_CLIENT_GRPCADDRESS", grpc_url.clone()),
-        ("CAMUNDA_PROCESSTEST_REMOTE_CLIENT_RESTADDRESS", rest.clone()),
-        ("CAMUNDA_CLIENT_GRPCADDRESS", grpc_url.clone()),
-        ("CAMUNDA_CLIENT_RESTADDRESS", rest.clone()),
-        ("CAMUNDA_GRPC_ADDRESS", grpc_url),
-        ("CAMUNDA_REST_ADDRESS", rest.clone()),
-        ("CAMUNDA_AUTH_STRATEGY", "NONE".to_owned()),
-        ("ZEEBE_ADDRESS", grpc.clone()),
-        // The JavaScript SDK accepts no other scheme.
-        ("ZEEBE_GRPC_ADDRESS", format!("grpc://{grpc}")),
-        ("ZEEBE_REST_ADDRESS", rest.clone()),
-        ("ZEEBE_INSECURE_CONNECTION", "true".to_owned()),
-    ]);
 }
 
 /// Options that put a properties file in front of every class path. The library's 8.8 reads no
@@ -107,10 +64,12 @@ fn java_options(
     addresses: &Addresses,
     monitoring: &str,
 ) -> Result<OsString, CallError> {
-    let own = models::find_by(&[".".into()], |path| path.ends_with(PROPERTIES), models::walker)?;
-    let own = own.iter().map(|(path, _)| path).find(|path| path.parent().is_some_and(is_resources));
+    // The file may be ignored, and what else is ignored need not be readable.
+    let mut files = models::walker(".".as_ref()).build().flatten().map(DirEntry::into_path);
+    let own = files.find(|path| path.ends_with(Path::new("resources").join(PROPERTIES)));
     let read = |path: &PathBuf| std::fs::read(path).map_err(|error| CallError::file(path, error));
-    let mut properties = without_placeholders(&own.map(read).transpose()?.unwrap_or_default());
+    let mut properties =
+        without_placeholders(&own.as_ref().map(read).transpose()?.unwrap_or_default());
     let Addresses { grpc, rest, .. } = addresses;
     let remote = format!(
         "\n\nruntimeMode=remote\nremote.client.mode=selfManaged\nremote.client.auth.method=none\n\
@@ -128,10 +87,6 @@ fn java_options(
 fn without_placeholders(properties: &[u8]) -> Vec<u8> {
     let lines = properties.split_inclusive(|byte| *byte == b'\n');
     lines.filter(|line| !line.windows(2).any(|pair| pair == b"${")).flatten().copied().collect()
-}
-
-fn is_resources(folder: &Path) -> bool {
-    folder.ends_with("resources")
 }
 
 /// Runs the command to its end, and passes on the signals that ask for that.

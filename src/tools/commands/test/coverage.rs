@@ -1,6 +1,6 @@
 //! Coverage: which elements, sequence flows and decision rules of a project the tests reached.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use http::Method;
@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::broker::Broker;
+use super::mocks;
 use super::project::{Id, ModelFile, Project};
 use crate::error::CallError;
 use crate::output::table;
@@ -22,6 +23,8 @@ pub(super) struct Hits<'a> {
     project: &'a Project,
     /// Elements and flows by id, and rules by number.
     parts: BTreeMap<(&'a Path, String), BTreeMap<String, Counts>>,
+    /// About definitions that ran in place of a file, and about files that conflict with one that ran.
+    pub(super) warnings: BTreeSet<String>,
 }
 
 /// The instances of an element, with the names of the page's diagram.
@@ -66,7 +69,7 @@ struct Share<T> {
 
 impl<'a> Hits<'a> {
     pub(super) const fn new(project: &'a Project) -> Self {
-        Self { project, parts: BTreeMap::new() }
+        Self { project, parts: BTreeMap::new(), warnings: BTreeSet::new() }
     }
 
     /// Adds what the broker has executed since its last purge.
@@ -111,21 +114,31 @@ impl<'a> Hits<'a> {
         Ok(())
     }
 
-    /// The files of a deployed definition. If several have its id, their content decides.
+    /// The files that have the content of a deployed definition.
     async fn sources(
-        &self,
+        &mut self,
         broker: &Broker,
         id: &Id,
         key: Key,
     ) -> Result<Vec<&'a ModelFile>, CallError> {
-        let mut files = Vec::from_iter(self.project.defining(id));
-        if files.iter().any(|file| file.differs_from(files[0])) {
-            let path = format!("{}-definitions/{key}/xml", id.0);
-            let xml = if_served(broker.client.fetch(Method::GET, &path, String::new()).await)?;
-            let xml = xml.unwrap_or_default();
-            files.retain(|file| xml == file.model.content || xml == file.outline.text);
+        let (project, (kind, name)) = (self.project, id);
+        let path = format!("{kind}-definitions/{key}/xml");
+        let xml = if_served(broker.client.fetch(Method::GET, &path, String::new()).await)?;
+        let Some(xml) = xml else { return Ok(Vec::new()) };
+        let text = String::from_utf8_lossy(&xml);
+        let is_source =
+            |file: &&ModelFile| xml == file.model.content || file.outline.is_same_as(&text);
+        let (sources, others): (Vec<_>, Vec<_>) =
+            project.claimants(id).into_iter().partition(is_source);
+        self.warnings.extend(sources.iter().flat_map(|file| project.conflicts(file)));
+        if sources.is_empty() && !mocks::is_mock(name, &text) {
+            let others =
+                others.iter().filter(|file| !file.is_excluded).map(|file| file.model.file());
+            self.warnings.extend(
+                others.map(|file| format!("the {kind} `{name}` that ran differs from {file}")),
+            );
         }
-        Ok(files)
+        Ok(sources)
     }
 
     /// Relates the hits to the models, including those that no test has used.

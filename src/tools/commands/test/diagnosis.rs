@@ -9,7 +9,8 @@ use serde_json::json;
 use super::broker::Broker;
 use super::cases;
 use super::failure::listed;
-use super::project::ModelFile;
+use super::project::{self, ModelFile};
+use super::workers::Workers;
 use crate::error::CallError;
 use crate::output::explanation;
 use crate::output::printable;
@@ -35,7 +36,11 @@ pub(super) enum Extent {
 }
 
 /// Describes the instances, including called ones, and the messages that reached none.
-pub(super) async fn describe(broker: &Broker, extent: Extent) -> Result<Vec<String>, CallError> {
+pub(super) async fn describe(
+    broker: &Broker,
+    extent: Extent,
+    workers: Option<&Workers>,
+) -> Result<Vec<String>, CallError> {
     let filter = json!({"state": (extent == Extent::Open).then_some("ACTIVE")});
     let mut instances: Vec<Instance> = broker.client.all(filter).await?;
     let incidents: Vec<Instance> = broker.client.all(json!({"hasIncident": true})).await?;
@@ -62,8 +67,8 @@ pub(super) async fn describe(broker: &Broker, extent: Extent) -> Result<Vec<Stri
         nodes.sort_by_key(|node| node.key);
         let mut details = position(&nodes, now);
         if extent == Extent::All {
-            details
-                .extend(limited(BTreeSet::from_iter(nodes.iter().filter_map(advice)).into_iter()));
+            let advice = BTreeSet::from_iter(nodes.iter().filter_map(|node| advice(node, workers)));
+            details.extend(limited(advice.into_iter()));
         }
         if extent == Extent::All || stuck.contains(key) {
             details.extend(reasons(&facts));
@@ -120,11 +125,12 @@ fn position(nodes: &[Node], now: Timestamp) -> Vec<String> {
 }
 
 /// How a case can end an element's wait for a job.
-fn advice(node: &Node) -> Option<String> {
+fn advice(node: &Node, workers: Option<&Workers>) -> Option<String> {
     node.waits.iter().find_map(|wait| match &wait.kind {
         WaitKind::UserTask { job_key: Some(_), .. } => {
             Some(format!("the user task `{}` runs as a job: use COMPLETE_JOB", node.element_id))
         }
+        WaitKind::Job { job_type, .. } if workers.is_some() => workers?.why_not_given(job_type),
         WaitKind::Job { .. } if node.r#type == "AD_HOC_SUB_PROCESS" => {
             Some("add COMPLETE_JOB_AD_HOC_SUB_PROCESS, or run a --worker".to_owned())
         }
@@ -192,7 +198,17 @@ pub(super) fn misspellings(steps: &[Json], models: &[&ModelFile]) -> Vec<String>
             None => (!is_open).then_some(missing),
         }
     };
-    used.filter_map(hint).map(|line| printable(&line)).collect()
+    used.filter_map(hint).map(|line| printable(&line.replace('\n', "\\n"))).collect()
+}
+
+/// Points out the mocks in these steps that a caller cannot reach.
+pub(super) fn bypassed_mocks(steps: &[Json], models: &[&ModelFile]) -> Vec<String> {
+    let references = || models.iter().flat_map(|file| &file.outline.references);
+    let mocked = cases::names_in("MOCK_", steps).into_iter().filter_map(project::definition);
+    mocked
+        .filter(|(kind, id)| references().any(|to| to.is_bound && to.kind == *kind && to.id == *id))
+        .map(|(_, id)| format!("the mock of `{id}` has no effect on a `deployment` binding"))
+        .collect()
 }
 
 fn with_key(key: Option<&str>) -> String {

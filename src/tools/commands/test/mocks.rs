@@ -9,7 +9,7 @@ use beegate_rest_model::Json;
 pub(super) fn process(id: &str, tag: Option<&str>, variables: &Variables) -> Model {
     let tag = tag.map(|tag| format!(r#"<zeebe:versionTag value="{}"/>"#, escaped(tag)));
     let output = |(name, value): (&String, &Json)| {
-        let source = escaped(&value.to_string());
+        let source = escaped(&literal(value));
         format!(r#"<zeebe:output source="={source}" target="{}"/>"#, escaped(name))
     };
     let outputs: String = variables.0.iter().map(output).collect();
@@ -40,10 +40,31 @@ pub(super) fn decision(id: &str, output: &Json) -> Model {
             <literalExpression><text>{}</text></literalExpression>
           </decision>
         </definitions>"#,
-        escaped(&output.to_string()),
+        escaped(&literal(output)),
         id = escaped(id),
     );
     model(format!("{id}.dmn"), xml)
+}
+
+/// Whether this is one of these models, or one of those of the Java library.
+pub(super) fn is_mock(id: &str, xml: &str) -> bool {
+    xml.contains(r#" id="child-end""#) || xml.contains(&format!(r#" name="{id}-decision-name""#))
+}
+
+/// A value in FEEL, whose numbers have no exponents.
+fn literal(value: &Json) -> String {
+    let (mut in_string, mut is_escaped) = (false, false);
+    let is_separator = |c: char| {
+        in_string ^= c == '"' && !is_escaped;
+        is_escaped = c == '\\' && !is_escaped;
+        !in_string && "[]{},:".contains(c)
+    };
+    let plain = |part: &str| {
+        let token = part.trim_end_matches([']', '}', ',']).trim();
+        let number = token.parse::<f64>().ok().filter(|_| token.contains(['e', 'E']));
+        number.map_or_else(|| part.to_owned(), |number| part.replace(token, &number.to_string()))
+    };
+    value.to_string().split_inclusive(is_separator).map(plain).collect()
 }
 
 fn model(name: String, xml: String) -> Model {

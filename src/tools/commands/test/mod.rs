@@ -12,6 +12,7 @@ mod cases;
 mod command;
 mod coverage;
 mod diagnosis;
+mod environment;
 mod failure;
 mod html;
 mod instruction;
@@ -37,7 +38,7 @@ use ignore::gitignore::GitignoreBuilder;
 use serde_json::json;
 
 use super::dev::CAMUNDA_VERSIONS;
-use crate::error::{CallError, execute};
+use crate::error::{CallError, execute, optional};
 use crate::output::{print, print_json, printable, warn};
 use beegate_config::{Loader, parse_duration};
 use broker::Broker;
@@ -73,7 +74,7 @@ pub struct TestArguments {
     #[arg(long, value_name = "COMMAND", conflicts_with = "command")]
     worker: Vec<String>,
 
-    /// How long a worker may take to start, and to finish the jobs of one step.
+    /// How long a worker may take to start, and how long a step is repeated beside workers.
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "60s")]
     worker_timeout: Duration,
 
@@ -154,11 +155,12 @@ async fn run_command(arguments: &TestArguments, broker: &Broker) -> Result<ExitC
             project.places()
         ));
     }
-    if observer.is_unused {
-        warn("warning: the command never called this broker; it may have used another one");
-    }
+    let mut warnings = &observer.warnings | &observer.hits.warnings;
+    let checked = Suite::new(broker, &project, None).check_models().await;
+    warnings.extend(optional(checked, "cannot check the models").into_iter().flatten());
+    warnings.iter().for_each(|warning| warn(format!("warning: {warning}")));
     let is_covered = finish_coverage(arguments, broker, &coverage).await?;
-    let fails = !is_covered || (arguments.strict && observer.is_unused);
+    let fails = !is_covered || (arguments.strict && !warnings.is_empty());
     Ok(if code == 0 && fails { ExitCode::FAILURE } else { code.into() })
 }
 
@@ -223,7 +225,8 @@ async fn run_cases(
             }
         }
     }
-    warnings.extend(suite.check_models(arguments.filter.is_none()).await?);
+    warnings.extend(&suite.check_models().await? | &suite.hits.warnings);
+    warnings.extend(suite.unused_files());
     if arguments.strict && !warnings.is_empty() {
         record(Outcome::error("project".to_owned(), "its files", STRICT.to_owned()));
     }

@@ -1,5 +1,6 @@
 //! A proxy for the broker's monitoring port, which reads the broker's state before each purge.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::io;
 
@@ -18,6 +19,7 @@ use super::broker::Broker;
 use super::coverage::Hits;
 use super::diagnosis::{self, Extent};
 use super::project::Project;
+use super::warnings;
 use crate::error::CallError;
 use crate::output::warn;
 
@@ -28,8 +30,7 @@ const BODY_MAX: usize = 1 << 20;
 /// What a test suite has left on the broker so far.
 pub(super) struct Observer<'a> {
     pub(super) hits: Hits<'a>,
-    /// Whether the suite has ended without calling the broker.
-    pub(super) is_unused: bool,
+    pub(super) warnings: BTreeSet<String>,
     /// The descriptions of what was open, as lines.
     pub(super) open: Vec<String>,
     purges: usize,
@@ -37,7 +38,7 @@ pub(super) struct Observer<'a> {
 
 impl<'a> Observer<'a> {
     pub(super) fn new(project: &'a Project) -> Self {
-        Self { hits: Hits::new(project), is_unused: false, open: Vec::new(), purges: 0 }
+        Self { hits: Hits::new(project), warnings: BTreeSet::new(), open: Vec::new(), purges: 0 }
     }
 
     /// Adds the broker's current state. `when` is its heading. An error must not fail the tests.
@@ -49,7 +50,8 @@ impl<'a> Observer<'a> {
 
     async fn try_look(&mut self, broker: &Broker, when: &str) -> Result<(), CallError> {
         self.hits.collect(broker).await?;
-        let lines = diagnosis::describe(broker, Extent::Open).await?;
+        self.warnings.extend(warnings::of_gateways(broker).await?);
+        let lines = diagnosis::describe(broker, Extent::Open, None).await?;
         if !lines.is_empty() {
             self.open.push(format!("\n{when}:"));
             self.open.extend(lines.iter().map(|line| format!("  {line}")));

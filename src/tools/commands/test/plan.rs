@@ -7,7 +7,7 @@ use std::path::Path;
 
 use super::cases::{self, Case};
 use super::project::{self, Id, ModelFile, Project};
-use crate::project::models::Model;
+use crate::project::models::{Model, has_build_file};
 
 /// The size at which a deployment is split. A message may have 4 MB.
 const DEPLOYMENT_BYTES: usize = 3 << 20;
@@ -20,8 +20,6 @@ type Trigger = (&'static str, String);
 pub(super) struct Planner<'a> {
     project: &'a Project,
     starts: BTreeMap<Trigger, Vec<Id>>,
-    /// The files whose ids cannot be read.
-    damaged: Vec<&'a ModelFile>,
 }
 
 /// The files to deploy.
@@ -64,11 +62,10 @@ impl<'a> Planner<'a> {
                 }
             }
         }
-        let damaged = project.models.iter().filter(|file| file.outline.ids.is_empty()).collect();
-        Self { project, starts, damaged }
+        Self { project, starts }
     }
 
-    /// The files of a case at this location. The error names two that have an equal claim to an id.
+    /// The files of a case at this location. The error names two that compete for an id.
     pub(super) fn of_case(
         &self,
         case: &Case,
@@ -87,8 +84,7 @@ impl<'a> Planner<'a> {
             let own = self.project.models.iter().filter(|file| !file.is_outside);
             needs.extend(own.flat_map(|file| &file.outline.ids).map(Need::possibly));
         }
-        let mocks = case.steps.iter().filter(|step| cases::kind(step).starts_with("MOCK_"));
-        let mocked = cases::names(&Vec::from_iter(mocks.cloned()));
+        let mocked = cases::names_in("MOCK_", &case.steps);
         let mocked = Vec::from_iter(mocked.into_iter().filter_map(project::definition));
         self.complete(Vec::new(), needs, &mocked, location)
     }
@@ -112,12 +108,14 @@ impl<'a> Planner<'a> {
             files.sort_by_cached_key(|file| Reverse(claim(file, from)));
             let Some(&best) = files.first() else { continue };
             files.retain(|file| file.differs_from(best));
-            if let Some(rival) = files.first().filter(|file| claim(file, from) == claim(best, from))
-            {
-                let ((kind, id), best, rival) = (&need.id, best.model.file(), rival.model.file());
-                let tie = format!(
-                    "{best} and {rival} differ, and have an equal claim to the {kind} `{id}`; remove or --exclude one"
-                );
+            // A repository without a build file may have independent folders.
+            let is_one_build = || best.root.as_deref().is_some_and(has_build_file);
+            let rival = files.iter().find(|file| {
+                claim(file, from) == claim(best, from)
+                    || (file.conflicts_with(best) && !file.is_sketch() && is_one_build())
+            });
+            if let Some(rival) = rival {
+                let tie = project::conflict_notice(&need.id, [best, rival]);
                 if need.is_certain && !mocked.contains(&need.id) {
                     return Err(tie);
                 }
@@ -134,17 +132,12 @@ impl<'a> Planner<'a> {
     }
 
     fn claimants(&self, Need { id, version_tag, .. }: &Need) -> Vec<&'a ModelFile> {
-        let mut files = Vec::from_iter(self.project.defining(id));
-        files.retain(|file| version_tag.iter().all(|tag| file.outline.version_tags.contains(tag)));
-        // A syntax error must not let an older copy take the place of a file.
-        let mentions = [format!(" id=\"{}\"", id.1), format!(" id='{}'", id.1)];
-        let damaged = self.damaged.iter().copied().filter(|ModelFile { model, .. }| {
-            let text = String::from_utf8_lossy(&model.content);
-            model.name == id.1
-                || mentions.iter().any(|mention| text.contains(mention))
-                || files.iter().any(|file| file.model.path.file_name() == model.path.file_name())
+        let mut files = self.project.claimants(id);
+        files.retain(|ModelFile { outline, .. }| {
+            outline.ids.is_empty()
+                || version_tag.iter().all(|tag| outline.version_tags.contains(tag))
         });
-        [damaged.collect(), files].concat()
+        files
     }
 
     fn needs_of(&self, file: &ModelFile, is_certain: bool) -> Vec<Need> {
@@ -192,9 +185,9 @@ fn triggers(file: &ModelFile, event: Option<&str>) -> Vec<Trigger> {
 }
 
 /// The strength of a file's claim to its ids, seen from a location.
-fn claim(file: &ModelFile, from: &Path) -> (bool, usize, bool) {
+fn claim(file: &ModelFile, from: &Path) -> (bool, bool, usize, bool) {
     let shared = file.location.components().zip(from.components()).take_while(|(a, b)| a == b);
-    (file.is_named, shared.count(), !file.is_excluded)
+    (!file.is_excluded, file.is_named, shared.count(), !file.is_sketch())
 }
 
 /// Groups models into as few deployments as their ids allow. Of two models with the same id, the

@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use ignore::DirEntry;
 use ignore::gitignore::Gitignore;
 
 use super::cases::{self, CaseFile};
 use super::failure::listed;
 use crate::error::CallError;
+use crate::output::warn;
 use crate::project::models::{self, Model, resolved};
 use crate::project::watch::Stamps;
 use beegate_operations::outline::Outline;
@@ -20,13 +22,15 @@ pub(super) type Id = (&'static str, String);
 pub(super) struct Project {
     pub(super) models: Vec<ModelFile>,
     pub(super) files: Vec<CaseFile>,
-    /// The files that are ignored or build output, and whose name no other file has.
+    /// The files that are ignored or build output, and no copies of others.
     pub(super) skipped_cases: Vec<PathBuf>,
     pub(super) skipped_models: Vec<PathBuf>,
     /// Where the models were looked for.
     pub(super) searched: Vec<PathBuf>,
     /// The indexes of the models that define each id.
     pub(super) definitions: BTreeMap<Id, Vec<usize>>,
+    /// The indexes of the models whose ids cannot be read.
+    damaged: Vec<usize>,
 }
 
 #[derive(Debug)]
@@ -35,24 +39,49 @@ pub(super) struct ModelFile {
     pub(super) outline: Outline,
     /// Its absolute path, without links.
     pub(super) location: PathBuf,
+    /// The nearest root of a project above it.
+    pub(super) root: Option<PathBuf>,
     /// Whether it is in the paths of the command line.
     pub(super) is_named: bool,
-    /// Whether it was found only while looking for a definition that the other models lack.
+    /// Whether it was found only while looking around the other models.
     pub(super) is_outside: bool,
     pub(super) is_excluded: bool,
 }
 
+/// Why folders are searched for models.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Search {
+    Named,
+    MissingIds,
+    KnownIds,
+}
+
 impl ModelFile {
-    /// Whether they differ in more than their line endings.
+    /// Whether they differ in more than their formatting.
     pub(super) fn differs_from(&self, other: &Self) -> bool {
-        let [own, other] =
+        let [own, others] =
             [self, other].map(|file| file.model.content.iter().filter(|byte| **byte != b'\r'));
-        own.ne(other)
+        own.ne(others) && !self.outline.is_same_as(&other.outline.text)
+    }
+
+    /// For two files with one id: whether one of them is probably a stale copy of the other.
+    pub(super) fn conflicts_with(&self, other: &Self) -> bool {
+        let is_damaged = self.outline.ids.is_empty() || other.outline.ids.is_empty();
+        self.root == other.root
+            && !(self.is_excluded || other.is_excluded)
+            && (is_damaged || self.outline.version_tags == other.outline.version_tags)
+            && self.differs_from(other)
+    }
+
+    /// Whether it is well-formed, but has nothing executable.
+    pub(super) const fn is_sketch(&self) -> bool {
+        self.outline.ids.is_empty() && !self.outline.text.is_empty()
     }
 }
 
 impl Project {
-    /// Reads the files below `paths`. While a definition is missing, it adds the models around them.
+    /// Reads the files below `paths`. Of the models around them it adds all while a definition is
+    /// missing, and always those that compete for an id.
     pub(super) fn read(paths: &[PathBuf], excluded: &Gitignore) -> Result<Self, CallError> {
         let mut project = Self { searched: paths.to_vec(), ..Self::default() };
         for file in
@@ -65,25 +94,49 @@ impl Project {
                 .files
                 .extend(file.filter(|file| file.cases.is_ok() || !matches(excluded, &file.path)));
         }
-        project.add_models(excluded, true)?;
+        project.add_models(excluded, Search::Named)?;
         for folder in surroundings(paths, project.models.is_empty()) {
             if project.lacks_a_definition() {
                 project.searched.push(folder);
-                project.add_models(excluded, false)?;
+                project.add_models(excluded, Search::MissingIds)?;
             }
         }
+        project.add_namesakes(paths, excluded);
         project.note_skipped(paths, excluded);
         Ok(project)
     }
 
+    fn add_namesakes(&mut self, paths: &[PathBuf], excluded: &Gitignore) {
+        let (here, searched) = (resolved(".".as_ref()), self.searched.len());
+        for root in paths.iter().filter_map(|path| root_of(&resolved(path))) {
+            if !self.searched.iter().any(|path| resolved(path) == root) {
+                self.searched.push(if root == here { ".".into() } else { root });
+            }
+        }
+        if self.searched.len() > searched
+            && let Err(error) = self.add_models(excluded, Search::KnownIds)
+        {
+            warn(format!("cannot look for copies of the models: {error}"));
+        }
+        self.searched.truncate(searched);
+    }
+
     fn note_skipped(&mut self, paths: &[PathBuf], excluded: &Gitignore) {
         let models = self.models.iter().map(|file| &file.model.path);
-        let found = self.files.iter().map(|file| &file.path).chain(models);
-        let names = BTreeSet::from_iter(found.map(|path| path.file_name()));
+        let mut by_name = BTreeMap::<_, Vec<&Path>>::new();
+        for path in self.files.iter().map(|file| &file.path).chain(models) {
+            by_name.entry(path.file_name()).or_default().push(path);
+        }
+        let is_entered = |entry: &DirEntry| {
+            !models::is_skipped(entry.path(), entry.depth()) || may_be_source(entry.path())
+        };
+        let walks =
+            paths.iter().flat_map(|root| models::walker(root).filter_entry(is_entered).build());
         // What is ignored need not be readable.
-        for entry in paths.iter().flat_map(|root| models::walker(root).build().flatten()) {
+        for entry in walks.flatten() {
             let path = entry.path().strip_prefix(".").unwrap_or(entry.path());
-            if !path.is_file() || names.contains(&path.file_name()) || matches(excluded, path) {
+            let is_known = by_name.get(&path.file_name()).is_some_and(|found| is_copy(path, found));
+            if !path.is_file() || is_known || matches(excluded, path) {
                 continue;
             }
             let has_cases =
@@ -101,12 +154,38 @@ impl Project {
         self.definitions.get(id).into_iter().flatten().map(|index| &self.models[*index])
     }
 
+    /// The files that define an id, or would without an error. That must not let an older copy
+    /// take their place.
+    pub(super) fn claimants(&self, id: &Id) -> Vec<&ModelFile> {
+        let mentions = [format!(" id=\"{}\"", id.1), format!(" id='{}'", id.1)];
+        let damaged = self.damaged.iter().map(|index| &self.models[*index]);
+        let damaged = damaged.filter(|ModelFile { model, .. }| {
+            let text = String::from_utf8_lossy(&model.content);
+            model.name == id.1
+                || mentions.iter().any(|mention| text.contains(mention))
+                || self
+                    .defining(id)
+                    .any(|file| file.model.path.file_name() == model.path.file_name())
+        });
+        damaged.chain(self.defining(id)).collect()
+    }
+
+    /// A sentence for each file that conflicts with this one.
+    pub(super) fn conflicts(&self, file: &ModelFile) -> impl Iterator<Item = String> {
+        // Files that were made from one template share the id of their requirements.
+        let ids = file.outline.ids.iter().filter(|id| id.0 != "decision requirements");
+        ids.flat_map(move |id| {
+            let others = self.claimants(id).into_iter().filter(|other| file.conflicts_with(other));
+            others.map(move |other| conflict_notice(id, [file, other]))
+        })
+    }
+
     /// The searched paths, for a message.
     pub(super) fn places(&self) -> String {
         listed(self.searched.iter().map(|path| resolved(path).display().to_string()), "")
     }
 
-    fn add_models(&mut self, excluded: &Gitignore, is_named: bool) -> Result<(), CallError> {
+    fn add_models(&mut self, excluded: &Gitignore, search: Search) -> Result<(), CallError> {
         let known = BTreeSet::from_iter(self.models.iter().map(|file| file.location.clone()));
         // One search of all paths gives each file a resource name of its own.
         for file in models::find_sources(&self.searched, models::has_model_ending)? {
@@ -116,6 +195,12 @@ impl Project {
             }
             let model = read(file)?;
             let (outline, is_excluded) = (model.outline(), matches(excluded, &model.path));
+            let is_known = outline.ids.iter().any(|id| self.definitions.contains_key(id));
+            if outline.ids.is_empty() {
+                self.damaged.push(self.models.len());
+            } else if search == Search::KnownIds && !is_known {
+                continue;
+            }
             for id in &outline.ids {
                 self.definitions.entry(id.clone()).or_default().push(self.models.len());
             }
@@ -123,8 +208,9 @@ impl Project {
             self.models.push(ModelFile {
                 model,
                 outline,
+                root: root_of(&location),
                 location,
-                is_named,
+                is_named: search == Search::Named,
                 is_outside,
                 is_excluded,
             });
@@ -138,8 +224,19 @@ impl Project {
         let references = self.models.iter().flat_map(|file| &file.outline.references);
         let mut used = tested.chain(references.map(|to| (to.kind, to.id.clone())));
         self.models.is_empty()
-            || used.any(|id| !id.1.starts_with('=') && !self.definitions.contains_key(&id))
+            || used
+                .any(|id| !id.1.starts_with('=') && self.defining(&id).all(|file| file.is_excluded))
     }
+}
+
+/// Says that two files compete for an id.
+pub(super) fn conflict_notice((kind, id): &Id, files: [&ModelFile; 2]) -> String {
+    let mut names = files.map(|file| file.model.file());
+    names.sort();
+    format!(
+        "{} differ, and both have the {kind} `{id}`; remove or --exclude one",
+        names.join(" and ")
+    )
 }
 
 /// Says why a file is not used.
@@ -175,6 +272,22 @@ fn surroundings(paths: &[PathBuf], lacks_models: bool) -> Vec<PathBuf> {
         roots.insert(0, ".".into());
     }
     roots
+}
+
+fn root_of(location: &Path) -> Option<PathBuf> {
+    location.ancestors().find(|folder| models::is_project_root(folder)).map(Path::to_owned)
+}
+
+/// Whether a folder has the name of build output, but not its place.
+fn may_be_source(folder: &Path) -> bool {
+    (folder.ends_with("target") || folder.ends_with("dist")) && !models::is_at_top(folder)
+}
+
+/// Whether a file is one of these namesakes, or a copy. That of a build may be out of date.
+fn is_copy(file: &Path, namesakes: &[&Path]) -> bool {
+    namesakes.contains(&file)
+        || file.ancestors().any(|folder| models::is_output(folder) && !may_be_source(folder))
+        || namesakes.iter().any(|other| std::fs::read(other).ok() == std::fs::read(file).ok())
 }
 
 fn read((path, name): (PathBuf, String)) -> Result<Model, CallError> {

@@ -1,14 +1,19 @@
 //! Runs the steps of one case. Each is decided when nothing more happens by itself.
 //!
 //! The Java library polls for ten seconds, so short timers fire while it waits. Here the clock
-//! stands still, and jumps to the next timer if a step is not satisfied yet.
+//! stands still, and jumps to the next timer if a step is not satisfied yet. Nobody knows when real
+//! workers are done, so beside them such a step is repeated while the clock runs.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
 
 use super::actions::Driver;
-use super::assertions;
 use super::broker::Broker;
 use super::failure::Failure;
 use super::instruction::{Action, Behavior, Instruction};
-use super::workers::Workers;
+use super::workers::{POLL, Workers};
+use super::{assertions, warnings};
+use beegate_runtime::clock::whole_millis;
 
 /// How far the clock may jump for one step, in milliseconds: the library's default timeout.
 const PATIENCE: i64 = 10_000;
@@ -23,6 +28,8 @@ pub(super) struct Runner<'a> {
     behaviors: Vec<Registered<'a>>,
     /// When the engine's next timer is due, in milliseconds since the epoch.
     next_due: Option<i64>,
+    /// What could be noticed only while a step ran, by its index.
+    warnings: BTreeMap<usize, String>,
 }
 
 struct Registered<'a> {
@@ -41,7 +48,14 @@ impl<'a> Runner<'a> {
         driver: Driver<'a>,
         workers: Option<&'a mut Workers>,
     ) -> Self {
-        Self { broker, driver, workers, behaviors: Vec::new(), next_due: None }
+        Self {
+            broker,
+            driver,
+            workers,
+            behaviors: Vec::new(),
+            next_due: None,
+            warnings: BTreeMap::new(),
+        }
     }
 
     /// Runs the instructions. The error has the index of the one that failed.
@@ -54,14 +68,17 @@ impl<'a> Runner<'a> {
         Ok(())
     }
 
-    /// Whether this step is a behavior that has never acted.
-    pub(super) fn is_unused(&self, step: usize) -> bool {
-        self.behaviors.iter().any(|registered| registered.step == step && registered.turns == 0)
+    /// The warning about a step, once all have run.
+    pub(super) fn warning(&mut self, step: usize) -> Option<String> {
+        let is_unused = self.behaviors.iter().any(|it| it.step == step && it.turns == 0);
+        self.warnings.remove(&step).or(is_unused.then(|| "the behavior never acts".to_owned()))
     }
 
     async fn step(&mut self, index: usize, step: &'a Instruction) -> Result<(), Failure> {
-        let deadline = self.driver.now().saturating_add(PATIENCE);
+        let (started, start_time) = (Instant::now(), self.driver.now());
         loop {
+            // Read first, so that the step sees all that a worker did before it ended.
+            let obstacle = self.workers.as_mut().map(|it| it.obstacle(started)).transpose()?;
             let outcome = match step {
                 Instruction::Assert(assertion) => assertions::check(self.broker, assertion).await,
                 Instruction::Act(action) => self.driver.execute(action).await,
@@ -75,28 +92,44 @@ impl<'a> Runner<'a> {
                     Ok(())
                 }
             };
-            match (outcome, self.next_due) {
-                (Ok(()), _) if matches!(step, Instruction::Assert(_)) => return Ok(()),
-                (Ok(()), _) => {
-                    if matches!(step, Instruction::Act(action) if takes_time(action)) {
-                        self.driver.tick().await?;
-                    }
-                    return self.settle().await;
+            let Err(Failure::Mismatch { expected, actual }) = outcome else {
+                outcome?;
+                return self.finish(index, step).await;
+            };
+            let time = match (obstacle.flatten(), self.next_due) {
+                (Some(reason), _) => {
+                    return Err(Failure::mismatch(expected, format!("{actual}; {reason}")));
                 }
-                (Err(Failure::Mismatch { .. }), Some(due)) if due <= deadline => {
-                    self.driver.set_time(due).await?;
-                    self.settle().await?;
+                _ if self.workers.is_some() => {
+                    tokio::time::sleep(POLL).await;
+                    self.driver.now().max(start_time + whole_millis(started.elapsed()))
                 }
-                (Err(failure), _) => return Err(failure),
-            }
+                (_, Some(due)) if due <= start_time.saturating_add(PATIENCE) => due,
+                _ => return Err(Failure::mismatch(expected, actual)),
+            };
+            self.driver.set_time(time).await?;
+            self.settle().await?;
         }
+    }
+
+    async fn finish(&mut self, index: usize, step: &Instruction) -> Result<(), Failure> {
+        match step {
+            Instruction::Assert(assertion) => {
+                let warning = warnings::unknown_member(self.broker, assertion).await?;
+                self.warnings.extend(warning.map(|warning| (index, warning)));
+                return Ok(());
+            }
+            Instruction::Act(action) if takes_time(action) => self.driver.tick().await?,
+            _ => {}
+        }
+        self.settle().await
     }
 
     /// Lets the engine, the workers and the behaviors work until none has anything to do.
     async fn settle(&mut self) -> Result<(), Failure> {
         for _ in 0..ROUNDS_MAX {
             let engine = match &mut self.workers {
-                Some(workers) => workers.idle(self.broker, &mut self.driver).await?,
+                Some(workers) => workers.idle(self.broker).await?,
                 None => self.broker.idle().await?,
             };
             if !engine.idle {

@@ -19,10 +19,13 @@ use super::report::{Explained, Outcome, Step};
 use super::runner::Runner;
 use super::warnings;
 use super::workers::Workers;
-use crate::commands::deploy;
+use crate::commands::{check, deploy};
 use crate::error::CallError;
 use crate::output::warn;
 use crate::project::models::{self, Model};
+
+const PURGED: &str =
+    "what a worker set up before this case, such as a cluster variable, was purged";
 
 /// A run of a project's cases.
 pub(super) struct Suite<'a> {
@@ -34,8 +37,6 @@ pub(super) struct Suite<'a> {
     sent: BTreeSet<&'a Path>,
     /// The models that the broker has rejected.
     rejected: BTreeSet<PathBuf>,
-    /// For each model that lost its id to another, that other one.
-    shadowed: BTreeMap<&'a Path, &'a ModelFile>,
     pub(super) hits: Hits<'a>,
 }
 
@@ -46,8 +47,8 @@ impl<'a> Suite<'a> {
         workers: Option<&'a mut Workers>,
     ) -> Self {
         let (planner, hits) = (Planner::new(project), Hits::new(project));
-        let (sent, rejected, shadowed) = Default::default();
-        Self { broker, project, planner, workers, sent, rejected, shadowed, hits }
+        let (sent, rejected) = Default::default();
+        Self { broker, project, planner, workers, sent, rejected, hits }
     }
 
     /// Runs one case of a file.
@@ -61,30 +62,45 @@ impl<'a> Suite<'a> {
         Ok(Outcome { file, name, seconds: started.elapsed().as_secs_f64(), failure, warnings })
     }
 
-    /// Warns of rejected models, and of the files that never ran because of another or a rule.
-    pub(super) async fn check_models(
-        &mut self,
-        has_run_all: bool,
-    ) -> Result<Vec<String>, CallError> {
-        let (mut warnings, used) = (Vec::new(), self.sent.clone());
+    /// Warns of the models that `beegate check` refuses, and of those that conflict.
+    pub(super) async fn check_models(&mut self) -> Result<BTreeSet<String>, CallError> {
+        let mut warnings = BTreeSet::new();
         for file in self.project.models.iter().filter(|file| !file.is_excluded) {
             let path = file.model.path.as_path();
-            if !file.is_outside && !self.sent.contains(path) {
+            if !self.sent.contains(path) {
+                if file.is_outside {
+                    continue;
+                }
                 self.deploy_all(&self.planner.of_model(file).map_err(CallError::Failed)?.models)
                     .await?;
             }
-            let is_unused = has_run_all && file.is_named && !used.contains(path);
-            if self.rejected.contains(path) {
-                warnings.push(rejection(file));
-            } else if let Some(other) = self.shadowed.get(path).filter(|_| is_unused) {
-                let (file, other) = (file.model.file(), other.model.file());
-                warnings.push(format!(
-                    "{file} never ran: {other} has its id, and is nearer to the cases"
-                ));
+            warnings.extend(self.rejected.contains(path).then(|| rejection(file)));
+            warnings.extend(check::connector_errors(&file.model.file(), &file.outline));
+            warnings.extend(self.project.conflicts(file));
+        }
+        Ok(warnings)
+    }
+
+    /// Warns of the files that no case uses because of another file or a rule, whatever the filter.
+    pub(super) fn unused_files(&self) -> Vec<String> {
+        let (mut used, mut shadowed) = (BTreeSet::new(), BTreeMap::new());
+        for file in &self.project.files {
+            let (location, has_workers) = (models::resolved(&file.path), self.workers.is_some());
+            let cases = file.cases.iter().flatten();
+            for plan in cases.flat_map(|case| self.planner.of_case(case, &location, has_workers)) {
+                used.extend(plan.models.into_iter().map(|file| &file.location));
+                shadowed.extend(plan.shadowed.into_iter().map(|pair| (&pair[0].location, pair)));
             }
         }
-        warnings.extend(self.project.skipped_cases.iter().map(|path| skip_notice(path)));
-        Ok(warnings)
+        shadowed.retain(|location, [file, best]| {
+            let is_concerned = !file.is_excluded && (file.is_named || file.root == best.root);
+            is_concerned && !used.contains(location) && !file.conflicts_with(best)
+        });
+        let shadowed = shadowed.into_values().map(|pair| {
+            let [file, best] = pair.map(|file| file.model.file());
+            format!("{file} never ran: {best} has its id, and is nearer to the cases")
+        });
+        shadowed.chain(self.project.skipped_cases.iter().map(|path| skip_notice(path))).collect()
     }
 
     async fn execute(
@@ -99,7 +115,6 @@ impl<'a> Suite<'a> {
             Ok(plan) => plan,
             Err(tie) => return Ok(Some(Explained::error(tie))),
         };
-        self.shadowed.extend(plan.shadowed.iter().map(|&[file, best]| (&*file.model.path, best)));
         broker.purge().await?;
         if let Some(workers) = &mut self.workers {
             workers.yield_to(broker, steps, &plan.models).await?;
@@ -114,11 +129,13 @@ impl<'a> Suite<'a> {
         let mut runner = Runner::new(broker, driver, self.workers.as_deref_mut());
         let Err((index, failure)) = runner.run(steps).await else {
             for (index, step) in steps.iter().enumerate() {
-                let unused = runner.is_unused(index).then(|| "the behavior never acts".to_owned());
-                let warning = warnings::of_step(broker, step, &plan.models).await?.or(unused);
+                let warning =
+                    warnings::of_step(broker, step, &plan.models).await?.or(runner.warning(index));
                 warnings.extend(warning.map(|warning| located(case, index, &warning)));
             }
             warnings.extend(warnings::of_case(broker, steps).await?);
+            warnings.extend(warnings::of_repetitions(broker, &case.steps).await?);
+            warnings.extend(warnings::of_gateways(broker).await?);
             self.hits.collect(broker).await?;
             return Ok(None);
         };
@@ -132,6 +149,7 @@ impl<'a> Suite<'a> {
             Failure::Broken(error) => return Err(error),
         };
         self.hits.collect(broker).await?;
+        warnings.extend(warnings::of_gateways(broker).await?);
         let executed = case.steps.get(..=index).unwrap_or_default();
         let mut cause = diagnosis::misspellings(executed, &Vec::from_iter(&self.project.models));
         if plan.models.is_empty() {
@@ -140,7 +158,9 @@ impl<'a> Suite<'a> {
         cause.extend(plan.models.iter().copied().filter(is_rejected).map(rejection));
         cause.extend(self.project.skipped_models.first().map(|path| skip_notice(path)));
         cause.extend(plan.ties);
-        cause.extend(diagnosis::describe(broker, Extent::All).await?);
+        cause.extend(diagnosis::bypassed_mocks(executed, &plan.models));
+        cause.extend(diagnosis::describe(broker, Extent::All, self.workers.as_deref()).await?);
+        cause.extend(self.workers.is_some().then(|| PURGED.to_owned()));
         Ok(Some(Explained { step: step(case, index), expected, actual, cause }))
     }
 

@@ -1,21 +1,38 @@
 //! What makes a passing case worth less than it seems.
 
-use serde_json::json;
+use std::collections::BTreeSet;
 
-use super::assertions;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
 use super::broker::Broker;
+use super::failure::{Failure, listed};
 use super::instruction::{
     Action, Assertion, ElementSelector, ExpectedElements, ExpectedSubscription, Instruction,
     ProcessSelector, TaskExpectation,
 };
 use super::project::ModelFile;
+use super::{assertions, cases, select};
 use crate::error::CallError;
 use crate::features::did_you_mean;
+use beegate_model::Release;
 use beegate_operations::Rest as _;
-use beegate_rest_model::Json;
-use beegate_rest_model::explanation::Warning;
-use beegate_rest_model::items::{Element, Evaluation, Incident, Job};
-use beegate_rest_model::tree::label;
+use beegate_rest_model::explanation::{Flow, Warning};
+use beegate_rest_model::items::{Element, Evaluation, Incident, Instance, Item, Job};
+use beegate_rest_model::{Json, Key};
+
+/// The evaluation of a gateway's conditions.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Choice {
+    element_instance_key: Key,
+    flows: Vec<Flow>,
+}
+
+impl Item for Choice {
+    const PATH: &str = "gateway-evaluations/search";
+    const ORDER: &str = "elementInstanceKey";
+}
 
 /// Why a step of a case that has ended had no effect.
 pub(super) async fn of_step(
@@ -88,6 +105,93 @@ pub(super) async fn of_case(
     Ok(warnings)
 }
 
+/// Names the asserted processes and decisions that ran again, which no selector can reach.
+pub(super) async fn of_repetitions(
+    broker: &Broker,
+    steps: &[Json],
+) -> Result<Vec<String>, CallError> {
+    let mut warnings = Vec::new();
+    for (field, name) in cases::names_in("ASSERT_", steps) {
+        let (count, what) = if field == "processDefinitionId" {
+            let all: Vec<Instance> = broker.client.all(json!({field: name})).await?;
+            let callers = all.iter().map(|it| it.parent_process_instance_key.filter(Key::is_set));
+            (callers.filter(Option::is_none).count(), "instances")
+        } else if field.starts_with("decisionDefinition") {
+            let all: Vec<Evaluation> = broker.client.all(json!({field: name})).await?;
+            let keys = BTreeSet::from_iter(all.iter().map(|it| it.decision_evaluation_key));
+            (keys.len(), "evaluations")
+        } else {
+            continue;
+        };
+        if count > 1 {
+            warnings.push(format!("assertions see only the first of {count} {what} of `{name}`"));
+        }
+    }
+    Ok(warnings)
+}
+
+/// Names the gateways that would have acted differently with their conditions in the other order.
+pub(super) async fn of_gateways(broker: &Broker) -> Result<BTreeSet<String>, CallError> {
+    let is = |flow: &Flow, result| flow.result.as_deref() == Some(result);
+    let mut warnings = BTreeSet::new();
+    for Choice { element_instance_key: key, mut flows } in broker.client.all(json!({})).await? {
+        flows.retain(|flow| flow.condition.is_some() && !is(flow, "false"));
+        if flows.len() > 1 && takes_null_as_false(broker).await? {
+            flows.retain(|flow| is(flow, "true") || flow.failure.is_some());
+        }
+        if !matches!(&flows[..], [first, .., last] if is(first, "true") || is(last, "true")) {
+            continue;
+        }
+        let filter = json!({"elementInstanceKey": key, "type": "EXCLUSIVE_GATEWAY"});
+        let Some(gateway) = broker.client.first::<Element>(filter).await? else { continue };
+        let results = flows.iter().map(|flow| {
+            format!("`{}` is {}", flow.flow_id, flow.result.as_deref().unwrap_or("an error"))
+        });
+        warnings.insert(format!(
+            "the order of the conditions decided the path at `{}` in `{}`: {}; Camunda's manual and \
+             its engine disagree on that order",
+            gateway.element_id,
+            gateway.process_definition_id,
+            listed(results, "")
+        ));
+    }
+    Ok(warnings)
+}
+
+async fn takes_null_as_false(broker: &Broker) -> Result<bool, CallError> {
+    let topology: Value = broker.client.get("topology").await?;
+    Ok(topology["brokers"][0]["version"].as_str().map(Release::of) == Some(Release::V8_6))
+}
+
+/// Names a member that the expression of an assertion has just read in vain.
+pub(super) async fn unknown_member(
+    broker: &Broker,
+    assertion: &Assertion,
+) -> Result<Option<String>, Failure> {
+    const TESTS_OF_ABSENCE: [&str; 3] = ["null", "is defined", "get or else"];
+    let Assertion::Variable {
+        process_instance_selector: process,
+        element_selector: element,
+        variable_name: name,
+        satisfies_expression: Some(feel),
+    } = assertion
+    else {
+        return Ok(None);
+    };
+    let scope = select::scope(broker, process, element.as_ref(), None).await?;
+    let value = broker.client.variables(scope).await?.0.shift_remove(name).unwrap_or_default();
+    let mut texts =
+        assertions::evaluate(broker, name, &value, feel).await?.warnings.into_iter().map(text);
+    let unknown =
+        texts.find(|it| it.starts_with("No context entry") || it.starts_with("No property"));
+    let unknown = unknown.filter(|_| !TESTS_OF_ABSENCE.iter().any(|test| feel.contains(test)));
+    Ok(unknown.map(|text| format!("the expression reads a missing member: {text}")))
+}
+
+fn text((Warning::Object { message } | Warning::Text(message)): Warning) -> String {
+    message
+}
+
 /// Whether it has no more than a selector.
 fn is_empty(assertion: &Assertion) -> bool {
     match assertion {
@@ -125,9 +229,7 @@ async fn unknown_variable(
         Err(CallError::Status { .. }) => return Ok(None),
         evaluated => evaluated?.warnings,
     };
-    let mut texts =
-        warnings.into_iter().map(|(Warning::Object { message } | Warning::Text(message))| message);
-    let unknown = texts.find(|text| text.starts_with("No variable found"));
+    let unknown = warnings.into_iter().map(text).find(|text| text.starts_with("No variable found"));
     Ok(unknown.map(|text| format!("the expression sees only `{name}`: {text}")))
 }
 
@@ -180,8 +282,8 @@ fn unknown_element(
     let (name, known): (_, Vec<_>) = match &selector.element_id {
         Some(id) => (id.clone(), nodes.map(|node| node.id.clone()).collect()),
         None => (
-            label(selector.element_name.as_deref(), ""),
-            nodes.map(|node| node.label.clone()).collect(),
+            selector.element_name.clone()?,
+            nodes.map(|node| node.name.as_ref().unwrap_or(&node.id).clone()).collect(),
         ),
     };
     missing(id, "element", &name, &known)
@@ -189,5 +291,6 @@ fn unknown_element(
 
 fn missing(process: &str, kind: &str, name: &str, known: &[String]) -> Option<String> {
     let exists = known.iter().any(|known| known == name || known.starts_with('='));
-    (!exists).then(|| format!("`{process}` has no {kind} `{name}`{}", did_you_mean(name, known)))
+    let reason = || format!("`{process}` has no {kind} `{name}`{}", did_you_mean(name, known));
+    (!exists).then(|| reason().replace('\n', "\\n"))
 }

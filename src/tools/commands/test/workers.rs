@@ -10,14 +10,13 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::json;
 
-use super::actions::Driver;
 use super::broker::{Broker, Idle, Process};
-use super::failure::{Failure, listed};
 use super::instruction::{Action, Instruction};
 use super::project::ModelFile;
-use super::{command, select};
+use super::{environment, select};
 use crate::error::CallError;
 use beegate_operations::Rest as _;
+use beegate_rest_model::Key;
 use beegate_rest_model::items::Job;
 use beegate_rest_model::workers::Report;
 
@@ -25,9 +24,9 @@ use beegate_rest_model::workers::Report;
 const SUPERVISOR: &str = r#"exec 3<&0 </dev/null
     (trap '' TERM; read -r _ <&3; kill -TERM 0; sleep 5; kill -KILL 0) >/dev/null 2>&1 &
     exec /bin/sh -c "$1" 3<&- >&2"#;
-const POLL: Duration = Duration::from_millis(20);
-/// A command has started once it has asked for no further job type for this long.
-const QUIET: Duration = Duration::from_secs(1);
+pub(super) const POLL: Duration = Duration::from_millis(20);
+/// How long open jobs delay the next step. A worker may keep a job for later.
+const JOB_WAIT: Duration = Duration::from_secs(10);
 
 /// The running commands. Dropping this stops them.
 pub(super) struct Workers {
@@ -35,6 +34,10 @@ pub(super) struct Workers {
     timeout: Duration,
     /// The job types that the current case handles itself.
     paused: BTreeSet<String>,
+    /// The job types that workers have polled or streamed.
+    asked: BTreeSet<String>,
+    /// The jobs of the current case that have outlasted [`JOB_WAIT`].
+    kept: BTreeSet<Key>,
 }
 
 impl Workers {
@@ -44,22 +47,19 @@ impl Workers {
         lines: &[String],
         timeout: Duration,
     ) -> Result<Self, CallError> {
-        let mut workers = Self { commands: Vec::new(), timeout, paused: BTreeSet::new() };
-        let mut known = 0;
+        let (commands, paused, asked, kept) = Default::default();
+        let mut workers = Self { commands, timeout, paused, asked, kept };
         for line in lines {
             let mut shell = Command::new("/bin/sh");
             shell.args(["-c", SUPERVISOR, "sh", line]).process_group(0).stdin(Stdio::piped());
-            command::connect(&mut shell, &broker.addresses, &broker.addresses.monitoring);
+            environment::connect(&mut shell, &broker.addresses, &broker.addresses.monitoring);
             workers.commands.push((line.clone(), Process(shell.spawn()?)));
-            let (before, mut changed) = (known, Instant::now());
-            while known == before || changed.elapsed() < QUIET {
+            let (known, started) = (workers.asked.len(), Instant::now());
+            while workers.asked.len() == known {
                 tokio::time::sleep(POLL).await;
-                let (exit, count) = (workers.exit()?, asked(broker).await?.len());
-                if count > known {
-                    (known, changed) = (count, Instant::now());
-                } else if let Some(reason) = exit.or(workers.overdue(changed))
-                    && known == before
-                {
+                let obstacle = workers.obstacle(started)?;
+                workers.note_asked(broker).await?;
+                if let Some(reason) = obstacle.filter(|_| workers.asked.len() == known) {
                     return Err(CallError::Failed(format!(
                         "`{line}` has asked for no job: {reason}"
                     )));
@@ -89,55 +89,63 @@ impl Workers {
                 admin(broker, Method::POST, &format!("job-types/{job_type}/{action}")).await?;
         }
         self.paused = named;
+        self.kept.clear();
         Ok(())
     }
 
-    /// Waits until the engine is idle, and no job is open that a worker has asked for.
-    pub(super) async fn idle(
-        &mut self,
-        broker: &Broker,
-        driver: &mut Driver<'_>,
-    ) -> Result<Idle, Failure> {
+    /// Waits until the engine is idle, and the workers have ended, failed or kept their jobs.
+    /// Otherwise an assertion that denies something would pass before they have acted.
+    pub(super) async fn idle(&mut self, broker: &Broker) -> Result<Idle, CallError> {
         let (started, mut finished) = (Instant::now(), None);
         loop {
-            let obstacle = self.exit()?.or(self.overdue(started));
-            let (types, engine) = (&asked(broker).await? - &self.paused, broker.idle().await?);
+            let is_over = self.obstacle(started)?.is_some() || started.elapsed() > JOB_WAIT;
+            self.note_asked(broker).await?;
+            let (types, engine) = (&self.asked - &self.paused, broker.idle().await?);
             let mut jobs: Vec<Job> = broker.client.all(json!({})).await?;
             let count = jobs.len();
             jobs.retain(|job| {
-                types.contains(&job.r#type)
-                    && job.retries > 0
-                    && select::OPEN.contains(&&*job.state)
+                let is_open = select::OPEN.contains(&&*job.state) && job.state != "FAILED";
+                is_open && types.contains(&job.r#type) && !self.kept.contains(&job.job_key)
             });
             // The engine stays idle only if no worker had a job both before and after it was asked.
-            if !engine.idle || (jobs.is_empty() && finished.replace(count) == Some(count)) {
+            if is_over
+                || !engine.idle
+                || (jobs.is_empty() && finished.replace(count) == Some(count))
+            {
+                self.kept.extend(jobs.iter().map(|job| job.job_key));
                 return Ok(engine);
-            } else if jobs.is_empty() {
-                continue;
-            } else if let Some(reason) = obstacle {
-                let types = listed(BTreeSet::from_iter(jobs.iter().map(|job| &job.r#type)), "");
-                return Err(Failure::Error(format!("jobs of {types} are still open: {reason}")));
-            }
-            tokio::time::sleep(POLL).await;
-            // A back-off ends only if the clock runs.
-            if jobs.iter().any(|job| job.state == "FAILED") {
-                driver.set_time(driver.now() + POLL.as_millis() as i64).await?;
+            } else if !jobs.is_empty() {
+                tokio::time::sleep(POLL).await;
             }
         }
     }
 
-    fn exit(&mut self) -> Result<Option<String>, CallError> {
+    /// Why no worker gets the jobs of a type.
+    pub(super) fn why_not_given(&self, job_type: &str) -> Option<String> {
+        let reason = match (self.paused.contains(job_type), self.asked.contains(job_type)) {
+            (true, _) => "the whole type is paused, because the case mocks or selects such a job",
+            (_, false) => "none has asked for them",
+            _ => return None,
+        };
+        Some(format!("no worker gets jobs of type '{job_type}': {reason}"))
+    }
+
+    /// Why a wait for the workers must end.
+    pub(super) fn obstacle(&mut self, since: Instant) -> Result<Option<String>, CallError> {
         for (line, Process(child)) in &mut self.commands {
             if let Some(status) = child.try_wait()? {
                 return Ok(Some(format!("the worker `{line}` has ended with {status}")));
             }
         }
-        Ok(None)
+        let timeout = self.timeout;
+        Ok((since.elapsed() > timeout).then(|| format!("--worker-timeout {timeout:?} has passed")))
     }
 
-    fn overdue(&self, since: Instant) -> Option<String> {
-        let timeout = self.timeout;
-        (since.elapsed() > timeout).then(|| format!("--worker-timeout {timeout:?} has passed"))
+    async fn note_asked(&mut self, broker: &Broker) -> Result<(), CallError> {
+        let report: Report = admin(broker, Method::GET, "workers?scope=local").await?;
+        let asked = report.job_types.into_iter().filter(|job_type| job_type.asked_ms_ago.is_some());
+        self.asked.extend(asked.map(|job_type| job_type.name.job_type));
+        Ok(())
     }
 }
 
@@ -163,13 +171,6 @@ fn job_types(action: &Action, models: &[&ModelFile]) -> Vec<String> {
         .filter(|element| selector.element_id.iter().all(|id| *id == element.id))
         .filter_map(|element| element.job_type.clone())
         .collect()
-}
-
-/// The job types that workers have polled or streamed.
-async fn asked(broker: &Broker) -> Result<BTreeSet<String>, CallError> {
-    let report: Report = admin(broker, Method::GET, "workers?scope=local").await?;
-    let asked = report.job_types.into_iter().filter(|job_type| job_type.asked_ms_ago.is_some());
-    Ok(asked.map(|job_type| job_type.name.job_type).collect())
 }
 
 async fn admin<T: DeserializeOwned>(
