@@ -25,7 +25,11 @@ const LAST_HANDSHAKE: Duration = Duration::from_secs(2);
 /// # Errors
 /// No address can be bound, or the port is in use on one of them.
 pub(crate) fn bind(host: &str, port: u16) -> io::Result<Vec<TcpListener>> {
-    let mut addresses: Vec<SocketAddr> = (host, port).to_socket_addrs()?.collect();
+    let mut addresses: Vec<SocketAddr> = match host {
+        // Resolvers differ in which of the two they return.
+        "localhost" => vec![(Ipv4Addr::LOCALHOST, port).into(), (Ipv6Addr::LOCALHOST, port).into()],
+        _ => (host, port).to_socket_addrs()?.collect(),
+    };
     // On the JVM, the IPv4 wildcard also covers IPv6. A separate IPv6 socket avoids IPv4-mapped
     // peer addresses.
     if addresses.iter().any(|address| address.ip() == Ipv4Addr::UNSPECIFIED) {

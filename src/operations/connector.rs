@@ -59,13 +59,16 @@ impl<R: Rest> Connector<'_, R> {
             true => object! {"agent": response},
             false => self.results(response).await?,
         };
-        let verdict = self.examine(response, &variables).await?;
+        let verdict = match variables.0.is_empty() || self.job.is_agent() {
+            true => self.examine(response, false).await?,
+            false => self.examine(&Json::of(&variables), true).await?,
+        };
         Ok(verdict.unwrap_or(Verdict { variables, ..Verdict::default() }))
     }
 
     pub(crate) async fn failed(&mut self, error: &Object) -> Result<Verdict, R::Error> {
         let variables = object! {"error": error};
-        let verdict = self.examine(&Json::of(&variables), &Object::default()).await?;
+        let verdict = self.examine(&Json::of(&variables), false).await?;
         Ok(verdict.unwrap_or_else(|| Verdict {
             error_type: Ending::Fail,
             error_code: None,
@@ -87,26 +90,29 @@ impl<R: Rest> Connector<'_, R> {
         Ok(variables)
     }
 
-    /// The verdict of the error expression, if it has one.
+    /// The verdict of the error expression, if it has one. A job's results replace its response.
     async fn examine(
         &mut self,
         response: &Json,
-        results: &Object,
+        is_mapped: bool,
     ) -> Result<Option<Verdict>, R::Error> {
         let Some(expression) = self.expression("errorExpression") else { return Ok(None) };
-        let own = scope(response).with("job", &object! {"retries": self.job.retries});
-        // Without the functions first, so that a syntax error quotes only the model's text.
-        let (_, unknown) = self.evaluate("error", &expression, &own).await?;
-        let is_read = |name: &&String| {
-            unknown.iter().any(|warning| warning.ends_with(&format!("with name '{name}'")))
-        };
-        self.warnings.extend(results.0.keys().filter(is_read).map(|name| {
-            format!("error expression: Camunda's runtime may not provide the result '{name}'")
-        }));
-        let all = Object(results.0.clone().into_iter().chain(own.0).collect());
-        let (error, warnings) = self.evaluate("error", &with_functions(expression), &all).await?;
+        let scope = scope(response).with("job", &object! {"retries": self.job.retries});
+        let evaluated = self.evaluate("error", &with_functions(expression.clone()), &scope).await;
+        if evaluated.is_err() {
+            // Without the functions, a syntax error quotes only the model's text.
+            self.evaluate("error", &expression, &scope).await?;
+        }
+        let (error, warnings) = evaluated?;
         // Other warnings are normal, because either `error` or the response is missing.
-        self.warnings.extend(warnings.into_iter().filter(|text| text.contains("No function")));
+        for text in warnings {
+            let is_missing = text.contains("No variable") || text.contains("Available keys");
+            if text.contains("No function") {
+                self.warnings.push(text);
+            } else if is_mapped && is_missing && !text.ends_with("name 'error'") {
+                self.warnings.push(format!("{text}; it gets the results in place of the response"));
+            }
+        }
         if error.0.is_empty() {
             return Ok(None);
         }

@@ -131,7 +131,10 @@ fn rewind(
     changes: &[VariableChange],
     start: Option<&Element>,
 ) -> Vec<String> {
-    let recorded = changes.iter().filter(|change| change.set_date.is_some());
+    // A value that was indexed from the log has no origin, so it may be a worker's.
+    let recorded = changes
+        .iter()
+        .filter(|change| change.set_by_element_id.is_some() || change.set_by_command.is_some());
     let revisions: BTreeMap<_, _> =
         recorded.map(|change| ((change.name.clone(), change.revision), change)).collect();
     let mut lost = Vec::new();

@@ -258,6 +258,23 @@ fn an_instance_runs_again_with_the_variables_of_its_start_message() {
     assert_eq!(dev.json(&format!("instances rerun {key}"))["variables"]["result"], 2030);
 }
 
+#[tokio::test]
+async fn a_rerun_is_refused_after_the_search_database_was_rebuilt() {
+    let folder = Folder::new();
+    let data = format!("{}/data", folder.path());
+    let mut dev = Dev::start(&["--data", &data]);
+    dev.ok(&format!("deploy {}", folder.write("a.bpmn", &service("a"))));
+    let key = dev.instance("a", "{}");
+    dev.ok(r#"jobs a --complete {"paid":true}"#);
+    dev.process.child.kill().expect("it ran");
+    dev.process.ended().await;
+    for name in ["search.db", "search.db-wal"] {
+        std::fs::remove_file(format!("{data}/{name}")).expect(name);
+    }
+    let error = Dev::start(&["--data", &data]).fails(&format!("instances rerun {key}"), 2);
+    assert_has(&error, "the first value of paid is no longer known");
+}
+
 #[test]
 fn a_rerun_is_refused_without_the_first_variables() {
     let (dev, folder) = Dev::with(&[("a.bpmn", service("a"))]);

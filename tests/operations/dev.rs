@@ -1,11 +1,11 @@
 //! `beegate dev`, with and without `--ephemeral`.
 
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::dev_process::{Dev, Folder, Running, failing, script, service};
+use crate::dev_process::{Dev, Folder, Running, assert_has, failing, script, service};
 use crate::process::{beegate, run};
 
 /// A command whose ports the operating system chooses.
@@ -89,7 +89,9 @@ fn only_the_command_line_moves_dev_off_loopback() {
         values.collect::<Vec<_>>().join("\n") + &err
     };
     let dev = config("--print-config dev --port-offset 2 --data here");
-    assert_eq!(dev.matches("\nhost = \"127.0.0.1\"").count(), 5, "{dev}");
+    assert_eq!(dev.matches("\nhost = \"127.0.0.1\"").count(), 2, "{dev}");
+    assert_eq!(dev.matches("\nhost = \"localhost\"").count(), 3, "{dev}");
+    assert_has(&dev, "\nreflection = true");
     for line in ["level = \"debug\"", "port = 26520", "port = 8100", "data = \"here\""] {
         assert!(dev.contains(line), "{line} in {dev}");
     }
@@ -122,4 +124,40 @@ fn watched_models_are_deployed_when_they_appear_or_change() {
     folder.write("billing/A.BPMN", &script("a", "20 + 2"));
     log.until("deployed process a, version 2");
     assert_eq!(dev.json("start a --wait")["variables"]["result"], 22);
+}
+
+#[test]
+fn both_loopback_addresses_are_served_and_a_moved_rest_port_is_found() {
+    let [grpc, rest, other] = [(); 3].map(|()| harness::ports::next());
+    let _dev =
+        Dev::start(&[&format!("--set=grpc.port={grpc}"), &format!("--set=rest.port={rest}")]);
+    // Not every machine has IPv6.
+    for host in ["127.0.0.1", "::1"].into_iter().filter(|it| TcpListener::bind((*it, 0)).is_ok()) {
+        for port in [grpc, rest] {
+            TcpStream::connect((host, port)).expect(host);
+        }
+    }
+    // The first belongs to the application, and the second is meant for the command.
+    for (variable, expected) in [("SERVER_PORT", 0), ("BEEGATE_REST_PORT", 2)] {
+        let mut command = beegate();
+        command.env("BEEGATE_GRPC_PORT", grpc.to_string()).env(variable, other.to_string());
+        let (code, _, err) = run(command.args(["instances", "--timeout", "90s"]));
+        assert_eq!(code, expected, "{variable}: {err}");
+    }
+}
+
+#[tokio::test]
+async fn first_attempts_with_curl_get_a_hint() {
+    let (dev, client) = (Dev::start(&[]), harness::web::client());
+    let url = |path| format!("{}{path}", dev.address("rest"));
+    let form = client.post(url("/v2/process-instances")).body("{}");
+    for (request, status, hint) in [
+        (form.header("content-type", "application/x-www-form-urlencoded"), 415, "Content-Type"),
+        (client.get(url("/swagger-ui/index.html")), 404, "/v2/openapi.json"),
+        (client.get(url("/v3/api-docs")), 404, "/v2/openapi.json"),
+    ] {
+        let response = request.send().await.expect("a response");
+        assert_eq!(response.status(), status);
+        assert_has(&response.text().await.expect("a body"), hint);
+    }
 }

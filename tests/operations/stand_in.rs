@@ -48,7 +48,7 @@ fn the_error_expression_decides_how_the_job_ends() {
     let errors = r#"=if error.code = "404" then bpmnError("GONE", "no", {why: error.variables.response.body})
         else if error.code = "409" then ignoreError({known: true})
         else if error.code = "429" then jobError("slow", {}, job.retries + 2, @"P1D")
-        else if response.body = "bad" then jobError("refused")
+        else if response.text = "bad" then jobError("refused")
         else if text = "odd" then bpmnError("OTHER") else null // the rest"#;
     let headers = [("resultExpression", "={text: body}"), ("errorExpression", errors)];
     let (dev, _folder) = Dev::with(&[("p.bpmn", connector(HTTP, &headers))]);
@@ -64,7 +64,29 @@ fn the_error_expression_decides_how_the_job_ends() {
         let (instance, notes) = after(&dev, action);
         assert_eq!(instance.pointer(path), Some(&expected), "{action}: {notes}");
     }
-    assert_has(&after(&dev, "--response {}").1, "may not provide the result 'text'");
+    assert!(!after(&dev, "--response {}").1.contains("warning: error expression"));
+}
+
+#[test]
+fn the_error_expression_gets_the_response_only_without_results() {
+    let errors = ("errorExpression", r#"=if response.body = 1 then jobError("no") else null"#);
+    for (variable, state) in [("other", "ACTIVE"), ("resultVariable", "COMPLETED")] {
+        let (dev, _folder) = Dev::with(&[("p.bpmn", connector(HTTP, &[errors, (variable, "r")]))]);
+        let (instance, notes) = after(&dev, r#"--response {"body":1}"#);
+        assert_eq!(instance["state"], state);
+        assert_eq!(notes.contains("in place of the response"), state == "COMPLETED", "{notes}");
+    }
+}
+
+#[test]
+fn a_response_for_an_instance_goes_to_the_tool_and_not_to_its_agent() {
+    let model = include_str!("../interop/resources/page/assistant.bpmn");
+    let (dev, _folder) = Dev::with(&[("a.bpmn", model.to_owned())]);
+    let jobs = format!("jobs --instance {}", dev.instance("assistant", "{}"));
+    dev.ok(&format!(r#"{jobs} --tool weather={{"city":"a"}} --tool weather={{"city":"b"}}"#));
+    dev.ok(&format!("jobs {HTTP} --max 1 --response {{}}"));
+    assert_has(&dev.fails(&format!("{jobs} --response {{}}"), 0), "stays open");
+    assert_eq!(dev.first(&jobs, "type"), AGENT);
 }
 
 #[test]

@@ -207,7 +207,9 @@ impl Client {
 
     async fn grpc(&self) -> Result<&Endpoint, CallError> {
         match &self.target {
-            Target::Both { grpc, .. } | Target::Grpc(grpc) => Ok(grpc),
+            Target::Both { grpc, .. } | Target::Configured { grpc, .. } | Target::Grpc(grpc) => {
+                Ok(grpc)
+            }
             Target::Rest(rest) => self.discovered.get_or_try_init(|| self.find_grpc(rest)).await,
         }
     }
@@ -215,7 +217,16 @@ impl Client {
     async fn rest(&self) -> Result<&Endpoint, CallError> {
         match &self.target {
             Target::Both { rest, .. } | Target::Rest(rest) => Ok(rest),
-            Target::Grpc(grpc) => self.discovered.get_or_try_init(|| self.find_rest(grpc)).await,
+            Target::Grpc(grpc) => {
+                let find = || self.find_rest(grpc, grpc.sibling(Config::defaults().rest.port));
+                self.discovered.get_or_try_init(find).await
+            }
+            Target::Configured { grpc, rest } => {
+                // REST may work where gRPC does not. Otherwise its own call reports the error.
+                let find =
+                    async || self.find_rest(grpc, rest.clone()).await.unwrap_or(rest.clone());
+                Ok(self.discovered.get_or_init(find).await)
+            }
         }
     }
 
@@ -234,7 +245,7 @@ impl Client {
     }
 
     /// Asks the gRPC port for the REST port, like [`Self::find_grpc`].
-    async fn find_rest(&self, grpc: &Endpoint) -> Result<Endpoint, CallError> {
+    async fn find_rest(&self, grpc: &Endpoint, usual: Endpoint) -> Result<Endpoint, CallError> {
         let metadata = Metadata::new(self.authorization().await?);
         let mut fleet = FleetClient::new(Transport::new(self.connect(grpc).await?, metadata));
         let call = fleet.gateways(GatewaysRequest::default());
@@ -242,9 +253,10 @@ impl Client {
             Err(CallError::Rejected { code, .. }) if code != Code::Unauthenticated => Vec::new(),
             other => other?.gateways,
         };
-        let own = gateways.iter().find(|gateway| port(&gateway.grpc) == Some(grpc.port));
-        let port = own.and_then(|own| port(&own.rest));
-        Ok(grpc.sibling(port.unwrap_or_else(|| Config::defaults().rest.port)))
+        let own = gateways.iter().filter(|gateway| port(&gateway.grpc) == Some(grpc.port));
+        // Gateways on other hosts can have the same gRPC port.
+        let port = own.filter_map(|own| port(&own.rest)).min_by_key(|port| *port != usual.port);
+        Ok(Endpoint { port: port.unwrap_or(usual.port), ..usual })
     }
 }
 

@@ -12,7 +12,7 @@ use super::environment::{Environment, GRPC_ADDRESS, INSECURE, REST_ADDRESS, SECU
 use super::options::{AdminOptions, GatewayOptions, TlsOptions};
 use crate::error::CallError;
 use crate::output::warn;
-use beegate_config::{Config, Loader};
+use beegate_config::{Config, Loader, Source};
 
 /// How far `port_offset` = 1 shifts a port.
 const OFFSET_STEP: i32 = 10;
@@ -25,7 +25,7 @@ pub(super) struct Endpoint {
     pub(super) host: String,
     pub(super) port: u16,
     /// Empty, or starts with a slash.
-    base_path: String,
+    pub(super) base_path: String,
 }
 
 impl Endpoint {
@@ -92,6 +92,11 @@ pub(super) enum Target {
         grpc: Endpoint,
         rest: Endpoint,
     },
+    /// The gateway has to be asked whether it was started with another REST port.
+    Configured {
+        grpc: Endpoint,
+        rest: Endpoint,
+    },
     /// The gateway has to be asked for its REST port.
     Grpc(Endpoint),
     /// The gateway has to be asked for its gRPC port.
@@ -104,28 +109,38 @@ pub(super) struct Sources {
     pub(super) config: Config,
     /// Whether the command line has `--port-offset`, which names a gateway like an address flag.
     has_offset: bool,
+    /// Whether the REST port was set for this command, or the gateway advertises another one.
+    knows_rest_port: bool,
 }
 
 impl Sources {
     /// Reads the environment and the configuration. An invalid configuration is an error only if
     /// the command line refers to it: `config.toml` may belong to another program.
     pub(super) fn read(loader: &Loader) -> Result<Self, CallError> {
-        let config = match loader.load() {
-            Ok(loaded) => loaded.config,
+        let (config, source) = match loader.load() {
+            Ok(mut loaded) => (loaded.config, loaded.sources.remove("rest.port")),
             Err(error) if loader.file.is_none() && loader.overrides.is_empty() => {
                 warn(format!("warning: the configuration is ignored: {error}"));
-                Config::defaults()
+                (Config::defaults(), None)
             }
             Err(error) => return Err(CallError::Configuration(error)),
         };
         let has_offset = loader.overrides.iter().any(|(key, _)| key == "port_offset");
-        Ok(Self { environment: Environment::of_process(), config, has_offset })
+        let knows_rest_port = loader.overrides.iter().any(|(key, _)| key == "rest.port")
+            || source == Some(Source::Environment("BEEGATE_REST_PORT".to_owned()))
+            || config.fleet.advertised_rest().is_some_and(|rest| rest.port.is_some());
+        Ok(Self { environment: Environment::of_process(), config, has_offset, knows_rest_port })
     }
 
     /// An empty environment and the default configuration.
     #[cfg(feature = "broker")]
     pub(super) fn none() -> Self {
-        Self { environment: Environment::default(), config: Config::defaults(), has_offset: false }
+        Self {
+            environment: Environment::default(),
+            config: Config::defaults(),
+            has_offset: false,
+            knows_rest_port: false,
+        }
     }
 
     /// The gRPC and REST addresses.
@@ -141,17 +156,21 @@ impl Sources {
             host: known.host.clone(),
             ..own
         };
+        let configured = |rest, grpc| match self.knows_rest_port {
+            true => Target::Both { grpc, rest },
+            false => Target::Configured { grpc, rest },
+        };
         Ok(match named {
             [Some(grpc), Some(rest)] => Target::Both { grpc, rest },
             [Some(grpc), None] if grpc.is_same(&own_grpc) => {
-                Target::Both { rest: beside(&grpc, own_rest), grpc }
+                configured(beside(&grpc, own_rest), grpc)
             }
             [None, Some(rest)] if rest.is_same(&own_rest) => {
                 Target::Both { grpc: beside(&rest, own_grpc), rest }
             }
             [Some(grpc), None] => Target::Grpc(grpc),
             [None, Some(rest)] => Target::Rest(rest),
-            [None, None] => Target::Both { grpc: own_grpc, rest: own_rest },
+            [None, None] => configured(own_rest, own_grpc),
         })
     }
 
@@ -231,14 +250,21 @@ mod tests {
     fn sources(variables: &str, file: &str) -> Sources {
         let file = Some(("config.toml".to_owned(), file.to_owned()));
         let config = Layers { file, ..Layers::default() }.load().expect("valid").config;
-        Sources { environment: Environment::of(variables), config, has_offset: false }
+        Sources {
+            environment: Environment::of(variables),
+            config,
+            has_offset: false,
+            knows_rest_port: false,
+        }
     }
 
     /// The gRPC and REST URLs; `?` for one that the gateway has to be asked for.
     fn found(flag: Option<&str>, variables: &str, file: &str) -> String {
         let options = GatewayOptions { address: flag.map(str::to_owned), ..Default::default() };
         match sources(variables, file).gateway(&options) {
-            Ok(Target::Both { grpc, rest }) => format!("{} {}", grpc.url(), rest.url()),
+            Ok(Target::Both { grpc, rest } | Target::Configured { grpc, rest }) => {
+                format!("{} {}", grpc.url(), rest.url())
+            }
             Ok(Target::Grpc(grpc)) => format!("{} ?", grpc.url()),
             Ok(Target::Rest(rest)) => format!("? {}", rest.url()),
             Err(error) => error.to_string(),

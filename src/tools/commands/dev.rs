@@ -11,11 +11,12 @@ use crate::output::{json_line, printable};
 use beegate_config::{Config, Loaded, Preset};
 
 /// What differs from the defaults of plain `beegate`. The file and the environment override it.
-const DEFAULTS: [(&str, &str); 6] = [
+const DEFAULTS: [(&str, &str); 7] = [
     // A model that deploys here must deploy in production, so our extensions are off.
     ("broker.camunda_version", "8.10"),
     // What every client expects from 8.7 on.
     ("rest.keys", "string"),
+    ("grpc.reflection", "true"),
     ("log.level", "warn"),
     // It logs an error when a client uses the wrong port or protocol, which the client reports.
     ("log.modules", "actix_http::h1::dispatcher=off"),
@@ -30,7 +31,7 @@ pub(crate) const CAMUNDA_VERSIONS: [&str; 5] = ["8.6", "8.7", "8.8", "8.9", "8.1
 /// Arguments of `beegate dev`.
 #[derive(Args, Clone, Debug)]
 pub struct DevArguments {
-    /// The address that gRPC, REST and monitoring listen on.
+    /// The address that gRPC, REST and monitoring listen on. 127.0.0.1 includes ::1.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1")]
     ip: IpAddr,
 
@@ -81,9 +82,9 @@ impl DevArguments {
         // The admin port and the broker have no authentication, so they stay on loopback.
         let local = if self.ip.is_loopback() { self.ip } else { Ipv4Addr::LOCALHOST.into() };
         let mut fixed = vec![("broker.enabled", "true".to_owned())];
-        fixed.extend(
-            ["grpc.host", "rest.host", "monitoring.host"].map(|key| (key, self.ip.to_string())),
-        );
+        // Some clients reach only `::1` with their default address.
+        let host = if self.ip == Ipv4Addr::LOCALHOST { "localhost" } else { &self.ip.to_string() };
+        fixed.extend(["grpc.host", "rest.host", "monitoring.host"].map(|key| (key, host.into())));
         fixed.extend(["admin.host", "broker.host"].map(|key| (key, local.to_string())));
         if self.ephemeral {
             let ports = [

@@ -222,8 +222,17 @@ async fn work_on_selected(
     }
     let (is_by_type, mut code) =
         (arguments.key.or(arguments.instance).is_none(), ExitCode::SUCCESS);
+    // An agent has a job while its tools have theirs, and one answer is not meant for both.
+    let is_meant = |job: &Whole<Job>| job.is_agent() != arguments.tool.is_empty();
+    let is_any_meant = found.items.iter().any(is_meant);
     for job in &found.items {
-        if is_by_type && is_locked(job, wall()) && job.state != "FAILED" {
+        if is_any_meant && !is_meant(job) {
+            warn(format!(
+                "job {0} at {1} stays open; --key {0} selects it",
+                job.job_key,
+                cell(&job.element_id)
+            ));
+        } else if is_by_type && is_locked(job, wall()) && job.state != "FAILED" {
             warn(format!("a worker has job {0}; --key {0} selects it anyway", job.job_key));
             code = ExitCode::FAILURE;
         } else if let Err(error) = act(job).await {

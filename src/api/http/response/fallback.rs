@@ -8,6 +8,9 @@ use super::super::json::plain_object;
 use super::super::problem::Problem;
 use super::super::request::media::{ErrorForm, error_form};
 
+const FORM_HINT: &str = "The Content-Type is that of a form. For JSON, send the header \
+    'Content-Type: application/json'.";
+
 /// Why no endpoint matched.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Miss {
@@ -75,6 +78,9 @@ fn body(
                 o.int("status", status.as_u16());
                 o.string("error", reason);
                 o.string("path", path);
+                if status == StatusCode::UNSUPPORTED_MEDIA_TYPE && is_form(request) {
+                    o.string("message", FORM_HINT);
+                }
             });
             response.content_type(media_type).body(body)
         }
@@ -92,9 +98,18 @@ fn body(
     }
 }
 
+/// Whether it has the media type that `curl -d` sends by default.
+fn is_form(request: &HttpRequest) -> bool {
+    let given = request.headers().get(header::CONTENT_TYPE);
+    given.is_some_and(|given| given == "application/x-www-form-urlencoded")
+}
+
 /// The response to an unknown path from 8.8 on.
 pub(in crate::http) fn no_endpoint(request: &HttpRequest) -> HttpResponse {
-    let detail = format!("No endpoint {} {}.", request.method(), request.path());
+    let mut detail = format!("No endpoint {} {}.", request.method(), request.path());
+    if ["/swagger", "/v3/api-docs"].iter().any(|start| request.path().starts_with(start)) {
+        detail += " The OpenAPI description is at /v2/openapi.json.";
+    }
     Problem::new(StatusCode::NOT_FOUND, "Not Found", detail).response(request.path())
 }
 
