@@ -37,6 +37,10 @@ behaviours! {
     BoundaryNeedsFlow: NEWEST, true;
     /// a file needs its `targetNamespace`, and an event-based gateway its `outgoing` children
     CompleteXml: V8_6, false;
+    /// a FEEL script task does not count as waiting in a loop
+    ScriptsDoNotWait: V8_6, false;
+    /// a gateway evaluates its conditions from last to first
+    ConditionsLastToFirst: V8_6, false;
 
     /// ad-hoc sub-processes
     AdHocSubProcesses: V8_7, true;
@@ -48,8 +52,6 @@ behaviours! {
     BooleanConditions: V8_7, true;
     /// a job needs retries before its incident can be resolved
     ResolutionNeedsRetries: V8_7, true;
-    /// a FEEL script task does not count as waiting in a loop
-    ScriptsDoNotWait: V8_7, false;
 
     /// task listeners
     TaskListeners: V8_8, true;
@@ -65,6 +67,8 @@ behaviours! {
     NoPushAfterTimeout: V8_8, true;
     /// a link event does not count as waiting in a loop
     LinksDoNotWait: V8_8, false;
+    /// a business rule task that calls a decision does not count as waiting in a loop
+    DecisionsDoNotWait: V8_8, false;
     /// a process with running instances can be deleted
     DrainingDeletion: V8_8, false;
     /// evaluating an unknown decision gets 404 instead of 400
@@ -97,8 +101,6 @@ behaviours! {
     TerminatingConflicts: V8_10, true;
     /// searches show the job states `TIMEOUT_UPDATED` and `PRIORITY_UPDATED`
     UpdatedJobStates: V8_10, true;
-    /// a business rule task that calls a decision does not count as waiting in a loop
-    DecisionsDoNotWait: V8_10, false;
 }
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ pub(crate) const CAMUNDA_VERSIONS: [&str; Release::ALL.len()] = Release::NAMES;
 /// Arguments of `beegate dev`.
 #[derive(Args, Clone, Debug)]
 pub struct DevArguments {
-    /// The address that gRPC, REST and monitoring listen on.
+    /// The address that gRPC, REST and monitoring listen on. 127.0.0.1 includes ::1.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1")]
     ip: IpAddr,
 
@@ -150,9 +150,9 @@ impl DevArguments {
         // The admin port and the broker have no authentication, so they stay on loopback.
         let local = if self.ip.is_loopback() { self.ip } else { Ipv4Addr::LOCALHOST.into() };
         let mut fixed = vec![("broker.enabled", "true".to_owned())];
-        fixed.extend(
-            ["grpc.host", "rest.host", "monitoring.host"].map(|key| (key, self.ip.to_string())),
-        );
+        // Some clients reach only `::1` with their default address.
+        let host = if self.ip == Ipv4Addr::LOCALHOST { "localhost" } else { &self.ip.to_string() };
+        fixed.extend(["grpc.host", "rest.host", "monitoring.host"].map(|key| (key, host.into())));
         fixed.extend(["admin.host", "broker.host"].map(|key| (key, local.to_string())));
         if self.ephemeral {
             let ports = [
