@@ -1,10 +1,11 @@
 //! Static checks.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context as _, Result};
-use xtask::conda;
+use anyhow::{Context as _, Result, ensure};
+use xtask::{conda, output, root};
 
 use crate::interop::npm_project;
 use crate::interop::tours::environment;
@@ -19,6 +20,7 @@ pub fn run() -> Result<()> {
     javascript()?;
     workflows()?;
     dependencies(&bin)?;
+    features()?;
     crate::run(cargo().args(["fmt", "--all", "--check"]))?;
     crate::run(cargo().args(["fmt", "--manifest-path", "fuzz/Cargo.toml", "--check"]))?;
     crate::run(cargo().args(["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"]))?;
@@ -71,4 +73,20 @@ fn workflows() -> Result<()> {
 fn dependencies(bin: &Path) -> Result<()> {
     let check = ["check", "--hide-inclusion-graph", "bans", "licenses", "sources"];
     crate::run(Command::new(bin.join("cargo-deny")).args(check))
+}
+
+/// Checks that the tests can reuse what `cargo run` compiles, and that packages get no test features.
+fn features() -> Result<()> {
+    let crates = |options: &[&str]| -> Result<BTreeSet<String>> {
+        let mut tree = cargo();
+        tree.args(["tree", "--locked", "--prefix", "none", "--format", "{p} {f}"]).args(options);
+        let tree = output(tree.current_dir(root()))?;
+        Ok(tree.lines().map(|line| line.trim_end_matches("(*)").trim_end().to_owned()).collect())
+    };
+    let twice = &crates(&["--edges", "no-dev"])? - &crates(&[])?;
+    ensure!(twice.is_empty(), "add the tests' features of these to tests/features: {twice:#?}");
+    let mut shipped = crates(&["--edges", "no-dev", "--package", "beegate"])?;
+    shipped.retain(|line| line.contains("test-util") || line.contains("test-hooks"));
+    ensure!(shipped.is_empty(), "these are shipped with test features: {shipped:#?}");
+    Ok(())
 }
