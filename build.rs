@@ -1,4 +1,4 @@
-//! Puts the commit into the text of `beegate --version`.
+//! Puts the commit into the text of `beegate --version`, and sets the stack size on Windows.
 
 use std::path::Path;
 use std::process::Command;
@@ -16,6 +16,17 @@ fn main() {
         version += &format!(" ({commit:.DIGITS$})");
     }
     println!("cargo::rustc-env=BEEGATE_VERSION_TEXT={version}");
+    set_stack_size();
+}
+
+/// Gives the main thread the 8 MiB that it has on Unix. Windows' linkers reserve 1 or 2 MiB.
+fn set_stack_size() {
+    let option = match std::env::var("TARGET") {
+        Ok(target) if target.contains("windows-msvc") => "/STACK:",
+        Ok(target) if target.contains("windows") => "-Wl,--stack,",
+        _ => return,
+    };
+    println!("cargo::rustc-link-arg-bins={option}{}", 8 << 20);
 }
 
 /// The commit that `cargo package` recorded.

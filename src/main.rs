@@ -9,6 +9,7 @@ use beegate::tools::cli::{Arguments, Task};
 use beegate::tools::output::{escaped, print, warn};
 use beegate::{bootstrap, logging, tools};
 use beegate_model::event;
+use beegate_runtime::os::NULL_DEVICE;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -55,8 +56,8 @@ fn main() -> ExitCode {
 fn load(arguments: &Arguments) -> Result<Loaded, Vec<String>> {
     let loaded = arguments.loader().load().map_err(|error| match error {
         ConfigError::UnknownKey { at: Source::File { .. }, .. } if arguments.config.is_none() => {
-            let advice = "if that file is another tool's, pass --config FILE or --config /dev/null";
-            vec![error.to_string(), advice.to_owned()]
+            let advice = "if that file is another tool's, pass --config FILE or --config";
+            vec![error.to_string(), format!("{advice} {NULL_DEVICE}")]
         }
         _ => vec![error.to_string()],
     })?;

@@ -51,7 +51,8 @@ pub(crate) fn bind(host: &str, port: u16) -> io::Result<Vec<TcpListener>> {
 fn listen(address: SocketAddr, only_v6: bool) -> io::Result<TcpListener> {
     let protocol = Some(socket2::Protocol::TCP);
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, protocol)?;
-    socket.set_reuse_address(true)?;
+    // On Windows, this would take over a port on which another program listens.
+    socket.set_reuse_address(cfg!(unix))?;
     if address.is_ipv6() {
         socket.set_only_v6(only_v6)?;
     }

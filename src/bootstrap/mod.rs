@@ -17,8 +17,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use sd_notify::NotifyState;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
@@ -37,6 +35,7 @@ use beegate_config::{self as config, Config, LiveConfig};
 use beegate_metrics as metrics;
 use beegate_model::event;
 use beegate_request_log::RequestLog;
+use beegate_runtime::os::{self, Signal, Signals};
 use beegate_tls::{self as tls, TlsError};
 use beegate_tools::dev::{Addresses, DevArguments};
 use embedded::{Embedded, EmbeddedError};
@@ -125,9 +124,9 @@ async fn serve(
     mut embedded: Option<&mut Embedded>,
     started: Instant,
 ) -> Result<(), RunError> {
-    let mut signals = Signals::new().map_err(RunError::Signals)?;
+    let mut signals = Signals::watch(Signal::STOP).map_err(RunError::Signals)?;
     // Registered early, because by default SIGHUP terminates the process.
-    let hangup = signal(SignalKind::hangup()).map_err(RunError::Signals)?;
+    let hangup = Signals::watch(&[Signal::Hangup]).map_err(RunError::Signals)?;
     let (failed, mut failures) = mpsc::unbounded_channel();
     let fatal = Fatal::new(move |cause| {
         if failed.send(cause.to_owned()).is_err() {
@@ -158,7 +157,7 @@ async fn serve(
     if let Some(warning) = config.open_to_the_network() {
         log::warn!("event=open_to_the_network {warning}");
     }
-    notify_systemd(NotifyState::Ready);
+    report_readiness(true);
     if let Some(embedded) = embedded {
         embedded.announce(config, frontends.addresses(), &gateway, &frontends.lifecycle);
     }
@@ -166,7 +165,7 @@ async fn serve(
     let reloading = reload::start(hangup, live.clone(), gateway, authenticator);
     let lifecycle = frontends.lifecycle.clone();
     let (outcome, plan) = tokio::select! {
-        name = signals.next() => (Ok(()), ShutdownPlan::of(config, name.to_owned())),
+        signal = signals.next() => (Ok(()), ShutdownPlan::of(config, signal.name().to_owned())),
         requester = lifecycle.shutdown_requested() => {
             let plan = ShutdownPlan::of(config, format!("asked by {requester}"));
             // The supervisor will send a signal anyway, which must not count as a second one.
@@ -177,11 +176,11 @@ async fn serve(
             (Err(RunError::Fatal(cause)), plan)
         }
     };
-    notify_systemd(NotifyState::Stopping);
+    report_readiness(false);
     let signals_to_abort = plan.signals_to_abort;
     tokio::select! {
         () = frontends.stop(plan, shutdown) => {}
-        name = signals.repeated(signals_to_abort) => {
+        name = repeated(&mut signals, signals_to_abort) => {
             event!(Warn, "stopping_now", cause = quoted(format!("second {name}")));
         }
     }
@@ -198,8 +197,8 @@ fn log_start(took: Duration, addresses: Addresses) {
 }
 
 /// Notifies the service manager, if there is one (`Type=notify`).
-fn notify_systemd(state: NotifyState<'_>) {
-    if let Err(error) = sd_notify::notify(&[state]) {
+fn report_readiness(is_ready: bool) {
+    if let Err(error) = os::notify_service_manager(is_ready) {
         event!(Warn, "service_manager_not_told", cause = quoted(error));
     }
 }
@@ -255,35 +254,13 @@ impl ShutdownPlan {
     }
 }
 
-/// SIGTERM and SIGINT.
-struct Signals {
-    terminate: Signal,
-    interrupt: Signal,
-}
-
-impl Signals {
-    fn new() -> io::Result<Self> {
-        Ok(Self {
-            terminate: signal(SignalKind::terminate())?,
-            interrupt: signal(SignalKind::interrupt())?,
-        })
+/// Waits for `count` signals and returns the name of the last.
+async fn repeated(signals: &mut Signals, count: u32) -> &'static str {
+    for _ in 1..count {
+        let signal = signals.next().await;
+        event!(Info, "stopping_already", cause = signal.name());
     }
-
-    async fn next(&mut self) -> &'static str {
-        tokio::select! {
-            _ = self.terminate.recv() => "SIGTERM",
-            _ = self.interrupt.recv() => "SIGINT",
-        }
-    }
-
-    /// Waits for `count` signals and returns the name of the last.
-    async fn repeated(&mut self, count: u32) -> &'static str {
-        for _ in 1..count {
-            let name = self.next().await;
-            event!(Info, "stopping_already", cause = name);
-        }
-        self.next().await
-    }
+    signals.next().await.name()
 }
 
 /// Everything that listens for clients and operators.

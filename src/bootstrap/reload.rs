@@ -1,11 +1,9 @@
 //! Reloads the configuration on SIGHUP and when its file changes, and publishes the result.
 
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tokio::signal::unix::Signal;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
@@ -16,6 +14,7 @@ use beegate_logging as logging;
 use beegate_metrics::{Exposition, Kind, Source};
 use beegate_model::{Millis, event};
 use beegate_runtime::clock;
+use beegate_runtime::os::{self, Signals};
 use beegate_runtime::task;
 
 /// Metrics of reloads.
@@ -41,7 +40,7 @@ impl Source for ReloadMetrics {
 /// Handles SIGHUP, including one that arrived earlier, and watches the file until the task is
 /// aborted. Must be called inside an actix system.
 pub(super) fn start(
-    mut hangup: Signal,
+    mut hangup: Signals,
     live: LiveConfig,
     gateway: Gateway,
     authenticator: Option<Authenticator>,
@@ -52,12 +51,11 @@ pub(super) fn start(
         let mut changes = watch_file(live.clone(), seen.clone());
         loop {
             let cause = tokio::select! {
-                Some(()) = hangup.recv() => {
+                _ = hangup.next() => {
                     gateway.request_log().reopen();
                     "SIGHUP"
                 }
                 Some(()) = changes.recv() => "file",
-                else => return,
             };
             if seen.refresh(&live).await || cause == "SIGHUP" {
                 reload(&live, &gateway, authenticator.as_ref(), cause).await;
@@ -92,7 +90,6 @@ impl Seen {
 struct Stamp {
     inode: (u64, u64),
     len: u64,
-    /// The ctime, which no program can set back.
     changed: (i64, i64),
 }
 
@@ -100,11 +97,12 @@ impl Stamp {
     /// Some file systems have a resolution of one or two seconds.
     const COARSE: Millis = Millis(3_000);
 
-    /// `None` if the file changed so recently that another change could leave the same stamp.
+    /// `None` if the file changed so recently that another change could leave the same stamp, and
+    /// on Windows.
     fn of(path: &Path, now: Millis) -> Option<Self> {
         // A network file system contacts its server only when the file is opened.
         let file = std::fs::File::open(path).ok()?.metadata().ok()?;
-        let (inode, changed) = ((file.dev(), file.ino()), (file.ctime(), file.ctime_nsec()));
+        let (inode, changed) = (os::identity(&file)?, os::change_time(&file)?);
         let is_settled = Millis(changed.0.saturating_mul(1000)) < now - Self::COARSE;
         is_settled.then_some(Self { inode, len: file.len(), changed })
     }

@@ -20,6 +20,7 @@ use crate::partition::Leadership;
 use crate::partition::store::{Store, StoreError, failed};
 use beegate_config as config;
 use beegate_model::{PartitionId, event};
+use beegate_runtime::os;
 
 const INCOMPLETE: &str = "incomplete";
 /// The file that is locked while the directory is inspected or created.
@@ -128,6 +129,8 @@ impl DataDirectory {
             File::create(self.path.join(INCOMPLETE))?;
             self.remove_files()?;
             fs::remove_file(self.path.join(INCOMPLETE))?;
+            // Windows removes no open database.
+            drop(self.lock.lock().take());
             fs::remove_file(self.path.join(LOCK))?;
             let is_empty = fs::read_dir(&self.path)?.next().is_none();
             if is_empty && !self.existed { fs::remove_dir(&self.path) } else { Ok(()) }
@@ -157,7 +160,7 @@ impl DataDirectory {
             false if marker.exists() => fs::remove_file(marker),
             false => Ok(()),
         };
-        let synced = changed.and_then(|()| File::open(&self.path)?.sync_all());
+        let synced = changed.and_then(|()| os::sync(&self.path));
         synced.map_err(|source| StoreError::Io { path: marker.to_owned(), source })
     }
 

@@ -4,7 +4,6 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufWriter, Write};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -13,6 +12,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use beegate_model::event;
+use beegate_runtime::os;
 
 /// Capacity of the queue, in lines.
 const QUEUE: usize = 16 * 1024;
@@ -122,9 +122,8 @@ impl Output {
     /// Whether the open file has been renamed or removed.
     fn is_moved(&self) -> bool {
         let Self::File { path, file, .. } = self else { return false };
-        let identity = |metadata: std::fs::Metadata| (metadata.dev(), metadata.ino());
         match (std::fs::metadata(path), file.metadata()) {
-            (Ok(at_path), Ok(ours)) => identity(at_path) != identity(ours),
+            (Ok(at_path), Ok(ours)) => os::identity(&at_path) != os::identity(&ours),
             (Err(error), _) => error.kind() == io::ErrorKind::NotFound,
             (Ok(_), Err(_)) => false,
         }

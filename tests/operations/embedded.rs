@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::process::{Process, address, beegate, run};
 
-const MODEL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/tour/order.bpmn");
+const MODEL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/tools/cli/order.bpmn");
 
 /// A broker seeded with two orders.
 async fn seeded() -> Process {

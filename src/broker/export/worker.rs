@@ -16,6 +16,7 @@ use crate::backlog::{self, Backlog};
 use beegate_config::SecretUrl;
 use beegate_engine::Record;
 use beegate_model::{PartitionId, event};
+use beegate_runtime::os;
 
 /// Delay between attempts.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -195,7 +196,7 @@ impl Worker {
         let mut saved = self.progress.save(dir, self.number, self.name.expose());
         if sync {
             for path in [&progress::path(dir, self.number), dir] {
-                saved = saved.and_then(|()| std::fs::File::open(path)?.sync_all());
+                saved = saved.and_then(|()| os::sync(path));
             }
         }
         let warn = |error| {

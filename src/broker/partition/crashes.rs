@@ -12,7 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::hash::Hash as _;
 use std::io;
-use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -20,6 +19,7 @@ use parking_lot::Mutex;
 
 use beegate_engine::{Supervisor, Work};
 use beegate_model::{PartitionId, event};
+use beegate_runtime::os;
 
 /// The checksum that stands for no work.
 const NONE: u32 = 0;
@@ -102,7 +102,7 @@ impl CrashGuard {
 
     fn record(&self, state: &mut State, running: u32) {
         if std::mem::replace(&mut state.running, running) != running {
-            self.save(state, |file, state| file.write_all_at(&state.running.to_le_bytes(), 0));
+            self.save(state, |file, state| os::write_at_start(file, &state.running.to_le_bytes()));
         }
     }
 
@@ -129,7 +129,7 @@ fn write_all(file: &File, state: &State) -> io::Result<()> {
     let crashes = state.crashes.iter().flat_map(|(work, count)| std::iter::repeat_n(*work, *count));
     let content: Vec<u8> =
         [state.running].into_iter().chain(crashes).flat_map(u32::to_le_bytes).collect();
-    file.write_all_at(&content, 0)?;
+    os::write_at_start(file, &content)?;
     file.set_len(content.len() as u64)
 }
 

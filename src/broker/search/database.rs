@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +18,7 @@ use super::readers::CONNECTIONS;
 use super::schema::{self, FORMAT};
 use crate::partition::store::{StoreError, check_pages};
 use beegate_model::{PartitionId, Release, event};
-use beegate_runtime::random;
+use beegate_runtime::{os, random};
 
 /// How long one attempt of the writer waits for another program's lock.
 const WRITE_LOCK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -69,9 +68,12 @@ impl Database {
     /// # Errors
     /// SQLite cannot create either.
     pub fn temporary(parent: &Path) -> Result<Self, StoreError> {
-        let private = fs::Permissions::from_mode(0o700);
-        let dir =
-            tempfile::Builder::new().prefix("beegate-").permissions(private).tempdir_in(parent);
+        // Windows removes no open database, so every run would leave one behind.
+        if cfg!(windows) {
+            return Self::in_memory();
+        }
+        let dir = tempfile::TempDir::with_prefix_in("beegate-", parent);
+        let dir = dir.and_then(|dir| os::make_private(dir.path()).map(|()| dir));
         let in_file = dir.map_err(|error| error.to_string()).and_then(|dir| {
             Self::connect(&dir.path().join("search.db"), "OFF").map_err(|error| error.to_string())
         });
@@ -85,11 +87,14 @@ impl Database {
                      writable directory"
                 )
             );
-            let name: u64 = random::rng().random();
-            let database =
-                Self::connect(Path::new(&format!("file:/search-{name}?vfs=memdb")), "OFF");
-            Ok(Self { turns: Some(Arc::default()), ..database? })
+            Self::in_memory()
         })
+    }
+
+    fn in_memory() -> Result<Self, StoreError> {
+        let name: u64 = random::rng().random();
+        let database = Self::connect(Path::new(&format!("file:/search-{name}?vfs=memdb")), "OFF");
+        Ok(Self { turns: Some(Arc::default()), ..database? })
     }
 
     fn connect(path: &Path, synchronous: &str) -> Result<Self, StoreError> {

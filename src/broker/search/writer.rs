@@ -4,7 +4,6 @@
 //! commit fails, it retries the same changes until the fault is gone.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
@@ -20,6 +19,7 @@ use crate::backlog::Backlog;
 use crate::partition::entry::Entry;
 use beegate_engine::Record;
 use beegate_model::{Key, PartitionId, Release, event};
+use beegate_runtime::os;
 
 /// The number of records after which a commit takes no more.
 const BATCH: usize = 10_000;
@@ -280,7 +280,7 @@ impl Writer {
             return;
         }
         let wal = self.shared.path.as_ref().map(|path| path.with_extension("db-wal"));
-        match wal.iter().try_for_each(|wal| File::open(wal)?.sync_all()) {
+        match wal.iter().try_for_each(|wal| os::sync(wal)) {
             Ok(()) => self.syncs.drain(..).for_each(|done| done.send(()).unwrap_or_default()),
             Err(error) => event!(Error, "search_not_flushed", cause = quoted(error)),
         }

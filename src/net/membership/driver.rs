@@ -134,6 +134,8 @@ impl Driver {
                         Some(updates) => Input::Gossip(updates),
                         None => continue,
                     },
+                    // Windows reports here that an earlier datagram met a closed port.
+                    Err(error) if error.kind() == std::io::ErrorKind::ConnectionReset => continue,
                     Err(error) => {
                         event!(Debug, "udp_receive_failed", error = quoted(error));
                         tokio::time::sleep(UDP_PAUSE).await;

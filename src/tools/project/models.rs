@@ -265,9 +265,9 @@ fn ending(name: &str) -> Option<&'static str> {
     ENDINGS.into_iter().find(|ending| name.ends_with(ending))
 }
 
-/// The path with its ending in lower case.
+/// The path with slashes, so that it is the same on every system, and its ending in lower case.
 fn resource_name(path: &Path) -> String {
-    let name = path.to_string_lossy();
+    let name = path.to_string_lossy().replace(std::path::MAIN_SEPARATOR, "/");
     let xml = name.to_ascii_lowercase().ends_with(XML).then_some(XML);
     let ending = ending(&name).or(xml).unwrap_or_default();
     format!("{}{ending}", &name[..name.len() - ending.len()])

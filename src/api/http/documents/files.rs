@@ -7,7 +7,6 @@
 //! another gateway stored it.
 
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -21,6 +20,7 @@ use super::document::{Content, Document, DocumentInfo, DocumentKey, StoreError, 
 use super::metadata::Metadata;
 use super::space::Swept;
 use beegate_model::{DEFAULT_TENANT, Millis, event};
+use beegate_runtime::os;
 
 const CONTENT: &str = "content";
 const METADATA: &str = "metadata.json";
@@ -30,9 +30,6 @@ const TEMPORARY: &str = ".tmp-";
 const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
 /// Larger than any metadata that is written.
 const METADATA_MAX: u64 = 1 << 20;
-/// Files and directories are accessible to their owner only.
-const FILE_MODE: u32 = 0o600;
-const FOLDER_MODE: u32 = 0o700;
 
 /// A directory of documents.
 #[derive(Clone, Debug)]
@@ -141,18 +138,10 @@ impl Files {
 
     /// Restricts the directories of documents that were stored with wider permissions.
     pub(super) fn restrict_permissions(&self) {
-        let restrict = |folder: &Path| {
-            let mut permissions = folder.metadata()?.permissions();
-            if permissions.mode() & 0o077 == 0 {
-                return Ok(());
-            }
-            permissions.set_mode(FOLDER_MODE);
-            std::fs::set_permissions(folder, permissions)
-        };
         let entries = std::fs::read_dir(&self.directory).into_iter().flatten().flatten();
         for folder in entries.map(|entry| entry.path()).filter(|path| path.join(METADATA).exists())
         {
-            if let Err(error) = restrict(&folder) {
+            if let Err(error) = os::make_private(&folder) {
                 event!(
                     Warn,
                     "document_open_to_others",
@@ -178,11 +167,12 @@ impl Files {
 
     pub(super) async fn begin(&self) -> io::Result<FileDraft> {
         let folder = Temporary(self.temporary());
-        tokio::fs::DirBuilder::new().recursive(true).mode(FOLDER_MODE).create(&folder.0).await?;
-        let mut options = tokio::fs::OpenOptions::new();
-        let options = options.write(true).create_new(true).mode(FILE_MODE);
-        let content = options.open(folder.0.join(CONTENT)).await?;
-        Ok(FileDraft { folder, content: Some(content) })
+        let create = move || {
+            os::create_private_folder(&folder.0)?;
+            let content = os::create_private_file(&folder.0.join(CONTENT))?;
+            Ok(FileDraft { folder, content: Some(File::from_std(content)) })
+        };
+        spawn_blocking(create).await?
     }
 
     pub(super) async fn commit(
@@ -198,7 +188,7 @@ impl Files {
             let committed = files.commit_now(&draft.folder.0, info, reserved, now);
             draft.folder.remove();
             committed?;
-            Ok(std::fs::File::open(&files.directory)?.sync_all()?)
+            Ok(os::sync(&files.directory)?)
         })
         .await
     }
@@ -215,11 +205,11 @@ impl Files {
         let DocumentKey { tenant, id } = key.clone();
         let descriptor = Descriptor { id, tenant, size, hash, reserved, metadata };
         let text = serde_json::to_vec(&descriptor).map_err(io::Error::other)?;
-        let mut options = std::fs::OpenOptions::new();
-        let options = options.write(true).create_new(true).mode(FILE_MODE);
-        let mut file = options.open(written.join(METADATA))?;
+        let mut file = os::create_private_file(&written.join(METADATA))?;
         file.write_all(&text)?;
         file.sync_all()?;
+        // Windows renames no directory with an open file.
+        drop(file);
         if std::fs::rename(written, &folder).is_ok() {
             return Ok(());
         }

@@ -1,7 +1,6 @@
 //! The broker of a test run: `beegate dev --ephemeral` as a child process, used through its API.
 
 use std::io::{BufRead as _, BufReader};
-use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -18,6 +17,7 @@ use beegate_config::Loader;
 use beegate_operations::Rest as _;
 use beegate_rest_model::explanation::Decision;
 use beegate_rest_model::items::Evaluation;
+use beegate_runtime::os;
 
 /// The timeout of a call. It only guards against a broker that hangs.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -57,7 +57,7 @@ struct Clock {
 }
 
 /// A child that stops when its standard input closes.
-pub(super) struct Process(pub(super) Child);
+struct Process(Child);
 
 impl Drop for Process {
     fn drop(&mut self) {
@@ -86,7 +86,7 @@ impl Broker {
             command.arg("--set").arg(format!("{key}={value}"));
         }
         // In a group of its own it outlives Ctrl-C, so that it can still be asked what happened.
-        command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped());
+        os::detach(&mut command).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = Process(command.spawn()?);
         let mut line = String::new();
         if let Some(output) = process.0.stdout.take() {

@@ -2,13 +2,11 @@
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _};
-use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
+use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
 use tokio::net::TcpListener;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Mutex;
 
 use super::broker::{Addresses, Broker, remove_variables};
@@ -18,6 +16,7 @@ use crate::client::connection_variables;
 use crate::error::CallError;
 use crate::output::{print, warn};
 use crate::project::models;
+use beegate_runtime::os::{self, Signal, Signals};
 
 /// The file from which Camunda Process Test reads its settings, on the class path.
 const PROPERTIES: &str = "camunda-container-runtime.properties";
@@ -47,7 +46,7 @@ pub(super) async fn run<'a>(
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let monitoring = format!("http://{}", listener.local_addr()?);
     let folder = tempfile::tempdir()?;
-    let mut command = Command::new(&line[0]);
+    let mut command = os::command(&line[0]);
     command.args(&line[1..]);
     connect(&mut command, &broker.addresses, &monitoring);
     // c8ctl prefers its active profile to the variables.
@@ -65,7 +64,7 @@ pub(super) async fn run<'a>(
     if !status.success() {
         print(observer.open.join("\n"));
     }
-    let code = status.code().or(status.signal().map(|signal| 128 + signal));
+    let code = os::exit_code(status);
     Ok((code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1), observer))
 }
 
@@ -136,10 +135,8 @@ fn is_resources(folder: &Path) -> bool {
 
 /// Runs the command to its end, and passes on the signals that ask for that.
 async fn supervise(mut command: Command) -> Result<ExitStatus, CallError> {
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut hangup = signal(SignalKind::hangup())?;
-    let mut exit = signal(SignalKind::child())?;
+    const POLL: Duration = Duration::from_millis(20);
+    let mut signals = Signals::watch(&[Signal::Interrupt, Signal::Terminate, Signal::Hangup])?;
     let spawned = command.spawn();
     let mut child =
         spawned.map_err(|error| CallError::file(command.get_program().as_ref(), error))?;
@@ -149,16 +146,11 @@ async fn supervise(mut command: Command) -> Result<ExitStatus, CallError> {
         if let Some(status) = child.try_wait()? {
             return Ok(status);
         }
-        let received = tokio::select! {
-            _ = exit.recv() => continue,
-            _ = interrupt.recv() => Signal::INT,
-            _ = terminate.recv() => Signal::TERM,
-            _ = hangup.recv() => Signal::HUP,
-        };
-        if received == Signal::INT && std::mem::take(&mut is_on_terminal) {
+        let Ok(received) = tokio::time::timeout(POLL, signals.next()).await else { continue };
+        if received == Signal::Interrupt && std::mem::take(&mut is_on_terminal) {
             continue;
         }
-        if let Err(error) = kill_process(Pid::from_child(&child), received) {
+        if let Err(error) = os::send(&mut child, received) {
             warn(format!("cannot pass on the signal: {error}"));
         }
     }

@@ -1,8 +1,6 @@
 //! `beegate test --worker COMMAND`: real workers beside the cases.
 
 use std::collections::BTreeSet;
-use std::os::unix::process::CommandExt as _;
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use http::Method;
@@ -11,30 +9,38 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::json;
 
 use super::actions::Driver;
-use super::broker::{Broker, Idle, Process};
+use super::broker::{Broker, Idle};
 use super::failure::{Failure, listed};
 use super::instruction::{Action, Instruction};
 use super::project::ModelFile;
 use super::{command, select};
 use crate::error::CallError;
+use crate::output::warn;
 use beegate_operations::Rest as _;
 use beegate_rest_model::items::Job;
 use beegate_rest_model::workers::Report;
+use beegate_runtime::os::Shell;
 
-/// Runs `$1`, and ends its process group when standard input closes, even if beegate is killed.
-const SUPERVISOR: &str = r#"exec 3<&0 </dev/null
-    (trap '' TERM; read -r _ <&3; kill -TERM 0; sleep 5; kill -KILL 0) >/dev/null 2>&1 &
-    exec /bin/sh -c "$1" 3<&- >&2"#;
 const POLL: Duration = Duration::from_millis(20);
 /// A command has started once it has asked for no further job type for this long.
 const QUIET: Duration = Duration::from_secs(1);
 
 /// The running commands. Dropping this stops them.
 pub(super) struct Workers {
-    commands: Vec<(String, Process)>,
+    commands: Vec<(String, Shell)>,
     timeout: Duration,
     /// The job types that the current case handles itself.
     paused: BTreeSet<String>,
+}
+
+impl Drop for Workers {
+    fn drop(&mut self) {
+        for (line, shell) in self.commands.drain(..) {
+            if let Err(error) = shell.stop() {
+                warn(format!("cannot wait for the worker `{line}`: {error}"));
+            }
+        }
+    }
 }
 
 impl Workers {
@@ -47,10 +53,10 @@ impl Workers {
         let mut workers = Self { commands: Vec::new(), timeout, paused: BTreeSet::new() };
         let mut known = 0;
         for line in lines {
-            let mut shell = Command::new("/bin/sh");
-            shell.args(["-c", SUPERVISOR, "sh", line]).process_group(0).stdin(Stdio::piped());
-            command::connect(&mut shell, &broker.addresses, &broker.addresses.monitoring);
-            workers.commands.push((line.clone(), Process(shell.spawn()?)));
+            let shell = Shell::start(line, |shell| {
+                command::connect(shell, &broker.addresses, &broker.addresses.monitoring);
+            })?;
+            workers.commands.push((line.clone(), shell));
             let (before, mut changed) = (known, Instant::now());
             while known == before || changed.elapsed() < QUIET {
                 tokio::time::sleep(POLL).await;
@@ -127,7 +133,7 @@ impl Workers {
     }
 
     fn exit(&mut self) -> Result<Option<String>, CallError> {
-        for (line, Process(child)) in &mut self.commands {
+        for (line, Shell { child, .. }) in &mut self.commands {
             if let Some(status) = child.try_wait()? {
                 return Ok(Some(format!("the worker `{line}` has ended with {status}")));
             }

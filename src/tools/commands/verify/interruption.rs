@@ -3,22 +3,17 @@
 use std::future::ready;
 use std::io;
 
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use beegate_runtime::os::{Signal, Signals};
 
 /// Once it exists, neither signal ends the process.
 pub(super) struct Interruption {
-    interrupt: Signal,
-    terminate: Signal,
+    signals: Signals,
     occurred: bool,
 }
 
 impl Interruption {
     pub(super) fn watch() -> io::Result<Self> {
-        Ok(Self {
-            interrupt: signal(SignalKind::interrupt())?,
-            terminate: signal(SignalKind::terminate())?,
-            occurred: false,
-        })
+        Ok(Self { signals: Signals::watch(Signal::STOP)?, occurred: false })
     }
 
     /// The result of `work`, or `None` once a signal has arrived.
@@ -26,8 +21,7 @@ impl Interruption {
         if !self.occurred {
             tokio::select! {
                 biased;
-                _ = self.interrupt.recv() => self.occurred = true,
-                _ = self.terminate.recv() => self.occurred = true,
+                _ = self.signals.next() => self.occurred = true,
                 result = work => return Some(result),
             }
         }
