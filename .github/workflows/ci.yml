@@ -23,7 +23,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [core, clients, pages, packages, install]
+        group: [core, clients, pages, packages, install, systems]
         # It compiles beegate twice more, so it runs only weekly and for a release.
         exclude:
           - group: ${{ (github.event_name == 'pull_request' || (github.event_name == 'push' && github.ref_type == 'branch')) && 'install' || '' }}
@@ -60,6 +60,33 @@ jobs:
             /usr/local/cargo/registry
           key: cargo-${{ matrix.group }}-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml', 'xtask/zig-requirements.txt') }}
       - run: .ci/run ${{ matrix.group }}
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install --no-self-update
+      - run: cargo test --locked --no-fail-fast
+
+  # With Microsoft's toolchain, which rustup chooses there.
+  windows:
+    runs-on: windows-2025
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install --no-self-update
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13"
+      - run: cargo build --locked --package beegate
+      - run: python tests/interop/windows/test_windows.py --verbose
+        env:
+          BEEGATE_BINARY: target/debug/beegate.exe
 
   advisories:
     runs-on: ubuntu-24.04

@@ -1,4 +1,4 @@
-# A tag such as v1.2.3 publishes the packages and the image. A manual run builds and tests them only.
+# A tag such as v1.2.3 publishes the packages, the image and the manual. A run by hand publishes nothing.
 name: Release
 
 on:
@@ -13,6 +13,10 @@ defaults:
   run:
     shell: bash
 
+env:
+  # For the links that leave the manual.
+  BEEGATE_SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.sha }}
+
 jobs:
   ci:
     uses: ./.github/workflows/ci.yml
@@ -26,6 +30,7 @@ jobs:
           - { platform: linux-arm64, runner: ubuntu-24.04-arm }
           - { platform: macos-amd64, runner: macos-15-intel }
           - { platform: macos-arm64, runner: macos-15 }
+          - { platform: windows-amd64, runner: ubuntu-24.04, options: --windows }
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     env:
@@ -41,15 +46,20 @@ jobs:
         run: |
           version=$(cargo metadata --no-deps --format-version 1 | jq -r '.packages[] | select(.name == "beegate").version')
           test "$GITHUB_REF_NAME" = "v$version"
-      - run: cargo xtask package --out packages --test
+      - name: Install MinGW and Wine
+        if: startsWith(matrix.platform, 'windows')
+        run: |
+          sudo apt-get update
+          sudo apt-get install -y --no-install-recommends gcc-mingw-w64-x86-64-win32 wine wine64
+      - run: cargo xtask package --out packages --test ${{ matrix.options }}
       - name: Install the Debian package
-        if: runner.os == 'Linux'
+        if: startsWith(matrix.platform, 'linux')
         run: |
           sudo apt-get install -y ./packages/*.deb
           beegate --version
       # The suites of CI ran on a build without the profile.
       - name: Test the profile-guided binary
-        if: runner.os == 'Linux'
+        if: startsWith(matrix.platform, 'linux')
         env:
           BEEGATE_BINARY: /usr/bin/beegate
           BEEGATE_INTEROP_REQUIRE: "1"
@@ -120,11 +130,11 @@ jobs:
     steps:
       - uses: actions/download-artifact@v6
         with:
-          pattern: "{linux,macos}-*"
+          pattern: "{linux,macos,windows}-*"
           path: artifacts
       - name: Combine and verify the checksums
         run: |
-          mv artifacts/*/*.tar.gz artifacts/*/*.deb .
+          mv artifacts/*/*.tar.gz artifacts/*/*.zip artifacts/*/*.deb .
           cat artifacts/*/SHA256SUMS > SHA256SUMS
           sha256sum --check --strict SHA256SUMS
       - name: Publish the release
@@ -132,4 +142,23 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
           PRERELEASE: ${{ contains(github.ref_name, '-') }}
-        run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes --prerelease="$PRERELEASE" ./*.tar.gz ./*.deb SHA256SUMS
+        run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes --prerelease="$PRERELEASE" ./*.tar.gz ./*.zip ./*.deb SHA256SUMS
+
+  manual:
+    if: github.event_name == 'push' && !contains(github.ref_name, '-')
+    needs: [release]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    environment: github-pages
+    permissions:
+      pages: write
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v6
+        with:
+          name: linux-amd64
+      - run: tar -xzf ./*.tar.gz --strip-components=1
+      - uses: actions/upload-pages-artifact@v4
+        with:
+          path: manual
+      - uses: actions/deploy-pages@v4

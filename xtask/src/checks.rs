@@ -65,7 +65,9 @@ fn workflows() -> Result<()> {
     let mut actionlint = Command::new(bin.join("actionlint"));
     crate::run(actionlint.arg("-shellcheck").arg(&shellcheck).args(WORKFLOWS))?;
     let scripts = ["postinst", "prerm", "postrm"].map(|name| format!("deploy/debian/{name}"));
-    crate::run(Command::new(shellcheck).arg(".ci/run").args(scripts))
+    crate::run(
+        Command::new(shellcheck).args([".ci/run", "tests/interop/windows/wine.sh"]).args(scripts),
+    )
 }
 
 /// Checks the licenses and sources of all crates. Advisories need a network, so the workflow

@@ -55,11 +55,16 @@ fn compile(cargo: &mut Command, packages: &[&str]) -> Result<()> {
 
 /// Installs Rust's musl target, zig and cargo-zigbuild. Returns the folder with the programs.
 pub fn static_toolchain() -> Result<PathBuf> {
-    let target = target()?;
-    if !Path::new(&rustc_print(&["target-libdir", "--target", &target])?).exists() {
-        run(Command::new("rustup").args(["target", "add", &target]))?;
-    }
+    install_target(&target()?)?;
     virtual_environment("zig-venv", &root().join("xtask/zig-requirements.txt"), |_| Ok(()))
+}
+
+/// Installs Rust's standard library for a target, unless it is there.
+pub fn install_target(target: &str) -> Result<()> {
+    if Path::new(&rustc_print(&["target-libdir", "--target", target])?).exists() {
+        return Ok(());
+    }
+    run(Command::new("rustup").args(["target", "add", target]))
 }
 
 /// The output of `rustc --print`.

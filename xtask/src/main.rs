@@ -5,10 +5,12 @@ mod checks;
 mod counts;
 mod crates;
 mod differential;
+mod files;
 mod forms;
 mod fuzz;
 mod guides;
 mod interop;
+mod manual;
 mod metadata;
 mod package;
 mod page;
@@ -16,6 +18,7 @@ mod peers;
 mod pgo;
 mod shipping;
 mod storage;
+mod systems;
 
 use std::process::ExitCode;
 
@@ -55,10 +58,14 @@ cargo xtask <command>
                             BEEGATE_ARTIFACTS; skipped without chromium and chromedriver
   forms [FOLDER]            test the page's forms and diagrams, and compare them with form-js and
                             bpmn-js; with a folder, compare the models and forms in it
-  package --out FOLDER [--test] [--no-pgo]
+  package --out FOLDER [--test] [--no-pgo] [--windows]
                             build the archive, the .deb and their checksums; --test installs both
                             outside the checkout and runs the README's first process; --no-pgo
-                            packages the suites' binary, which saves two builds
+                            packages the suites' binary, which saves two builds; --windows
+                            cross-compiles the archive for Windows instead, and needs MinGW
+  manual FOLDER             build the manual as a site with a search, and check its links
+  systems                   type-check for macOS and Windows, and test under Wine; needs MinGW,
+                            Wine and the default ports
   crates [--install]        package the crates and type-check them; --install installs beegate from
                             them, and from a git URL
   dist                      build the binary that the suites test, and print its path
@@ -109,6 +116,8 @@ fn main() -> ExitCode {
         ["peers", options @ ..] => peers::run(options),
         ["differential", options @ ..] => differential::run(options),
         ["package", options @ ..] => package::run_task(options),
+        ["manual", folder] => manual::build(folder.as_ref()),
+        ["systems"] => systems::check(),
         ["crates"] => crates::check(Depth::Check),
         ["crates", "--install"] => crates::check(Depth::Install),
         ["dist"] => gateway::build().map(|binary| println!("{}", binary.display())),

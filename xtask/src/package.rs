@@ -1,8 +1,7 @@
 //! Builds the release packages for this machine: an archive, on Linux a Debian package, and their
-//! checksums.
+//! checksums. The archive for Windows is cross-compiled on Linux.
 
 mod debian;
-mod files;
 mod licences;
 
 use std::fs;
@@ -12,9 +11,9 @@ use std::process::Command;
 use anyhow::{Context as _, Result, bail};
 use xtask::{dist, output};
 
+use crate::files::{copy, ignore_umask, write};
 use crate::metadata::Metadata;
-use crate::{pgo, root, run};
-use files::{copy, ignore_umask, write};
+use crate::{manual, pgo, root, run, systems};
 
 /// Each shell's completion script, under the name that the shell looks for.
 const COMPLETIONS: [(&str, &str); 3] =
@@ -24,40 +23,54 @@ const COMPLETIONS: [(&str, &str); 3] =
 /// first process.
 pub fn run_task(mut options: &[&str]) -> Result<()> {
     let (mut out, mut test, mut guided) = (None, false, cfg!(target_os = "linux"));
+    let mut windows = false;
     while let Some(&option) = options.split_off_first() {
         match option {
             "--out" => out = options.split_off_first(),
             "--test" => test = true,
             "--no-pgo" => guided = false,
-            other => bail!("`package` accepts --out FOLDER, --test and --no-pgo, not `{other}`"),
+            "--windows" => windows = true,
+            other => bail!("`package` has no option `{other}`; `cargo xtask` lists them"),
         }
     }
     let out = std::path::absolute(out.context("`package` needs --out FOLDER")?)?;
     fs::create_dir_all(&out).with_context(|| format!("cannot create {}", out.display()))?;
     let binary = match std::env::var_os("BEEGATE_BINARY") {
         Some(binary) => PathBuf::from(binary),
+        None if windows => systems::build_for_windows("dist")?,
         None if guided => pgo::build()?,
         None => dist::build(&["beegate"])?.join("beegate"),
     };
-    build(&binary, &out)?;
-    if test {
+    let target = if windows { systems::WINDOWS.to_owned() } else { dist::target()? };
+    build(&binary, &target, &out)?;
+    if test && windows {
+        systems::test_under_wine(&binary)?;
+    } else if test {
         run(Command::new("python3").arg("tests/interop/shipping/packages.py").arg(out))?;
     }
     Ok(())
 }
 
 /// Writes the packages of this binary to `out`.
-fn build(binary: &Path, out: &Path) -> Result<()> {
-    let target = dist::target()?;
-    let metadata = Metadata::read(&["--filter-platform", &target])?;
+fn build(binary: &Path, target: &str, out: &Path) -> Result<()> {
+    let metadata = Metadata::read(&["--filter-platform", target])?;
     let version = &metadata.package("beegate")?.version;
 
     let scratch = tempfile::tempdir()?;
     let name = format!("beegate-{version}-{target}");
     let contents = scratch.path().join(&name);
-    collect(binary, &contents)?;
-    fs::write(contents.join(licences::FILE), licences::text(&metadata, &target)?)?;
+    manual::ship(&contents)?;
+    copy(&root().join("LICENSE"), &contents.join("LICENSE"))?;
+    fs::write(contents.join(licences::FILE), licences::text(&metadata, target)?)?;
+    if target == systems::WINDOWS {
+        copy(binary, &contents.join("beegate.exe"))?;
+        let file = format!("{name}.zip");
+        let create = ["-m", "zipfile", "--create"];
+        run(Command::new("python3").args(create).args([out.join(&file), contents]))?;
+        return checksums(out, &[file]);
+    }
 
+    collect(binary, &contents)?;
     let mut files = vec![archive(scratch.path(), &name, out)?];
     if cfg!(target_os = "linux") {
         files.push(debian::build(&contents, version, &scratch.path().join("deb"), out)?);
@@ -65,16 +78,13 @@ fn build(binary: &Path, out: &Path) -> Result<()> {
     checksums(out, &files)
 }
 
-/// Fills the archive's folder.
+/// Adds the binary, and the files that only Unix uses.
 fn collect(binary: &Path, folder: &Path) -> Result<()> {
     let beegate = folder.join("beegate");
     copy(binary, &beegate)?;
     if cfg!(target_os = "linux") {
         // The names of functions stay, for backtraces and profiles.
         run(Command::new("strip").arg("--strip-debug").arg(&beegate))?;
-    }
-    for file in ["LICENSE", "NOTICE", "README.md", "config.toml"] {
-        copy(&root().join(file), &folder.join(file))?;
     }
     for file in ["beegate.service", "config.toml"] {
         copy(&root().join("deploy/systemd").join(file), &folder.join("systemd").join(file))?;

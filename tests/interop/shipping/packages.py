@@ -23,11 +23,12 @@ FIRST_PROCESS = ["--empty", "--until", "A worker"]
 LINUX = sys.platform == "linux"
 CONTENTS = """beegate LICENSE NOTICE THIRD-PARTY-LICENSES README.md config.toml systemd/beegate.service
 systemd/config.toml completions/beegate.bash completions/_beegate completions/beegate.fish man/beegate.1
-man/beegate-dev.1""".split()
+man/beegate-dev.1 manual/index.html docs/concepts/tls.md""".split()
 INSTALLED = """/usr/bin/beegate /etc/beegate/config.toml /usr/lib/systemd/system/beegate.service
 /usr/share/doc/beegate/copyright /usr/share/doc/beegate/THIRD-PARTY-LICENSES /usr/share/man/man1/beegate.1.gz
 /usr/share/bash-completion/completions/beegate /usr/share/zsh/vendor-completions/_beegate
-/usr/share/fish/vendor_completions.d/beegate.fish""".split()
+/usr/share/fish/vendor_completions.d/beegate.fish /usr/share/doc/beegate/manual/index.html
+/usr/share/doc/beegate/docs/concepts/tls.md""".split()
 CONFIGURATION = "[grpc]\nport = 26510\n"
 
 
@@ -53,7 +54,7 @@ def archive(file: Path, folder: Path) -> None:
     report(code == 0 and list(folder.iterdir()) == [home], "it unpacks into one folder", error)
     for_image = re.findall(re.escape(image.UNPACKED) + r"(\S+)", (ROOT / "Dockerfile").read_text())
     absent = [name for name in CONTENTS + for_image if not (home / name).is_file()]
-    report(not absent, "it has the binary, licences, completions and man pages", str(absent))
+    report(not absent, "it has the binary, licences, completions, man pages and manual", str(absent))
 
     licences = (home / "THIRD-PARTY-LICENSES").read_text()
     # A crate, the C code that two crates bundle, and the C library.
@@ -87,7 +88,7 @@ def install(machine: Machine, package: str) -> None:
     """Installs the package, and uses the binary and the service."""
     # Images of containers tell dpkg to leave out documentation.
     shell(machine, "the Debian package installs", f"rm -f /etc/dpkg/dpkg.cfg.d/*; dpkg --install {package}")
-    shell(machine, "it has the unit, licences, completions and man pages", f"ls {' '.join(INSTALLED)}")
+    shell(machine, "it has the unit, licences, completions, man pages and manual", f"ls {' '.join(INSTALLED)}")
     shell(machine, "its files match their checksums", 'test -z "$(dpkg --verify beegate)"')
     state = "systemctl show beegate --value --property"
     off = f'test "$({state} UnitFileState)" = disabled; test "$({state} ActiveState)" = inactive'

@@ -8,18 +8,17 @@ use std::process::Command;
 use anyhow::{Context as _, Result};
 use xtask::output;
 
-use super::files::{copy, ignore_umask, read, write};
 use super::licences;
-use crate::{root, run};
+use crate::files::{copy, ignore_umask, read, write};
+use crate::{manual, root, run};
 
 /// The files of the archive that are installed unchanged, and where.
-const INSTALLED: [(&str, &str); 7] = [
+const INSTALLED: [(&str, &str); 6] = [
     ("beegate", "usr/bin/beegate"),
     ("systemd/config.toml", "etc/beegate/config.toml"),
     ("completions/beegate.bash", "usr/share/bash-completion/completions/beegate"),
     ("completions/_beegate", "usr/share/zsh/vendor-completions/_beegate"),
     ("completions/beegate.fish", "usr/share/fish/vendor_completions.d/beegate.fish"),
-    ("README.md", "usr/share/doc/beegate/README.md"),
     (licences::FILE, "usr/share/doc/beegate/THIRD-PARTY-LICENSES"),
 ];
 
@@ -48,6 +47,7 @@ pub fn build(contents: &Path, version: &str, tree: &Path, out: &Path) -> Result<
     let unit = unit.replace("/usr/local/bin/", "/usr/bin/");
     write(&tree.join("usr/lib/systemd/system/beegate.service"), &unit)?;
     let share = tree.join("usr/share");
+    manual::ship(&share.join("doc/beegate"))?;
     write(&share.join("doc/beegate/copyright"), &template("copyright")?)?;
     write(&share.join("lintian/overrides/beegate"), &template("lintian-overrides")?)?;
     let (changelog, man) = (share.join("doc/beegate/changelog.Debian"), share.join("man/man1"));

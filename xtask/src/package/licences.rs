@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result};
 use walkdir::WalkDir;
 use xtask::{dist, output};
 
-use super::files::read;
+use crate::files::read;
 use crate::metadata::{Metadata, Package};
 use crate::{cargo, root};
 
@@ -32,6 +32,9 @@ const STATIC_LIBRARIES: [(&str, &str, &str); 3] = [
     ("LLVM libunwind", "Apache-2.0 WITH LLVM-exception", "lib/libunwind/LICENSE.TXT"),
 ];
 
+/// Debian's file with the licences of the runtime that is linked into the Windows binary.
+const MINGW_LICENCES: &str = "/usr/share/doc/mingw-w64-common/copyright";
+
 /// Lists each component with its licence, followed by each distinct licence text and its users.
 pub fn text(metadata: &Metadata, target: &str) -> Result<String> {
     let mut list = HEAD.to_owned();
@@ -43,6 +46,10 @@ pub fn text(metadata: &Metadata, target: &str) -> Result<String> {
             writeln!(list, "{name}: {licence}")?;
             texts.entry(read(&Path::new(&zig).join(file))?).or_default().insert(name);
         }
+    }
+    if target.contains("windows") {
+        writeln!(list, "mingw-w64 runtime: ZPL-2.1 and others")?;
+        texts.entry(read(Path::new(MINGW_LICENCES))?).or_default().insert("mingw-w64 runtime");
     }
     for package in linked(metadata, target)? {
         let Package { name, version, authors, .. } = package;

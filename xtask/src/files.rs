@@ -1,4 +1,4 @@
-//! File operations for assembling a package.
+//! File operations for assembling a package or the manual.
 
 use std::fs;
 use std::path::Path;
