@@ -3,12 +3,10 @@
 //! The system assigns the lowest free number. So the highest numbers stay available if each client
 //! that gets one is disconnected, even a client that never becomes a session.
 
-use std::os::fd::AsRawFd as _;
-
-use rlimit::Resource;
 use tokio::net::TcpStream;
 
 use beegate_model::event;
+use beegate_runtime::os;
 
 /// Who connects to a port.
 #[derive(Clone, Copy, Debug)]
@@ -21,8 +19,7 @@ pub(crate) enum Peer {
 
 /// The limit on open files, and how many of them are reserved.
 fn limit_and_reserve() -> (usize, usize) {
-    let limit = Resource::NOFILE.get_soft().ok().and_then(|limit| limit.try_into().ok());
-    let limit = limit.unwrap_or(usize::MAX);
+    let limit = os::open_files_limit().unwrap_or(usize::MAX);
     (limit, (limit / 8).min(1024))
 }
 
@@ -40,7 +37,7 @@ pub(crate) fn admits(stream: &TcpStream, peer: Peer) -> bool {
         Peer::Client => limit - reserve,
         Peer::Operator => limit - reserve / 2,
     };
-    let fits = usize::try_from(stream.as_raw_fd()).is_ok_and(|number| number < end);
+    let fits = os::descriptor(stream).is_none_or(|number| number < end);
     if !fits {
         event!(Warn, "file_limit_reached", limit);
     }

@@ -11,9 +11,9 @@ use beegate_actors::gateway::Gateway;
 use beegate_broker::Node;
 use beegate_config::Config;
 use beegate_model::{BrokerId, PartitionId};
+use beegate_runtime::os;
 use beegate_tools::dev::{Addresses, Urls};
 use beegate_tools::dev_cluster::messages::{Order, Report};
-use beegate_tools::dev_cluster::os;
 use beegate_tools::output::{print, warn};
 
 /// How often the state is compared with the last report.

@@ -1,7 +1,8 @@
 //! Time, random numbers, tasks and name lookups for actors and IO code. The feature `simulation`
-//! makes the first three deterministic.
+//! makes the first three deterministic. [`os`] has what differs between operating systems.
 
 pub mod clock;
 pub mod dns;
+pub mod os;
 pub mod random;
 pub mod task;

@@ -1,10 +1,11 @@
 //! Static checks.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context as _, Result};
-use xtask::conda;
+use anyhow::{Context as _, Result, ensure};
+use xtask::{conda, output, root};
 
 use crate::interop::npm_project;
 use crate::interop::tours::environment;
@@ -19,6 +20,7 @@ pub fn run() -> Result<()> {
     javascript()?;
     workflows()?;
     dependencies(&bin)?;
+    features()?;
     crate::run(cargo().args(["fmt", "--all", "--check"]))?;
     crate::run(cargo().args(["fmt", "--manifest-path", "fuzz/Cargo.toml", "--check"]))?;
     crate::run(cargo().args(["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"]))?;
@@ -63,7 +65,9 @@ fn workflows() -> Result<()> {
     let mut actionlint = Command::new(bin.join("actionlint"));
     crate::run(actionlint.arg("-shellcheck").arg(&shellcheck).args(WORKFLOWS))?;
     let scripts = ["postinst", "prerm", "postrm"].map(|name| format!("deploy/debian/{name}"));
-    crate::run(Command::new(shellcheck).arg(".ci/run").args(scripts))
+    crate::run(
+        Command::new(shellcheck).args([".ci/run", "tests/interop/windows/wine.sh"]).args(scripts),
+    )
 }
 
 /// Checks the licenses and sources of all crates. Advisories need a network, so the workflow
@@ -71,4 +75,20 @@ fn workflows() -> Result<()> {
 fn dependencies(bin: &Path) -> Result<()> {
     let check = ["check", "--hide-inclusion-graph", "bans", "licenses", "sources"];
     crate::run(Command::new(bin.join("cargo-deny")).args(check))
+}
+
+/// Checks that the tests can reuse what `cargo run` compiles, and that packages get no test features.
+fn features() -> Result<()> {
+    let crates = |options: &[&str]| -> Result<BTreeSet<String>> {
+        let mut tree = cargo();
+        tree.args(["tree", "--locked", "--prefix", "none", "--format", "{p} {f}"]).args(options);
+        let tree = output(tree.current_dir(root()))?;
+        Ok(tree.lines().map(|line| line.trim_end_matches("(*)").trim_end().to_owned()).collect())
+    };
+    let twice = &crates(&["--edges", "no-dev"])? - &crates(&[])?;
+    ensure!(twice.is_empty(), "add the tests' features of these to tests/features: {twice:#?}");
+    let mut shipped = crates(&["--edges", "no-dev", "--package", "beegate"])?;
+    shipped.retain(|line| line.contains("test-util") || line.contains("test-hooks"));
+    ensure!(shipped.is_empty(), "these are shipped with test features: {shipped:#?}");
+    Ok(())
 }

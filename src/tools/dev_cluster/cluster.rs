@@ -9,9 +9,9 @@ use tempfile::TempDir;
 
 use super::member::Member;
 use super::messages::{Fault, Name, Order, Role, State, Status};
-use super::os::Signal;
 use super::settings;
 use beegate_config::Loaded;
+use beegate_runtime::os::Signal;
 
 /// How long a step may take, on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -77,9 +77,9 @@ impl<'a> Cluster<'a> {
     pub(super) async fn apply(&mut self, fault: Fault) -> Result {
         self.members.iter_mut().try_for_each(Member::reap)?;
         match fault {
-            Fault::Kill(name) => self.end(name, Signal::KILL).await,
-            Fault::Stop(name) => self.end(name, Signal::TERM).await,
-            Fault::Freeze(name) => Ok(self.running(name)?.signal(Signal::STOP)?),
+            Fault::Kill(name) => self.end(name, Signal::Kill).await,
+            Fault::Stop(name) => self.end(name, Signal::Terminate).await,
+            Fault::Freeze(name) => Ok(self.running(name)?.signal(Signal::Freeze)?),
             Fault::Start { name, new_ports } => match self.member(name)?.state() {
                 State::Down if new_ports && !self.has_running_broker() => {
                     Err(ClusterError::Refused(
@@ -89,7 +89,7 @@ impl<'a> Cluster<'a> {
                 }
                 State::Down => self.launch(&[name], new_ports).await,
                 _ if new_ports => Err(ClusterError::Refused(format!("stop {name} first"))),
-                _ => Ok(self.member(name)?.signal(Signal::CONT)?),
+                _ => Ok(self.member(name)?.signal(Signal::Resume)?),
             },
             Fault::Move { partition, broker } => {
                 self.move_leaders(&[(partition, Name { role: Role::Broker, id: broker })]).await

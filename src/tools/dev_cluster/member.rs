@@ -8,8 +8,8 @@ use std::thread::JoinHandle;
 use tokio::sync::watch;
 
 use super::messages::{MemberStatus, Name, Order, Report, Role, State};
-use super::os::{self, Signal};
 use crate::output::{json_line, print, printable};
+use beegate_runtime::os::{self, Signal};
 
 /// A member, whether or not it has a process at the moment.
 pub(super) struct Member {
@@ -70,10 +70,14 @@ impl Member {
     /// Signals its process, if it has one.
     pub(super) fn signal(&mut self, signal: Signal) -> io::Result<()> {
         let Some(process) = &mut self.process else { return Ok(()) };
-        os::send(&process.child, signal)?;
-        process.is_frozen = signal == Signal::STOP;
+        os::send(&mut process.child, signal)?;
+        process.is_frozen = signal == Signal::Freeze;
         // A frozen process shuts down only once it runs.
-        if signal == Signal::TERM { os::send(&process.child, Signal::CONT) } else { Ok(()) }
+        if signal == Signal::Terminate {
+            os::send(&mut process.child, Signal::Resume)
+        } else {
+            Ok(())
+        }
     }
 
     pub(super) fn order(&mut self, order: &Order) -> io::Result<()> {

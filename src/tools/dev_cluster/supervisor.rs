@@ -11,11 +11,11 @@ use tokio::sync::oneshot;
 
 use super::cluster::{Cluster, ClusterError};
 use super::messages::{Fault, Status, control_address};
-use super::os::{self, Signal};
 use crate::commands::dev::{DevArguments, Urls};
 use crate::error::{BAD_CONFIGURATION, execute};
 use crate::output::{json_line, print, printable, warn};
 use beegate_config::{Config, Loaded};
+use beegate_runtime::os::{Signal, Signals};
 
 /// Faults are applied one at a time, so a silent connection must not hold up the next for long.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -34,7 +34,7 @@ pub fn run(arguments: &DevArguments, loaded: &Loaded) -> ExitCode {
 }
 
 async fn supervise(arguments: &DevArguments, loaded: &Loaded) -> Result<(), ClusterError> {
-    let interruption = os::interruption()?;
+    let mut signals = Signals::watch(Signal::ENDING)?;
     let address = control_address(&loaded.config);
     let listener = TcpListener::bind(address).await.map_err(|error| {
         let advice = "if another cluster runs, --port-offset 10 moves all ports by 100";
@@ -58,13 +58,13 @@ async fn supervise(arguments: &DevArguments, loaded: &Loaded) -> Result<(), Clus
     };
     let served = tokio::select! {
         result = serve => result,
-        () = interruption => Ok(()),
+        _ = signals.next() => Ok(()),
     };
     let stopped = tokio::select! {
-        result = cluster.stop(Signal::TERM) => result,
-        () = os::interruption()? => Ok(()),
+        result = cluster.stop(Signal::Terminate) => result,
+        _ = signals.next() => Ok(()),
     };
-    cluster.stop(Signal::KILL).await?;
+    cluster.stop(Signal::Kill).await?;
     served.and(stopped)
 }
 

@@ -7,6 +7,7 @@ use crate::records::change::Change;
 use crate::records::explanation::FlowChoice;
 use crate::state::{ElementInstance, IncidentKind};
 use beegate_bpmn::{Branching, Element, ElementKind, FlowIndex};
+use beegate_model::Behaviour;
 
 /// Whether an element waits for a token on each of its incoming flows.
 pub fn is_join(element: &Element) -> bool {
@@ -54,7 +55,9 @@ fn choose(
     let candidates: Vec<Candidate> = context.element().outgoing.iter().map(candidate).collect();
     let mut ordered = Vec::from_iter(&candidates);
     // Camunda's engine reads the flows from last to first, although its manual says otherwise.
-    if tx.config.has(Behaviour::ConditionsLastToFirst) && !tx.config.options.conditions_in_file_order {
+    if tx.config.has(Behaviour::ConditionsLastToFirst)
+        && !tx.config.options.conditions_in_file_order
+    {
         ordered.reverse();
     }
     let taken = select(&ordered).and_then(|flows| match flows.is_empty() {

@@ -1,8 +1,6 @@
 //! `beegate test --worker COMMAND`: real workers beside the cases.
 
 use std::collections::BTreeSet;
-use std::os::unix::process::CommandExt as _;
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use http::Method;
@@ -10,27 +8,25 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::json;
 
-use super::broker::{Broker, Idle, Process};
+use super::broker::{Broker, Idle};
 use super::instruction::{Action, Instruction};
 use super::project::ModelFile;
 use super::{environment, select};
 use crate::error::CallError;
+use crate::output::warn;
 use beegate_operations::Rest as _;
 use beegate_rest_model::Key;
 use beegate_rest_model::items::Job;
 use beegate_rest_model::workers::Report;
+use beegate_runtime::os::Shell;
 
-/// Runs `$1`, and ends its process group when standard input closes, even if beegate is killed.
-const SUPERVISOR: &str = r#"exec 3<&0 </dev/null
-    (trap '' TERM; read -r _ <&3; kill -TERM 0; sleep 5; kill -KILL 0) >/dev/null 2>&1 &
-    exec /bin/sh -c "$1" 3<&- >&2"#;
 pub(super) const POLL: Duration = Duration::from_millis(20);
 /// How long open jobs delay the next step. A worker may keep a job for later.
 const JOB_WAIT: Duration = Duration::from_secs(10);
 
 /// The running commands. Dropping this stops them.
 pub(super) struct Workers {
-    commands: Vec<(String, Process)>,
+    commands: Vec<(String, Shell)>,
     timeout: Duration,
     /// The job types that the current case handles itself.
     paused: BTreeSet<String>,
@@ -38,6 +34,16 @@ pub(super) struct Workers {
     asked: BTreeSet<String>,
     /// The jobs of the current case that have outlasted [`JOB_WAIT`].
     kept: BTreeSet<Key>,
+}
+
+impl Drop for Workers {
+    fn drop(&mut self) {
+        for (line, shell) in self.commands.drain(..) {
+            if let Err(error) = shell.stop() {
+                warn(format!("cannot wait for the worker `{line}`: {error}"));
+            }
+        }
+    }
 }
 
 impl Workers {
@@ -50,10 +56,10 @@ impl Workers {
         let (commands, paused, asked, kept) = Default::default();
         let mut workers = Self { commands, timeout, paused, asked, kept };
         for line in lines {
-            let mut shell = Command::new("/bin/sh");
-            shell.args(["-c", SUPERVISOR, "sh", line]).process_group(0).stdin(Stdio::piped());
-            environment::connect(&mut shell, &broker.addresses, &broker.addresses.monitoring);
-            workers.commands.push((line.clone(), Process(shell.spawn()?)));
+            let shell = Shell::start(line, |shell| {
+                environment::connect(shell, &broker.addresses, &broker.addresses.monitoring);
+            })?;
+            workers.commands.push((line.clone(), shell));
             let (known, started) = (workers.asked.len(), Instant::now());
             while workers.asked.len() == known {
                 tokio::time::sleep(POLL).await;
@@ -132,7 +138,7 @@ impl Workers {
 
     /// Why a wait for the workers must end.
     pub(super) fn obstacle(&mut self, since: Instant) -> Result<Option<String>, CallError> {
-        for (line, Process(child)) in &mut self.commands {
+        for (line, Shell { child, .. }) in &mut self.commands {
             if let Some(status) = child.try_wait()? {
                 return Ok(Some(format!("the worker `{line}` has ended with {status}")));
             }
