@@ -225,7 +225,8 @@ fn overview_and_partitions_report_statistics() {
                 (&"embedded-broker".into(), &false.into())
             );
             assert_eq!(body["limits"].as_array().map(Vec::len), Some(4));
-            assert!(body["uptime_ms"].is_u64() && body["resident_bytes"].is_u64(), "{body}");
+            assert!(body["uptime_ms"].is_u64(), "{body}");
+            assert_eq!(body["resident_bytes"].is_u64(), cfg!(target_os = "linux"), "{body}");
             let partitions = get(to, "/partitions").await.json();
             assert_eq!(partitions.as_array().map(Vec::len), Some(2));
             let one = &partitions[0];

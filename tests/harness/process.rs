@@ -261,9 +261,12 @@ impl Process {
         assert!(sent.expect("kill is installed").success());
     }
 
-    /// Sends SIGSTOP and waits for its effect. All threads run on until one of them takes the signal.
+    /// Sends SIGSTOP and waits for its effect. On Linux, threads run on until one takes the signal.
     pub async fn freeze(&self) {
         self.signal("STOP");
+        if !cfg!(target_os = "linux") {
+            return;
+        }
         eventually("all threads have stopped", || {
             let threads = std::fs::read_dir(format!("/proc/{}/task", self.pid()));
             threads.expect("the process exists").all(|thread| {

@@ -31,10 +31,12 @@ fn pids(status: &Value) -> BTreeSet<u64> {
     lists.into_iter().flatten().filter_map(|member| member["pid"].as_u64()).collect()
 }
 
-/// The state in `/proc`, such as `T` for frozen; `None` if the process has ended.
+/// The state that `ps` shows, such as `T` for frozen; `None` if the process has ended.
 fn state(pid: u64) -> Option<char> {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    stat.rsplit_once(") ")?.1.chars().next().filter(|state| *state != 'Z')
+    let ps =
+        std::process::Command::new("ps").args(["-o", "stat=", "-p", &pid.to_string()]).output();
+    let stat = String::from_utf8(ps.expect("ps is installed").stdout).expect("text");
+    stat.trim().chars().next().filter(|state| *state != 'Z')
 }
 
 /// The first of 40 consecutive ports. Another test could take a random one during a restart.

@@ -59,6 +59,7 @@ fn matches(pattern: &str, name: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(target_os = "linux"), ignore = "the process's metrics come from /proc")]
 async fn jvm_metrics_are_exported_or_documented_as_different() {
     let (recorded, excused) = (recorded(), excused());
     assert!(recorded.len() > 100, "{recorded:?}");

@@ -92,6 +92,7 @@ fn on_dashboard() -> BTreeSet<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(target_os = "linux"), ignore = "the process's metrics come from /proc")]
 async fn metrics_are_well_formed_documented_and_cover_the_dashboard() {
     let families = scraped("").await;
     let exported: BTreeMap<String, String> =

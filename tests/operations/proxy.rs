@@ -98,6 +98,7 @@ fn the_switch_is_true_or_false() {
 
 /// The system resolves `127.1` to loopback, but to the rules it is a name like any other.
 #[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "other resolvers may reject 127.1")]
 async fn a_proxy_is_opt_in_and_honours_no_proxy() {
     let gateway = Process::embedded("").await;
     let named = address(&gateway.grpc).replace("127.0.0.1", "127.1");

@@ -2,6 +2,7 @@
 //! class, workers can still complete their jobs, and the gateway recovers afterwards.
 //!
 //! This is a separate test binary, because it would starve any test that ran concurrently.
+#![cfg(target_os = "linux")]
 
 use std::process::Command;
 use std::sync::Arc;

@@ -88,9 +88,13 @@ class Windows(unittest.TestCase):
             self.assertIn("process order, version 1", self.beegate("test", "--", program, "project", code=7))
 
     def test_a_worker_ends_with_the_run(self):
-        self.save("worker.cmd", '@echo off\nbeegate jobs other --follow --complete "{}"\n')
+        self.save("worker.cmd", '@echo off\n:again\nbeegate jobs other --complete "{}" --timeout 5s\ngoto again\n')
         self.assertIn("3 passed", self.beegate("test", "project", "--worker", "worker.cmd"))
         self.assert_no_process_is_left()
+
+    def test_a_cluster_ends_with_dev_and_cannot_be_frozen(self):
+        self.dev("--brokers", "2")
+        self.assertIn("needs Linux or macOS", self.beegate("fault", "freeze", "broker", "1", code=1))
 
     def test_a_port_in_use_is_refused(self):
         self.dev()
