@@ -61,10 +61,9 @@ impl<T, O> RequestTable<T, O> {
         self.waiting.is_empty()
     }
 
-    /// The number of orphans.
-    #[must_use]
-    pub fn orphans(&self) -> usize {
-        self.orphans.len()
+    /// The notes of the orphans.
+    pub fn orphans(&self) -> impl ExactSizeIterator<Item = &O> {
+        self.orphans.values().map(|(_, note)| note)
     }
 
     /// Inserts a request. Ids must be unique: a reused id replaces the older request, which is
@@ -146,12 +145,9 @@ impl<T, O> RequestTable<T, O> {
         self.waiting.iter().filter(|(_, (_, item))| wanted(item)).map(|(id, _)| *id).collect()
     }
 
-    /// Removes all pending requests, in order of id, and all orphans.
-    pub fn drain(&mut self) -> Vec<T> {
-        self.deadlines.clear();
-        self.orphans.clear();
-        self.orphan_ends.clear();
-        std::mem::take(&mut self.waiting).into_values().map(|(_, item)| item).collect()
+    /// Abandons all pending requests, in order of id.
+    pub fn drain(&mut self, now: Millis, note: impl Fn(&T) -> Option<O>) -> Vec<T> {
+        self.ids_where(|_| true).into_iter().filter_map(|id| self.orphan(id, now, &note)).collect()
     }
 
     fn evict_first(&mut self) {
@@ -189,7 +185,7 @@ mod tests {
         let mut table = RequestTable::<_, ()>::default();
         table.allocate(7, Millis(100), "unsent");
         assert_eq!(table.orphan(7, Millis(1), |_| None), Some("unsent"));
-        assert_eq!((table.orphans(), table.next_deadline()), (0, None));
+        assert_eq!((table.orphans().len(), table.next_deadline()), (0, None));
         assert_eq!(table.complete(7), Completion::Unknown);
     }
 
@@ -200,7 +196,7 @@ mod tests {
             table.allocate(id, Millis(id), id);
             table.orphan(id, Millis(id), |item| Some(*item));
         }
-        assert_eq!(table.orphans(), ORPHANS_MAX);
+        assert_eq!(table.orphans().len(), ORPHANS_MAX);
         assert_eq!(table.complete(9), Completion::Unknown);
         assert_eq!(table.complete(10), Completion::Orphan(10));
     }
@@ -255,10 +251,10 @@ mod tests {
                 prop_assert_eq!(table.waiting.len(), table.deadlines.len());
                 prop_assert_eq!(table.orphans.len(), table.orphan_ends.len());
             }
-            left.extend(table.drain());
+            left.extend(table.drain(Millis(0), |_| None));
             prop_assert_eq!(left.len(), next as usize);
             prop_assert_eq!(left.into_iter().collect::<BTreeSet<_>>().len(), next as usize);
-            prop_assert!(table.deadlines.is_empty() && table.orphan_ends.is_empty());
+            prop_assert!(table.deadlines.is_empty());
         }
     }
 }

@@ -15,7 +15,7 @@ use super::target::{Target, is_suspected};
 use crate::ticket::Ticket;
 use beegate_error::GatewayError;
 use beegate_metrics::messaging::Outcome;
-use beegate_model::{Millis, Route};
+use beegate_model::{ClusterView, CommandKind, Millis, Route};
 use beegate_routing::health::{End, PING_AFTER};
 use beegate_routing::{Concurrency, versions};
 use beegate_runtime::clock::iso_duration;
@@ -67,6 +67,7 @@ impl OpenConnection {
             queue: RefCell::default(),
             has_received: Cell::new(false),
             confirmed: Cell::new(false),
+            denied: Cell::new(false),
             health,
             concurrency: RefCell::new(max.map(Concurrency::new)),
         });
@@ -92,6 +93,23 @@ impl OpenConnection {
     /// Whether no request is pending.
     pub fn is_idle(&self) -> bool {
         self.mux.table.borrow().is_empty()
+    }
+
+    /// Whether a reply is still needed: for a pending request, or to return the jobs that it locks.
+    pub fn awaits_reply(&self) -> bool {
+        let table = self.mux.table.borrow();
+        !table.is_empty() || table.orphans().any(|(kind, _)| *kind == CommandKind::ActivateJobs)
+    }
+
+    /// Whether it stays open although the view has no leader. That another thread could not connect
+    /// is no reason to fail the requests here, and their next reply ends the doubt.
+    pub fn outlasts_doubt(&self, view: &ClusterView) -> bool {
+        let Target { partition, broker, term, .. } = self.mux.target;
+        self.mux.confirmed.set(false);
+        view.announced_leader(partition) == Some(broker)
+            && view.partition(partition.0.into()).is_some_and(|seen| seen.term == term)
+            && !self.is_idle()
+            && !self.mux.denied.get()
     }
 
     /// Whether it is idle and has no concurrency limit that has yet to expire.
@@ -193,14 +211,14 @@ impl OpenConnection {
         }
         let gauges = &self.mux.partition.gauges;
         gauges.in_flight.store(table.len() as u64, Relaxed);
-        gauges.orphans.store(table.orphans() as u64, Relaxed);
+        gauges.orphans.store(table.orphans().len() as u64, Relaxed);
     }
 
-    /// Closes the connection and fails its pending requests. Unsent commands may be retried
-    /// elsewhere; the others may have been executed.
-    pub fn close(self, ending: Ending<'_>) {
+    /// Fails the pending requests. Unsent commands may be retried elsewhere; the others may have been
+    /// executed.
+    pub fn fail_pending(&self, ending: Ending<'_>) {
         let Target { partition, address, broker, .. } = &self.mux.target;
-        for mut request in self.mux.table.borrow_mut().drain() {
+        for mut request in self.mux.table.borrow_mut().drain(self.mux.now(), note) {
             request.count(Outcome::Closed);
             let sent = request.written.is_some();
             let error = match ending {

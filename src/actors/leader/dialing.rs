@@ -37,8 +37,6 @@ impl LeaderConnection {
     fn dialed(&mut self, target: Target, result: Dialed, context: &mut Context<Self>) {
         match result {
             Ok(channel) => {
-                let Target { partition, address, .. } = &target;
-                event!(Info, "leader_connected", partition, address);
                 self.partition.gauges.connects.fetch_add(1, Relaxed);
                 let (mailbox, generation) = (self.mailbox.clone(), self.generation);
                 let lost = move |cause| mailbox.send(ConnectionLost { generation, cause });
@@ -103,7 +101,7 @@ impl LeaderConnection {
         let is_lost = |connection: &OpenConnection| connection.generation == lost.generation;
         let ending = Ending::Closed(&lost.cause);
         if let Some(at) = self.retiring.iter().position(|retiring| is_lost(&retiring.connection)) {
-            return self.retiring.swap_remove(at).connection.close(ending);
+            return self.retiring.swap_remove(at).connection.fail_pending(ending);
         }
         match std::mem::replace(&mut self.state, State::Idle) {
             State::Up(connection) if is_lost(&connection) => {
@@ -113,7 +111,7 @@ impl LeaderConnection {
                 let steady =
                     connection.has_received() && self.now() - connection.opened() >= STEADY;
                 let target = connection.target().clone();
-                connection.close(ending);
+                connection.fail_pending(ending);
                 if self.target.is_none() {
                     self.publish();
                 } else if steady {

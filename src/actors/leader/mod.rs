@@ -83,6 +83,7 @@ enum State {
 
 /// A connection to the partition's previous leader.
 struct Retiring {
+    /// When its pending requests fail.
     end: Millis,
     connection: OpenConnection,
     /// Why that broker is no longer the leader.
@@ -202,6 +203,9 @@ impl LeaderConnection {
     fn follow_view(&mut self, context: &mut Context<Self>) {
         let view = self.partition.shared.view_owned();
         let found = Target::find(&view, self.partition.id);
+        if found.is_none() && matches!(&self.state, State::Up(up) if up.outlasts_doubt(&view)) {
+            return;
+        }
         let known = std::mem::replace(&mut self.target, found.clone());
         let Some(found) = found else {
             self.retire("no leader of the partition is known".to_owned(), context);

@@ -13,7 +13,7 @@ use tokio::io::AsyncWrite;
 
 use super::connector::Evidence;
 use super::health::HealthCheck;
-use super::partition::{Attempt, Partition};
+use super::partition::{Attempt, Partition, denies_leadership};
 use super::reply::interpret;
 use super::target::Target;
 use crate::request_table::{Completion, RequestTable};
@@ -70,6 +70,8 @@ pub(super) struct Mux {
     pub has_received: Cell<bool>,
     /// Whether the topology was notified that the broker acts as leader.
     pub confirmed: Cell<bool>,
+    /// Whether the broker has denied that.
+    pub denied: Cell<bool>,
     pub health: HealthCheck,
     /// The adaptive concurrency limit, if enabled.
     pub concurrency: RefCell<Option<Concurrency>>,
@@ -187,6 +189,7 @@ impl Mux {
 
     /// Notifies the topology, once, that the broker acts as leader.
     fn confirm(&self, response: &CommandResult) {
+        self.denied.update(|denied| denied || response.as_ref().is_err_and(denies_leadership));
         let leads = matches!(response, Ok(_) | Err(GatewayError::Rejected { .. }));
         if leads && !self.health.is_retired() && !self.confirmed.replace(true) {
             self.partition.hint(&self.target, Evidence::Responded);

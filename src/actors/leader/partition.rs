@@ -111,7 +111,7 @@ impl Partition {
     }
 }
 
-fn denies_leadership(error: &GatewayError) -> bool {
+pub(super) fn denies_leadership(error: &GatewayError) -> bool {
     match error {
         GatewayError::NoRemoteHandler { .. } => true,
         GatewayError::Broker { code, .. } => *code == ErrorCode::PartitionLeaderMismatch,

@@ -12,7 +12,7 @@ use futures::future::{FutureExt as _, LocalBoxFuture, WeakShared, ready};
 
 use super::channel::Channel;
 use super::partition::Partition;
-use beegate_model::PartitionId;
+use beegate_model::{PartitionId, event};
 use beegate_net::DialError;
 use beegate_wire::Address;
 
@@ -70,5 +70,6 @@ impl Pool {
 
 async fn dial(partition: Partition, address: Address) -> Dialed {
     let connection = partition.connector.endpoint.dial(&address).await?;
+    event!(Info, "leader_connected", partition = partition.id, address);
     Ok(Rc::new(Channel::open(connection, partition.shared.clock(), &partition.cell)))
 }

@@ -23,7 +23,7 @@ impl LeaderConnection {
         match std::mem::replace(&mut self.state, State::Idle) {
             State::Up(connection) => {
                 self.pending.extend(connection.retire(self.target.as_ref()));
-                if !connection.is_idle() {
+                if connection.awaits_reply() {
                     let end = self.now() + RETIREMENT;
                     self.retiring.push(Retiring { end, connection, cause });
                     self.arm_for(end, context);
@@ -49,15 +49,13 @@ impl LeaderConnection {
             connection.expire(now);
             connection.check(now);
         }
-        for retiring in &self.retiring {
-            retiring.connection.expire(now);
-        }
-        for Retiring { connection, cause, .. } in self
-            .retiring
-            .extract_if(.., |retiring| retiring.end <= now || retiring.connection.is_idle())
-        {
-            connection.close(Ending::Deposed(&cause));
-        }
+        self.retiring.retain(|Retiring { end, connection, cause }| {
+            connection.expire(now);
+            if *end <= now {
+                connection.fail_pending(Ending::Deposed(cause));
+            }
+            connection.awaits_reply()
+        });
         self.expire_pending(now);
         // The final sweep can run early.
         if self.next_sweep.is_some_and(|at| at <= now || self.is_quiescent()) {
@@ -89,7 +87,7 @@ impl LeaderConnection {
         let retiring = self
             .retiring
             .iter()
-            .flat_map(|old| std::iter::once(old.end).chain(old.connection.next_deadline()));
+            .filter_map(|old| Some(old.connection.next_deadline()?.min(old.end)));
         let pending = self.pending.iter().map(Ticket::deadline);
         current.into_iter().chain(retiring).chain(pending).chain(self.next_sweep).min()
     }

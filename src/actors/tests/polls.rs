@@ -1,10 +1,11 @@
 //! Polls on several threads.
 
-use super::broker::{FakeBroker, view};
+use super::broker::{Arrived, FakeBroker, view};
 use super::panics::{poll, with_endless_jobs};
 use super::*;
-use beegate_model::ActivateJobs;
-use beegate_wire::record::{JobBatchRecord, Record as _};
+use beegate_model::{ActivateJobs, BrokerId};
+use beegate_wire::record::{JobBatchRecord, JobRecord, Record as _};
+use harness::soon;
 
 #[tokio::test]
 async fn job_types_are_spread_over_the_threads_and_reported_as_one_sum() {
@@ -64,4 +65,56 @@ async fn shedding_spares_the_connections_that_renew_a_stream() {
     });
     sessions[0].pin_caller();
     assert_eq!(gateway.shed_all(), 2);
+}
+
+/// Responds to an activation with one job, and returns its key.
+fn activate_one(arrived: Arrived) -> Key {
+    let key = Key::new(PartitionId(arrived.partition), 7);
+    let mut batch = JobBatchRecord::from_bytes(&arrived.request.value).unwrap();
+    batch.job_keys.push(key.0);
+    batch.jobs.push(JobRecord { retries: 3, ..Default::default() });
+    arrived.respond(batch.to_bytes());
+    key
+}
+
+/// Longer than the requests to a former leader wait.
+const AFTER_RETIREMENT: Duration = Duration::from_millis(1_500);
+
+#[tokio::test]
+async fn a_poll_gets_its_job_although_another_thread_could_not_connect() {
+    let broker = FakeBroker::start(&[1]).await;
+    let (mut held, mut view) = (broker.hold(), view(1, &[Some(&broker.address)]));
+    let (gateway, _shutdown) = gateway(config(), view.clone());
+    let session = session(&gateway);
+    let mut deliveries = session.activate_jobs(poll());
+    let activation = soon(held.recv()).await.unwrap();
+    view.partitions[0].leader = None;
+    view.doubted_leaders.insert(PartitionId(1), BrokerId(0));
+    gateway.publish(view);
+    tokio::time::sleep(AFTER_RETIREMENT).await;
+    let key = activate_one(activation);
+    assert_eq!(soon(deliveries.next()).await.unwrap().unwrap().jobs[0].key, key);
+}
+
+#[tokio::test]
+async fn jobs_that_a_former_leader_sends_late_go_back_to_the_new_one() {
+    for times_out_first in [false, true] {
+        let (old, new) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[1]).await);
+        let (mut at_old, mut at_new) = (old.hold(), new.hold());
+        let mut config = config();
+        config.cluster.request_timeout = Duration::from_secs(3);
+        let (gateway, _shutdown) = gateway(config, view(1, &[Some(&old.address)]));
+        let session = session(&gateway);
+        let mut poll = session.activate_jobs(ActivateJobs { request_timeout_ms: -1, ..poll() });
+        let activation = soon(at_old.recv()).await.unwrap();
+        if times_out_first {
+            assert!(soon(poll.next()).await.is_none());
+        }
+        gateway.publish(view(2, &[Some(&new.address)]));
+        assert!(times_out_first || soon(poll.next()).await.is_none());
+        tokio::time::sleep(AFTER_RETIREMENT).await;
+        let key = activate_one(activation);
+        let returned = soon(at_new.recv()).await.unwrap().request;
+        assert_eq!((returned.key, returned.intent), (key.0, CommandKind::FailJob.intent()));
+    }
 }

@@ -49,7 +49,8 @@ impl DiscoveryMonitor {
             "the handshake succeeds, so cluster.compression may differ from the brokers' (none, gzip \
              or snappy), or cluster.membership.probe_timeout may be too short"
         } else {
-            "cluster.initial_contact_points must name the brokers' internal port, by default 26502"
+            "cluster.initial_contact_points must name the brokers' internal port, by default 26502, \
+             and cluster.membership.probe_timeout must exceed three round trips"
         };
         Some(format!("after_ms={} cause=\"{causes}\" hint=\"{hint}\"", (now - since).0))
     }

@@ -30,7 +30,7 @@ pub struct Cluster {
 #[derive(Default)]
 struct State {
     jobs: HashMap<(String, u16), VecDeque<i64>>,
-    created: i64,
+    types: HashMap<i64, String>,
     activations: HashMap<String, usize>,
 }
 
@@ -80,8 +80,8 @@ impl Cluster {
     /// Creates a job, and returns its key.
     pub fn create(&self, job_type: &str, partition: u16) -> i64 {
         let mut state = self.state();
-        state.created += 1;
-        let key = (i64::from(partition) << 51) + state.created;
+        let key = (i64::from(partition) << 51) + state.types.len() as i64 + 1;
+        state.types.insert(key, job_type.to_owned());
         state.jobs.entry((job_type.to_owned(), partition)).or_default().push_back(key);
         key
     }
@@ -117,18 +117,28 @@ impl Cluster {
         command: Bytes,
     ) -> Result<Bytes, DecodeError> {
         let command = ExecuteCommandRequest::decode(&command)?;
-        let mut batch = JobBatchRecord::from_bytes(&command.value)?;
-        let max_jobs = batch.max_jobs_to_activate.max(0) as usize;
-        batch.job_keys = self.activate(&batch.job_type, partition, max_jobs).await;
-        batch.jobs = vec![self.job.clone(); batch.job_keys.len()];
+        let value_type = ValueType::from_wire(command.value_type);
+        let value = if value_type == ValueType::JobBatch {
+            let mut batch = JobBatchRecord::from_bytes(&command.value)?;
+            let max_jobs = batch.max_jobs_to_activate.max(0) as usize;
+            batch.job_keys = self.activate(&batch.job_type, partition, max_jobs).await;
+            batch.jobs = vec![self.job.clone(); batch.job_keys.len()];
+            batch.to_bytes()
+        } else {
+            // The gateway returns a job.
+            let State { jobs, types, .. } = &mut *self.state();
+            let queue = (types[&command.key].clone(), partition);
+            jobs.entry(queue).or_default().push_back(command.key);
+            command.value
+        };
         Ok(encoded(&ExecuteCommandResponse {
             partition: command.partition,
             key: 1,
             record_type: RecordType::Event,
-            value_type: ValueType::JobBatch,
+            value_type,
             intent: command.intent + 1,
             rejection_type: RejectionType::NullVal,
-            value: batch.to_bytes(),
+            value,
             rejection_reason: String::new(),
         }))
     }

@@ -70,14 +70,7 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
         let cluster =
             runtime.block_on(Cluster::start(brokers, partitions, run.seconds(0.05), JOB_BYTES))?;
         let contacts = cluster.contact_points();
-        // All threads and the brokers share a few cores, which must not count as a fault.
-        let settings = [
-            "threads.data=16",
-            "limits.max_queue_time=0s",
-            "cluster.membership.probe_timeout=5s",
-            "cluster.connect_timeout=30s",
-            "cluster.request_timeout=60s",
-        ];
+        let settings = ["threads.data=16"];
         let log = logs.path().join("gateway.log");
         let gateway = Gateway::start(&run.binary, Backend::Cluster(&contacts), &settings, log)?;
         let mut lines = runtime.block_on(compare(run, &cluster, brokers, &gateway))?;
@@ -146,8 +139,9 @@ async fn drain_backlog(run: &Run, cluster: &Arc<Cluster>, gateway: &Gateway) -> 
             pollers.spawn(queue.clone().work(report.clone()));
         }
     }
-    for _ in 0..jobs {
-        timeout(PATIENCE, pick_ups.recv()).await?.context("no poller is left")??;
+    for left in (1..=jobs).rev() {
+        let next = timeout(PATIENCE, pick_ups.recv()).await;
+        next.with_context(|| format!("{left} jobs are lost"))?.context("no poller is left")??;
     }
     Ok(())
 }
