@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use beegate::actors::gateway::{SessionHandle, SessionInfo};
+use beegate::config::Config;
 use beegate::model::Frontend;
 use futures::future::try_join_all;
 use tokio::task::JoinSet;
@@ -15,13 +16,24 @@ use crate::hosts::{self, BROKER, SharedState, WORK, gateway_name};
 const JOBS: usize = 12_000;
 /// The worker finishes this many jobs in each tick.
 const SPEED: usize = 16;
-/// What an operator would set for such a worker: the default of 32 is its work of two ticks.
-const POLLED_JOBS: usize = 1_024;
 const TICK: Duration = Duration::from_millis(1);
 const FIRST_POLL_WAIT: Duration = Duration::from_secs(2);
+/// A job's place is taken for its activation, its work and its completion.
+const BATCH_TICKS: usize = 2 + 1 + 2;
 
 #[test]
-fn a_stream_keeps_a_fast_worker_busy_without_flooding_it() -> turmoil::Result {
+fn by_default_a_stream_gets_32_jobs_in_every_two_round_trips() -> turmoil::Result {
+    run(hosts::config(), 32, JOBS / 32 * BATCH_TICKS)
+}
+
+#[test]
+fn a_higher_limit_keeps_a_fast_worker_busy_without_flooding_it() -> turmoil::Result {
+    let mut config = hosts::config();
+    config.limits.polled_jobs = 1_024;
+    run(config, 1_024, 2 * JOBS / SPEED)
+}
+
+fn run(config: Config, most_jobs: usize, most_ticks: usize) -> turmoil::Result {
     beegate::random::seed(1);
     let mut sim = turmoil::Builder::new()
         .rng_seed(1)
@@ -32,22 +44,16 @@ fn a_stream_keeps_a_fast_worker_busy_without_flooding_it() -> turmoil::Result {
         .build();
     let state = SharedState::new();
     sim.host(BROKER, move || hosts::broker(state.clone()));
-    sim.client(gateway_name(0), async {
-        let mut config = hosts::config();
-        config.limits.polled_jobs = POLLED_JOBS;
+    sim.client(gateway_name(0), async move {
         let (gateway, _shutdown) = hosts::start_gateway(config, 0).await?;
         let info = SessionInfo { frontend: Frontend::Grpc, peer: None, principal: None };
         let session = gateway.open_session(info)?;
         create_backlog(&session).await?;
         let began = Instant::now();
         let most_in_progress = drain(&session).await?;
-        assert!(most_in_progress <= POLLED_JOBS, "{most_in_progress} jobs were in progress");
-        let work = TICK * u32::try_from(JOBS / SPEED)?;
-        assert!(
-            began.elapsed() < FIRST_POLL_WAIT + 2 * work,
-            "{work:?} of work took {:?}",
-            began.elapsed()
-        );
+        assert!(most_in_progress <= most_jobs, "{most_in_progress} jobs were in progress");
+        let took = began.elapsed() - FIRST_POLL_WAIT;
+        assert!(took < TICK * u32::try_from(most_ticks)?, "{took:?} instead of {most_ticks} ticks");
         Ok(())
     });
     sim.run()

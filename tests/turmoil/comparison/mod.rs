@@ -1,7 +1,7 @@
 //! Runs the same workloads against a fleet and against a model of a plain gateway.
 //!
 //! The fleet must not run more jobs twice, exceed a poll's maximum, give a broken replica more
-//! jobs, or finish later. [`Price`] lists the exceptions.
+//! jobs, or finish later. A restart and Node's pause at an expiry are the exceptions.
 
 mod cluster;
 mod fleet;
@@ -12,7 +12,7 @@ mod workload;
 use std::time::Duration;
 
 use crate::stage;
-use worker::Library;
+use worker::{Library, NODE_POLL_MS};
 use workload::{Kind, OVERLOAD, Outcome, Workload};
 
 /// The fleet may take a tenth longer, plus this. The model has no network, and one queue instead of
@@ -21,27 +21,16 @@ const TIME_TOLERANCE: Duration = Duration::from_secs(3);
 /// Brokers choose streams at random, so a broken replica's share of the jobs varies by this much.
 const SHARE_TOLERANCE: f64 = 0.1;
 
-/// Where the fleet may be worse, because it polls for streams and ends them with their tokens.
-#[derive(Default)]
-struct Price {
-    ran_twice: usize,
-    beyond_maximum: usize,
-    time: Duration,
-}
-
-impl Price {
-    fn of(kind: Kind, library: Library) -> Self {
-        match (kind, library) {
-            // A poll that is already open fetches the first jobs that time out.
-            (Kind::Overload, _) => Self { ran_twice: OVERLOAD / 4, ..Self::default() },
-            (Kind::Restart, _) => Self { beyond_maximum: 1, ..Self::default() },
-            // A job that falls between two streams waits for the next poll.
-            (Kind::Expiry, Library::Node) => {
-                Self { time: Duration::from_secs(30), ..Self::default() }
-            }
-            _ => Self::default(),
+/// When the fleet must be done, if a plain gateway `took` this long.
+fn deadline(kind: Kind, library: Library, took: Duration) -> Duration {
+    let expected = match (kind, library) {
+        // An expired token gets no job, and one that was not pushed waits for the next poll.
+        (Kind::Expiry, Library::Node) => {
+            Duration::from_millis((took.as_millis() as u64).next_multiple_of(NODE_POLL_MS))
         }
-    }
+        _ => took.mul_f64(1.1),
+    };
+    expected + TIME_TOLERANCE
 }
 
 /// Whether the workload has caused the trouble that it is about.
@@ -78,12 +67,13 @@ pub fn run(seed: u64) -> String {
         let ours =
             stage::run(seed, async move { workload().run(fleet::Fleet::start().await).await });
         assert_eq!(plain.unfinished, 0, "{kind:?} is too much for {library:?}");
-        let price = Price::of(kind, library);
+        // After a restart, a full worker looks like one that only streams, and gets one job.
+        let beyond_maximum = usize::from(kind == Kind::Restart);
         let holds = ours.unfinished == 0
-            && ours.ran_twice <= plain.ran_twice + price.ran_twice
-            && ours.beyond_maximum <= price.beyond_maximum
+            && ours.ran_twice <= plain.ran_twice
+            && ours.beyond_maximum <= beyond_maximum
             && ours.broken_share <= plain.broken_share + SHARE_TOLERANCE
-            && ours.took <= plain.took.mul_f64(1.1) + TIME_TOLERANCE + price.time;
+            && ours.took <= deadline(kind, library, plain.took);
         let verdict = match (holds, has_occurred(kind, library, &ours, &plain)) {
             (true, true) => "ok",
             (true, false) => "NOT REACHED",

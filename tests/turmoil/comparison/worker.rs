@@ -12,6 +12,7 @@ use super::cluster::{Call, Cluster, Job};
 
 /// How many small jobs fit into a connection that is not read.
 const CONNECTION_JOBS: usize = 1_000;
+pub const NODE_POLL_MS: u64 = 30_000;
 const LONG_POLL: Option<Duration> = Some(Duration::from_secs(10));
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,7 +94,7 @@ impl<H: AsyncFn(Job, Via) + 'static> Worker<H> {
                 Library::Java if free * 10 < max_jobs * 7 => (0, None, 100),
                 Library::Python if free == 0 => (0, None, 5_000),
                 Library::Java | Library::Python => (free, LONG_POLL, 0),
-                Library::Node => (32, None, 30_000),
+                Library::Node => (32, None, NODE_POLL_MS),
                 Library::Generated => return,
             };
             if wanted > 0 {

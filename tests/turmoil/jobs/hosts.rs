@@ -174,6 +174,8 @@ impl Host {
                     worker: index,
                     gateway: self.number,
                     is_streamed: worker.streams,
+                    // Of small jobs, only the polled ones count against `limits.response_bytes`.
+                    is_paced: delivery.charge.is_some() && !worker.has_unknown_jobs(),
                     retries: job.record.retries,
                     deadline: job.record.deadline,
                     at: now(),

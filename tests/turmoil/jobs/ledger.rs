@@ -22,6 +22,8 @@ pub struct Delivery {
     pub worker: usize,
     pub gateway: usize,
     pub is_streamed: bool,
+    /// Whether it was polled for a client whose waiting jobs the gateway could count.
+    pub is_paced: bool,
     pub retries: i32,
     pub deadline: i64,
     pub at: i64,
@@ -90,12 +92,6 @@ impl Ledger {
         entry.expect("was delivered").1 = Some(now);
     }
 
-    /// Whether the job was delivered before, and has not been failed since.
-    pub fn is_repeated(&self, delivery: &Delivery) -> bool {
-        let mut all = self.jobs[&delivery.job].deliveries.iter();
-        all.any(|(other, _)| other.at < delivery.at && other.retries == delivery.retries)
-    }
-
     pub fn failure_confirmed(&mut self, job: JobId, now: i64) {
         self.jobs.get_mut(&job).expect("was delivered").failed_at = Some(now);
     }
@@ -119,6 +115,11 @@ impl Ledger {
         }
     }
 
+    /// Whether the late result of an earlier run has ended the job, and so freed its slot.
+    fn was_overtaken(&self, run: &Delivery) -> bool {
+        self.jobs[&run.job].deliveries.iter().any(|(_, done)| *done >= Some(run.activated()))
+    }
+
     fn check_rule(&mut self, new: &Delivery) {
         let Some((rule, since)) = self.rule.filter(|(_, since)| new.activated() >= *since) else {
             return;
@@ -135,7 +136,7 @@ impl Ledger {
             }
             Rule::Concurrent(limit) => {
                 let held = covered.filter(|(old, done)| done.is_none() && old.deadline > new.at);
-                (held.count(), limit as usize)
+                (held.filter(|(old, _)| !self.was_overtaken(old)).count(), limit as usize)
             }
         };
         if count > limit {

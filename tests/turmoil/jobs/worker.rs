@@ -29,6 +29,8 @@ pub struct Worker {
     /// The time that a job takes. It does one after the other.
     work: i64,
     inbox: VecDeque<Delivery>,
+    /// How many of those came over an earlier connection.
+    inherited: usize,
     unread: usize,
     busy_until: i64,
     /// The jobs that it has started, each with when it ends.
@@ -47,6 +49,7 @@ impl Worker {
             thawed_at: 0,
             work: rng.random_range(250..450),
             inbox: VecDeque::new(),
+            inherited: 0,
             unread: 0,
             busy_until: 0,
             running: Vec::new(),
@@ -63,6 +66,11 @@ impl Worker {
         !self.is_frozen && (self.streams || self.inbox.len() < 3)
     }
 
+    /// Whether it has jobs waiting that its new stream does not declare.
+    pub fn has_unknown_jobs(&self) -> bool {
+        self.inherited > 0
+    }
+
     pub fn receive(&mut self, delivery: Delivery) {
         self.unread += usize::from(self.is_frozen);
         self.inbox.push_back(delivery);
@@ -77,6 +85,12 @@ impl Worker {
 
     pub fn reconnect(&mut self, gateway: usize) {
         self.gateway = gateway;
+        self.inherited = self.inbox.len();
+        self.connection += 1;
+    }
+
+    pub fn stop(&mut self) {
+        self.is_frozen = true;
         self.connection += 1;
     }
 
@@ -94,6 +108,7 @@ impl Worker {
             return Vec::new();
         }
         if let Some(next) = self.inbox.pop_front_if(|_| now >= self.busy_until) {
+            self.inherited = self.inherited.saturating_sub(1);
             self.busy_until = now + self.work;
             let call = if rng.random_bool(0.05) { SLOW_CALL } else { 0 };
             self.running.push((self.busy_until + call, next));

@@ -21,20 +21,17 @@ const WORKERS: usize = 4;
 const LOAD: f64 = 2.0;
 /// The time in which every gateway learns of a rule, and the jobs from before it arrive.
 const SPREADING: i64 = 3_000;
-/// The share of runs that repeat a job and end too late again, in a healthy worker. First runs do not
-/// count, because no gateway paces the pushes of a burst.
+/// The share of jobs that a healthy worker may finish too late although the gateway paced them. It
+/// paces no pushes, and does not know what a worker still has from an earlier stream (ADR 0017).
 const LATE_MAX: f64 = 0.02;
-/// After each timeout, the polls for all streams race for a job, and most are for frozen workers
-/// (ADR 0017). A job starves if the healthy one never wins.
-const STARVATION: i64 = 20 * TIMEOUT;
 
 /// Statistics of a run.
 #[derive(Debug, Default, PartialEq)]
 pub struct Outcome {
     deliveries: usize,
     finished: usize,
+    late_unpaced: usize,
     late: usize,
-    late_again: usize,
     unconfirmed_pushes: usize,
 }
 
@@ -61,9 +58,9 @@ pub fn run(seed: u64, events: u64) -> Outcome {
     }
     world.drain();
     let ledger = world.state.ledger.borrow();
-    let Outcome { finished, late_again, .. } = world.outcome;
-    if late_again as f64 > finished as f64 * LATE_MAX {
-        world.fail(&format!("healthy workers repeated {late_again} of {finished} jobs too late"));
+    let Outcome { finished, late, .. } = world.outcome;
+    if late as f64 > finished as f64 * LATE_MAX {
+        world.fail(&format!("healthy workers finished {late} of {finished} jobs too late"));
     }
     let deliveries = ledger.deliveries;
     Outcome { deliveries, unconfirmed_pushes: ledger.unconfirmed_pushes, ..world.outcome }
@@ -138,9 +135,8 @@ impl World {
         let worker = &state.workers.borrow()[delivery.worker];
         self.outcome.finished += 1;
         let is_late = now > delivery.deadline && delivery.activated() > worker.thawed_at;
-        self.outcome.late += usize::from(is_late);
-        self.outcome.late_again +=
-            usize::from(is_late && state.ledger.borrow().is_repeated(&delivery));
+        self.outcome.late += usize::from(is_late && delivery.is_paced);
+        self.outcome.late_unpaced += usize::from(is_late && !delivery.is_paced);
         // A failure that arrives after the deadline would break another worker's lock.
         let may_fail = delivery.retries == RETRIES && now + HOLD_MAX + 3_000 < delivery.deadline;
         let failure = (may_fail && self.rng.random_bool(0.1)).then_some(RETRIES - 1);
@@ -292,10 +288,14 @@ impl World {
             if open < 50 {
                 self.state.workers.borrow_mut()[1..].iter_mut().for_each(|w| w.is_frozen = true);
             }
+            // Each of them still gets one job at a time, so they can keep that many among themselves.
+            if open < WORKERS as u64 {
+                self.state.workers.borrow_mut()[1..].iter_mut().for_each(Worker::stop);
+            }
             self.run(1_000);
             if self.open_jobs() < open {
                 progress_at = self.now();
-            } else if self.now() > progress_at + STARVATION {
+            } else if self.now() > progress_at + 4 * TIMEOUT {
                 self.fail(&format!("{open} jobs starve"));
             }
             open = self.open_jobs();
