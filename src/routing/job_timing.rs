@@ -18,6 +18,8 @@ const _: () = assert!(PUSH_AGE_MAX.0 < BROKER_PUSH_TIMEOUT.0);
 pub const MEMORY_RETRY: Millis = Millis(10);
 /// A poll waits at least this long for memory, however short its timeout is.
 pub const MEMORY_WAIT_MIN: Millis = Millis(5_000);
+/// How long a job type waits for the responses that show the size of its jobs.
+pub const JOB_SIZE_WAIT: Millis = Millis(1_000);
 /// How long a returned job may take from the gateway's socket to the broker's log.
 pub const RETURN_TRANSIT: Millis = Millis(10_000);
 /// A job may be delivered for this long, however short its timeout is.

@@ -9,7 +9,7 @@
 //! | from a quarter | get small batches, which a stalled client cannot hold for long | |
 //! | from half | wait, unless their queue holds nothing | fail if they are not read |
 //! | from three quarters | wait | large pushes are refused |
-//! | all | lose the jobs that exceed their reservation, which go back | |
+//! | all | lose the jobs that exceed their reservation, which go back | are dropped |
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
@@ -49,7 +49,7 @@ impl ResponseBytes {
         self.used.load(Relaxed)
     }
 
-    /// How many pushes and batches were left to their brokers.
+    /// How many pushes, batches and responses found no room.
     pub fn refused(&self) -> u64 {
         self.refused.load(Relaxed)
     }
@@ -58,7 +58,7 @@ impl ResponseBytes {
         self.used() / self.limit().div_ceil(4).max(1)
     }
 
-    /// Counts a response that cannot be refused.
+    /// Counts these bytes, whatever is in use.
     #[must_use]
     pub fn charge(self: &Arc<Self>, bytes: usize) -> Charge {
         self.used.fetch_add(bytes, Relaxed);

@@ -131,6 +131,19 @@ impl RequestBytes {
         Ok(())
     }
 
+    /// Like [`Self::hold`], but a job's result waits for room.
+    ///
+    /// # Errors
+    /// [`GatewayError::Overloaded`] if the request may not wait, or has waited in vain.
+    pub async fn reserve(&self, total: usize) -> Result<(), GatewayError> {
+        // Boxed, so that other requests do not carry its state.
+        let waiting = match self.hold(total) {
+            Ok(()) => return Ok(()),
+            Err(refusal) => Box::pin(self.wait_for(total, refusal)),
+        };
+        waiting.await
+    }
+
     /// Repeats a [`Self::hold`] that has failed with `refusal`, if the request is a job's result.
     ///
     /// # Errors

@@ -323,10 +323,10 @@ impl Gateway {
         self.path.shared.admission().request(purpose)
     }
 
-    /// Counts a response against `limits.response_bytes`.
+    /// Counts a response against `limits.response_bytes`, unless others use all of it.
     #[must_use]
-    pub fn response_bytes(&self, bytes: usize) -> Charge {
-        self.path.shared.admission().responses.charge(bytes)
+    pub fn response_bytes(&self, bytes: usize) -> Option<Charge> {
+        self.path.shared.admission().responses.charge(0).settle(bytes)
     }
 
     /// Publishes a view to the actors of a gateway without gossip.

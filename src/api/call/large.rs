@@ -45,12 +45,11 @@ pub(crate) fn job_bytes(jobs: &[ActivatedJob]) -> usize {
     records.map(|job| job.variables.as_msgpack().len() + job.custom_headers.0.len()).sum()
 }
 
-/// Runs `write`, which converts this many bytes for a response: at once, or on another thread if
-/// they are many.
+/// Runs `write`, which converts this many bytes: at once, or on another thread if they are many.
 ///
 /// # Errors
 /// Those of `write` and of [`offload`].
-pub(crate) async fn write_response<T, E>(
+pub(crate) async fn offload_if_large<T, E>(
     bytes: usize,
     write: impl FnOnce() -> Result<T, E> + Send + 'static,
 ) -> Result<T, E>
@@ -108,8 +107,8 @@ mod tests {
     #[tokio::test]
     async fn only_a_large_response_leaves_the_thread() {
         let thread = || Ok::<_, GatewayError>(std::thread::current().id());
-        assert_eq!(write_response(128 * 1024, thread).now_or_never(), Some(thread()));
-        assert_ne!(write_response(128 * 1024 + 1, thread).await.unwrap(), thread().unwrap());
+        assert_eq!(offload_if_large(128 * 1024, thread).now_or_never(), Some(thread()));
+        assert_ne!(offload_if_large(128 * 1024 + 1, thread).await.unwrap(), thread().unwrap());
     }
 
     #[tokio::test]

@@ -38,7 +38,7 @@ pub(crate) use caller::{Caller, is_blank};
 pub(crate) use execute::{IDEMPOTENCY_HEADERS, created, execute, execute_with_key};
 pub(crate) use guard::Guard;
 pub(crate) use kind::CallKind;
-pub(crate) use large::{is_large, job_bytes, offload, reply_bytes, write_response};
+pub(crate) use large::{is_large, job_bytes, offload, offload_if_large, reply_bytes};
 pub(crate) use name_limit::NameLimit;
 pub(crate) use user_task::UserTask;
 pub(crate) use versioned::{FieldError, VersionedFields, is_at_least};

@@ -14,9 +14,11 @@ const GRACE: Duration = Duration::from_secs(5);
 /// The error of such a response.
 pub(crate) const EVICTED: &str = "the response was not read, and limits.response_bytes is reached";
 
-/// Counts the response to a command, if it is large.
-pub(crate) fn charge(gateway: &Gateway, bytes: usize) -> Option<Arc<Charge>> {
-    is_large(bytes).then(|| Arc::new(gateway.response_bytes(bytes)))
+/// Counts the reply to a command, if it is large. It cannot wait for room, because it is already in
+/// memory. The error needs a status after which clients do not repeat the command.
+pub(crate) fn charge(gateway: &Gateway, bytes: usize) -> Result<Option<Arc<Charge>>, &'static str> {
+    let dropped = "the command was executed, but its response exceeds limits.response_bytes";
+    is_large(bytes).then(|| gateway.response_bytes(bytes).map(Arc::new).ok_or(dropped)).transpose()
 }
 
 /// Resolves when a response that is still unsent must give up its memory.

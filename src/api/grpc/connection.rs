@@ -29,7 +29,9 @@ use crate::call::{self, Caller, Guard, NameLimit, unread};
 use crate::fleet::Fleet;
 use crate::physical_tenant;
 use crate::proxies::Proxies;
-use beegate_actors::gateway::{Gateway, JobDeliveries, Purpose, RequestBytes, SessionHandle};
+use beegate_actors::gateway::{
+    Charge, Gateway, JobDeliveries, Purpose, RequestBytes, SessionHandle,
+};
 use beegate_auth::LastToken;
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
@@ -93,7 +95,7 @@ struct Call<'a> {
 
 /// The body of a response.
 enum Content {
-    Message(Bytes),
+    Message(Bytes, Option<Arc<Charge>>),
     Jobs(Jobs),
     Service(tonic::body::Body),
 }
@@ -159,15 +161,10 @@ impl Connection {
         let content = response.wait(pin!(self.execute(call, body))).await;
         response.note().request_bytes = call.bytes.held() as u64;
         match content? {
-            Content::Message(message) => {
-                match unread::charge(&self.common.gateway, message.len()) {
-                    None => response.send(message).await?,
-                    // After UNAVAILABLE, the client would repeat a command that was executed.
-                    charge => {
-                        Box::pin(unless_evicted(charge, Code::Aborted, response.send(message)))
-                            .await?
-                    }
-                }
+            Content::Message(message, None) => response.send(message).await?,
+            // After UNAVAILABLE, the client would repeat a command that was executed.
+            Content::Message(message, charge) => {
+                Box::pin(unless_evicted(charge, Code::Aborted, response.send(message))).await?;
             }
             Content::Service(body) => services::relay(body, response).await?,
             Content::Jobs(jobs) => return Ok(Some(jobs)),
@@ -200,9 +197,10 @@ impl Connection {
                 let reply = call::execute_with_key(session, command, key, caller.lease()).await;
                 let reply = reply.map_err(|e| self.status(&e))?;
                 let bytes = call::reply_bytes(&reply);
+                let charge = unread::charge(gateway, bytes).map_err(Status::aborted)?;
                 let message =
-                    call::write_response(bytes, move || respond(&reply, compatibility)).await;
-                Content::Message(message.map_err(|e| self.status(&e))?)
+                    call::offload_if_large(bytes, move || respond(&reply, compatibility)).await;
+                Content::Message(message.map_err(|e| self.status(&e))?, charge)
             }
             Action::Poll => {
                 let deliveries =
@@ -224,7 +222,7 @@ impl Connection {
                 let pb::TopologyRequest {} = input.request()?;
                 let (peer, cluster) = (session.client().peer, gateway.view());
                 let view = self.common.fleet.topology(Frontend::Grpc, peer, &cluster);
-                Content::Message(framed(&topology::topology(&view, compatibility)).into())
+                Content::Message(framed(&topology::topology(&view, compatibility)).into(), None)
             }
         })
     }

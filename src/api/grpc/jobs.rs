@@ -176,7 +176,7 @@ impl Encoder {
     /// Encodes the first delivery of a burst. Only this one may wait for another thread, because
     /// a later one would hold up jobs that already count as delivered.
     async fn first(self, delivery: JobDelivery) -> Result<(Outgoing, Vec<u8>), GatewayError> {
-        call::write_response(call::job_bytes(&delivery.jobs), move || {
+        call::offload_if_large(call::job_bytes(&delivery.jobs), move || {
             let mut messages = Vec::new();
             Ok((self.write(delivery, &mut messages)?, messages))
         })

@@ -13,7 +13,6 @@ mod framing;
 mod handshake;
 mod head;
 mod health;
-mod inflate;
 mod jobs;
 mod library;
 mod metrics;

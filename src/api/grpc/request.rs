@@ -1,22 +1,23 @@
 //! Reads the single request message of a call, reserving its size from the byte budget before
 //! allocating memory.
 //!
-//! An uncompressed message is reserved as soon as its five-byte prefix gives the length. A
-//! compressed one is decompressed as it arrives and reserved as it grows. A second message is
-//! rejected, as on the JVM gateway (gateway-behaviour §1).
+//! A message is reserved as soon as its five-byte prefix gives the length, and a compressed one
+//! again for its real size. A second message is rejected, as on the JVM gateway (gateway-behaviour §1).
 
 use std::future::poll_fn;
+use std::io::{self, Read as _};
 use std::task::{Poll, ready};
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes};
+use flate2::bufread::GzDecoder;
 use h2::RecvStream;
 use tonic::Status;
 
 use super::framing::PREFIX;
-use super::inflate::{Inflate, InflateError};
 use super::response::Stop;
 use super::status::{status, too_large};
+use crate::call::offload_if_large;
 use beegate_actors::gateway::RequestBytes;
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
@@ -45,9 +46,13 @@ pub fn read(
     let mut reader = Reader::new(bytes, rules);
     // Most messages arrive with their headers and need no timer.
     let mut timer = None;
-    let mut room = None;
+    let (mut room, mut inflating) = (None, None);
     poll_fn(move |cx| {
         loop {
+            if let State::Compressed(message) = &mut reader.state {
+                let start = || Box::pin(inflate(std::mem::take(message), bytes, rules));
+                return inflating.get_or_insert_with(start).as_mut().poll(cx).map_err(Stop::from);
+            }
             if let State::NoRoom(refusal, first) = &mut reader.state {
                 let start = || Box::pin(bytes.wait_for(reader.left, GatewayError::clone(refusal)));
                 let waited = ready!(room.get_or_insert_with(start).as_mut().poll(cx));
@@ -57,7 +62,14 @@ pub fn read(
                 reader.take(first)?;
             }
             let Poll::Ready(data) = body.poll_data(cx)? else { break };
-            let Some(data) = data else { return Poll::Ready(Ok(reader.finish()?)) };
+            let Some(data) = data else {
+                let message = reader.finish()?;
+                if !reader.is_compressed {
+                    return Poll::Ready(Ok(message));
+                }
+                reader.state = State::Compressed(message);
+                continue;
+            };
             body.flow_control().release_capacity(data.len())?;
             reader.take(data)?;
         }
@@ -77,24 +89,26 @@ pub fn read(
 struct Reader<'a> {
     bytes: &'a RequestBytes,
     rules: BodyRules,
-    state: State<'a>,
+    state: State,
+    is_compressed: bool,
     /// Remaining bytes of the message.
     left: usize,
 }
 
-enum State<'a> {
+enum State {
     /// The prefix, and how many of its bytes have arrived.
     Prefix([u8; PREFIX], usize),
     /// The budget has refused the message, of which these bytes came with the prefix.
     NoRoom(Box<GatewayError>, Bytes),
     Plain(Vec<u8>),
-    Compressed(Box<Inflate<'a>>),
     Whole(Bytes),
+    /// The body has ended, and this message is being decompressed.
+    Compressed(Bytes),
 }
 
 impl<'a> Reader<'a> {
     fn new(bytes: &'a RequestBytes, rules: BodyRules) -> Self {
-        Self { bytes, rules, state: State::Prefix([0; PREFIX], 0), left: 0 }
+        Self { bytes, rules, state: State::Prefix([0; PREFIX], 0), is_compressed: false, left: 0 }
     }
 
     fn take(&mut self, mut data: Bytes) -> Result<(), Status> {
@@ -108,6 +122,7 @@ impl<'a> Reader<'a> {
             let [flag, length @ ..] = *prefix;
             self.left = u32::from_be_bytes(length) as usize;
             self.state = self.begin(flag)?;
+            self.is_compressed = flag == 1;
             if let State::NoRoom(_, first) = &mut self.state {
                 *first = data;
                 return Ok(());
@@ -123,25 +138,21 @@ impl<'a> Reader<'a> {
                 message.reserve_exact(data.len() + self.left);
                 message.extend_from_slice(&data);
             }
-            State::Compressed(inflate) => {
-                inflate.push(&data).map_err(|e| refusal(e, self.rules))?
-            }
-            State::Prefix(..) | State::NoRoom(..) | State::Whole(_) => {}
+            State::Prefix(..) | State::NoRoom(..) | State::Whole(_) | State::Compressed(_) => {}
         }
         Ok(())
     }
 
     /// Reserves capacity for the message that the prefix announces.
-    fn begin(&self, flag: u8) -> Result<State<'a>, Status> {
+    fn begin(&self, flag: u8) -> Result<State, Status> {
         let BodyRules { gzip, limit, compatibility, .. } = self.rules;
         match flag {
             _ if self.left > limit => Err(too_large(limit, Some(self.left), compatibility)),
-            0 => match self.bytes.hold(self.left) {
+            1 if !gzip => Err(Status::internal(NOT_ANNOUNCED)),
+            0 | 1 => match self.bytes.hold(self.left) {
                 Ok(()) => Ok(State::Plain(Vec::new())),
                 Err(error) => Ok(State::NoRoom(Box::new(error), Bytes::new())),
             },
-            1 if gzip => Ok(State::Compressed(Box::new(Inflate::new(self.bytes, limit)))),
-            1 => Err(Status::internal(NOT_ANNOUNCED)),
             _ => Err(Status::internal(format!("the compression flag is {flag}, not 0 or 1"))),
         }
     }
@@ -151,7 +162,6 @@ impl<'a> Reader<'a> {
         match (&mut self.state, self.left) {
             (State::Whole(message), _) => Ok(std::mem::take(message)),
             (State::Plain(message), 0) => Ok(std::mem::take(message).into()),
-            (State::Compressed(inflate), 0) => inflate.finish().map_err(|e| refusal(e, self.rules)),
             (State::NoRoom(error, _), _) => Err(status(error, self.rules.compatibility)),
             (State::Prefix(_, 0), _) => Err(Status::internal("Half-closed without a request")),
             _ => Err(Status::internal("Encountered end-of-stream mid-frame")),
@@ -159,18 +169,29 @@ impl<'a> Reader<'a> {
     }
 }
 
-fn refusal(error: InflateError, rules: BodyRules) -> Status {
-    match error {
-        InflateError::TooLarge => too_large(rules.limit, None, rules.compatibility),
-        InflateError::NoCapacity(error) => status(&error, rules.compatibility),
-        InflateError::Broken(cause) => {
-            Status::internal(format!("Can't decompress gRPC message: {cause}"))
-        }
+/// Decompresses a message. A first pass only measures it, so that it waits for room while it is
+/// small. Data after the end of the gzip stream is ignored.
+async fn inflate(sent: Bytes, bytes: &RequestBytes, rules: BodyRules) -> Result<Bytes, Status> {
+    let refused = |error: GatewayError| status(&error, rules.compatibility);
+    let broken = |cause| Status::internal(format!("Can't decompress gRPC message: {cause}"));
+    let mut first = GzDecoder::new(sent.clone().reader()).take(rules.limit as u64 + 1);
+    let measure = move || Ok(io::copy(&mut first, &mut io::sink()));
+    let size =
+        offload_if_large(sent.len(), measure).await.map_err(refused)?.map_err(broken)? as usize;
+    if size > rules.limit {
+        return Err(too_large(rules.limit, None, rules.compatibility));
     }
+    bytes.reserve(size).await.map_err(refused)?;
+    let decompress = move || {
+        let mut message = vec![0; size];
+        Ok(GzDecoder::new(&sent[..]).read_exact(&mut message).map(|()| message.into()))
+    };
+    offload_if_large(size, decompress).await.map_err(refused)?.map_err(broken)
 }
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt as _;
     use tonic::Code;
 
     use super::*;
@@ -188,7 +209,11 @@ mod tests {
         let rules = BodyRules { gzip, limit: 100_000, timeout: Duration::ZERO, compatibility };
         let mut reader = Reader::new(&bytes, rules);
         body.chunks(size).try_for_each(|piece| reader.take(Bytes::copy_from_slice(piece)))?;
-        Ok((reader.finish()?.to_vec(), bytes.held()))
+        let mut message = reader.finish()?;
+        if reader.is_compressed {
+            message = inflate(message, &bytes, rules).now_or_never().expect("does not wait")?;
+        }
+        Ok((message.to_vec(), bytes.held()))
     }
 
     fn framed(flag: u8, message: &[u8]) -> Vec<u8> {
@@ -237,13 +262,13 @@ mod tests {
     }
 
     #[test]
-    fn compressed_messages_are_inflated_and_reserved_as_they_grow() {
+    fn compressed_messages_are_inflated_and_reserved_at_their_real_size() {
         let message = vec![7; 60_000];
         let sent = framed(1, &gzip(&message));
         for size in [1, 4, 5, 6, 50, 1000] {
             let (out, held) = read(&sent, size, 200_000, true).unwrap();
             assert_eq!(out, message, "{size}");
-            assert!((60_000..60_000 + (64 << 10)).contains(&held), "{held}");
+            assert_eq!(held, 60_000);
         }
         let (refused, text) = code(read(&sent, 50, 50_000, true));
         assert_eq!(refused, Code::ResourceExhausted);

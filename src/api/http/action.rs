@@ -33,7 +33,7 @@ use crate::call::{
 };
 use crate::command_path::CommandPath;
 use crate::fleet::FleetQuery;
-use beegate_actors::gateway::{Gateway, JobDelivery, SessionHandle};
+use beegate_actors::gateway::{Charge, Gateway, JobDelivery, SessionHandle};
 use beegate_auth::Lease;
 use beegate_config::KeyForm;
 use beegate_error::GatewayError;
@@ -190,11 +190,17 @@ impl Call<'_> {
     async fn json_of(&self, reply: Reply, respond: WriteResponse) -> Result<HttpResponse, Problem> {
         let (bytes, style) = (call::reply_bytes(&reply), self.style());
         let write = move || object(bytes, style, |o| respond(&reply, o)).map_err(Problem::from);
-        let json = call::write_response(bytes, write).await?;
-        Ok(match call::unread::charge(self.gateway(), json.len()) {
+        let charge = self.charge(bytes)?;
+        let json = call::offload_if_large(bytes, write).await?;
+        Ok(match charge {
             None => self.ok(json),
             charge => self.ok(evictable(JobsBody::new(json, Vec::new(), false), charge)),
         })
+    }
+
+    fn charge(&self, bytes: usize) -> Result<Option<Arc<Charge>>, Problem> {
+        let dropped = |detail| Problem::new(StatusCode::BAD_GATEWAY, "ABORTED", detail);
+        call::unread::charge(self.gateway(), bytes).map_err(dropped)
     }
 
     fn ok(&self, json: impl MessageBody + 'static) -> HttpResponse {
@@ -338,7 +344,9 @@ impl Call<'_> {
                 return Err(Problem::new(StatusCode::NOT_ACCEPTABLE, "Not Acceptable", detail));
             }
         };
-        Ok(HttpResponse::Ok().content_type(media_type).body(content))
+        let charge = self.charge(content.len())?;
+        let body = evictable(JobsBody::new(content, Vec::new(), false), charge);
+        Ok(HttpResponse::Ok().content_type(media_type).body(body))
     }
 
     /// Sends the command to every partition; with `compatibility.exact`, to one, as 8.6 does.
@@ -404,7 +412,7 @@ impl Call<'_> {
         let bytes = batches.iter().map(|jobs| call::job_bytes(jobs)).sum();
         let (style, tenant) = (self.style(), Arc::clone(self.gateway().group()));
         let write = move || v2::jobs::activation_result(&batches, style, &tenant);
-        let json = call::write_response(bytes, write).await?;
+        let json = call::offload_if_large(bytes, write).await?;
         // The client has gone, or it is impossible to tell, so do not risk losing jobs.
         if half_close.is_eof() && !may_wait {
             return self.json(|fields| fields.array("jobs", |_| Ok(())));

@@ -1,13 +1,13 @@
 //! A poll's passes over the partitions: advancing, ending and restarting them.
 
 use super::ids::{ActivationId, PollId};
-use super::poll::Request;
+use super::poll::{FAN_OUT, Request};
 use super::queue::QueueKey;
 use super::scheduler::LongPolls;
 use super::selection::{Selection, select};
 use super::types::{Output, Wait};
 use crate::job_rules::Admission;
-use crate::job_timing::{MEMORY_RETRY, MEMORY_WAIT_MIN};
+use crate::job_timing::{JOB_SIZE_WAIT, MEMORY_RETRY, MEMORY_WAIT_MIN};
 use beegate_model::Millis;
 
 /// Maximum number of queues without polls that are retained for their partition state.
@@ -115,6 +115,11 @@ impl LongPolls {
         let state = queue.state_mut(partition);
         state.in_flight += 1;
         state.asked_at = now;
+        // Each response may be a full batch, and the default budget has room for this many.
+        let is_announced = state.empty.is_some() && !is_probe;
+        if is_announced && queue.job_bytes.is_none() && queue.requests >= FAN_OUT {
+            queue.held_until = now + JOB_SIZE_WAIT;
+        }
         let request = Request {
             queue: poll.queue.clone(),
             poll: id,

@@ -138,7 +138,7 @@ pub(super) struct Queue {
     pub(super) wake_at: Option<Millis>,
     /// Last time a poll used it.
     pub(super) used_at: Millis,
-    /// Until this time, a pause or a limit admits no request.
+    /// Until this time, a pause, a limit or the unknown size of its jobs admits no request.
     pub(super) held_until: Millis,
     /// The last request that a limit admitted, so that the queues under one limit take turns.
     pub(super) last_admitted: u64,

@@ -292,7 +292,7 @@ impl LongPolls {
         let Some(queue) = self.queues.get_mut(&request.queue) else { return };
         queue.requests = queue.requests.saturating_sub(1);
         let complete_at = request.permit.as_ref().map_or(Millis(i64::MAX), |it| it.complete_at);
-        if request.permit.is_some() {
+        if request.permit.is_some() || queue.requests == 0 || queue.job_bytes.is_none() {
             queue.held_until = Millis(0);
         }
         // A job may have been announced while the request was under way.

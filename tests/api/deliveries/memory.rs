@@ -5,10 +5,11 @@ use futures::future::join_all;
 use harness::{eventually, soon};
 use serde_json::json;
 use tonic::Code;
+use tonic::codec::CompressionEncoding::Gzip;
 
 use super::limits::{create, take_until};
 use super::streams::{narrow, open, registered};
-use crate::fixture::{Fixture, poll, task_process};
+use crate::fixture::{Fixture, creation, empty_process, poll, refused, task_process};
 
 const JOB_BYTES: usize = 600_000;
 
@@ -72,8 +73,9 @@ async fn results_wait_for_room() {
     let others = fixture.gateway.request_bytes(beegate::actors::gateway::Purpose::Priority);
     others.hold(4 << 20).expect("fits");
     let (job_key, variables) = ((1 << 51) + 1, json!({ "text": "x".repeat(450_000) }));
-    let over_grpc = async |_| {
+    let over_grpc = async |number| {
         let client = fixture.client().await;
+        let client = if number < 3 { client } else { client.send_compressed(Gzip) };
         let variables = variables.to_string();
         let request = pb::CompleteJobRequest { job_key, variables, ..Default::default() };
         let complete = async |_| client.clone().complete_job(request.clone()).await;
@@ -83,10 +85,33 @@ async fn results_wait_for_room() {
     let body = json!({ "variables": variables }).to_string();
     let path = format!("/v2/jobs/{job_key}/completion");
     let over_rest = (0..2).map(|_| fixture.post(&path, body.as_bytes()));
-    let (grpc, rest) = tokio::join!(join_all((0..3).map(over_grpc)), join_all(over_rest));
+    let (grpc, rest) = tokio::join!(join_all((0..6).map(over_grpc)), join_all(over_rest));
     // Only the broker knows that there is no such job.
     for response in grpc.into_iter().flatten() {
         assert_eq!(response.expect_err("no job").code(), Code::NotFound);
     }
     assert!(rest.iter().all(|response| response.status == 404), "{rest:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_large_response_is_dropped_only_while_others_use_the_whole_budget() {
+    let fixture = tight().await;
+    fixture.deploy(&empty_process("empty")).await.expect("deploys");
+    let variables = |bytes| json!({ "text": "x".repeat(bytes) });
+    let over_grpc = async |bytes| {
+        let request = Some(creation("empty", &variables(bytes).to_string()));
+        let request = pb::CreateProcessInstanceWithResultRequest { request, ..Default::default() };
+        fixture.client().await.create_process_instance_with_result(request).await.map(drop)
+    };
+    let others = fixture.gateway.response_bytes(JOB_BYTES).expect("fits");
+    over_grpc(100).await.expect("a small response passes");
+    let text = "the command was executed, but its response exceeds limits.response_bytes";
+    assert_eq!(refused(over_grpc(JOB_BYTES).await), (Code::Aborted, text.to_owned()));
+    let body = json!({
+        "processDefinitionId": "empty", "awaitCompletion": true, "variables": variables(JOB_BYTES),
+    });
+    let response = fixture.post("/v2/process-instances", body.to_string().as_bytes()).await;
+    assert_eq!(response.status, 502);
+    drop(others);
+    over_grpc(2 * JOB_BYTES).await.expect("one response may exceed the budget");
 }

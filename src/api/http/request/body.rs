@@ -53,7 +53,7 @@ pub(in crate::http) async fn read(
 ) -> Result<Bytes, BodyError> {
     if let Some(length) = announced_length(headers) {
         let length = usize::try_from(length).ok().filter(|&length| length <= limit);
-        hold(bytes, length.ok_or(BodyError::TooLarge)?).await?;
+        bytes.reserve(length.ok_or(BodyError::TooLarge)?).await.map_err(BodyError::NoCapacity)?;
     }
     let collected = collect(payload, limit, bytes);
     if timeout.is_zero() {
@@ -63,14 +63,6 @@ pub(in crate::http) async fn read(
         bytes.record_body_timeout();
         Err(BodyError::TooSlow)
     })
-}
-
-async fn hold(bytes: &RequestBytes, length: usize) -> Result<(), BodyError> {
-    let waiting = match bytes.hold(length) {
-        Ok(()) => return Ok(()),
-        Err(refusal) => Box::pin(bytes.wait_for(length, refusal)),
-    };
-    waiting.await.map_err(BodyError::NoCapacity)
 }
 
 async fn collect(
@@ -87,7 +79,7 @@ async fn collect(
         if length > limit {
             return Err(BodyError::TooLarge);
         }
-        hold(bytes, length).await?;
+        bytes.reserve(length).await.map_err(BodyError::NoCapacity)?;
         if first.is_empty() && joined.is_empty() {
             first = chunk;
             continue;

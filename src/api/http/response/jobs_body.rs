@@ -29,11 +29,12 @@ pub(in crate::http) struct JobsBody {
 impl JobsBody {
     /// A body that delivers `deliveries` with `json`.
     pub(in crate::http) fn new(
-        json: Vec<u8>,
+        body: impl Into<Bytes>,
         deliveries: Vec<JobDelivery>,
         is_half_closed: bool,
     ) -> Self {
-        Self { total: json.len(), rest: json.into(), deliveries, probes: is_half_closed }
+        let rest = body.into();
+        Self { total: rest.len(), rest, deliveries, probes: is_half_closed }
     }
 }
 

@@ -283,3 +283,15 @@ fn a_probe_that_meets_an_announced_job_does_not_make_later_polls_ask_everywhere(
     cluster.run(20);
     assert!(cluster.requests <= 2 * 120 + 12, "{}", cluster.requests);
 }
+
+#[test]
+fn the_first_burst_of_a_type_returns_no_job_whatever_their_size() {
+    for job_bytes in [100_000, 2_000_000, 4_000_000] {
+        let mut cluster = Cluster::new(job_bytes);
+        let polls = [(); 80].map(|()| cluster.poll(0, LONG, true));
+        cluster.run(20);
+        cluster.add_backlog(0);
+        assert!(polls.into_iter().all(|poll| cluster.finish(poll).1 > 0), "{job_bytes}");
+        assert_eq!(cluster.returned, 0, "{job_bytes}");
+    }
+}
