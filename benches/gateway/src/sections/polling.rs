@@ -187,13 +187,15 @@ impl Queue {
         Ok(key)
     }
 
-    /// Polls until nobody listens.
+    /// Polls until nobody listens. Like a real worker, it polls again if the gateway sheds load.
     async fn work(self, report: PickUps) -> Result<()> {
+        let is_overload = |status: &tonic::Status| status.code() == tonic::Code::ResourceExhausted;
         loop {
             match self.poll().await {
                 Ok(keys) => {
                     keys.into_iter().try_for_each(|key| report.send(Ok((key, Instant::now()))))?
                 }
+                Err(error) if error.downcast_ref().is_some_and(is_overload) => {}
                 Err(error) => return Ok(report.send(Err(error))?),
             }
         }
