@@ -35,7 +35,7 @@ tests:
     promql_expr_test:
       - {eval_time: 30m, expr: 'last_over_time(ALERTS{alertstate="firing"}[30m])'}
 
-  - name: lasting problems of every severity, and missing gateways, raise alerts
+  - name: lasting warnings and missing gateways raise alerts, and notices do not
     interval: 30s
     input_series:
       - {series: 'beegate_problems{kind="caller_refused", severity="warning"}', values: 1x130}
@@ -48,5 +48,4 @@ tests:
         exp_samples:
           - {labels: '{alertname="BeegateWarning", severity="warning"}', value: 1}
           - {labels: '{alertname="BeegateClusterDegraded", severity="warning"}', value: 1}
-          - {labels: '{alertname="BeegateNotice", severity="info"}', value: 1}
           - {labels: '{alertname="BeegateDown", severity="critical"}', value: 1}

@@ -95,7 +95,7 @@ struct Common {
     clock: Clock,
     metrics: metrics::Registry,
     request_log: Arc<RequestLog>,
-    failures: Failures,
+    failures: Arc<Failures>,
     spawner: Spawner,
     registry: Registry,
     admission: Admission,
@@ -135,7 +135,7 @@ impl Shared {
             clock,
             metrics,
             request_log,
-            failures: Failures::default(),
+            failures: Arc::default(),
             spawner,
             registry: Registry::new(clock),
             admission,
@@ -235,7 +235,7 @@ impl Shared {
         &self.inner.common.request_log
     }
 
-    pub(crate) fn failures(&self) -> &Failures {
+    pub(crate) fn failures(&self) -> &Arc<Failures> {
         &self.inner.common.failures
     }
 

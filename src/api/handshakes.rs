@@ -37,7 +37,7 @@ impl HttpTls {
             return Ok(None);
         };
         let config = tls.server_config(ALPN).map_err(io::Error::other)?;
-        let surface = metrics.tls().add(name, move || tls.not_after());
+        let surface = metrics.tls().add(name, move || tls.validity());
         Ok(Some(Self { acceptor: Arc::new(config).into(), surface }))
     }
 

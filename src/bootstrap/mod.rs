@@ -178,7 +178,7 @@ async fn serve(
             return Err(error);
         }
     };
-    log_start(started.elapsed(), frontends.addresses());
+    log_start(started.elapsed(), frontends.addresses(), &config.cluster.name);
     if let Some(warning) = config.open_to_the_network() {
         log::warn!("event=open_to_the_network {warning}");
     }
@@ -219,11 +219,12 @@ async fn serve(
     outcome
 }
 
-fn log_start(took: Duration, addresses: Addresses) {
+fn log_start(took: Duration, addresses: Addresses, cluster: &str) {
     let Addresses { grpc, rest, monitoring, admin } = addresses;
     let [rest, monitoring, admin] = [rest, monitoring, admin]
         .map(|address| address.map_or("off".to_owned(), |a| a.to_string()));
-    event!(Info, "started", took_ms = took.as_millis(), grpc, rest, monitoring, admin);
+    let (took_ms, version) = (took.as_millis(), beegate_runtime::build_id::get());
+    event!(Info, "started", took_ms, version, cluster, grpc, rest, monitoring, admin);
 }
 
 /// Notifies the service manager, if there is one (`Type=notify`).

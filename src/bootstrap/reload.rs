@@ -144,7 +144,13 @@ async fn reload(
     let outcome = tokio::task::spawn_blocking(move || reading.reload(cause, now)).await;
     match outcome {
         Ok(Reloaded::Changed(_)) => {
-            let config = live.config();
+            // Unlike `live`, the gateway's configuration has the changes made at startup.
+            let config = match gateway.config().reloaded(&live.config()) {
+                Ok(config) => config,
+                Err(error) => {
+                    return event!(Error, "configuration_not_reloaded", cause = quoted(error));
+                }
+            };
             let rust_log = std::env::var("RUST_LOG").ok();
             logging::logger().reconfigure(&config.log, rust_log.as_deref());
             if let Some(authenticator) = authenticator {

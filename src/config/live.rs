@@ -100,6 +100,12 @@ impl LiveConfig {
         ReloadStats { reloads: state.reloads, refused, waiting: state.waiting.len() }
     }
 
+    /// The changed keys that need a restart.
+    #[must_use]
+    pub fn waiting_keys(&self) -> Vec<String> {
+        self.state.load().waiting.iter().map(|(key, _)| key.clone()).collect()
+    }
+
     /// The content of the configuration file, for change detection. Blocks.
     #[must_use]
     pub fn file_text(&self) -> Option<String> {

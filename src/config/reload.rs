@@ -13,15 +13,20 @@ use crate::sources::merge::slot;
 /// Keys whose new value takes effect immediately. Their users read them on each use or are
 /// notified.
 pub(super) const RELOADABLE: &[&str] = &[
+    "abuse.pings",
+    "abuse.resets",
+    "admin.token",
     "authentication.tenant_mapping",
     "authentication.users",
     "cluster.leader_wait",
     "cluster.request_timeout",
+    "grpc.ping_policy",
     "idempotency.bytes",
     "idempotency.enabled",
     "idempotency.keys",
     "idempotency.patience",
     "idempotency.ttl",
+    "limits.connections_per_address",
     "limits.in_flight",
     "limits.in_flight_per_partition",
     "limits.in_flight_per_session",
@@ -52,6 +57,7 @@ pub(super) const RELOADABLE: &[&str] = &[
     "quotas.tenant.streams",
     "quotas.tenants",
     "workers.limits",
+    "workers.may_wait",
     "workers.paused",
     "workers.retention",
 ];
@@ -119,6 +125,27 @@ impl Config {
     pub fn keys() -> Vec<String> {
         values(&Self::defaults()).into_keys().collect()
     }
+
+    /// This configuration with the reloadable keys of `new`.
+    ///
+    /// # Errors
+    /// A value cannot be read back.
+    pub fn reloaded(&self, new: &Self) -> Result<Self, String> {
+        let mut table = table(self);
+        for (key, value) in values(new).into_iter().filter(|(key, _)| is_reloadable(key)) {
+            if let Some(current) = slot(&mut table, &key) {
+                *current = value;
+            }
+        }
+        let mut config = Self::deserialize(table).map_err(|error| error.to_string())?;
+        // These fields are derived at startup, and have no key.
+        config.authentication.secured_by.clone_from(&self.authentication.secured_by);
+        config.broker.callers.clone_from(&self.broker.callers);
+        config.multi_tenancy.open = self.multi_tenancy.open;
+        config.rest.reads_embedded = self.rest.reads_embedded;
+        config.tracing.is_traces_endpoint = self.tracing.is_traces_endpoint;
+        Ok(config)
+    }
 }
 
 impl Loaded {
@@ -129,7 +156,6 @@ impl Loaded {
     pub fn adopt(&self, new: &Loaded) -> Result<Adopted, Vec<String>> {
         new.config.validate()?;
         let (old_values, new_values) = (values(&self.config), values(&new.config));
-        let mut table = table(&self.config);
         let mut adopted =
             Adopted { loaded: self.clone(), changed: Vec::new(), waiting: Vec::new() };
         for (key, value) in new_values {
@@ -141,16 +167,13 @@ impl Loaded {
                 adopted.waiting.push((key, why));
                 continue;
             }
-            if let Some(current) = slot(&mut table, &key) {
-                *current = value;
-            }
             match new.sources.get(&key) {
                 Some(source) => adopted.loaded.sources.insert(key.clone(), source.clone()),
                 None => adopted.loaded.sources.insert(key.clone(), Source::Default),
             };
             adopted.changed.push(key);
         }
-        adopted.loaded.config = Config::deserialize(table).map_err(|e| vec![e.to_string()])?;
+        adopted.loaded.config = self.config.reloaded(&new.config).map_err(|error| vec![error])?;
         adopted.loaded.config.validate()?;
         adopted.loaded.warnings.clone_from(&new.warnings);
         Ok(adopted)
@@ -214,6 +237,17 @@ mod tests {
         assert_eq!((config.limits.in_flight, config.grpc.port), (20, 1));
         assert_eq!(sources["limits.in_flight"].to_string(), "gate.toml:2");
         assert_eq!(sources["grpc.port"].to_string(), "gate.toml:4");
+    }
+
+    #[test]
+    fn fields_without_a_key_survive() {
+        let mut running = loaded("[multi_tenancy]\nenabled = true").config;
+        running.use_embedded_broker("http://127.0.0.1:1");
+        running.authentication.secured_by = Some("a variable".to_owned());
+        running.tracing.is_traces_endpoint = true;
+        let reloaded = running.reloaded(&loaded("[limits]\nin_flight = 10").config);
+        running.limits.in_flight = 10;
+        assert_eq!(reloaded, Ok(running));
     }
 
     #[test]

@@ -11,5 +11,5 @@ mod logger;
 mod output;
 
 pub use levels::{LevelError, Levels, level};
-pub use logger::{LogError, Logger, init, logger};
+pub use logger::{LogError, Logger, init, logger, observe};
 pub use output::{FlushOnDrop, queue_panics};

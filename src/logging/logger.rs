@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
-use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::{LazyLock, OnceLock};
 
 use arc_swap::ArcSwap;
 use log::kv::{Source, Value};
@@ -19,6 +19,9 @@ use beegate_model::event;
 use beegate_runtime::clock::{Clock, wall};
 
 static LOGGER: LazyLock<Logger> = LazyLock::new(Logger::new);
+static OBSERVER: OnceLock<Observer> = OnceLock::new();
+
+type Observer = Box<dyn Fn(&Record<'_>) + Send + Sync>;
 
 /// Why the logger cannot be installed.
 #[derive(Debug, thiserror::Error)]
@@ -77,6 +80,12 @@ pub fn init(settings: &config::Log, rust_log: Option<&str>) -> Result<(), LogErr
 #[must_use]
 pub fn logger() -> &'static Logger {
     &LOGGER
+}
+
+/// Passes every warning and error to `observer`, whatever the levels. It must not log or block.
+/// Only the first call has an effect.
+pub fn observe(observer: impl Fn(&Record<'_>) + Send + Sync + 'static) {
+    OBSERVER.get_or_init(|| Box::new(observer));
 }
 
 fn parse_rust_log(rust_log: Option<&str>) -> Result<Option<Levels>, LevelError> {
@@ -152,7 +161,7 @@ impl Logger {
         let mut settings = self.settings.lock();
         let result = change(&mut settings);
         let inner = build(&settings.levels, settings.format);
-        log::set_max_level(inner.filter());
+        log::set_max_level(inner.filter().max(LevelFilter::Warn));
         self.inner.store(inner.into());
         result
     }
@@ -176,6 +185,9 @@ impl Log for Logger {
     }
 
     fn log(&self, record: &Record<'_>) {
+        if let Some(observer) = OBSERVER.get().filter(|_| record.level() <= Level::Warn) {
+            observer(record);
+        }
         let inner = self.inner.load();
         if !inner.matches(record) {
             return;

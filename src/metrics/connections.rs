@@ -36,6 +36,8 @@ pub enum Reason {
     ProxyProtocol,
     /// The client speaks HTTP/1.1 where only HTTP/2 is served.
     Http1,
+    /// The client speaks TLS on a plaintext port.
+    Tls,
     /// It reached the maximum connection age.
     Age,
     /// It reached the idle timeout.
@@ -48,7 +50,7 @@ pub enum Reason {
 
 impl Reason {
     /// All reasons.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::Full,
         Self::AddressFull,
         Self::TooManyPings,
@@ -61,6 +63,7 @@ impl Reason {
         Self::SlowHeaders,
         Self::ProxyProtocol,
         Self::Http1,
+        Self::Tls,
         Self::Age,
         Self::Idle,
         Self::FleetBalance,
@@ -83,6 +86,7 @@ impl Reason {
             Self::SlowHeaders => "slow_headers",
             Self::ProxyProtocol => "proxy_protocol",
             Self::Http1 => "HTTP/1.1",
+            Self::Tls => "tls_on_plaintext_port",
             Self::Age => "max_connection_age",
             Self::Idle => "max_connection_idle",
             Self::FleetBalance => "fleet_balance",

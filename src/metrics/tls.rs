@@ -4,6 +4,7 @@
 
 use std::fmt;
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
@@ -12,7 +13,7 @@ use parking_lot::Mutex;
 
 use super::connections::LoggedCounter;
 use super::text::{Exposition, Kind};
-use beegate_model::{Millis, event};
+use beegate_model::event;
 
 /// Why a handshake failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +50,7 @@ impl Refusal {
 /// A listener that uses TLS.
 pub struct Surface {
     name: &'static str,
-    not_after: Box<dyn Fn() -> i64 + Send + Sync>,
+    validity: Box<dyn Fn() -> Range<i64> + Send + Sync>,
     started_at: Instant,
     refused: [AtomicU64; Refusal::ALL.len()],
     failures: LoggedCounter,
@@ -81,16 +82,15 @@ impl Surface {
 pub struct Surfaces(Mutex<Vec<Arc<Surface>>>);
 
 impl Surfaces {
-    /// Registers a surface. `not_after` returns its certificate's expiry in seconds since the
-    /// epoch.
+    /// Registers a surface. `validity` is that of its certificate, in seconds since the epoch.
     pub fn add(
         &self,
         name: &'static str,
-        not_after: impl Fn() -> i64 + Send + Sync + 'static,
+        validity: impl Fn() -> Range<i64> + Send + Sync + 'static,
     ) -> Arc<Surface> {
         let surface = Arc::new(Surface {
             name,
-            not_after: Box::new(not_after),
+            validity: Box::new(validity),
             started_at: Instant::now(),
             refused: Default::default(),
             failures: LoggedCounter::default(),
@@ -99,10 +99,9 @@ impl Surfaces {
         surface
     }
 
-    /// When the certificate of each surface expires.
-    pub fn expiries(&self) -> Vec<(&'static str, Millis)> {
-        let expiry = |surface: &Surface| Millis((surface.not_after)().saturating_mul(1_000));
-        self.0.lock().iter().map(|surface| (surface.name, expiry(surface))).collect()
+    /// When the certificate of each surface is valid, in seconds since the epoch.
+    pub fn validities(&self) -> Vec<(&'static str, Range<i64>)> {
+        self.0.lock().iter().map(|surface| (surface.name, (surface.validity)())).collect()
     }
 
     /// Appends the families of all surfaces.
@@ -112,7 +111,7 @@ impl Surfaces {
         let help = "Expiry of the current certificate in seconds since the epoch, by surface.";
         out.family(EXPIRY, Kind::Gauge, help);
         for surface in &surfaces {
-            out.sample(EXPIRY, &[("surface", surface.name)], (surface.not_after)());
+            out.sample(EXPIRY, &[("surface", surface.name)], (surface.validity)().end);
         }
         const REFUSED: &str = "beegate_tls_handshakes_refused_total";
         let help = "Failed TLS handshakes of clients, by surface and reason.";
@@ -134,8 +133,8 @@ mod tests {
     #[test]
     fn each_surface_exports_its_expiry_and_failures() {
         let surfaces = Surfaces::default();
-        let grpc = surfaces.add("grpc", || 1_700_000_000);
-        surfaces.add("cluster", || 5);
+        let grpc = surfaces.add("grpc", || 0..1_700_000_000);
+        surfaces.add("cluster", || 0..5);
         let peer = Some(SocketAddr::from(([127, 0, 0, 1], 1)));
         (0..3).for_each(|_| grpc.refused(Refusal::Alert, peer, "unknown CA"));
         grpc.refused(Refusal::Timeout, None, "slow");

@@ -229,7 +229,7 @@ impl Worker {
                     if expired {
                         break reason;
                     }
-                    event!(Debug, "spans_sent_again", attempt, cause = quoted(reason));
+                    event!(Warn, "spans_sent_again", attempt, cause = quoted(reason));
                     self.wait(backoff(attempt, after)).await;
                     attempt += 1;
                 }

@@ -184,6 +184,20 @@ impl About {
     }
 }
 
+/// What is known about the cause of a failed call.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Blame {
+    /// Only its status.
+    #[default]
+    Unknown,
+    /// The request is at fault, even if the status suggests an outage.
+    Caller,
+    /// The request is too large.
+    Size,
+    /// The failure is already counted under its cause.
+    Counted,
+}
+
 /// The annotations that handlers add to a call.
 #[derive(Clone, Debug, Default)]
 pub struct Note {
@@ -219,6 +233,19 @@ pub struct Note {
     pub wants_payload: bool,
     /// The payload, if a tap wants it.
     pub payload: Option<Box<Payload>>,
+    /// The cause, if it fails.
+    pub blame: Blame,
+    /// The error message. It is in no log, because it may quote variables.
+    pub error: Option<Box<str>>,
+}
+
+impl Note {
+    /// Keeps the first error, which is the most specific.
+    pub fn fail(&mut self, message: &dyn std::fmt::Display) {
+        if self.blame != Blame::Counted {
+            self.error.get_or_insert_with(|| message.to_string().into());
+        }
+    }
 }
 
 /// Everything that is known about a finished call.

@@ -25,7 +25,7 @@ use std::sync::atomic::AtomicU64;
 pub use call::{
     Call, Detached, During, Headers, about, current, note, principal, tenant, trace_context,
 };
-pub use entry::{About, Client, Entry, Note, Operation, Status};
+pub use entry::{About, Blame, Client, Entry, Note, Operation, Status};
 pub use jobs::JobSpan;
 pub use lines::Lines;
 pub use payload::Payload;
@@ -110,6 +110,11 @@ impl RequestLog {
     /// effect.
     pub fn trace(&self, settings: &Tracing, sink: impl Fn(&Entry) + Send + Sync + 'static) {
         self.sinks.trace(settings, Box::new(sink));
+    }
+
+    /// Passes every finished call to `sink`, which must not block. Only the first call has an effect.
+    pub fn observe(&self, sink: impl Fn(&Entry) + Send + Sync + 'static) {
+        self.sinks.observer.get_or_init(|| Box::new(sink));
     }
 
     /// Passes the spans of jobs to `sink`, which must not block. Only the first call has an effect.

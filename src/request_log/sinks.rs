@@ -18,9 +18,14 @@ use super::slow::SlowCalls;
 use super::tap::Taps;
 use super::trace::{Trace, TraceId};
 use beegate_config::{Config, LogFormat, Tracing};
-use beegate_model::event;
+use beegate_model::{Millis, event};
 use beegate_runtime::clock::{Clock, wall};
 use beegate_runtime::random;
+
+/// In an outage every call is slow, so those that fail are logged only this often.
+const SLOW_FAILURE_INTERVAL: Millis = Millis(10_000);
+
+type Sink = Box<dyn Fn(&Entry) + Send + Sync>;
 
 /// Distributes entries to their consumers.
 pub(super) struct Sinks {
@@ -30,6 +35,8 @@ pub(super) struct Sinks {
     slow_threshold: Duration,
     slow_is_logged: bool,
     slow: Mutex<SlowCalls>,
+    slow_failure_logged_at: Mutex<Option<Millis>>,
+    pub observer: OnceLock<Sink>,
     logs: OnceLock<Logs>,
     /// The audit log's format if it is enabled, and its lines from before it was opened.
     early_audit: Option<(LogFormat, Mutex<Vec<String>>)>,
@@ -43,7 +50,7 @@ pub(super) struct Sinks {
 struct Spans {
     share: f64,
     parent_based: bool,
-    sink: Box<dyn Fn(&Entry) + Send + Sync>,
+    sink: Sink,
 }
 
 /// The enabled request logs.
@@ -68,6 +75,8 @@ impl Sinks {
             slow_threshold: if slow.enabled { slow.threshold } else { Duration::MAX },
             slow_is_logged: slow.log,
             slow: Mutex::new(SlowCalls::new(slow.threshold, slow.keep)),
+            slow_failure_logged_at: Mutex::default(),
+            observer: OnceLock::new(),
             logs: OnceLock::new(),
             early_audit: audit.enabled.then(|| (audit.format, Mutex::default())),
             spans: OnceLock::new(),
@@ -127,7 +136,7 @@ impl Sinks {
         access.into_iter().chain(audit)
     }
 
-    pub fn trace(&self, settings: &Tracing, sink: Box<dyn Fn(&Entry) + Send + Sync>) {
+    pub fn trace(&self, settings: &Tracing, sink: Sink) {
         let (share, parent_based) = (settings.sampling, settings.parent_based);
         if self.spans.set(Spans { share, parent_based, sink }).is_err() {
             event!(Error, "journal_traced_twice");
@@ -166,6 +175,9 @@ impl Sinks {
         if let Some(logs) = self.logs.get() {
             self.log(logs, entry);
         }
+        if let Some(observer) = self.observer.get() {
+            observer(entry);
+        }
         if self.taps.any() {
             self.taps.publish(entry);
         }
@@ -191,6 +203,13 @@ impl Sinks {
 
     fn record_slow(&self, entry: &Entry) {
         self.slow().add(entry.clone(), wall());
+        if !entry.status.is_success() {
+            let (now, mut logged_at) = (self.clock.now(), self.slow_failure_logged_at.lock());
+            if logged_at.is_some_and(|at| now - at < SLOW_FAILURE_INTERVAL) {
+                return;
+            }
+            *logged_at = Some(now);
+        }
         if self.slow_is_logged {
             let mut fields = Vec::new();
             entry.for_each_field(|name, value| {

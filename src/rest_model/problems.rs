@@ -19,7 +19,7 @@ pub struct Problem {
     pub job_type: Option<String>,
     pub summary: String,
     pub evidence: String,
-    /// A worker's error message. It is not part of the evidence, because it may quote variables.
+    /// The error of a job or call. It is not part of the evidence, because it may quote variables.
     pub job_error: Option<String>,
     pub next_step: String,
     pub since: String,
@@ -35,12 +35,14 @@ pub enum Severity {
     Critical,
     /// Work is delayed, or some of it fails.
     Warning,
-    /// It is fine for a while, but should not last.
+    /// No harm is known, or a client is at fault. It fires no alert.
     #[serde(other)]
     Notice,
 }
 
 impl Severity {
+    pub const ALL: [Self; 3] = [Self::Critical, Self::Warning, Self::Notice];
+
     pub fn name(self) -> &'static str {
         match self {
             Self::Critical => "critical",

@@ -47,7 +47,11 @@ impl RecentJobs {
 
     /// Whether many jobs become incidents, or retries hardly help.
     pub fn is_failing(&self) -> bool {
-        self.is_common(self.incidents) || (self.failed >= 10 && self.failed / 4 > self.finished)
+        self.causes_incidents() || (self.failed >= 10 && self.failed / 4 > self.finished)
+    }
+
+    pub fn causes_incidents(&self) -> bool {
+        self.is_common(self.incidents)
     }
 
     pub fn is_timing_out(&self) -> bool {

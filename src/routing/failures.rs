@@ -13,6 +13,8 @@ use beegate_model::Millis;
 /// Maximum number of subjects of one cause, and of accepted callers. Clients choose their names.
 const SUBJECTS_MAX: usize = 100;
 const CALLERS_MAX: usize = 10_000;
+/// Failures are persistent once they have recurred for this long. Elections and restarts are shorter.
+pub const PERSISTENT: Millis = Millis(30_000);
 
 /// Why something failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,10 +37,35 @@ pub enum Cause {
     IdentityProvider,
     /// A client spoke HTTP/1.1 on the gRPC port.
     Http1,
-    /// A TLS handshake on the gRPC port failed.
+    /// A client's TLS handshake failed.
     Handshake,
-    /// A command failed for another reason than its content.
+    /// A request was too large. The subject of this and the next four is the method and status.
+    TooLarge,
+    /// A request was at fault in another way.
+    Rejected,
+    /// A client or proxy stopped waiting for a response that was due.
+    Abandoned,
+    /// It stopped waiting for jobs, or for the result of a process.
+    WaitEnded,
+    /// A call failed on the server's side, for none of the causes above.
     Other,
+    /// A call was slow. The subject is where it spent its time.
+    Slow,
+    /// A timer of the gateway fired late.
+    Starved,
+    /// A failure was logged. The subject is the event.
+    LoggedError,
+    /// Any other warning was logged.
+    LoggedWarning,
+    /// A warning was logged that is repeated only about once a minute.
+    LoggedReminder,
+}
+
+impl Cause {
+    /// A longer pause ends a series of failures. Proxies commonly cut idle calls once a minute.
+    fn pause_max(self) -> Millis {
+        Millis(if matches!(self, Self::WaitEnded | Self::LoggedReminder) { 70_000 } else { 25_000 })
+    }
 }
 
 /// The failures of the last minute with the same cause and subject.
@@ -50,9 +77,11 @@ pub struct Failure {
     pub subject: String,
     /// The error of a recent one.
     pub detail: String,
+    /// A further message, which may quote variables.
+    pub private: Option<String>,
     /// How many there were.
     pub count: u64,
-    /// Whether they were spread over most of the minute.
+    /// Whether they keep recurring.
     pub is_persistent: bool,
 }
 
@@ -60,6 +89,16 @@ pub struct Failure {
 struct Tally {
     counts: LastMinute<u64>,
     detail: String,
+    private: Option<String>,
+    /// The first and last failure of the latest series.
+    series: Option<(Millis, Millis)>,
+}
+
+/// The attempt that best explains an error.
+pub fn root_cause(error: &GatewayError) -> &GatewayError {
+    let GatewayError::AllPartitionsFailed { attempts } = error else { return error };
+    let overload = attempts.iter().find(|attempt| attempt.exhausted_reason().is_some());
+    overload.or(attempts.last()).unwrap_or(error)
 }
 
 /// The failures of one gateway.
@@ -72,6 +111,18 @@ pub struct Failures {
 impl Failures {
     /// Records a failure. `detail` is rarely formatted, so that this stays cheap under overload.
     pub fn record(&self, cause: Cause, subject: &str, detail: &dyn Display, now: Millis) {
+        self.record_with(cause, subject, detail, None, now);
+    }
+
+    /// Like [`Self::record`], with a message that must stay out of logs.
+    pub fn record_with(
+        &self,
+        cause: Cause,
+        subject: &str,
+        detail: &dyn Display,
+        private: Option<&str>,
+        now: Millis,
+    ) {
         let subject = shortened(subject);
         let mut tallies = self.tallies.lock();
         let subjects = tallies.entry(cause).or_default();
@@ -81,19 +132,16 @@ impl Failures {
             *count += 1;
             if *count == 1 {
                 tally.detail = shortened(&detail.to_string());
+                tally.private = private.map(shortened);
             }
+            let series = tally.series.filter(|(_, last)| now - *last <= cause.pause_max());
+            tally.series = Some((series.map_or(now, |(first, _)| first), now));
         }
     }
 
-    /// Records the error of a command or poll, unless the request itself was at fault.
-    pub fn record_error(&self, error: &GatewayError, caller: Option<&str>, now: Millis) {
-        let error = match error {
-            GatewayError::AllPartitionsFailed { attempts } => {
-                let overload = attempts.iter().find(|attempt| attempt.exhausted_reason().is_some());
-                overload.or(attempts.last()).unwrap_or(error)
-            }
-            _ => error,
-        };
+    /// Records the error of a command or poll if it states its cause, and returns whether it does.
+    pub fn record_error(&self, error: &GatewayError, caller: Option<&str>, now: Millis) -> bool {
+        let error = root_cause(error);
         let is_denied =
             matches!(error.class(), ErrorClass::Forbidden | ErrorClass::PermissionDenied);
         let (cause, subject) = match (error, error.exhausted_reason()) {
@@ -106,14 +154,10 @@ impl Failures {
             (_, Some("BACKPRESSURE")) => (Cause::Backpressure, ""),
             (_, Some("DISK_FULL")) => (Cause::DiskFull, ""),
             _ if is_denied && let Some(caller) = caller => (Cause::Refused, caller),
-            // These may quote variables.
-            (GatewayError::Rejected { .. } | GatewayError::NoPartitionForMessage { .. }, _) => {
-                return;
-            }
-            (_, None) if error.http_status() < 500 => return,
-            _ => (Cause::Other, ""),
+            _ => return false,
         };
         self.record(cause, subject, error, now);
+        true
     }
 
     /// Remembers that a caller's credentials were accepted.
@@ -133,13 +177,19 @@ impl Failures {
     pub fn recent(&self, now: Millis) -> Vec<Failure> {
         let mut recent = Vec::new();
         for (cause, subjects) in self.tallies.lock().iter_mut() {
-            subjects.retain(|_, tally| tally.counts.values(now).next().is_some());
+            let series =
+                |tally: &Tally| tally.series.filter(|(_, last)| now - *last <= cause.pause_max());
+            subjects.retain(|_, tally| {
+                series(tally).is_some() || tally.counts.values(now).next().is_some()
+            });
             recent.extend(subjects.iter().map(|(subject, tally)| Failure {
                 cause: *cause,
                 subject: subject.clone(),
                 detail: tally.detail.clone(),
-                count: tally.counts.values(now).sum(),
-                is_persistent: tally.counts.values(now).count() >= 4,
+                private: tally.private.clone(),
+                count: tally.counts.values(now).sum::<u64>().max(1),
+                is_persistent:
+                    series(tally).is_some_and(|(first, last)| last - first >= PERSISTENT),
             }));
         }
         recent

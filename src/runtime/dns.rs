@@ -25,6 +25,8 @@ const WAIT_IN_DOUBT: Duration = Duration::from_millis(500);
 const SPACING: Duration = Duration::from_secs(1);
 /// How long addresses outlive a name that is said not to exist. They may pass to another host.
 const DELETED_TTL: Duration = Duration::from_secs(120);
+/// How often a name that keeps failing is logged.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 /// Capacity of the cache. It is cleared when it is full.
 const NAMES_MAX: usize = 4096;
 
@@ -59,6 +61,7 @@ struct Name {
     /// The start of the lookup that found them.
     found_at: Option<Instant>,
     error: Option<String>,
+    warned_at: Option<Instant>,
     is_doubted: bool,
     running: u32,
     /// The start of the latest lookup, and how long it is awaited.
@@ -167,7 +170,10 @@ impl Name {
                 if is_old && error.kind() == io::ErrorKind::NotFound {
                     self.addresses.clear();
                 }
-                if self.error.replace(error.to_string()).is_none() && !self.addresses.is_empty() {
+                self.error = Some(error.to_string());
+                let is_due = self.warned_at.is_none_or(|at| began >= at + WARNING_INTERVAL);
+                if is_due && !self.addresses.is_empty() {
+                    self.warned_at = Some(began);
                     event!(Warn, "last_address_kept", host = escaped(host), cause = quoted(error));
                 }
             }

@@ -59,6 +59,8 @@ pub struct Material {
     pub certified: Arc<CertifiedKey>,
     /// The expiry of the first certificate, in seconds since the Unix epoch.
     pub not_after: i64,
+    /// The start of its validity, likewise.
+    pub not_before: i64,
     /// Its subject, for the log.
     pub subject: String,
 }
@@ -79,6 +81,7 @@ impl Material {
             .map_err(|e| (Part::Key, Problem::Key(reason(e))))?;
         let first = chain.first().ok_or(chain_error(PemError::NoCertificate.into()))?;
         let parsed = parse(first).map_err(chain_error)?;
+        let not_before = parsed.validity().not_before.timestamp();
         let (not_after, subject) =
             (parsed.validity().not_after.timestamp(), parsed.subject().to_string());
         if parsed.version() != X509Version::V3 {
@@ -86,7 +89,12 @@ impl Material {
         }
         belongs(&chain, &key).map_err(chain_error)?;
         is_valid(&parsed, now).map_err(chain_error)?;
-        Ok(Self { certified: Arc::new(CertifiedKey::new(chain, key)), not_after, subject })
+        Ok(Self {
+            certified: Arc::new(CertifiedKey::new(chain, key)),
+            not_after,
+            not_before,
+            subject,
+        })
     }
 }
 

@@ -90,10 +90,11 @@ impl ServerTls {
         Ok(config)
     }
 
-    /// The expiry of the current certificate, in seconds since the Unix epoch.
+    /// When the current certificate is valid, in seconds since the epoch.
     #[must_use]
-    pub fn not_after(&self) -> i64 {
-        self.reloading.current().material.not_after
+    pub fn validity(&self) -> std::ops::Range<i64> {
+        let current = self.reloading.current();
+        current.material.not_before..current.material.not_after
     }
 
     /// Checks the files for changes immediately.

@@ -373,11 +373,11 @@ fn files_are_watched() {
     let mut folder = Folder::new(&authority.issue("first"));
     folder.config.grpc.tls.reload_interval = Duration::from_millis(5);
     let tls = folder.load();
-    let before = tls.not_after();
+    let before = tls.validity().end;
     let later = authority.issue_with("later", |p| p.not_after = date_time_ymd(2999, 1, 1));
     folder.put(&later);
     let deadline = std::time::Instant::now() + Duration::from_secs(20);
-    while tls.not_after() == before {
+    while tls.validity().end == before {
         assert!(std::time::Instant::now() < deadline, "the files are not watched");
         std::thread::sleep(Duration::from_millis(2));
     }

@@ -134,8 +134,8 @@ pub(super) struct Reloading<T> {
 /// The results of earlier checks.
 struct Seen {
     loaded: Contents,
-    /// The latest problem, and whether it was logged.
-    refused: Option<(String, bool)>,
+    /// The latest problem. It is logged from its second occurrence on.
+    refused: Option<String>,
     /// How many warnings of [`WARN_BEFORE`] were logged.
     warned: usize,
     /// Whether outdated revocation lists were logged.
@@ -224,10 +224,7 @@ impl<T: Loaded> Reloading<T> {
             }
             Err((part, problem)) => {
                 let cause = self.files.error(part, problem).to_string();
-                let before = seen.refused.take();
-                let repeated = before.as_ref().is_some_and(|(text, _)| *text == cause);
-                let logged = before.is_some_and(|(_, logged)| logged && repeated);
-                if repeated && !logged {
+                if seen.refused.as_ref() == Some(&cause) {
                     event!(
                         Error,
                         "tls_not_reloaded",
@@ -236,7 +233,7 @@ impl<T: Loaded> Reloading<T> {
                         cause = quoted(cause)
                     );
                 }
-                seen.refused = Some((cause, repeated));
+                seen.refused = Some(cause);
             }
         }
         self.warn(&mut seen);

@@ -195,6 +195,12 @@ impl Process {
         write_config(&self.folder, &self.listeners, lines);
     }
 
+    /// Like [`Self::rewrite`], and sets `admin.token`.
+    pub fn rewrite_with_token(&self, token: &str, lines: &str) {
+        let admin = format!("admin = {{ token = {token:?},");
+        write_config(&self.folder, &self.listeners.replace("admin = {", &admin), lines);
+    }
+
     /// Returns the body of a GET request to one of the ports.
     pub async fn get(&self, url: &str, path: &str) -> String {
         let response = web::get(format!("{url}{path}")).await.expect("a response");

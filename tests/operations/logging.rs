@@ -64,6 +64,8 @@ async fn rust_log_filters_by_module_and_regex_and_levels_change_at_runtime() {
     let mut log = Logged::start(&[("RUST_LOG", filter), ("ZEEBE_LOG_LEVEL", "debug")]);
     let started = log.next().await;
     assert!(started.contains(" INFO  beegate::bootstrap") && started.contains("] event=started "));
+    let build = env!("BEEGATE_VERSION_TEXT").replace(" (", "+").replace(')', "");
+    assert!(started.contains(&format!(" version={build} cluster=")), "{started}");
     let loggers = format!("{}/actuator/loggers", admin_url(&started));
     // The first change is logged below its module's level, the third does not match the regex.
     for name in ["beegate.api.grpc", "beegate.api", "beegate::journal", "beegate.api.http"] {

@@ -29,6 +29,8 @@ async fn reloadable_keys_change_and_an_invalid_file_changes_nothing() {
     assert_eq!(changed["last_reload"]["result"], "changed");
     assert_eq!(changed["waiting_for_restart"][0]["key"], "limits.sessions");
     assert_ne!(changed["keys"]["limits.sessions"]["value"], 5);
+    let problems = gateway.get(&gateway.admin, "/problems").await;
+    assert!(problems.contains("still in effect for limits.sessions"), "{problems}");
 
     gateway.rewrite("[limits]\nin_fligth = 300\n");
     let refused = gateway.logged("event=configuration_refused cause=file kept=old").await;
@@ -57,6 +59,31 @@ async fn a_file_that_is_rolled_back_right_after_a_signal_is_read_again() {
         while gateway.config().await["keys"]["limits.in_flight"]["value"] != limit {
             retry.pause(&format!("a limit of {limit}")).await;
         }
+    }
+}
+
+#[tokio::test]
+async fn the_admin_token_and_the_limit_per_address_change_without_a_restart() {
+    let gateway = Process::embedded("").await;
+    let becomes = async |url: &str, token: &str, status: u16| {
+        let mut retry = Retry::default();
+        let get = || harness::web::client().get(url).bearer_auth(token).send();
+        while get().await.expect("a response").status() != status {
+            retry.pause(&format!("{status} from {url}")).await;
+        }
+    };
+    let (admin, topology) =
+        (format!("{}/gateway", gateway.admin), format!("{}/v2/topology", gateway.rest));
+    // This connection stays open, and counts although it is older than the limit.
+    let earlier = harness::web::client();
+    earlier.get(&topology).send().await.unwrap().text().await.unwrap();
+    let [first, second] = ["the-first-admin-token", "the-second-admin-token"];
+    for (token, other, limit, status) in [(first, second, 1, 503), (second, first, 0, 200)] {
+        gateway.rewrite_with_token(token, &format!("[limits]\nconnections_per_address = {limit}"));
+        gateway.signal("HUP");
+        becomes(&admin, other, 401).await;
+        becomes(&admin, token, 200).await;
+        becomes(&topology, token, status).await;
     }
 }
 

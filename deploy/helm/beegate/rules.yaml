@@ -18,13 +18,8 @@ groups:
         annotations: *problem
       # A rolling restart of the brokers causes these for a while.
       - alert: BeegateClusterDegraded
-        expr: kind:beegate_problems:max1m{job=~".*", kind=~"brokers_missing|partition_unhealthy"} > 0
-        for: 30m
-        annotations: *problem
-      - alert: BeegateNotice
-        expr: kind:beegate_problems:max1m{job=~".*", severity="notice"} > 0
-        for: 1h
-        labels: {severity: info}
+        expr: kind:beegate_problems:max1m{job=~".*", severity="warning", kind=~"brokers_missing|partition_unhealthy"} > 0
+        for: 25m
         annotations: *problem
       - alert: BeegateDown
         expr: >-

@@ -39,6 +39,10 @@ const INTERVAL: Millis = Millis(1_000);
 const IDLE_INTERVAL: Millis = Millis(30_000);
 /// A step of the wall clock by this much is announced at once. Seals tolerate smaller ones.
 const STEP_MIN: Millis = Millis(5_000);
+/// A restarted gateway has the name of its predecessor, which gossip removes within this time.
+const DUPLICATE_DELAY: Millis = Millis(30_000);
+/// How often a name that stays taken twice is logged.
+const DUPLICATE_INTERVAL: Millis = Millis(15_000);
 
 /// Makes the actor refresh its view.
 #[derive(Clone, Copy, Debug)]
@@ -64,6 +68,8 @@ pub struct FleetActor {
     /// Our latest announcement. Without a fleet it is computed but not sent.
     announced: Option<Announcement>,
     alarm: Alarm,
+    /// When to warn that two gateways have the same name, while they do.
+    duplicate_warning_at: Option<Millis>,
 }
 
 /// Starts the actor. Until [`FleetHandle::serve`] is called, the view contains only other gateways.
@@ -110,7 +116,14 @@ impl FleetActor {
             let fleet = Fleet::with_secret(&config.fleet.cluster_id, parts.secret.clone());
             (fleet, Pace::new(interval))
         };
-        Self { parts, fleet, pace, announced: None, alarm: Alarm::default() }
+        Self {
+            parts,
+            fleet,
+            pace,
+            announced: None,
+            alarm: Alarm::default(),
+            duplicate_warning_at: None,
+        }
     }
 
     fn refresh(&mut self, context: &mut Context<Self>) {
@@ -148,6 +161,18 @@ impl FleetActor {
             this.alarm.fired();
             this.refresh(context);
         });
+        self.warn_of_duplicates(now);
+    }
+
+    fn warn_of_duplicates(&mut self, now: Millis) {
+        let count = self.fleet.view().ignored.duplicate;
+        if count == 0 {
+            self.duplicate_warning_at = None;
+        } else if now >= *self.duplicate_warning_at.get_or_insert(now + DUPLICATE_DELAY) {
+            self.duplicate_warning_at = Some(now + DUPLICATE_INTERVAL);
+            let hint = "give each gateway its own fleet.member_id";
+            event!(Warn, "fleet_name_taken_twice", count, hint = quoted(hint));
+        }
     }
 
     fn pause(&self) -> Millis {
@@ -185,7 +210,7 @@ impl FleetParts {
             rack: fleet.rack_id.clone(),
             grpc: listeners.grpc.clone(),
             rest: listeners.rest.clone(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
+            version: beegate_runtime::build_id::get().to_owned(),
             started: (self.started + wall_offset).0,
             sequence: 0,
             draining: self.board.leaving.load(Relaxed),
@@ -239,14 +264,6 @@ fn log_changes(old: &beegate_fleet::FleetView, new: &beegate_fleet::FleetView) {
             gossip_id = gossip_id.as_str(),
             grpc,
             cause = quoted(reason)
-        );
-    }
-    if new.ignored.duplicate > old.ignored.duplicate {
-        event!(
-            Warn,
-            "fleet_name_taken_twice",
-            count = new.ignored.duplicate,
-            hint = quoted("give each gateway its own fleet.member_id")
         );
     }
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-use arc_swap::Guard;
+use arc_swap::{ArcSwap, Guard};
 use tokio::sync::oneshot;
 
 use crate::admission::budget::{LimitUsage, Purpose};
@@ -30,6 +30,10 @@ use beegate_request_log::RequestLog;
 use beegate_routing::failures::Failures;
 use beegate_routing::management::ManagementError;
 use beegate_routing::response_bytes::Charge;
+use beegate_runtime::clock::Clock;
+
+/// A value that follows the configuration.
+pub type Reloadable<T> = Arc<ArcSwap<T>>;
 
 /// A running gateway as the frontends see it, bound to one partition group. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -99,6 +103,17 @@ impl Gateway {
     pub fn unreachable_contact_points(&self) -> Vec<String> {
         let members = self.common.membership.get().map(Membership::members).unwrap_or_default();
         crate::topology::failures(&members.contacts)
+    }
+
+    /// This member's advertised address, if the others have stopped probing it there.
+    #[must_use]
+    pub fn unprobed_address(&self) -> Option<String> {
+        let members = self.common.membership.get()?.members();
+        // A broker's round has up to two probes per member, and each round has a new order.
+        let probes = u32::try_from(15 + 4 * members.others.len()).ok()?;
+        let limit = self.config().cluster.membership.probe_interval.saturating_mul(probes);
+        let is_overdue = members.unprobed_for > Millis::from(limit).max(Millis(15_000));
+        members.own.as_ref().filter(|_| is_overdue).map(|own| own.address.to_string())
     }
 
     /// Registers the handlers for cluster messages to the default partition group.
@@ -250,6 +265,12 @@ impl Gateway {
         self.path.shared.requests().counts()
     }
 
+    /// The clock of [`Self::now`].
+    #[must_use]
+    pub fn clock(&self) -> Clock {
+        self.path.shared.clock()
+    }
+
     /// The time on the actors' monotonic clock, which does not follow steps of the wall clock.
     #[must_use]
     pub fn now(&self) -> Millis {
@@ -270,7 +291,7 @@ impl Gateway {
 
     /// Why calls have recently failed.
     #[must_use]
-    pub fn failures(&self) -> &Failures {
+    pub fn failures(&self) -> &Arc<Failures> {
         self.path.shared.failures()
     }
 
@@ -290,6 +311,24 @@ impl Gateway {
     #[must_use]
     pub fn is_stopping(&self) -> bool {
         self.path.shared.admission().is_stopping()
+    }
+
+    /// The configuration in effect.
+    #[must_use]
+    pub fn config(&self) -> Arc<Config> {
+        Arc::clone(&self.path.shared.config())
+    }
+
+    /// Derives a value from `config`, and again after each reload.
+    pub fn reloadable<T: Send + Sync + 'static>(
+        &self,
+        config: &Config,
+        derive: fn(&Config) -> T,
+    ) -> Reloadable<T> {
+        let value = Arc::new(ArcSwap::from_pointee(derive(config)));
+        let updated = Arc::clone(&value);
+        self.path.shared.on_config(move |config| updated.store(Arc::new(derive(config))));
+        value
     }
 
     /// Applies the reloadable parts of a new configuration, such as limits, timeouts and long

@@ -3,7 +3,7 @@
 mod handle;
 mod start;
 
-pub use handle::Gateway;
+pub use handle::{Gateway, Reloadable};
 pub use start::Shutdown;
 
 pub use crate::admission::budget::{LimitUsage, Purpose};
@@ -26,7 +26,7 @@ pub use crate::session::lifetime::ConnectionLimits;
 pub use crate::session::state::SessionStatus;
 pub use crate::topology::{GossipCounts, MemberOptions, StartError, TopologyStatus};
 pub use crate::workers::handle::{MemberOutcome, RuleRequest, Workers};
-pub use beegate_routing::failures::{Cause, Failure, Failures};
+pub use beegate_routing::failures::{Cause, Failure, Failures, PERSISTENT};
 pub use beegate_routing::job_rules::{Rule, RuleKind};
 pub use beegate_routing::management::{ManagementError, Refusal};
 pub use beegate_routing::response_bytes::Charge;

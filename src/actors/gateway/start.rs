@@ -122,7 +122,7 @@ async fn start_on(
     let joined = topology::join(&shared.config(), member).await?;
     let Joined { endpoint, messenger, membership, tls, .. } = &joined;
     if let Some(tls) = tls.clone() {
-        shared.metrics().tls().add("cluster", move || tls.not_after());
+        shared.metrics().tls().add("cluster", move || tls.validity());
     }
     let ours = Some(membership.clone());
     let paths = Paths::default();

@@ -31,11 +31,12 @@ use crate::runtime::mailbox::Mailbox;
 use crate::ticket::{Holder, ReplyTo, Responded, Ticket};
 use crate::workers::recorder::intended_outcome;
 use crate::workers::trace;
-use beegate_error::GatewayError;
+use beegate_error::{ErrorClass, GatewayError};
 use beegate_metrics::connections::Connections;
 use beegate_model::{ActivateJobs, Command, DispatchInfo, Millis, Reply, StreamJobs};
-use beegate_request_log::{Client, current};
+use beegate_request_log::{Blame, Client, current, note};
 use beegate_routing::IdempotencyKey;
+use beegate_routing::failures::root_cause;
 use beegate_routing::idempotency::Fingerprint;
 use beegate_routing::quota::{Source, Use};
 use beegate_routing::workers::{ClientRef, Mode, PollSize, Presence, WorkerRef};
@@ -161,7 +162,23 @@ impl SessionHandle {
     #[cold]
     pub fn record_error(&self, error: &GatewayError) {
         let now = self.path().shared.clock().now();
-        self.inner.path.shared.failures().record_error(error, self.caller.as_deref(), now);
+        let error = root_cause(error);
+        let is_counted =
+            self.path().shared.failures().record_error(error, self.caller.as_deref(), now);
+        note(|note| match error {
+            _ if is_counted => note.blame = Blame::Counted,
+            _ if error.class() == ErrorClass::TooLarge => note.blame = Blame::Size,
+            // Their messages may quote variables.
+            GatewayError::NoPartitionForMessage { .. } => note.fail(&GatewayError::NoTopology),
+            GatewayError::Rejected { rejection, .. } if error.class() == ErrorClass::Internal => {
+                note.fail(rejection)
+            }
+            GatewayError::Rejected { .. } | GatewayError::PartitionNotFound(_) => {
+                note.blame = Blame::Caller;
+                note.fail(error);
+            }
+            _ => note.fail(error),
+        });
     }
 
     fn store_trace_context(&self, command: &mut Command) {

@@ -252,7 +252,7 @@ impl Topology {
                 let doubted = directory.leader_lost(now, partition, broker, term);
                 if doubted {
                     event!(
-                        Info,
+                        Debug,
                         "leader_doubted",
                         partition,
                         broker,

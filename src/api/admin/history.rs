@@ -8,12 +8,14 @@ use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use beegate_actors::gateway::Gateway;
+use beegate_actors::gateway::{Cause, Gateway};
 use beegate_metrics::histogram::Distribution;
 use beegate_metrics::requests::RequestCounts;
 use beegate_model::Millis;
 
 const INTERVAL: Duration = Duration::from_secs(5);
+/// A timer that is this late has waited for the CPU.
+const LATE: Millis = Millis(100);
 /// Ten minutes.
 const POINTS_MAX: usize = 120;
 
@@ -93,6 +95,11 @@ impl History {
             loop {
                 tokio::time::sleep(INTERVAL).await;
                 let totals = Totals::of(&sampled);
+                let late = totals.time - earlier.time - INTERVAL.into();
+                if late >= LATE {
+                    let detail = format_args!("a timer fired {} ms late", late.0);
+                    sampled.failures().record(Cause::Starved, "", &detail, totals.time);
+                }
                 let mut points = points.lock();
                 if points.len() == POINTS_MAX {
                     points.pop_front();

@@ -66,7 +66,7 @@ use crate::handshakes::HttpTls;
 use crate::http::{Listening, Miss};
 pub use crate::lifecycle::{Lifecycle, Phase};
 use aliases::with_aliases;
-use beegate_actors::gateway::Gateway;
+use beegate_actors::gateway::{Gateway, Reloadable};
 use beegate_config::{Config, SlowLog};
 use responses::{json, problem};
 
@@ -111,7 +111,7 @@ pub fn serve_admin_with(
         fleet,
         diagnosis,
     });
-    let access = Data::new(access::Access::new(&config.admin));
+    let access = Data::new(gateway.reloadable(config, |config| access::Access::new(&config.admin)));
     let application = Arc::new(move |app: &mut web::ServiceConfig| {
         app.app_data(admin.clone()).app_data(access.clone());
         app.default_service(web::to(guarded));
@@ -217,9 +217,10 @@ async fn guarded(
     request: HttpRequest,
     payload: web::Payload,
     admin: Data<Admin>,
-    access: Data<access::Access>,
+    access: Data<Reloadable<access::Access>>,
 ) -> HttpResponse {
-    let mut response = match access.refusal(&request, page::is_requested(&request)) {
+    let refusal = access.load().refusal(&request, page::is_requested(&request));
+    let mut response = match refusal {
         Some(refusal) => refusal,
         None => handle(request, payload, admin).await,
     };

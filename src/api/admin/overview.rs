@@ -54,6 +54,7 @@ impl Overview {
         });
         json!({
             "version": env!("CARGO_PKG_VERSION"),
+            "build": beegate_runtime::build_id::get(),
             "gateway_version": gateway_version(&view, self.emulate_8_6),
             "mode": self.mode,
             "dev": self.is_dev,

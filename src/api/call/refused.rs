@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use beegate_actors::gateway::{Cause, Gateway};
 use beegate_auth::{Claimant, Refusal};
-use beegate_request_log::current;
+use beegate_request_log::{Blame, current, note};
 use beegate_runtime::clock::wall;
 
 pub(super) fn record(gateway: &Gateway, refusal: Refusal, header: &[u8], peer: Option<IpAddr>) {
@@ -14,7 +14,7 @@ pub(super) fn record(gateway: &Gateway, refusal: Refusal, header: &[u8], peer: O
             return failures.record(Cause::IdentityProvider, "", &refusal, now);
         }
         "unavailable" => return failures.record(Cause::RestApi, "", &refusal.rest_detail(), now),
-        "busy" => return failures.record(Cause::Other, "", &refusal, now),
+        "busy" => return,
         _ => {}
     }
     let Some(Claimant { names, is_expired }) = Claimant::of(header, wall()) else { return };
@@ -25,5 +25,6 @@ pub(super) fn record(gateway: &Gateway, refusal: Refusal, header: &[u8], peer: O
     let refusal = if is_expired { Refusal::Expired } else { refusal };
     let address = current(|call| call?.forwarded_for).or(peer);
     let from = address.map(|address| format!(", from {address}")).unwrap_or_default();
+    note(|note| note.blame = Blame::Counted);
     failures.record(cause, name, &format_args!("{refusal}{from}"), now);
 }

@@ -10,12 +10,11 @@ use tokio_rustls::TlsAcceptor;
 
 use super::transport::{ClientIo, ClientSocket, SocketIo};
 use crate::handshakes;
-use beegate_actors::gateway::{Cause, Gateway};
 use beegate_config::Config;
 use beegate_metrics::Registry;
 use beegate_metrics::tls::Surface;
 use beegate_model::Principal;
-use beegate_tls::{self as tls, HANDSHAKE_TIMEOUT, Refused, ServerTls, TlsError};
+use beegate_tls::{self as tls, HANDSHAKE_TIMEOUT, ServerTls, TlsError};
 
 /// The ALPN id of HTTP/2 (RFC 9113, section 3.1), which gRPC requires.
 const ALPN: &[&[u8]] = &[b"h2"];
@@ -39,7 +38,7 @@ impl Handshake {
             return Ok(Self { acceptor: None });
         };
         let config: ServerConfig = tls.server_config(ALPN)?;
-        let surface = metrics.tls().add("grpc", move || tls.not_after());
+        let surface = metrics.tls().add("grpc", move || tls.validity());
         Ok(Self { acceptor: Some((Arc::new(config).into(), surface)) })
     }
 
@@ -55,7 +54,6 @@ impl Handshake {
         socket: &Rc<ClientSocket>,
         early: Bytes,
         peer: SocketAddr,
-        gateway: &Gateway,
     ) -> Option<(ClientIo, Option<Principal>)> {
         let io = SocketIo::new(Rc::clone(socket), early);
         let Some((acceptor, surface)) = &self.acceptor else {
@@ -73,13 +71,6 @@ impl Handshake {
             Err(_elapsed) => None,
         };
         handshakes::failed(surface, Some(peer), error.as_ref());
-        // Health checks close or reset their connections.
-        if let Some(error) = error
-            && !matches!(tls::refused(&error), None | Some(Refused::Connection))
-        {
-            let detail = format_args!("{error}, from {}", peer.ip());
-            gateway.failures().record(Cause::Handshake, "", &detail, gateway.now());
-        }
         None
     }
 }

@@ -22,7 +22,7 @@ use super::transport::ClientSocket;
 use crate::call::unread;
 use beegate_actors::gateway::{ActiveCall, Charge};
 use beegate_metrics::grpc::RunningCall;
-use beegate_request_log::{self as request_log, Call, Note};
+use beegate_request_log::{self as request_log, Blame, Call, Note};
 
 /// Maximum number of bytes that one call may have buffered in HTTP/2.
 pub const SEND_BUFFER: usize = 64 * 1024;
@@ -106,6 +106,7 @@ impl Response {
             }
             self.check_active(cx)?;
             if self.deadline.as_mut().is_some_and(|end| end.as_mut().poll(cx).is_ready()) {
+                self.note().blame = Blame::Caller;
                 let status = Status::deadline_exceeded("the call's deadline elapsed");
                 return Poll::Ready(Err(status.into()));
             }
@@ -203,6 +204,7 @@ impl Response {
     #[cold]
     fn fail(&mut self, status: Status) -> Result<Code, Stop> {
         let code = status.code();
+        self.note().fail(&status.message());
         match &mut self.body {
             None => drop(self.head.send_response(status.into_http(), true)?),
             Some(body) => {

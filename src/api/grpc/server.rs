@@ -30,7 +30,7 @@ use crate::fleet::Fleet;
 use crate::limits::flood::{Allowance, FloodWatch};
 use crate::listeners;
 use crate::proxies::{self, Opening, Proxies};
-use beegate_actors::gateway::{ConnectionLimits, Gateway, SessionInfo};
+use beegate_actors::gateway::{ConnectionLimits, Gateway, Reloadable, SessionInfo};
 use beegate_auth::Authenticator;
 use beegate_config::{self as config, Config};
 use beegate_metrics::connections::{Connections, Reason};
@@ -148,12 +148,15 @@ pub fn serve_guarded(
     let closed = CancellationToken::new();
     let acceptor = Arc::new(Acceptor {
         handshake,
+        allowance: gateway.reloadable(config, |config| {
+            Allowance::new(&config.grpc, &config.abuse, config.compatibility)
+        }),
+        per_address: gateway.reloadable(config, |config| config.limits.connections_per_address),
         common: Arc::new(common(config, gateway, authenticator, health, &closed)?),
         config: config.clone(),
-        allowance: Allowance::new(&config.grpc, &config.abuse, config.compatibility),
         ended,
         permits: Arc::new(Semaphore::new(config.limits.connections.min(Semaphore::MAX_PERMITS))),
-        addresses: Addresses::new(config.limits.connections_per_address),
+        addresses: Arc::default(),
         tasks: TaskTracker::new(),
         shutdown,
         closed: closed.clone(),
@@ -231,7 +234,8 @@ struct Acceptor {
     common: Arc<Common>,
     handshake: Handshake,
     config: Config,
-    allowance: Allowance,
+    allowance: Reloadable<Allowance>,
+    per_address: Reloadable<usize>,
     ended: Arc<Connections>,
     permits: Arc<Semaphore>,
     addresses: Arc<Addresses>,
@@ -321,13 +325,12 @@ impl Acceptor {
                     return None;
                 }
             };
-        let Some(counted) = self.addresses.enter(peer.ip()) else {
+        let Some(counted) = self.addresses.enter(peer.ip(), **self.per_address.load()) else {
             self.ended.ended(Reason::AddressFull, peer);
             return None;
         };
         let socket = ClientSocket::new(stream);
-        let (io, principal) =
-            self.handshake.establish(&socket, early, peer, &self.common.gateway).await?;
+        let (io, principal) = self.handshake.establish(&socket, early, peer).await?;
         Some(Established { socket, io, peer, principal, counted })
     }
 
@@ -360,7 +363,7 @@ impl Acceptor {
             peer,
             control,
             activity,
-            watch: FloodWatch::new(&self.allowance),
+            watch: FloodWatch::new(&self.allowance.load()),
             ended: Arc::clone(&self.ended),
             shutdown: self.closed.clone(),
             abort: self.abort.clone(),

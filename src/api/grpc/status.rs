@@ -15,6 +15,7 @@ use tonic_types::pb::{ErrorInfo, RetryInfo};
 
 use beegate_config::Compatibility;
 use beegate_error::{ErrorClass, GatewayError};
+use beegate_request_log::{Blame, note};
 
 /// The maximum size of the two headers together, in bytes.
 const MAX_HEADERS: usize = 4 * 1024;
@@ -69,6 +70,7 @@ pub fn status(error: &GatewayError, compatibility: Compatibility) -> Status {
 /// gateway sends no details with it (gateway-behaviour §2).
 #[must_use]
 pub fn too_large(limit: usize, size: Option<usize>, compatibility: Compatibility) -> Status {
+    note(|note| note.blame = Blame::Size);
     let text = match size {
         Some(size) => format!("gRPC message exceeds maximum size {limit}: {size}"),
         None => format!("Decompressed gRPC message exceeds maximum size {limit}"),

@@ -122,6 +122,7 @@ impl Problem {
 
     /// The response with that document.
     pub(crate) fn response(&self, path: &str) -> HttpResponse {
+        beegate_request_log::note(|note| note.fail(&self.detail));
         let mut response = HttpResponse::build(self.status);
         if let Some(seconds) = self.retry_after {
             response.insert_header((header::RETRY_AFTER, seconds.to_string()));

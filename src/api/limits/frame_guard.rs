@@ -18,6 +18,8 @@ use beegate_metrics::connections::Reason;
 
 /// The HTTP/2 error code for excessive load (RFC 9113, 7).
 const ENHANCE_YOUR_CALM: u8 = 0x0b;
+/// The start of a TLS handshake record (RFC 8446, 5.1).
+pub(crate) const TLS_HELLO: &[u8] = &[0x16, 0x03];
 
 /// An I/O wrapper that enforces frame rate limits.
 #[allow(missing_debug_implementations, reason = "a closure has none")]
@@ -54,10 +56,13 @@ impl<T> FrameGuard<T> {
     }
 }
 
-/// Whether a connection begins with a method of HTTP/1. The version may not have been read yet.
-fn is_http1(bytes: &[u8]) -> bool {
-    let methods = ["GET ", "POST ", "PUT ", "PATCH ", "DELETE ", "HEAD ", "OPTIONS "];
-    methods.iter().any(|method| bytes.starts_with(method.as_bytes()))
+/// Recognizes TLS, and calls over HTTP/1, by their first bytes. A monitor's `GET /` is no call.
+fn wrong_protocol(bytes: &[u8]) -> Option<Reason> {
+    if bytes.starts_with(TLS_HELLO) {
+        return Some(Reason::Tls);
+    }
+    let calls = ["GET /v2/", "POST ", "PUT ", "PATCH ", "DELETE "];
+    calls.iter().any(|start| bytes.starts_with(start.as_bytes())).then_some(Reason::Http1)
 }
 
 /// A GOAWAY frame with debug data.
@@ -73,9 +78,11 @@ fn goaway(text: &str) -> Vec<u8> {
 impl<T: AsyncRead + AsyncWrite + Unpin> FrameGuard<T> {
     /// Scans bytes that were just read.
     fn inspect(&mut self, bytes: &[u8]) {
-        if !std::mem::replace(&mut self.has_read, true) && is_http1(bytes) {
+        if !std::mem::replace(&mut self.has_read, true)
+            && let Some(reason) = wrong_protocol(bytes)
+        {
             // The library closes the connection, but does not say what it read.
-            (self.on_abuse)(Reason::Http1);
+            (self.on_abuse)(reason);
         }
         let (watch, violation) = (&mut self.watch, &mut self.violation);
         let (calls, now) = (self.activity.calls(), self.activity.age());

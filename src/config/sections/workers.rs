@@ -15,6 +15,7 @@ pub struct Workers {
     pub retention: Duration,
     pub paused: Vec<String>,
     pub limits: Vec<String>,
+    pub may_wait: Vec<String>,
     pub backlog: Backlog,
 }
 

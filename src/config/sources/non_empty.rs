@@ -125,6 +125,7 @@ mod tests {
         "workers.backlog.token_url",
         "workers.backlog.user",
         "workers.limits",
+        "workers.may_wait",
         "workers.paused",
     ];
 

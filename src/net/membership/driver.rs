@@ -68,6 +68,7 @@ pub(super) struct Driver {
     /// Incoming requests that wait for the core's reply.
     waiting: HashMap<u64, Responder>,
     next_reply: u64,
+    last_request_at: Millis,
     contacts: Vec<Contact>,
     /// The last probe response and its encoding, cached until the local member changes.
     probed: Option<(Response, Bytes)>,
@@ -99,6 +100,7 @@ impl Driver {
             clock,
             waiting: HashMap::new(),
             next_reply: 1,
+            last_request_at: clock.now(),
             contacts,
             probed: None,
         }
@@ -221,6 +223,7 @@ impl Driver {
     fn wait(&mut self, request: Request, responder: Responder) -> Input {
         let token = self.next_reply;
         self.next_reply += 1;
+        self.last_request_at = self.clock.now();
         self.waiting.insert(token, responder);
         Input::Request { token: ReplyToken(token), request }
     }
@@ -262,6 +265,7 @@ impl Driver {
             others: self.swim.members().cloned().collect(),
             counters: self.swim.counters(),
             contacts: self.contacts.clone(),
+            unprobed_for: self.clock.now() - self.last_request_at,
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::client::{AdminClient, AdminOptions};
 use crate::error::CallError;
 use crate::output::workers::duration;
 use crate::output::{counted, json, print_result, printable};
-use beegate_rest_model::problems::{Problem, Problems};
+use beegate_rest_model::problems::{Problem, Problems, Severity};
 
 /// The admin paths in a report. `/config` masks secrets, and none has variables.
 const REPORTED: [&str; 10] = [
@@ -34,6 +34,10 @@ pub struct DoctorArguments {
     #[command(flatten)]
     selection: Selection,
 
+    /// The lowest severity that makes the exit code 1: critical, warning or notice.
+    #[arg(long, value_name = "SEVERITY", default_value = "notice", value_parser = severity)]
+    fail_on: Severity,
+
     /// Also saves the gateway's state as JSON, without secrets or variables.
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
@@ -42,7 +46,12 @@ pub struct DoctorArguments {
     pub(crate) admin: AdminOptions,
 }
 
-/// Prints the problems, and fails if there is one.
+fn severity(name: &str) -> Result<Severity, &'static str> {
+    let known = Severity::ALL.into_iter().find(|severity| severity.name() == name);
+    known.ok_or("expected critical, warning or notice")
+}
+
+/// Prints the problems, and fails if one is severe enough.
 pub(crate) async fn run(
     arguments: &DoctorArguments,
     client: &AdminClient,
@@ -59,7 +68,8 @@ pub(crate) async fn run(
     if let Some(file) = &arguments.report {
         save_report(client, file).await?;
     }
-    Ok(u8::from(!body.problems.is_empty()).into())
+    let fails = body.problems.iter().any(|problem| problem.severity <= arguments.fail_on);
+    Ok(u8::from(fails).into())
 }
 
 fn paragraph(problem: &Problem) -> String {

@@ -56,6 +56,9 @@ def rules(page: Page, other: Gateway) -> None:
     page.browser.press("ENTER")
     page.browser.dialog("accept")
     shows(page, "problems", f"Paused: {JOB}")
+    check("`" not in page.text("problems"), "a command in a next step is code", page.text("problems"))
+    right = page.browser.run("return document.querySelector('#worker-rows button').getBoundingClientRect().right")
+    check(right < 1366, "Disconnect fits a laptop's screen", right)
     shows(page, "rule-state", "is paused.")
     check(kinds() == [("pause", None)], "the button pauses the job type at the other gateway, too", kinds())
     page.focus("#rule-type")
@@ -132,7 +135,7 @@ def main() -> None:
         stubs = [GatewayStub(stack.enter_context(grpc.insecure_channel(one.grpc))) for one in (first, second)]
         browser = stack.enter_context(Browser(ARTIFACTS / "chromedriver-trouble.log"))
         page = Page(browser, "trouble")
-        browser.size(1400, 900)
+        browser.size(1366, 900)
         browser.open(f"{first.admin}/")
         shows(page, "verdict", "No problems")
         stubs[0].DeployResource(pb.DeployResourceRequest(resources=[pb.Resource(name="a.bpmn", content=PROCESS)]))

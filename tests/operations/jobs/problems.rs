@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU16, Ordering::Relaxed};
 
 use beegate::api::grpc::proto as pb;
 use harness::mock::{self, Response};
-use harness::process::{Broker, Process, address, beegate, run, take};
+use harness::process::{Broker, Process, address, beegate, creation, document, run, take};
 use serde_json::{Value, json};
 
 use super::support::{Worker, change, create, get, poll, send, until};
@@ -76,9 +76,9 @@ async fn a_gateway_that_started_later_reports_failing_jobs_and_the_problems_of_o
     let report = std::fs::read_to_string(file.path()).unwrap();
     assert!(report.contains("jobs_failing") && report.contains("fleet.secret"));
     assert!(!report.contains("private word") && !report.contains("31mcard"), "{report}");
-    let (code, output) = doctor(&second, &["other", "--local", "--json"]);
-    let none = json!({ "problems": [], "gateways": ["second"] });
-    assert_eq!((code, serde_json::from_str::<Value>(&output).unwrap()), (0, none));
+    let (code, output) = doctor(&second, &["other", "--local", "--json", "--fail-on", "warning"]);
+    let local: Value = serde_json::from_str(&output).unwrap();
+    assert_eq!((code, &local["gateways"]), (0, &json!(["second"])), "{output}");
 
     create(&first, "pay", 50).await;
     let _worker = Worker::polling(&first, poll("pay", "w")).await;
@@ -96,6 +96,8 @@ async fn timeouts_a_pause_and_an_invalid_configuration_are_reported() {
     reports(&gateway, "jobs_timing_out", "'hung'").await;
     change(&gateway, "POST", "mail/pause", json!({ "reason": "outage" })).await;
     reports(&gateway, "paused", "Reason: outage").await;
+    assert_eq!(doctor(&gateway, &[]).0, 1);
+    assert_eq!(doctor(&gateway, &["--fail-on", "warning"]).0, 0);
     change(&gateway, "POST", "mail/resume", json!({})).await;
     clears(&gateway, "paused").await;
 
@@ -165,4 +167,48 @@ async fn a_failing_rest_api_is_reported_although_no_client_calls() {
     reports(&gateway, "rest_api_down", "status 503").await;
     STATUS.store(401, Relaxed);
     clears(&gateway, "rest_api_down").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lasting_failures_of_calls_and_connections_are_reported_with_their_cause() {
+    let url = mock::serve(|request| {
+        Response::new(if request.headers.contains_key("content-type") { 500 } else { 200 })
+    });
+    let reads = format!("rest.reads_from={url}");
+    let gateway =
+        Process::start(&[&reads, "authentication.mode=none", "grpc.max_message_size=10KB"]).await;
+    let expected = [
+        ("calls_failing", "/search: 500"),
+        ("calls_rejected", "/completion: 503"),
+        ("requests_too_large", "CreateProcessInstance"),
+        ("tls_handshakes_failing", "tls_on_plaintext_port"),
+    ];
+    let (mut client, mut retry) = (gateway.client().await, harness::Retry::default());
+    loop {
+        for path in ["incidents/search", "jobs/12345/completion"] {
+            send("POST", format!("{}/v2/{path}", gateway.rest), json!({})).await;
+        }
+        client.create_process_instance(creation("pay", document(20_000))).await.unwrap_err();
+        for start in [&b"\x16\x03\x01\x00\x00"[..], b"GET / HTTP/1.1\r\n\r\n"] {
+            let mut socket = TcpStream::connect(address(&gateway.grpc)).unwrap();
+            socket.write_all(start).unwrap();
+            while socket.read(&mut [0; 256]).is_ok_and(|bytes| bytes > 0) {}
+        }
+        let body = get(&gateway, "/problems").await;
+        assert!(find(&body, "http1_on_grpc_port").is_none(), "a monitor is no client");
+        let has = |kind, text| find(&body, kind).is_some_and(|it| it.to_string().contains(text));
+        if expected.into_iter().all(|(kind, text)| has(kind, text)) {
+            break;
+        }
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        retry.pause(&body.to_string()).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_advertised_address_that_brokers_cannot_reach_is_reported() {
+    let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = mute.local_addr().unwrap().port();
+    let gateway = Process::start(&[&format!("cluster.advertised_port={port}")]).await;
+    reports(&gateway, "address_unreachable", &format!(":{port}")).await;
 }

@@ -1,6 +1,6 @@
 // Shows the list of /problems at the top of the page.
 
-import { $, make, text, tone } from './dom.js';
+import { $, fill, make, text, tone } from './dom.js';
 import { show } from './gateway.js';
 
 /**
@@ -32,7 +32,7 @@ function draw({ problems }) {
     tone(summary, toneOf(problem), problem.summary);
     text(evidence, problem.evidence);
     text(error, problem.job_error ? `Most common error: ${problem.job_error}` : '');
-    text(next.lastChild, problem.next_step);
+    fill(next.lastChild, ...problem.next_step.split('`').map((part, n) => (n % 2 ? make('code', {}, part) : part)));
     text(origin, `${problem.kind} since ${since}, reported by ${problem.gateways.join(', ')}`);
   });
 }

@@ -3,7 +3,9 @@
 use super::facts::{Facts, Finding};
 use super::kinds::Kind;
 use crate::admin::history::Calls;
-use beegate_actors::gateway::{Cause, Failure, LimitUsage};
+use beegate_actors::gateway::{Cause, Failure, LimitUsage, PERSISTENT};
+use beegate_model::Millis;
+use beegate_rest_model::problems::Severity;
 
 pub(super) const REST_API_DOWN: &str = "The cluster's REST API is unavailable";
 pub(super) const PROVIDER_DOWN: &str = "The identity provider is unavailable";
@@ -16,31 +18,43 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
     for LimitUsage { key, limit, used, .. } in &facts.limits {
         if used >= limit {
             let evidence = format!("{used} of {limit} are in use.");
-            found.push(Finding::new(
-                Kind::GatewayLimit,
-                key,
-                format!("{key} is reached"),
-                evidence,
-            ));
+            let finding =
+                Finding::new(Kind::GatewayLimit, key, format!("{key} is reached"), evidence);
+            found.push(finding.harmful_if(false));
         }
     }
-    let Calls { total, failed } = facts.calls;
-    if failed >= REPEATED && failed * 20 >= total {
-        let example = facts.failures.iter().find(|failure| failure.cause == Cause::Other);
-        let example = example.map_or(".".to_owned(), |failure| format!(": {}", failure.detail));
-        let evidence = format!("{failed} of {total} calls failed in the last 15 s{example}");
-        found.push(Finding::new(Kind::CallsFailing, "", "Calls fail".into(), evidence));
-    }
+    found.extend(failing(facts));
+}
+
+/// The calls that keep failing on the server's side, with the most common method and status.
+fn failing(facts: &Facts) -> Option<Finding> {
+    let lasting = facts.failures.iter().filter(|it| it.cause == Cause::Other && it.is_persistent);
+    let count: u64 = lasting.clone().map(|failure| failure.count).sum();
+    let Failure { subject, detail, .. } = lasting.max_by_key(|failure| failure.count)?;
+    let evidence =
+        format!("{count} failed in the last minute, most often {subject}. Example: {detail}");
+    let severity =
+        if percent(count, facts.calls) >= 5 { Severity::Critical } else { Severity::Warning };
+    let finding = Finding::new(Kind::CallsFailing, "", "Calls fail".into(), evidence);
+    Some(Finding { severity, age: PERSISTENT, ..finding })
+}
+
+/// The share of a minute's `count` in all calls, which are counted for 15 s.
+fn percent(count: u64, calls: Calls) -> u64 {
+    count * 100 / (calls.total * 4).max(1)
 }
 
 fn judge(failure: &Failure, calls: Calls) -> Option<Finding> {
-    let Failure { cause, subject, detail, count, is_persistent } = failure;
-    // A busy cluster sheds a few calls, which clients retry. This is about 1 % of a minute's calls.
-    let is_frequent = *count >= 10 && count * 25 >= calls.total;
+    let Failure { cause, subject, detail, private, count, is_persistent } = failure;
+    let (is_persistent, is_repeated) = (*is_persistent, *is_persistent || *count >= REPEATED);
+    // A busy cluster sheds a few calls, which clients retry.
+    let is_frequent = (is_persistent || *count >= 10) && percent(*count, calls) >= 1;
     let (kind, summary) = match cause {
-        _ if *count < REPEATED => return None,
+        _ if !is_repeated => return None,
         Cause::Backpressure if is_frequent => (Kind::Backpressure, "Brokers are overloaded".into()),
-        Cause::Limit if is_frequent => (Kind::GatewayLimit, format!("{subject} is reached")),
+        Cause::Limit if is_frequent || is_persistent => {
+            (Kind::GatewayLimit, format!("{subject} is reached"))
+        }
         Cause::Quota if is_frequent => (Kind::Quota, format!("{subject} is exceeded")),
         Cause::DiskFull => (Kind::DiskFull, "A broker's disk is full".into()),
         Cause::RestApi => (Kind::RestApiDown, REST_API_DOWN.into()),
@@ -48,11 +62,31 @@ fn judge(failure: &Failure, calls: Calls) -> Option<Finding> {
         Cause::Revoked => {
             (Kind::CallerRefused, format!("{subject} was accepted, and is now refused"))
         }
-        Cause::Refused if *is_persistent => (Kind::CallerRefused, format!("{subject} is refused")),
         Cause::Http1 => (Kind::Http1, "A client or proxy speaks HTTP/1.1 on the gRPC port".into()),
-        Cause::Handshake if *is_persistent => (Kind::Handshakes, "TLS handshakes fail".into()),
+        Cause::TooLarge => (Kind::TooLarge, format!("Requests are too large for {subject}")),
+        _ if !is_persistent => return None,
+        Cause::Refused => (Kind::CallerRefused, format!("{subject} is refused")),
+        Cause::Handshake => (Kind::Handshakes, "TLS handshakes fail".into()),
+        Cause::Starved => (Kind::CpuStarved, "The gateway is short of CPU".into()),
+        Cause::LoggedError | Cause::LoggedWarning | Cause::LoggedReminder => {
+            (Kind::ErrorsLogged, format!("The log repeats {subject}"))
+        }
+        _ if !is_frequent => return None,
+        Cause::Rejected => (Kind::CallsRejected, format!("Calls are rejected for {subject}")),
+        Cause::Abandoned | Cause::WaitEnded => {
+            (Kind::CallsAbandoned, format!("A client or proxy stops waiting for {subject}"))
+        }
+        Cause::Slow => (Kind::CallsSlow, format!("Calls are slow in {subject}")),
         _ => return None,
     };
-    let evidence = format!("{count} refusals in the last minute: {detail}");
-    Some(Finding::new(kind, subject, summary, evidence))
+    let evidence = format!("{count} in the last minute. Example: {detail}");
+    let age = if is_persistent { PERSISTENT } else { Millis(0) };
+    let finding = Finding {
+        job_error: private.clone(),
+        age,
+        ..Finding::new(kind, subject, summary, evidence)
+    };
+    let is_harmless =
+        matches!(cause, Cause::WaitEnded | Cause::LoggedWarning | Cause::LoggedReminder);
+    Some(finding.harmful_if(!is_harmless))
 }

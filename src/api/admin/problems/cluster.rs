@@ -2,7 +2,7 @@
 
 use super::facts::{Cluster, Facts, Finding, list, qualified};
 use super::kinds::Kind;
-use beegate_model::{BrokerView, Millis, PartitionHealth, Release};
+use beegate_model::{BrokerView, MemberState, Millis, PartitionHealth, Release};
 
 pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
     if facts.clusters.iter().all(|cluster| cluster.view.brokers.is_empty()) {
@@ -27,9 +27,15 @@ fn topology(Cluster { physical_tenant, view, .. }: &Cluster, found: &mut Vec<Fin
         let summary = qualified(summary, physical_tenant);
         found.push(Finding::new(kind, physical_tenant, summary, evidence));
     };
-    let (up, size) = (view.brokers.len(), usize::try_from(view.cluster_size).unwrap_or(0));
-    let ids = list(view.brokers.iter().map(|broker| broker.id));
-    let evidence = format!("{up} of {size} brokers are up: {ids}.");
+    let suspects = view.members.iter().filter(|member| member.state != MemberState::Alive);
+    let suspects: Vec<_> = suspects.map(|member| &member.address).collect();
+    let alive = view.brokers.iter().filter(|broker| !suspects.contains(&&broker.internal_address));
+    let (up, size) = (alive.clone().count(), usize::try_from(view.cluster_size).unwrap_or(0));
+    let ids = list(alive.map(|broker| format!("broker {}", broker.id)));
+    let evidence = match up {
+        0 => "No broker responds.".to_owned(),
+        _ => format!("{up} of {size} brokers are up: {ids}."),
+    };
     // A gateway that started during the outage has no entry for such a partition.
     let active = (0..view.active_partition_count()).filter_map(|n| view.nth_active_partition(n));
     let leaderless = list(active.filter(|partition| view.announced_leader(*partition).is_none()));
@@ -61,7 +67,9 @@ fn unresponsive(
     let (_, leader) = ejected.first()?;
     let (address, health) = (&broker.command_address, leader.health.replace('_', " "));
     let ids = list(ejected.iter().map(|(id, _)| id));
-    let evidence = format!("{address} is {health}. Commands for partition {ids} fail or wait.");
+    let error = leader.connection_error().map(|error| format!(": {error}")).unwrap_or_default();
+    let evidence =
+        format!("{address} is {health}{error}. Commands for partition {ids} fail or wait.");
     let summary = format!("Broker {name} does not respond");
     let finding = Finding::new(Kind::BrokerUnresponsive, name, summary, evidence);
     Some(Finding { age: now - leader.ejected_since?, ..finding })

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use log::Level;
 use parking_lot::Mutex;
 
 use super::facts::{Cluster, Facts, list};
 use super::kinds::{Definition, Kind};
+use super::observers;
 use super::probe::Probe;
 use super::tracker::{Tracker, is_same, merge};
 use crate::admin::backlog::Backlog;
@@ -18,7 +20,8 @@ use beegate_auth::Authenticator;
 use beegate_config::{Config, LiveConfig};
 use beegate_metrics::Exposition;
 use beegate_model::{DEFAULT_GROUP, event};
-use beegate_rest_model::problems::{Problem, Problems};
+use beegate_request_log::log_event;
+use beegate_rest_model::problems::{Problem, Problems, Severity};
 use beegate_runtime::clock::wall;
 
 /// A count that found open jobs is repeated at this age, even if nobody asks.
@@ -58,6 +61,10 @@ impl Diagnosis {
     /// A diagnosis that runs only when `/problems` is requested.
     #[must_use]
     pub fn new(config: &Config, gateway: Gateway, components: Components) -> Arc<Self> {
+        let (failures, clock) = (Arc::clone(gateway.failures()), gateway.clock());
+        gateway
+            .request_log()
+            .observe(move |entry| observers::call(&failures, entry, || clock.now()));
         Arc::new(Self {
             backlog: Backlog::new(config),
             history: History::start(&gateway),
@@ -71,6 +78,8 @@ impl Diagnosis {
 
     /// Also runs it periodically, for as long as the operator thread runs.
     pub fn watch(self: Arc<Self>) {
+        let (failures, clock) = (Arc::clone(self.gateway.failures()), self.gateway.clock());
+        beegate_logging::observe(move |record| observers::log_line(&failures, record, clock.now()));
         self.gateway.thread_for_operator().executor.spawn(move || async move {
             tokio::join!(self.repeat(), self.rest_api.run(), self.identity_provider.run());
         });
@@ -141,15 +150,18 @@ impl Diagnosis {
                 .into_iter()
                 .map(|report| job_type_of(report, &rules, backlog))
                 .collect(),
+            may_wait: gateway.config().workers.may_wait.clone(),
             fleet: gateway.fleet().view(),
             gateways,
-            certificates: gateway.metrics().tls().expiries(),
+            certificates: gateway.metrics().tls().validities(),
             actors: gateway.actors_of(|kind| kind != "session"),
             rest_api_error: self.rest_api.error.lock().clone().or(api_error),
             provider_error: self.identity_provider.error.lock().clone().or(key_error),
             backlog_error: backlog.failure(),
             reload_error: components.config.as_ref().and_then(reload_error),
             broker_error: components.broker.as_ref().and_then(|fault| fault()),
+            waiting_keys: components.config.iter().flat_map(LiveConfig::waiting_keys).collect(),
+            unprobed_address: gateway.unprobed_address(),
         }
     }
 
@@ -161,14 +173,20 @@ impl Diagnosis {
         Some(Cluster { physical_tenant, view: Arc::clone(&gateway.view()), leaders })
     }
 
-    /// Writes one series for each kind.
+    /// Writes one series for each kind, at its own severity and at each lower one.
     pub(in crate::admin) fn expose(&self, out: &mut Exposition) {
         const PROBLEMS: &str = "beegate_problems";
         out.family(PROBLEMS, beegate_metrics::Kind::Gauge, "Current problems, by kind.");
         let problems = self.gateway.workers().problems().load();
         for Definition { name, severity, .. } in Kind::ALL.iter().map(|kind| kind.definition()) {
-            let count = problems.iter().filter(|problem| problem.kind == name).count();
-            out.sample(PROBLEMS, &[("kind", name), ("severity", severity.name())], count);
+            for severity in Severity::ALL.into_iter().filter(|lower| *lower >= severity) {
+                let alike = problems.iter().filter(|it| it.kind == name && it.severity == severity);
+                out.sample(
+                    PROBLEMS,
+                    &[("kind", name), ("severity", severity.name())],
+                    alike.count(),
+                );
+            }
         }
     }
 }
@@ -191,16 +209,19 @@ fn log_changes(earlier: &[Problem], current: &[Problem]) {
     for Problem { kind, subject, age_ms, .. } in earlier.iter().filter(|old| lacks(current, old)) {
         event!(Info, "problem_ended", kind, subject = escaped(subject), lasted_ms = age_ms);
     }
-    for problem in current.iter().filter(|new| lacks(earlier, new)) {
-        event!(
-            Warn,
-            "problem_began",
-            kind = problem.kind,
-            subject = escaped(problem.subject),
-            severity = problem.severity.name(),
-            evidence = escaped(problem.evidence),
-            next_step = escaped(problem.next_step)
-        );
+    let is_logged =
+        |new: &Problem| earlier.iter().any(|old| is_same(old, new) && old.severity <= new.severity);
+    for problem in current.iter().filter(|new| !is_logged(new)) {
+        let Problem { kind, subject, severity, evidence, next_step, .. } = problem.clone();
+        let level = if severity == Severity::Notice { Level::Info } else { Level::Warn };
+        let fields = [
+            ("kind", kind),
+            ("subject", subject),
+            ("severity", severity.name().to_owned()),
+            ("evidence", evidence),
+            ("next_step", next_step),
+        ];
+        log_event(level, module_path!(), "problem_began", &fields);
     }
 }
 

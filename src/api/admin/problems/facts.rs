@@ -1,6 +1,7 @@
 //! What the rules read, and what they find.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::kinds::Kind;
@@ -9,6 +10,7 @@ use beegate_actors::gateway::{Failure, LeaderStatus, LimitUsage, MemberOutcome};
 use beegate_fleet::FleetView;
 use beegate_model::{ActorSnapshot, ClusterView, DEFAULT_GROUP, Millis};
 use beegate_rest_model::admin::JobType;
+use beegate_rest_model::problems::Severity;
 
 /// A sentence lists this many names.
 const NAMES_MAX: usize = 5;
@@ -25,17 +27,23 @@ pub(super) struct Facts {
     pub(super) calls: Calls,
     pub(super) limits: Vec<LimitUsage>,
     pub(super) job_types: Vec<JobType>,
+    /// The job types in `workers.may_wait`.
+    pub(super) may_wait: Vec<String>,
     pub(super) fleet: Arc<FleetView>,
     /// The responses of the fleet's gateways, this one first.
     pub(super) gateways: Vec<MemberOutcome>,
-    /// When the certificate of each listener expires.
-    pub(super) certificates: Vec<(&'static str, Millis)>,
+    /// When the certificate of each listener is valid, in seconds since the epoch.
+    pub(super) certificates: Vec<(&'static str, Range<i64>)>,
     pub(super) actors: Vec<ActorSnapshot>,
     pub(super) rest_api_error: Option<String>,
     pub(super) provider_error: Option<String>,
     pub(super) backlog_error: Option<String>,
     pub(super) reload_error: Option<String>,
     pub(super) broker_error: Option<String>,
+    /// The changed keys that need a restart.
+    pub(super) waiting_keys: Vec<String>,
+    /// The advertised address, if no member calls it.
+    pub(super) unprobed_address: Option<String>,
 }
 
 /// The brokers and partitions of a physical tenant.
@@ -49,6 +57,7 @@ pub(super) struct Cluster {
 #[derive(Debug)]
 pub(super) struct Finding {
     pub(super) kind: Kind,
+    pub(super) severity: Severity,
     pub(super) subject: String,
     pub(super) summary: String,
     pub(super) evidence: String,
@@ -61,7 +70,13 @@ pub(super) struct Finding {
 impl Finding {
     pub(super) fn new(kind: Kind, subject: &str, summary: String, evidence: String) -> Self {
         let (subject, age) = (subject.to_owned(), Millis(0));
-        Self { kind, subject, summary, evidence, job_type: None, job_error: None, age }
+        let severity = kind.definition().severity;
+        Self { kind, severity, subject, summary, evidence, job_type: None, job_error: None, age }
+    }
+
+    /// Without observed harm, a finding is only a notice.
+    pub(super) fn harmful_if(self, is_harmful: bool) -> Self {
+        Self { severity: if is_harmful { self.severity } else { Severity::Notice }, ..self }
     }
 }
 

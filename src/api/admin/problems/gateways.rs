@@ -16,7 +16,14 @@ const PANIC_MS: u64 = 600_000;
 const SKEW_MAX_SECONDS: i64 = 5;
 
 pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
+    let waiting = Some(list(&facts.waiting_keys)).filter(|keys| !keys.is_empty());
+    let waiting = waiting.map(|keys| format!("The old value is still in effect for {keys}."));
+    let unprobed = facts.unprobed_address.as_ref().map(|address| {
+        format!("No member calls its advertised address {address}, so jobs arrive late.")
+    });
     for (kind, summary, error) in [
+        (Kind::RestartNeeded, "Changed settings need a restart", &waiting),
+        (Kind::AddressUnreachable, "Brokers do not reach the gateway", &unprobed),
         (Kind::RestApiDown, REST_API_DOWN, &facts.rest_api_error),
         (Kind::IdentityProviderDown, PROVIDER_DOWN, &facts.provider_error),
         (Kind::BacklogNotCounted, "Open jobs cannot be counted", &facts.backlog_error),
@@ -25,12 +32,15 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
     ] {
         found.extend(error.clone().map(|error| Finding::new(kind, "", summary.into(), error)));
     }
-    for (listener, end) in &facts.certificates {
-        if *end - facts.wall < CERTIFICATE_WARNING {
-            let verb = if *end > facts.wall { "expires soon" } else { "has expired" };
+    for (listener, validity) in &facts.certificates {
+        let [start, end] = [validity.start, validity.end].map(|seconds| Millis(seconds * 1_000));
+        if end - facts.wall < CERTIFICATE_WARNING {
+            let verb = if end > facts.wall { "expires soon" } else { "has expired" };
             let summary = format!("The certificate of {listener}.tls {verb}");
-            let evidence = format!("Its end is {}.", iso_time(*end));
-            found.push(Finding::new(Kind::CertificateExpiring, listener, summary, evidence));
+            let evidence = format!("Its end is {}.", iso_time(end));
+            let finding = Finding::new(Kind::CertificateExpiring, listener, summary, evidence);
+            // Short-lived certificates are renewed after two thirds of their life, or earlier.
+            found.push(finding.harmful_if((end - facts.wall).0 < (end - start).0 / 4));
         }
     }
     found.extend(facts.actors.iter().filter_map(actor));

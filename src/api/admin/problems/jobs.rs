@@ -1,10 +1,10 @@
-//! The rules about job types. A type has at most one finding: the first that applies.
+//! The rules about job types. A type has at most one finding: the first of the most severe.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Facts, Finding, list, qualified};
-use super::kinds::Kind;
+use super::kinds::{Kind, RESTART};
 use beegate_actors::gateway::Cause;
 use beegate_model::Millis;
 use beegate_rest_model::admin::{JobType, State};
@@ -34,12 +34,15 @@ pub(super) fn find(facts: &Facts, marks: &mut Marks, found: &mut Vec<Finding>) {
         let finding = match job_type.state {
             State::Paused => None,
             _ if is_locked_out(job_type, facts, found) => failing(job_type),
-            _ => failing(job_type)
-                .or_else(|| slots_held(job_type))
-                .or_else(|| timing_out(job_type))
-                .or_else(|| no_worker(job_type))
-                .or_else(|| stalled(job_type))
-                .or_else(|| overtaken(job_type, &earlier, marks, facts.now)),
+            _ => {
+                let may_wait = facts.may_wait.contains(&job_type.report.name.job_type);
+                let backlog = no_worker(job_type)
+                    .or_else(|| stalled(job_type))
+                    .or_else(|| overtaken(job_type, &earlier, marks, facts.now))
+                    .map(|finding| finding.harmful_if(is_overdue(job_type) && !may_wait));
+                let all = [failing(job_type), slots_held(job_type), timing_out(job_type), backlog];
+                all.into_iter().flatten().min_by_key(|finding| finding.severity)
+            }
         };
         found.extend(finding.or_else(|| paused(job_type)));
     }
@@ -95,20 +98,30 @@ fn oldest_ms(JobType { backlog, .. }: &JobType) -> Option<i64> {
     backlog.current().and(Some(backlog.oldest_age_ms? - backlog.counted_ms_ago?))
 }
 
+/// Whether counted jobs have waited for longer than a worker's restart. Without their age, the time
+/// since the last finished job stands in; workers outside the fleet leave none.
+fn is_overdue(job_type: &JobType) -> bool {
+    let waited_ms = oldest_ms(job_type).or(job_type.report.finished_ms_ago);
+    waiting(job_type) > Some(0) && waited_ms >= Some(RESTART.0)
+}
+
 fn longest_held_ms(JobType { report, .. }: &JobType) -> i64 {
     report.workers.iter().map(|worker| worker.longest_held_ms).max().unwrap_or(0)
 }
 
 fn failing(job_type: &JobType) -> Option<Finding> {
     let workers = job_type.report.workers.iter().filter(|worker| worker.last_minute.is_failing());
-    let worker = workers.max_by_key(|worker| worker.last_minute.failed)?;
+    let worker = workers
+        .max_by_key(|worker| (worker.last_minute.causes_incidents(), worker.last_minute.failed))?;
     let (name, jobs) = (describe(worker), &worker.last_minute);
     let evidence = format!(
         "In the last minute, worker {name} reported {} failures, caused {} incidents and finished {} jobs.",
         jobs.failed, jobs.incidents, jobs.finished
     );
     let job_error = jobs.job_errors.first().map(|(message, _)| message.clone());
-    Some(Finding { job_error, ..finding(Kind::JobsFailing, "Jobs fail:", job_type, evidence) })
+    let finding = finding(Kind::JobsFailing, "Jobs fail:", job_type, evidence);
+    // Some workers wait for a result by failing their job with a back-off.
+    Some(Finding { job_error, ..finding.harmful_if(jobs.causes_incidents()) })
 }
 
 fn timing_out(job_type: &JobType) -> Option<Finding> {
@@ -158,10 +171,27 @@ fn stalled(job_type: &JobType) -> Option<Finding> {
     // Under a rule, jobs wait on purpose.
     let is_stalled = job_type.state == State::Stalled && job_type.rules.is_empty();
     let (waiting, holders) = (waiting(job_type).filter(|_| is_stalled)?, holders(job_type));
-    let evidence =
-        format!("Waiting jobs: {waiting}. None was finished in the last minute; {holders}.");
+    let (jobs, tenants) = (job_type.report.jobs, tenants(job_type));
+    let evidence = format!(
+        "Waiting jobs: {waiting}. None was finished in the last minute; {holders}.{tenants}"
+    );
     let age = Millis(oldest_ms(job_type).unwrap_or(0));
-    Some(Finding { age, ..finding(Kind::JobsStalled, "Stalled:", job_type, evidence) })
+    let finding = finding(Kind::JobsStalled, "Stalled:", job_type, evidence);
+    // Jobs also wait behind long ones, and for the end of a back-off.
+    Some(Finding {
+        age,
+        ..finding.harmful_if(jobs.in_progress == 0 && Some(jobs.failed) < job_type.backlog.open)
+    })
+}
+
+/// A sentence with the tenants that the workers ask for, if they name any.
+fn tenants(JobType { report, .. }: &JobType) -> String {
+    let clients = report.workers.iter().flat_map(|worker| &worker.clients);
+    let tenants: BTreeSet<_> = clients.flat_map(|report| &report.client.tenants).collect();
+    match list(tenants).as_str() {
+        "" => String::new(),
+        tenants => format!(" Workers ask only for tenant {tenants}."),
+    }
 }
 
 /// Workers finish jobs, but the backlog neither shrinks accordingly nor loses its oldest job.
@@ -189,8 +219,9 @@ fn overtaken(
     let mark = *mark.unwrap_or(&latest);
     marks.insert(report.name.clone(), mark);
     let evidence = format!(
-        "{waiting} jobs wait, the oldest for {} s, while {finished} were finished in the last minute.",
-        oldest_ms / 1_000
+        "{waiting} jobs wait, the oldest for {} s, while {finished} were finished in the last minute.{}",
+        oldest_ms / 1_000,
+        tenants(job_type)
     );
     (at - mark.at >= STANDSTILL).then(|| {
         finding(Kind::BacklogOvertaken, "New jobs overtake the backlog of", job_type, evidence)

@@ -3,8 +3,12 @@
 use beegate_model::Millis;
 use beegate_rest_model::problems::Severity;
 
+/// How long a broker, gateway or worker may be away before that is more than a notice.
+pub(super) const RESTART: Millis = Millis(300_000);
+
 pub(super) struct Definition {
     pub(super) name: &'static str,
+    /// The highest that it can have.
     pub(super) severity: Severity,
     /// How long it must last to be a problem. Elections and restarts are shorter.
     pub(super) delay: Millis,
@@ -36,7 +40,7 @@ kinds! {
         "Check the broker's process, its disk and the network. If it is frozen, restart it.";
     NoLeader "no_leader", Critical after 10 s:
         "Bring back the partition's brokers, or a majority of them, and read their logs.";
-    BrokersMissing "brokers_missing", Warning after 40 s:
+    BrokersMissing "brokers_missing", Warning after 2 s:
         "Find out why the missing brokers have stopped or cannot join.";
     PartitionUnhealthy "partition_unhealthy", Warning after 30 s:
         "Read the broker's log and its /actuator/partitions.";
@@ -57,18 +61,26 @@ kinds! {
     Http1 "http1_on_grpc_port", Warning after 0 s:
         "Make the proxy use HTTP/2 (h2c) for this port, and send REST clients to the REST port.";
     Handshakes "tls_handshakes_failing", Warning after 0 s:
-        "Check that the client uses TLS, trusts the certificate, and has a valid one if required.";
+        "Check that both sides or neither use TLS, and that each accepts the other's certificate.";
     GatewayLimit "gateway_limit", Warning after 0 s:
         "Look for a busy client in /sessions. Add a gateway, or raise the limit.";
     Quota "quota_exceeded", Notice after 0 s:
         "Slow the client down, or raise the quota. /quotas lists the clients.";
-    CallsFailing "calls_failing", Critical after 25 s:
+    CallsFailing "calls_failing", Critical after 30 s:
         "Watch the failed calls on the admin page, under Requests.";
+    TooLarge "requests_too_large", Warning after 0 s:
+        "Send smaller variables, or raise the maximum message size here and on the brokers.";
+    CallsRejected "calls_rejected", Notice after 0 s:
+        "Correct the client, or deploy what it asks for.";
+    CallsAbandoned "calls_abandoned", Warning after 30 s:
+        "Look for a slow broker in /partitions, and check the timeouts of the client and its proxy.";
+    CallsSlow "calls_slow", Notice after 30 s:
+        "Check the CPU, disk and network there. /requests/slow has the timings.";
     JobsFailing "jobs_failing", Critical after 0 s:
         "Stop the damage with `beegate job-types pause`, fix the worker, then run `beegate incidents`.";
     JobsTimingOut "jobs_timing_out", Warning after 0 s:
         "Restart the worker if it hangs. Otherwise raise its job timeout, or let it take fewer jobs.";
-    SlotsHeld "slots_held", Warning after 20 s:
+    SlotsHeld "slots_held", Notice after 20 s:
         "Free the slots of a worker that hangs with `beegate workers --disconnect`, or raise the limit.";
     NoWorker "no_worker", Warning after 20 s:
         "Start a worker, or compare its job type with the one in the process.";
@@ -78,11 +90,11 @@ kinds! {
         "Add workers, let them poll instead of stream, and check that they cover all tenants.";
     Paused "paused", Notice after 0 s:
         "End it with `beegate job-types resume`, or remove it from the configuration if it is there.";
-    BacklogNotCounted "backlog_not_counted", Warning after 20 s:
+    BacklogNotCounted "backlog_not_counted", Notice after 20 s:
         "Check [workers.backlog], and the cluster's secondary storage.";
-    GatewayUnreachable "gateway_unreachable", Warning after 25 s:
+    GatewayUnreachable "gateway_unreachable", Warning after 0 s:
         "Check its process, its fleet.secret, and the network to its cluster port.";
-    ClockSkew "clock_skew", Warning after 0 s:
+    ClockSkew "clock_skew", Notice after 0 s:
         "Synchronize the clocks of the gateways' machines.";
     VersionsDiffer "versions_differ", Notice after 30 s:
         "Finish the upgrade, or roll it back.";
@@ -90,6 +102,14 @@ kinds! {
         "Renew it. beegate loads the new files without a restart.";
     ConfigurationRefused "configuration_refused", Warning after 0 s:
         "Correct the file. The previous configuration stays in effect, but a restart would fail.";
+    RestartNeeded "restart_needed", Notice after 0 s:
+        "Restart the gateway, or undo the change.";
+    AddressUnreachable "address_unreachable", Warning after 15 s:
+        "Correct cluster.advertised_host and cluster.advertised_port, or open that port to the brokers.";
+    CpuStarved "cpu_starved", Notice after 0 s:
+        "Raise the gateway's CPU limit, or move it to a less busy machine.";
+    ErrorsLogged "errors_logged", Warning after 30 s:
+        "Search the gateway's log for this event, and remove its cause.";
     ActorStuck "actor_stuck", Critical after 5 s:
         "Check whether the machine is out of CPU. If it is not, save the log and restart the gateway.";
     ActorRestarted "actor_restarted", Warning after 0 s:
@@ -97,22 +117,29 @@ kinds! {
 }
 
 impl Kind {
+    /// Whether an ordinary restart causes it.
+    pub(super) fn follows_restart(self) -> bool {
+        matches!(self, Self::BrokersMissing | Self::PartitionUnhealthy | Self::GatewayUnreachable)
+    }
+
     /// Whether this is a cause of `symptom`, which is then not reported.
     pub(super) fn hides(self, symptom: Self) -> bool {
         use Kind::*;
         let is_outage = matches!(self, NoBroker | NoLeader | BrokerUnresponsive | DiskFull);
-        let is_overload = matches!(self, Backpressure | GatewayLimit | Quota | EmbeddedBroker);
+        let is_overload = matches!(self, Backpressure | GatewayLimit | EmbeddedBroker);
         let is_dependency = matches!(self, RestApiDown | IdentityProviderDown);
         match symptom {
-            NoLeader | BrokerUnresponsive | RestApiDown => self == NoBroker,
+            NoLeader | BrokerUnresponsive | RestApiDown | AddressUnreachable => self == NoBroker,
             BrokersMissing => matches!(self, NoBroker | NoLeader),
             DiskFull | PartitionUnhealthy => self == EmbeddedBroker,
             Backpressure => is_outage || self == EmbeddedBroker,
             GatewayLimit | JobsTimingOut | SlotsHeld | BacklogOvertaken => is_outage,
             CallerRefused => self == IdentityProviderDown,
+            ErrorsLogged => is_outage || is_dependency || self == EmbeddedBroker,
+            CallsAbandoned | CallsSlow => is_outage,
             CallsFailing => is_outage || is_overload || is_dependency,
             BacklogNotCounted => is_dependency || matches!(self, NoBroker | EmbeddedBroker),
-            NoWorker | JobsStalled => is_outage || self == GatewayUnreachable,
+            NoWorker | JobsStalled => is_outage,
             _ => false,
         }
     }

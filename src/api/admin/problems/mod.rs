@@ -4,6 +4,7 @@
 //! diagnosis ─▶ facts ─▶ rules (cluster, calls, jobs, gateways) ─▶ findings ─▶ tracker ─▶ problems
 //! ```
 //!
+//! `observers` adds the failed calls and logged warnings to the facts.
 //! Only `diagnosis` and `probe` do I/O.
 
 mod calls;
@@ -13,6 +14,7 @@ mod facts;
 mod gateways;
 mod jobs;
 mod kinds;
+mod observers;
 mod probe;
 #[cfg(test)]
 mod tests;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use futures::future::select_ok;
+use futures::future::join_all;
 use http::{Request, Uri};
 use parking_lot::Mutex;
 
@@ -74,8 +74,12 @@ impl Probe {
         };
         let mut has_failed = false;
         loop {
-            let error =
-                select_ok(self.urls.iter().map(|url| Box::pin(get(&client, url)))).await.err();
+            let results = join_all(self.urls.iter().map(|url| get(&client, url))).await;
+            let is_up = results.iter().any(Result::is_ok);
+            let mut error = results.into_iter().find_map(Result::err);
+            if let Some(cause) = error.take_if(|_| is_up) {
+                event!(Warn, "reads_address_down", cause = quoted(cause));
+            }
             let is_repeated = std::mem::replace(&mut has_failed, error.is_some());
             *self.error.lock() = error.filter(|_| is_repeated);
             tokio::time::sleep(if has_failed { INTERVAL_AFTER_FAILURE } else { INTERVAL }).await;

@@ -1,23 +1,29 @@
 //! Stages every kind of problem, and healthy workloads, in simulated time.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock, mpsc};
+use std::time::Duration;
 
+use log::{Level, Record};
 use serde_json::json;
 
 use super::facts::{Cluster, Facts};
 use super::kinds::Kind;
+use super::observers;
 use super::tracker::Tracker;
 use crate::admin::history::Calls;
 use beegate_actors::gateway::{Cause, Failures, LeaderStatus, MemberOutcome};
 use beegate_error::GatewayError;
 use beegate_fleet::{Announcement, FleetMember};
 use beegate_model::{
-    ActorSnapshot, ActorState, BrokerId, BrokerView, ClusterView, ErrorCode, MemberId, Millis,
-    PartitionHealth, PartitionId, PartitionRole, PartitionView, ReplicaView,
+    ActorSnapshot, ActorState, BrokerId, BrokerView, ClusterView, ErrorCode, Frontend, MemberId,
+    MemberState, MemberView, Millis, PartitionHealth, PartitionId, PartitionRole, PartitionView,
+    ReplicaView,
 };
+use beegate_request_log::{Blame, Client, Entry, Headers, Operation, RequestLog, Status};
 use beegate_rest_model::admin::State;
-use beegate_rest_model::problems::Problem;
+use beegate_rest_model::problems::{Problem, Severity};
 use beegate_rest_model::workers::WorkerReport;
+use beegate_runtime::clock::Clock;
 
 /// A healthy gateway under load, which a scenario changes at every step.
 struct Stage<'a> {
@@ -26,6 +32,19 @@ struct Stage<'a> {
 }
 
 type Scenario = fn(&mut Stage<'_>);
+
+const DAY: i64 = 86_400;
+
+/// A successful call.
+static CALL: LazyLock<Entry> = LazyLock::new(|| {
+    let log = RequestLog::new(&beegate_config::Config::defaults(), Clock::system());
+    let (sender, entries) = mpsc::channel();
+    log.observe(move |entry| sender.send(entry.clone()).unwrap());
+    let operation = Operation { name: "CompleteJob", ..Operation::default() };
+    log.begin(&Client::new(1, None, None), Frontend::Grpc, operation, Headers::default())
+        .end(Status::Grpc(0));
+    entries.recv().unwrap()
+});
 
 fn healthy(now: Millis) -> Facts {
     let (id, partition) = (BrokerId(0), PartitionId(1));
@@ -71,7 +90,7 @@ fn healthy(now: Millis) -> Facts {
         calls: Calls { total: 200, failed: 3 },
         job_types: vec![serde_json::from_value(job_type).unwrap()],
         gateways: vec![member("a"), member("b")],
-        certificates: vec![("grpc", Millis(8 * 24 * 3_600_000))],
+        certificates: vec![("grpc", -80 * DAY..8 * DAY)],
         ..Facts::default()
     }
 }
@@ -90,8 +109,28 @@ impl Stage<'_> {
     }
 
     fn fail(&mut self, error: GatewayError) {
-        (0..10).for_each(|_| self.failures.record_error(&error, None, self.facts.now));
+        let is_counted = (0..10).all(|_| self.failures.record_error(&error, None, self.facts.now));
+        self.calls(Status::Grpc(error.grpc_code() as u8), |call| {
+            call.note.blame = if is_counted { Blame::Counted } else { Blame::Unknown };
+            call.note.fail(&error);
+        });
         self.facts.calls.failed = 30;
+    }
+
+    fn calls(&self, status: Status, change: impl FnOnce(&mut Entry)) {
+        let mut call = CALL.clone();
+        (call.status, call.total) = (status, Duration::from_secs(3));
+        change(&mut call);
+        (0..10).for_each(|_| observers::call(self.failures, &call, || self.facts.now));
+    }
+
+    fn log(&self, level: Level, line: &str) {
+        let line = format_args!("{line}");
+        observers::log_line(
+            self.failures,
+            &Record::builder().level(level).args(line).build(),
+            self.facts.now,
+        );
     }
 
     fn exhaust(&mut self, message: &str) {
@@ -238,7 +277,22 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
             retry_after,
         });
     }),
-    ("calls_failing", "broken", |stage| stage.fail(GatewayError::Internal("broken".into()))),
+    ("calls_failing", "CompleteJob: INTERNAL. Example: Unexpected", |stage| {
+        stage.fail(GatewayError::Internal("broken".into()))
+    }),
+    ("requests_too_large", "413", |stage| stage.calls(Status::Http(413), |_| {})),
+    ("calls_rejected", "NOT_FOUND", |stage| stage.calls(Status::Grpc(5), |_| {})),
+    ("calls_abandoned", "after 3000 ms", |stage| stage.calls(Status::Cancelled, |_| {})),
+    ("calls_slow", "broker 2", |stage| {
+        stage.calls(Status::Grpc(0), |call| {
+            call.note.dispatch.broker = Some(BrokerId(2));
+            call.note.dispatch.broker_time = Some(call.total);
+        });
+    }),
+    ("restart_needed", "grpc.port", |stage| stage.facts.waiting_keys = vec!["grpc.port".into()]),
+    ("address_unreachable", "a:1", |stage| stage.facts.unprobed_address = Some("a:1".into())),
+    ("cpu_starved", "CPU", |stage| stage.refuse(Cause::Starved, "")),
+    ("errors_logged", "cause=disk", |stage| stage.log(Level::Error, "event=new cause=disk")),
     ("jobs_failing", "'billing'", |stage| stage.worker().last_minute.incidents = 300),
     ("jobs_timing_out", "'billing' let 90", |stage| stage.worker().last_minute.timed_out = 90),
     ("slots_held", "'billing' holds 2", |stage| stage.hold_slots(State::Stalled)),
@@ -249,7 +303,6 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("backlog_not_counted", "401", |stage| stage.facts.backlog_error = Some("401".into())),
     ("gateway_unreachable", "gateway b", |stage| {
         stage.facts.gateways[1].error = Some("no response".into());
-        stage.backlog(State::NoWorker, 5);
     }),
     ("clock_skew", "-30 s", |stage| stage.facts.gateways[1].clock_offset = Millis(-30_000)),
     ("versions_differ", "a runs 1.0, b runs 1.1", |stage| stage.upgrade()),
@@ -269,8 +322,10 @@ fn each_incident_is_one_problem_within_a_minute_and_clears() {
             assert_eq!(kinds(&problems), [*kind]);
             let Problem { summary, evidence, since, .. } = &problems[0];
             assert!(summary.contains(text) || evidence.contains(text), "{problems:?}");
-            assert_eq!(gateway.after(120, *scenario)[0].since, *since, "{kind}");
-            assert!(gateway.after(60, |_| {}).is_empty(), "{kind}");
+            let later = gateway.after(300, *scenario).remove(0);
+            let known = Kind::ALL.iter().map(|kind| kind.definition()).find(|it| it.name == *kind);
+            assert_eq!((&later.since, later.severity), (since, known.unwrap().severity), "{kind}");
+            assert!(gateway.after(75, |_| {}).is_empty(), "{kind}");
         }
     }
 }
@@ -288,10 +343,13 @@ fn every_kind_is_staged_and_documented() {
 
 #[test]
 fn healthy_workloads_and_restarts_are_no_problem() {
-    let workloads: [(&str, i64, Scenario); 11] = [
+    let workloads: [(&str, i64, Scenario); 12] = [
         ("an election", 10, |stage| stage.view().partitions[0].leader = None),
-        ("a broker's restart", 40, |stage| stage.view().cluster_size = 2),
-        ("a gateway's restart", 20, |stage| stage.facts.gateways[1].error = Some("left".into())),
+        ("a short outage", 20, |stage| stage.fail(GatewayError::NoTopology)),
+        ("duplicate messages", 300, |stage| stage.calls(Status::Grpc(6), |_| {})),
+        ("renewed streams", 300, |stage| {
+            stage.calls(Status::Grpc(14), |call| call.note.operation.name = "StreamActivatedJobs");
+        }),
         ("an expired token", 20, |stage| stage.refuse(Cause::Refused, "shop")),
         ("two retries for each job", 300, |stage| stage.worker().last_minute.failed = 1_200),
         ("a limit in use", 300, |stage| stage.hold_slots(State::Busy)),
@@ -328,7 +386,76 @@ fn a_cause_replaces_its_symptom_without_a_gap_and_workers_get_time_to_return() {
     gateway.after(20, |stage| stage.freeze_broker());
     assert_eq!(kinds(&gateway.after(5, |stage| stage.lose_brokers())), ["broker_unresponsive"]);
     assert_eq!(kinds(&gateway.after(5, |stage| stage.lose_brokers())), ["no_broker"]);
-    assert!(gateway.after(15, |stage| stage.backlog(State::NoWorker, 5)).is_empty());
+    assert!(gateway.after(25, |stage| stage.backlog(State::NoWorker, 5)).is_empty());
+    assert!((0..20).all(|_| gateway.after(5, |_| {}).is_empty()));
+}
+
+#[test]
+fn without_harm_there_is_only_a_notice() {
+    let situations: [(&str, i64, Scenario); 12] = [
+        ("brokers_missing", 10, |stage| {
+            stage.view().members.push(MemberView {
+                id: MemberId("0".into()),
+                address: "zeebe-0:26502".into(),
+                state: MemberState::Suspect,
+                incarnation: 1,
+                version: None,
+                is_broker: true,
+                last_seen: Millis(0),
+            });
+        }),
+        ("brokers_missing", 240, |stage| stage.view().cluster_size = 2),
+        ("gateway_unreachable", 5, |stage| stage.facts.gateways[1].error = Some("left".into())),
+        ("jobs_failing", 900, |stage| stage.worker().last_minute.failed = 6_000),
+        ("no_worker", 120, |stage| stage.backlog(State::NoWorker, 5)),
+        ("no_worker", 3_600, |stage| {
+            stage.backlog(State::NoWorker, 5);
+            stage.facts.may_wait = vec!["pay".into()];
+        }),
+        ("no_worker", 900, |stage| {
+            stage.backlog(State::NoWorker, 5);
+            stage.facts.job_types[0].backlog.oldest_age_ms = Some(2_000);
+        }),
+        ("jobs_stalled", 900, |stage| {
+            stage.backlog(State::Stalled, 12);
+            stage.facts.job_types[0].report.jobs.in_progress = 4;
+        }),
+        ("calls_rejected", 900, |stage| {
+            stage.calls(Status::Http(503), |call| call.note.blame = Blame::Caller)
+        }),
+        ("calls_abandoned", 900, |stage| {
+            stage.calls(Status::Http(504), |call| call.note.waits = true)
+        }),
+        ("certificate_expiring", 900, |stage| stage.facts.certificates[0].1 = 0..DAY),
+        ("errors_logged", 900, |stage| stage.log(Level::Warn, "event=unknown_field")),
+    ];
+    for (kind, seconds, scenario) in situations {
+        let problems = Gateway::new().after(seconds, scenario);
+        assert_eq!(kinds(&problems), [kind]);
+        assert_eq!(problems[0].severity, Severity::Notice, "{kind}");
+    }
+}
+
+#[test]
+fn a_cause_that_comes_and_goes_is_one_problem_while_calls_fail() {
+    let flapping: Scenario = |stage| match stage.facts.now.0 % 10_000 {
+        0 => stage.freeze_broker(),
+        _ => stage.fail(GatewayError::NoTopology),
+    };
+    let mut gateway = Gateway::new();
+    gateway.after(15, flapping);
+    assert!((0..30).all(|_| kinds(&gateway.after(5, flapping)) == ["broker_unresponsive"]));
+}
+
+#[test]
+fn a_small_share_of_failures_is_a_warning_that_no_notice_hides() {
+    let problems = Gateway::new().after(60, |stage| {
+        stage.calls(Status::Http(500), |_| {});
+        (0..100).for_each(|_| stage.refuse(Cause::Quota, "quotas.client.rate"));
+        stage.facts.calls.total = 15_000;
+    });
+    assert_eq!(kinds(&problems), ["quota_exceeded", "calls_failing"]);
+    assert_eq!(problems[1].severity, Severity::Warning);
 }
 
 #[test]

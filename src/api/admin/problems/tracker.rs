@@ -3,20 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Facts, Finding};
-use super::kinds::{Definition, Kind};
+use super::kinds::{Definition, Kind, RESTART};
 use super::{calls, cluster, gateways, jobs};
 use beegate_model::Millis;
 use beegate_request_log::iso_time;
-use beegate_rest_model::problems::Problem;
+use beegate_rest_model::problems::{Problem, Severity};
 
 /// Maximum number of problems of one kind.
 const PER_KIND_MAX: usize = 20;
+/// While calls fail, a critical finding outlasts a gap of this length.
+const GAP_MAX: Millis = Millis(15_000);
 
 #[derive(Debug)]
 struct Tracked {
     finding: Finding,
     since: Millis,
     since_wall: Millis,
+    found_at: Millis,
     is_reported: bool,
 }
 
@@ -44,7 +47,9 @@ impl Tracker {
         calls::find(facts, &mut found);
         jobs::find(facts, &mut self.marks, &mut found);
         self.track(found, facts);
-        let reported: Vec<_> = self.tracked.values().filter(|entry| entry.is_reported).collect();
+        let mut reported: Vec<_> =
+            self.tracked.values().filter(|entry| entry.is_reported).collect();
+        reported.sort_by_key(|entry| (entry.finding.kind, entry.finding.severity));
         let mut problems = Vec::new();
         for alike in reported.chunk_by(|a, b| a.finding.kind == b.finding.kind) {
             problems.extend(alike.iter().take(PER_KIND_MAX).map(|entry| entry.problem(facts)));
@@ -56,36 +61,40 @@ impl Tracker {
         problems
     }
 
-    fn track(&mut self, found: Vec<Finding>, &Facts { now, wall, .. }: &Facts) {
-        let hides = |causes: &BTreeSet<Kind>, kind| causes.iter().any(|cause| cause.hides(kind));
-        let causes = found.iter().map(|finding| finding.kind).collect();
-        let hidden = Kind::ALL.iter().filter(|kind| hides(&causes, **kind));
-        self.hidden_at.extend(hidden.map(|kind| (*kind, now)));
+    fn track(&mut self, found: Vec<Finding>, &Facts { now, wall, calls, .. }: &Facts) {
         let mut earlier = std::mem::take(&mut self.tracked);
-        for finding in found.into_iter().filter(|finding| !hides(&causes, finding.kind)) {
-            let key = (finding.kind, finding.subject.clone());
-            let start = (now - finding.age).max(self.hidden_at[&finding.kind]);
+        for finding in found {
+            let kind = finding.kind;
+            let key = (kind, finding.subject.clone());
+            let start = (now - finding.age).max(self.hidden_at[&kind]);
             let known = earlier.remove(&key).map(|entry| (entry.since, entry.since_wall));
             let (since, since_wall) = known.unwrap_or((start, wall - (now - start)));
-            let is_reported = now - since >= finding.kind.definition().delay;
-            self.tracked.entry(key).or_insert(Tracked { finding, since, since_wall, is_reported });
+            let is_reported = now - since >= kind.definition().delay;
+            let finding = finding.harmful_if(!kind.follows_restart() || now - since >= RESTART);
+            let entry = Tracked { finding, since, since_wall, found_at: now, is_reported };
+            self.tracked.entry(key).or_insert(entry);
         }
-        // A symptom stays until its cause is reported, so that the list is not empty in between.
-        let reported = self.tracked.values().filter(|entry| entry.is_reported);
-        let reported = reported.map(|entry| entry.finding.kind).collect();
-        earlier.retain(|(kind, _), entry| {
-            entry.is_reported && hides(&causes, *kind) && !hides(&reported, *kind)
+        earlier.retain(|_, entry| {
+            let is_outage = entry.finding.severity == Severity::Critical && calls.failed > 0;
+            is_outage && now - entry.found_at < GAP_MAX
         });
         self.tracked.append(&mut earlier);
+        // Only a cause that fires an alert may hide its symptoms.
+        let reported = self.tracked.values().filter(|entry| entry.is_reported);
+        let causes = reported.filter(|entry| entry.finding.severity != Severity::Notice);
+        let causes: BTreeSet<_> = causes.map(|entry| entry.finding.kind).collect();
+        let is_hidden = |kind: &Kind| causes.iter().any(|cause| cause.hides(*kind));
+        self.hidden_at.extend(Kind::ALL.iter().copied().filter(is_hidden).map(|kind| (kind, now)));
+        self.tracked.retain(|(kind, _), _| !is_hidden(kind));
     }
 }
 
 impl Tracked {
     fn problem(&self, facts: &Facts) -> Problem {
-        let Definition { name, severity, next_step, .. } = self.finding.kind.definition();
+        let Definition { name, next_step, .. } = self.finding.kind.definition();
         Problem {
             kind: name.to_owned(),
-            severity,
+            severity: self.finding.severity,
             subject: self.finding.subject.clone(),
             job_type: self.finding.job_type.clone(),
             summary: self.finding.summary.clone(),
@@ -104,9 +113,12 @@ pub(super) fn is_same(a: &Problem, b: &Problem) -> bool {
 }
 
 /// Adds a problem of another gateway.
-pub(super) fn merge(problems: &mut Vec<Problem>, other: Problem) {
+pub(super) fn merge(problems: &mut Vec<Problem>, mut other: Problem) {
     match problems.iter_mut().find(|known| is_same(known, &other)) {
         Some(known) => {
+            if other.severity < known.severity {
+                std::mem::swap(known, &mut other);
+            }
             known.gateways.extend(other.gateways);
             if other.age_ms > known.age_ms {
                 (known.since, known.age_ms) = (other.since, other.age_ms);

@@ -29,12 +29,12 @@ use crate::cross_origin::Arrived;
 use crate::handshakes::HttpTls;
 use crate::lifecycle::Lifecycle;
 use crate::limits::flood::{Allowance, FloodWatch};
-use crate::limits::frame_guard::FrameGuard;
+use crate::limits::frame_guard::{FrameGuard, TLS_HELLO};
 use crate::limits::goaway::{CloseSignal, GoAwayIo};
 use crate::listeners::finish_handshake;
 use crate::proxies::{self, Early, Opening, Proxies, Refused};
 use beegate_actors::gateway::{
-    ConnectionControl, ConnectionLimits, Gateway, SessionHandle, SessionInfo,
+    ConnectionControl, ConnectionLimits, Gateway, Reloadable, SessionHandle, SessionInfo,
 };
 use beegate_config::{Abuse, Config};
 use beegate_error::GatewayError;
@@ -62,7 +62,8 @@ pub(in crate::http) struct ConnectionContext {
     addresses: Arc<Addresses>,
     limits: ConnectionLimits,
     abuse: Arc<Abuse>,
-    allowance: Arc<Allowance>,
+    allowance: Reloadable<Allowance>,
+    per_address: Reloadable<usize>,
     ended: Arc<Connections>,
 }
 
@@ -87,16 +88,17 @@ impl ConnectionContext {
         gateway.metrics().add(ended.clone());
         let limit = config.limits.connections;
         Self {
+            allowance: gateway.reloadable(config, |config| Allowance::of_rest(&config.abuse)),
+            per_address: gateway.reloadable(config, |config| config.limits.connections_per_address),
             gateway,
             lifecycle,
             proxies: Proxies::new(config, config.rest.proxy_protocol),
             tls,
             limit,
             permits: Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS))),
-            addresses: Addresses::new(config.limits.connections_per_address),
+            addresses: Arc::default(),
             limits: ConnectionLimits::rest(&config.rest, &config.abuse),
             abuse: Arc::new(config.abuse.clone()),
-            allowance: Arc::new(Allowance::of_rest(&config.abuse)),
             ended,
         }
     }
@@ -115,6 +117,9 @@ impl ConnectionContext {
         }
         let sniffed = sniff(&stream, early, timeout).await;
         let (protocol, early) = sniffed.map_err(report).ok()?;
+        if early.starts_with(TLS_HELLO) {
+            self.ended.ended(Reason::Tls, client);
+        }
         // Behind a trusted proxy, our local address is not the one that the client used.
         let direct = !self.proxies.trusts(peer.ip());
         let arrived = Arrived::at(stream.local_addr().ok().filter(|_| direct));
@@ -134,7 +139,7 @@ impl ConnectionContext {
             (reason, GatewayError::Overloaded { limit: reason.label(), detail })
         };
         if counted.is_none() {
-            let max = self.addresses.limit();
+            let max = self.per_address.load();
             let detail = format!("{max} connections are open from this address");
             return Err(over(Reason::AddressFull, detail));
         }
@@ -154,7 +159,7 @@ impl ConnectionContext {
     ) -> Admitted {
         let Opened { client, principal, protocol, arrived, io } = opened;
         let info = SessionInfo { frontend: Frontend::Rest, peer: Some(client), principal };
-        let counted = self.addresses.enter(client.ip());
+        let counted = self.addresses.enter(client.ip(), **self.per_address.load());
         let session = self.session(info, thread, permit.as_ref(), counted.as_ref());
         let session = session.map_err(|(reason, error)| {
             event!(Debug, "rest_session_refused", peer = client, error = format!("{error:?}"));
@@ -172,7 +177,7 @@ impl ConnectionContext {
         let ended = Arc::clone(&self.ended);
         let io: Box<dyn socket::Bytes> = if protocol == Protocol::Http2 {
             let violation = Box::new(move |reason| ended.ended(reason, client));
-            let watch = FloodWatch::new(&self.allowance);
+            let watch = FloodWatch::new(&self.allowance.load());
             let guard = FrameGuard::new(io, watch, Arc::clone(&activity), violation);
             Box::new(GoAwayIo::new(guard, close_signal.clone()))
         } else {

@@ -1,0 +1,103 @@
+//! Counts failed and slow calls, and logged warnings, so that a fault needs no rule of its own.
+
+use std::fmt;
+use std::time::Duration;
+
+use log::{Level, Record};
+
+use beegate_actors::gateway::{Cause, Failures};
+use beegate_model::Millis;
+use beegate_request_log::{Blame, Entry, Status};
+
+const SLOW: Duration = Duration::from_millis(500);
+const DEADLINE_EXCEEDED: Status = Status::Grpc(tonic::Code::DeadlineExceeded as u8);
+const ALREADY_EXISTS: Status = Status::Grpc(tonic::Code::AlreadyExists as u8);
+
+/// Counts a call if it was slow or has failed. Every call passes here, so the time is read late.
+pub(super) fn call(failures: &Failures, entry: &Entry, now: impl Fn() -> Millis) {
+    let Entry { note, total, status, .. } = entry;
+    if *total >= SLOW && !entry.waits() && status.is_success() {
+        let place = match note.dispatch.broker.zip(note.dispatch.broker_time) {
+            Some((broker, time)) if time > *total / 2 => format!("broker {broker}"),
+            None if !note.operation.verb.is_empty() => "the REST API".to_owned(),
+            _ => "the gateway or its client".to_owned(),
+        };
+        let detail = format_args!("{} {}", note.operation.name, Example(entry));
+        failures.record(Cause::Slow, &place, &detail, now());
+    }
+    let Some(cause) = cause(entry) else { return };
+    let subject = format!("{} {}: {}", note.operation.verb, note.operation.name, status.label());
+    let (subject, example) = (subject.trim_start(), Example(entry));
+    match note.error.as_deref() {
+        Some(error) if cause == Cause::Other => {
+            failures.record(cause, subject, &format_args!("{error}; {example}"), now());
+        }
+        error => failures.record_with(cause, subject, &example, error, now()),
+    }
+}
+
+fn cause(entry: &Entry) -> Option<Cause> {
+    let Entry { note, status, .. } = entry;
+    match (*status, note.blame) {
+        _ if status.is_success() => None,
+        (_, Blame::Counted) => None,
+        (_, Blame::Size) | (Status::Http(413), _) => Some(Cause::TooLarge),
+        (Status::Cancelled, _) if entry.waits() => Some(Cause::WaitEnded),
+        (Status::Cancelled, _) => Some(Cause::Abandoned),
+        // Streams are renewed, by the client's deadline or with a status of ours.
+        _ if note.operation.name == "StreamActivatedJobs" && entry.total >= SLOW => None,
+        (DEADLINE_EXCEEDED | Status::Http(504), _) if entry.waits() => Some(Cause::WaitEnded),
+        (DEADLINE_EXCEEDED, Blame::Caller) => Some(Cause::Abandoned),
+        (_, Blame::Unknown) if status.is_outage() => Some(Cause::Other),
+        // Clients rely on these to send a message once, and to wait until something exists.
+        (ALREADY_EXISTS | Status::Http(409), _) => None,
+        (Status::Http(404), _) if note.operation.verb == "GET" => None,
+        _ => Some(Cause::Rejected),
+    }
+}
+
+/// What a call was about, and who made it.
+struct Example<'a>(&'a Entry);
+
+impl fmt::Display for Example<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Entry { note, total, client, forwarded_for, .. } = self.0;
+        write!(f, "ended after {} ms", total.as_millis())?;
+        let tenant = note.tenant.as_ref().map(|tenant| ("tenant", tenant.as_str()));
+        let about = note.about.as_ref().map(|about| about.parts());
+        let about = about.map(|(name, value)| (name, value.as_str()));
+        let caller = note.principal.as_deref().map(|caller| ("caller", caller));
+        for (name, value) in [about, tenant, caller].into_iter().flatten() {
+            write!(f, ", {name} '{value}'")?;
+        }
+        let address = forwarded_for.or(client.peer.map(|peer| peer.ip()));
+        address.map_or(Ok(()), |address| write!(f, ", from {address}"))
+    }
+}
+
+/// Counts a warning or error of the log.
+pub(super) fn log_line(failures: &Failures, record: &Record<'_>, now: Millis) {
+    let line = record.args().to_string();
+    let Some(event) = line.strip_prefix("event=").and_then(|rest| rest.split(' ').next()) else {
+        return;
+    };
+    let reason = record.key_values().get("reason".into()).map(|reason| reason.to_string());
+    let (cause, subject) = match (event, reason.as_deref().unwrap_or_default()) {
+        // These have a kind of their own.
+        ("problem_began" | "slow_request" | "quota_exceeded" | "configuration_refused", _)
+        | ("connection_ended", "HTTP/1.1") => return,
+        // Health checks reset their connections.
+        ("tls_refused", "connection") => return,
+        ("tls_refused", "alert" | "protocol" | "client-certificate")
+        | ("connection_ended", "tls_on_plaintext_port") => (Cause::Handshake, ""),
+        ("connection_ended", limit) if limit.starts_with("limits.") => (Cause::Limit, limit),
+        // Warnings that mean a lost job or connection.
+        ("job_too_large_for_a_message" | "file_limit_reached", _) => (Cause::LoggedError, event),
+        ("spans_sent_again" | "job_stream_without_brokers" | "job_stream_backlog_blocked", _) => {
+            (Cause::LoggedReminder, event)
+        }
+        _ if record.level() == Level::Error => (Cause::LoggedError, event),
+        _ => (Cause::LoggedWarning, event),
+    };
+    failures.record(cause, subject, &line, now);
+}
