@@ -105,14 +105,11 @@ impl Gateway {
         crate::topology::failures(&members.contacts)
     }
 
-    /// This member's advertised address, if the others have stopped probing it there.
+    /// This member's advertised address, if brokers repeatedly fail to probe it there.
     #[must_use]
     pub fn unprobed_address(&self) -> Option<String> {
         let members = self.common.membership.get()?.members();
-        // A broker's round has up to two probes per member, and each round has a new order.
-        let probes = u32::try_from(15 + 4 * members.others.len()).ok()?;
-        let limit = self.config().cluster.membership.probe_interval.saturating_mul(probes);
-        let is_overdue = members.unprobed_for > Millis::from(limit).max(Millis(15_000));
+        let is_overdue = members.unanswered_invitations >= 3;
         members.own.as_ref().filter(|_| is_overdue).map(|own| own.address.to_string())
     }
 

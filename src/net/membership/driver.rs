@@ -18,7 +18,7 @@ use crate::reply::RequestError;
 use crate::sockets::UdpSocket;
 use beegate_gossip::SwimIdentity;
 use beegate_gossip::{Event, Input, Output, ReplyToken, RequestToken, Swim, SwimConfig};
-use beegate_model::{Millis, event};
+use beegate_model::{MemberState, Millis, event};
 use beegate_runtime::clock::Clock;
 use beegate_runtime::random::select;
 use beegate_runtime::task;
@@ -39,6 +39,9 @@ const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
 const SNAPSHOT_INTERVAL_SETTLED: Duration = Duration::from_secs(5);
 /// Capacity of the queue of responses to our requests. Their tasks wait when it is full.
 const RESPONSES_MAX: usize = 256;
+/// A gateway that no member has called for this long invites a probe, and then at this interval.
+const SILENCE_MAX: Millis = Millis(12_000);
+const INVITE_INTERVAL: Duration = Duration::from_secs(3);
 
 /// A message from a handle to the driver.
 #[derive(Debug)]
@@ -68,7 +71,9 @@ pub(super) struct Driver {
     /// Incoming requests that wait for the core's reply.
     waiting: HashMap<u64, Responder>,
     next_reply: u64,
-    last_request_at: Millis,
+    /// When to ask a broker to probe this gateway, unless a member calls before.
+    invite_at: Millis,
+    unanswered_invitations: u32,
     contacts: Vec<Contact>,
     /// The last probe response and its encoding, cached until the local member changes.
     probed: Option<(Response, Bytes)>,
@@ -100,7 +105,8 @@ impl Driver {
             clock,
             waiting: HashMap::new(),
             next_reply: 1,
-            last_request_at: clock.now(),
+            invite_at: clock.now() + SILENCE_MAX,
+            unanswered_invitations: 0,
             contacts,
             probed: None,
         }
@@ -170,6 +176,7 @@ impl Driver {
                 () = tokio::time::sleep(due) => Input::Tick,
             };
             self.swim.handle(self.clock.now(), input);
+            self.invite_probe(&outbound);
             let new_events = self.emit(&outbound);
             if !new_events.is_empty() || Instant::now() >= stale_at {
                 members.send_replace(Arc::new(self.snapshot()));
@@ -183,6 +190,29 @@ impl Driver {
                 }
             }
         }
+    }
+
+    /// Tests the advertised address. Silence alone proves nothing, because a member that hears from
+    /// us need not probe us.
+    fn invite_probe(&mut self, outbound: &Outbound) {
+        if self.is_embedded_broker || self.clock.now() < self.invite_at {
+            return;
+        }
+        let mut alive =
+            self.swim.members().filter(|known| known.member.state == Some(MemberState::Alive));
+        let Some(broker) = alive.find(|known| known.member.id.is_of_broker()) else { return };
+        let (to, messenger) = (broker.member.address.clone(), outbound.messenger.clone());
+        let request = Request::ProbeFor(Box::new(self.swim.own().clone()));
+        self.invite_at = self.clock.now() + INVITE_INTERVAL.into();
+        self.unanswered_invitations = self.unanswered_invitations.saturating_add(1);
+        task::spawn(async move {
+            let (subject, payload) = (request.kind().subject(), request.encode().into());
+            if let Err(error) =
+                messenger.request_fresh(&to, subject, payload, INVITE_INTERVAL).await
+            {
+                event!(Debug, "membership_request_failed", to, error = quoted(error));
+            }
+        });
     }
 
     /// Announces that we leave. Unlike other gossip this is awaited, because the process exits
@@ -223,7 +253,7 @@ impl Driver {
     fn wait(&mut self, request: Request, responder: Responder) -> Input {
         let token = self.next_reply;
         self.next_reply += 1;
-        self.last_request_at = self.clock.now();
+        (self.invite_at, self.unanswered_invitations) = (self.clock.now() + SILENCE_MAX, 0);
         self.waiting.insert(token, responder);
         Input::Request { token: ReplyToken(token), request }
     }
@@ -265,7 +295,7 @@ impl Driver {
             others: self.swim.members().cloned().collect(),
             counters: self.swim.counters(),
             contacts: self.contacts.clone(),
-            unprobed_for: self.clock.now() - self.last_request_at,
+            unanswered_invitations: self.unanswered_invitations,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The membership snapshot.
 
 use beegate_gossip::{Counters, KnownMember};
-use beegate_model::{MemberId, Millis};
+use beegate_model::MemberId;
 use beegate_wire::address::Address;
 use beegate_wire::swim::Member;
 
@@ -16,8 +16,8 @@ pub struct Members {
     pub counters: Counters,
     /// The configured contact points.
     pub contacts: Vec<Contact>,
-    /// The time since another member last sent a request, or since startup.
-    pub unprobed_for: Millis,
+    /// How often a broker was asked to probe this member since a member last called it.
+    pub unanswered_invitations: u32,
 }
 
 /// A contact point and its status.

@@ -19,7 +19,9 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
     let waiting = Some(list(&facts.waiting_keys)).filter(|keys| !keys.is_empty());
     let waiting = waiting.map(|keys| format!("The old value is still in effect for {keys}."));
     let unprobed = facts.unprobed_address.as_ref().map(|address| {
-        format!("No member calls its advertised address {address}, so jobs arrive late.")
+        format!(
+            "Their probes do not arrive at its advertised address {address}, so jobs arrive late."
+        )
     });
     for (kind, summary, error) in [
         (Kind::RestartNeeded, "Changed settings need a restart", &waiting),

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::facts::{Facts, Finding};
 use super::kinds::{Definition, Kind, RESTART};
 use super::{calls, cluster, gateways, jobs};
+use beegate_actors::gateway::Cause;
 use beegate_model::Millis;
 use beegate_request_log::iso_time;
 use beegate_rest_model::problems::{Problem, Severity};
@@ -61,7 +62,10 @@ impl Tracker {
         problems
     }
 
-    fn track(&mut self, found: Vec<Finding>, &Facts { now, wall, calls, .. }: &Facts) {
+    fn track(&mut self, found: Vec<Finding>, facts: &Facts) {
+        let Facts { now, wall, .. } = *facts;
+        let calls_fail = facts.calls.failed > 0
+            || facts.failures.iter().any(|failure| failure.cause == Cause::Abandoned);
         let mut earlier = std::mem::take(&mut self.tracked);
         for finding in found {
             let kind = finding.kind;
@@ -75,7 +79,7 @@ impl Tracker {
             self.tracked.entry(key).or_insert(entry);
         }
         earlier.retain(|_, entry| {
-            let is_outage = entry.finding.severity == Severity::Critical && calls.failed > 0;
+            let is_outage = entry.finding.severity == Severity::Critical && calls_fail;
             is_outage && now - entry.found_at < GAP_MAX
         });
         self.tracked.append(&mut earlier);
