@@ -16,6 +16,8 @@ pub struct Members {
     pub counters: Counters,
     /// The configured contact points.
     pub contacts: Vec<Contact>,
+    /// How often a broker was asked to probe this member since a member last called it.
+    pub unanswered_invitations: u32,
 }
 
 /// A contact point and its status.
