@@ -24,6 +24,7 @@ mod openapi;
 mod otlp;
 mod physical_tenants;
 mod processes_page;
+mod proof;
 mod replay;
 mod request_log;
 mod rest;

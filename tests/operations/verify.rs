@@ -14,6 +14,9 @@ use crate::process::{Process, address, beegate, run};
 pub const RIGHT_HASH: &str =
     "$pbkdf2-sha256$i=10000$Zm9yd2FyZGluZyB0ZXN0cw$rVhBYZIXMJmWXsiHuL+Bi0ZXs3zhVgZ9KX19T3oy5Mk";
 
+/// Turns off load shedding, which a busy machine would trigger.
+const PATIENT: &str = "[limits]\nmax_queue_time = '0s'\n";
+
 /// The exit code and the JSON output of one run.
 struct Verified(i32, Value);
 
@@ -138,6 +141,123 @@ fn assert_deleted(gateway: &Process, verified: &Verified) {
     assert!(err.contains(&format!("no process with the id {id} is deployed")), "{err}");
 }
 
+async fn assert_nothing_is_left(gateway: &Process) {
+    for what in
+        ["process-instances", "process-definitions", "decision-definitions", "cluster-variables"]
+    {
+        let mut retry = Retry::default();
+        while let Some(left) = search(gateway, what).await.first() {
+            retry.pause(&format!("{what} has {left}")).await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn older_releases_pass_without_their_missing_features() {
+    for release in ["8.6", "8.7", "8.8", "8.9"] {
+        let gateway = Process::embedded(&format!("camunda_version = '{release}'\n{PATIENT}")).await;
+        verify(&format!("{} --run-process", target(&gateway)), "")
+            .exits(0)
+            .has("jobs", "pass", "over REST", "")
+            .has("leases", "skip", "8.10", "");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rest_port_without_commands_fails_by_default() {
+    let gateway = Process::embedded(PATIENT).await;
+    let rest = mock(|request| match request.url.path() {
+        "/v2/topology" => (200, r#"{"partitionsCount":3}"#.to_owned()),
+        _ => (404, String::new()),
+    });
+    verify(&format!("--address {} --rest-address {rest}", address(&gateway.grpc)), "")
+        .exits(1)
+        .has("leaders", "fail", "over REST to partition 1, 2, 3 returned 404", "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_gateways_are_compared() {
+    let own = Process::embedded(PATIENT).await;
+    let port = &own.config().await["keys"]["broker.internal_port"]["value"];
+    let settings = format!("cluster.initial_contact_points=127.0.0.1:{port}");
+    let reads = format!("rest.reads_from={}", own.rest);
+    let gateway = Process::start(&[&settings, &reads, "cluster.member_id=other"]).await;
+    let compare = |other: &Process, more| {
+        let Process { grpc, rest, .. } = other;
+        verify(&format!("{} --compare {grpc} --compare-rest {rest}{more}", target(&gateway)), "")
+    };
+    compare(&gateway, "").exits(1).has("run", "fail", "the same REST address", "--compare-rest");
+
+    // The embedded gateway writes keys as numbers.
+    let verified = compare(&own, " --only jobs");
+    verified.exits(1).has(
+        "jobs",
+        "fail",
+        "REST row 1 (DeployModel): /body/deploymentKey",
+        "--json",
+    );
+    let first = &verified.1["differences"][0];
+    assert_eq!(first["response"]["body"]["deploymentKey"], "KEY");
+    assert!(first["compared"]["body"]["deploymentKey"].is_number());
+
+    let twin = Process::start(&[&settings, &reads, "cluster.member_id=twin"]).await;
+    compare(&twin, "").exits(0).has("user-tasks", "pass", "the same at both gateways", "");
+    assert_nothing_is_left(&own).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn missing_permissions_skip_steps_and_a_caller_without_any_is_denied() {
+    let folder = tempfile::tempdir().expect("a directory");
+    let users = ["demo", "script", "nobody"]
+        .map(|name| format!("{{ name = '{name}', password_hash = '{RIGHT_HASH}' }}"));
+    let config = format!(
+        "broker = {{ authorizations = true, admin_users = ['demo'] }}\n\
+         authentication = {{ mode = 'basic', users = [{}] }}",
+        users.join(", ")
+    );
+    let gateway = Secured::start(&folder, &config);
+    let admin = gateway.ready("--user demo").await;
+    let process = "READ_PROCESS_DEFINITION CREATE_PROCESS_INSTANCE UPDATE_PROCESS_INSTANCE CANCEL_PROCESS_INSTANCE";
+    for (resource, permissions) in [
+        ("RESOURCE", "CREATE DELETE_PROCESS"),
+        ("PROCESS_DEFINITION", process),
+        ("MESSAGE", "CREATE"),
+        ("DOCUMENT", "CREATE READ DELETE"),
+    ] {
+        let grant = json!({"ownerId": "script", "ownerType": "USER", "resourceId": "*",
+            "resourceType": resource, "permissionTypes": Vec::from_iter(permissions.split(' '))});
+        let request = web::client().post(format!("http://{}/v2/authorizations", gateway.rest));
+        let response = request.basic_auth("demo", Some("right")).json(&grant).send().await;
+        assert_eq!(response.expect("a response").status(), 201);
+    }
+    for (scenario, status, detail) in [
+        ("jobs", "pass", ""),
+        ("modification", "skip", "MODIFY_PROCESS_INSTANCE"),
+        ("user-tasks", "skip", "UPDATE_USER_TASK"),
+        ("decisions", "skip", "DELETE_DRD"),
+    ] {
+        let arguments = format!("{} --only {scenario}", admin.replace("demo", "script"));
+        verify(&arguments, "right").exits(0).has(scenario, status, detail, "");
+    }
+
+    let with_caller = |credentials: &str| {
+        let file = folder.path().join("caller");
+        std::fs::write(&file, credentials).expect("writes");
+        verify(&format!("{admin} --denied-caller {}", file.display()), "right")
+    };
+    with_caller("nobody:right").exits(0).has(
+        "decisions",
+        "pass",
+        "the second caller is denied",
+        "",
+    );
+    with_caller("nobody:wrong").exits(1).has("run", "fail", "Unauthenticated", "--denied-caller");
+    with_caller("script:right")
+        .exits(1)
+        .has("jobs", "fail", "was accepted", "")
+        .has("cleanup", "pass", "", "");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_healthy_gateway_passes_and_nothing_is_left_behind() {
     let gateway = Process::embedded("").await;
@@ -147,7 +267,7 @@ async fn a_healthy_gateway_passes_and_nothing_is_left_behind() {
     assert_eq!((code, err.as_str()), (0, ""), "{out}");
     assert!(out.contains("\nPASS  topology        1 of 1 brokers, 3 partitions"), "{out}");
     assert!(out.contains("accepted over gRPC and REST -> unless that is intended"), "{out}");
-    assert!(out.ends_with("\n6 passed, 1 warned, 0 failed, 0 skipped\n"), "{out}");
+    assert!(out.ends_with("\n7 passed, 1 warned, 0 failed, 0 skipped\n"), "{out}");
     assert_eq!(search(&gateway, "process-definitions").await, [] as [Value; 0], "read-only");
 
     let verified = verify(&format!("{target} --run-process"), "");
@@ -161,13 +281,15 @@ async fn a_healthy_gateway_passes_and_nothing_is_left_behind() {
         "search",
         "cleanup",
         "document",
+        "leaders",
+        "jobs",
+        "user-tasks",
+        "variables",
     ] {
         verified.has(name, "pass", "", "");
     }
     assert_deleted(&gateway, &verified);
-    assert!(
-        search(&gateway, "process-instances").await.iter().all(|one| one["state"] == "COMPLETED")
-    );
+    assert_nothing_is_left(&gateway).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -223,11 +345,12 @@ async fn addresses_of_another_cluster_are_noticed() {
     verify(&format!("--address {} --rest-address {}", address(&gateway.grpc), other.rest), "")
         .exits(1)
         .has("rest", "fail", "different clusters", "--rest-address");
-    let mut command = beegate();
-    command.args(["verify", "--run-process", "--timeout", "60s", "--wait", "3s"]);
-    let (_, out, _) = run(command.args(target(&gateway).split(' ')));
-    let search = out.lines().find(|line| line.starts_with("WARN  search"));
-    assert!(search.is_some_and(|line| line.contains("rest.reads_from")), "{out}");
+    verify(&target(&gateway), "").exits(1).has(
+        "reads",
+        "fail",
+        "another cluster",
+        "rest.reads_from",
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

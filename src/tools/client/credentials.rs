@@ -143,6 +143,16 @@ impl Credentials {
     }
 }
 
+/// The header value for a file with `USER:PASSWORD` or a token, which never has a colon.
+pub(crate) fn caller_in(file: &Path) -> Result<HeaderValue, CallError> {
+    let line = first_line(file)?;
+    if line.contains(':') {
+        header_value(&format!("Basic {}", STANDARD.encode(line)))
+    } else {
+        bearer(&line)
+    }
+}
+
 /// The header value for a token.
 pub(super) fn bearer(token: &str) -> Result<HeaderValue, CallError> {
     header_value(&format!("Bearer {}", token.trim()))

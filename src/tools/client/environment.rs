@@ -40,7 +40,7 @@ pub(super) const SCOPE: Names =
 pub(super) const TENANT: Names = &["CAMUNDA_DEFAULT_TENANT_ID", "CAMUNDA_TENANT_ID"];
 
 /// A snapshot of the environment.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Environment(BTreeMap<String, String>);
 
 impl Environment {

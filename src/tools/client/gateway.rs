@@ -76,6 +76,21 @@ impl Client {
         Self::new(&options, Sources::none())
     }
 
+    /// A client of another gateway, with the same credentials and TLS settings.
+    pub(crate) fn at(&self, grpc: &str, rest: Option<&str>) -> Result<Self, CallError> {
+        let options = GatewayOptions {
+            json: self.json,
+            address: Some(grpc.to_owned()),
+            rest_address: rest.map(str::to_owned),
+            timeout: Some(self.timeout),
+            tls: self.tls.clone(),
+            credentials: self.credentials.options.clone(),
+        };
+        let mut sources = Sources::none();
+        sources.environment = self.credentials.environment.clone();
+        Self::new(&options, sources)
+    }
+
     fn new(options: &GatewayOptions, sources: Sources) -> Result<Self, CallError> {
         Ok(Self {
             json: options.json,

@@ -16,6 +16,7 @@ mod probe;
 mod target;
 
 pub(crate) use admin::AdminClient;
+pub(crate) use credentials::caller_in;
 #[cfg(feature = "broker")]
 pub(crate) use environment::connection_variables;
 pub(crate) use gateway::Client;

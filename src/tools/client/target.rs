@@ -128,7 +128,6 @@ impl Sources {
     }
 
     /// An empty environment and the default configuration.
-    #[cfg(feature = "broker")]
     pub(super) fn none() -> Self {
         Self {
             environment: Environment::default(),

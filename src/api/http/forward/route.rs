@@ -29,6 +29,9 @@ const SETUP: &str = "/v2/setup/user";
 /// The cluster's licence, which needs no credentials.
 const LICENCE: &str = "/v2/license";
 
+/// The query that asks for the topology at `rest.reads_from`, which `beegate verify` compares.
+const CLUSTERS_TOPOLOGY: &str = "source=reads_from";
+
 /// The prefixes that are always forwarded. The first match counts.
 const PREFIXES: [(&str, &str, Access); 6] = [
     (SETUP, "/v2/**", Access::Cluster),
@@ -210,7 +213,7 @@ impl Routes {
         session: bool,
     ) -> Result<Option<Target>, Problem> {
         let in_table = found.is_some_and(|found| found.endpoint.is_forwarded());
-        let served = found.is_some_and(|found| self.is_served(found, session));
+        let served = found.is_some_and(|found| self.is_served(found, request, session));
         let path = self.base.within(request.path());
         if let Some(path) = path.filter(|_| self.table_only && !served) {
             unsupported::check(physical_tenant::strip_prefix(path))?;
@@ -220,7 +223,7 @@ impl Routes {
             return Ok(None);
         };
         let path = normalise(path).ok_or_else(|| Problem::bad_request(BAD_PATH))?;
-        match self.target(router, request.method(), &path, session) {
+        match self.target(router, request, &path, session) {
             None if in_table => {
                 Err(Problem::new(StatusCode::NOT_FOUND, "NOT_FOUND", "No such path"))
             }
@@ -234,17 +237,18 @@ impl Routes {
     fn target(
         &self,
         router: &Router,
-        method: &Method,
+        request: &HttpRequest,
         path: &str,
         session: bool,
     ) -> Option<Target> {
+        let method = request.method();
         let method_index = METHODS.iter().position(|name| *name == method.as_str())?;
         let (label, access) = self.prefix(path)?;
         // Another spelling of a served path must not bypass the gateway's tenant checks.
         let trimmed = path.trim_end_matches('/');
         let row = router.lookup_relative(method, trimmed);
         let served = match &row {
-            Some(row) => self.is_served(row, session),
+            Some(row) => self.is_served(row, request, session),
             None => {
                 !session && method == Method::OPTIONS && router.matching(trimmed).next().is_some()
             }
@@ -286,7 +290,7 @@ impl Routes {
     }
 
     /// Whether the gateway implements this row itself.
-    fn is_served(&self, found: &Found<'_>, session: bool) -> bool {
+    fn is_served(&self, found: &Found<'_>, request: &HttpRequest, session: bool) -> bool {
         // Operate updates a job's retries when its user retries an incident.
         let is_of_worker = |kind: CallKind| {
             kind.concerns_job() && kind != CallKind::Command(CommandKind::UpdateJob)
@@ -302,6 +306,7 @@ impl Routes {
             Action::Forward { .. } | Action::Refuse(_) => false,
             _ if self.cluster_authenticator.as_ref().is_some_and(is_left_to_cluster) => false,
             Action::Documents(_) => !self.documents,
+            Action::Topology => self.table_only || request.query_string() != CLUSTERS_TOPOLOGY,
             Action::License => !self.licence,
             // Only the embedded broker has this command.
             Action::Plain(plain) if plain.kind == CommandKind::TriggerTimer && !self.table_only => {

@@ -1,9 +1,11 @@
 //! The arguments of `beegate verify`. Doc comments here are the text of `--help`.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
 
+use super::table::{Scenario, TABLE};
 use crate::client::{GatewayOptions, TenantOption};
 use beegate_config::parse_duration;
 
@@ -13,9 +15,29 @@ use beegate_config::parse_duration;
     after_help = "Exit codes: 0 if no check failed, 1 if a check failed, 2 if the gateway was not reached."
 )]
 pub struct VerifyArguments {
-    /// Also deploys and runs a small process and stores a document, then deletes both.
+    /// Also runs small processes over gRPC and REST, checks the responses, and deletes them again.
     #[arg(long)]
-    pub(super) run_process: bool,
+    run_process: bool,
+
+    /// Like --run-process, and compares the responses with those of this gRPC address.
+    #[arg(long, value_name = "HOST:PORT")]
+    pub(super) compare: Option<String>,
+
+    /// The REST address of the compared gateway [default: on its host, at port 8080].
+    #[arg(long, value_name = "URL", requires = "compare")]
+    pub(super) compare_rest: Option<String>,
+
+    /// Like --run-process, but only for this scenario.
+    #[arg(long, value_name = "SCENARIO", value_parser = scenario)]
+    pub(super) only: Option<String>,
+
+    /// Like --run-process, and this caller must be denied. The file has USER:PASSWORD or a token.
+    #[arg(long, value_name = "FILE")]
+    pub(super) denied_caller: Option<PathBuf>,
+
+    /// States that the caller may delete decisions, forms, scripts and cluster variables.
+    #[arg(long)]
+    pub(super) may_delete: bool,
 
     /// How long --run-process waits for instances, jobs and messages at each step.
     #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = parse_duration)]
@@ -30,4 +52,23 @@ pub struct VerifyArguments {
 
     #[command(flatten)]
     pub(crate) gateway: GatewayOptions,
+}
+
+impl VerifyArguments {
+    pub(super) const fn runs_processes(&self) -> bool {
+        self.run_process
+            || self.compare.is_some()
+            || self.only.is_some()
+            || self.denied_caller.is_some()
+    }
+
+    pub(super) fn scenarios(&self) -> impl Iterator<Item = &'static Scenario> {
+        TABLE.scenarios.iter().filter(|it| self.only.as_ref().is_none_or(|name| *name == it.name))
+    }
+}
+
+fn scenario(name: &str) -> Result<String, String> {
+    let names = Vec::from_iter(TABLE.scenarios.iter().map(|scenario| scenario.name.as_str()));
+    let known = names.contains(&name).then(|| name.to_owned());
+    known.ok_or_else(|| format!("the scenarios are {}", names.join(", ")))
 }

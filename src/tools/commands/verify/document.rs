@@ -5,14 +5,13 @@ use http::header::CONTENT_TYPE;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 
+use super::call::BOUNDARY;
 use super::gateway::{Gateway, rest_failure, status_of};
 use super::read_only::predates;
 use super::report::{Outcome, fail, pass, skip};
 use beegate_model::Release;
 use beegate_operations::Rest as _;
 use beegate_proto::gateway::TopologyResponse;
-
-const BOUNDARY: &str = "beegate-verify-boundary";
 
 /// The response to an upload.
 #[derive(Deserialize)]

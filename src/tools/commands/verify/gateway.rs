@@ -27,6 +27,7 @@ const REST_PORT: &str = "check that --rest-address, and rest.reads_from on the g
                          port with its base path";
 const LOGS: &str = "look for the cause in the logs of the gateway and the brokers";
 
+#[derive(Clone)]
 pub(super) struct Gateway {
     /// The gRPC address.
     pub(super) address: String,
@@ -37,6 +38,8 @@ pub(super) struct Gateway {
     /// The URL that `/v2` is appended to.
     pub(super) rest_base: String,
     timeout: Duration,
+    /// How long a step waits for the cluster.
+    pub(super) wait: Duration,
 }
 
 impl Gateway {
@@ -62,6 +65,7 @@ impl Gateway {
             physical_tenant: tenant.map(str::parse).transpose().map_err(invalid)?,
             rest_base,
             timeout: client.timeout,
+            wait: arguments.wait,
         })
     }
 
@@ -70,15 +74,20 @@ impl Gateway {
     }
 
     pub(super) fn grpc(&self) -> GatewayClient<Transport> {
-        self.grpc_with(self.authorization.clone())
+        GatewayClient::new(self.transport())
     }
 
-    pub(super) fn grpc_with(&self, authorization: Option<HeaderValue>) -> GatewayClient<Transport> {
-        let mut metadata = Metadata::new(authorization);
+    /// The same gateway, with other credentials or none.
+    pub(super) fn with_caller(&self, authorization: Option<HeaderValue>) -> Self {
+        Self { authorization, ..self.clone() }
+    }
+
+    pub(super) fn transport(&self) -> Transport {
+        let mut metadata = Metadata::new(self.authorization.clone());
         if let Some(tenant) = &self.physical_tenant {
             metadata.0.insert("camunda-physical-tenant", tenant.clone());
         }
-        GatewayClient::new(Transport::new(self.channel.clone(), metadata))
+        Transport::new(self.channel.clone(), metadata)
     }
 
     /// Awaits a gRPC call within `--timeout`.

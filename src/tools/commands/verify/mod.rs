@@ -1,39 +1,63 @@
 //! `beegate verify`: checks a gateway and the cluster behind it, as a client would use them.
 //!
 //! It uses only the public gRPC and REST APIs, so it works against the JVM gateway too.
+//!
+//! `read_only` and `leaders` change nothing. `process` runs an instance on every partition.
+//! `scenarios` runs the `table` of calls, row by row in `rows`, and `cleanup` removes what both leave.
 
 mod arguments;
+mod call;
+mod cleanup;
+mod compare;
 mod document;
 mod gateway;
 mod interruption;
+mod leaders;
 mod process;
 mod read_only;
 mod report;
+mod rows;
+mod scenarios;
 mod search;
+mod table;
+mod transcode;
 
+use std::cell::Cell;
 use std::process::ExitCode;
 
+use http::HeaderValue;
 use tonic::Status;
 
-use crate::client::Client;
+use crate::client::{Client, caller_in};
 use crate::error::{CALL_FAILED, CallError};
 pub use arguments::VerifyArguments;
+use beegate_model::Release;
 use beegate_proto::gateway::{TopologyRequest, TopologyResponse};
+use cleanup::Cleanup;
 use gateway::{Gateway, grpc_failure};
 use interruption::Interruption;
 use process::Run;
+use read_only::predates;
 use report::{Finding, Report, fail, pass};
+use scenarios::Scenarios;
 
-const READ_ONLY: [&str; 6] = ["topology", "version", "rest", "authentication", "identity", "reads"];
+const READ_ONLY: [&str; 7] =
+    ["topology", "version", "rest", "authentication", "identity", "reads", "leaders"];
 
 /// Runs the checks and prints the results.
 pub(crate) async fn run(arguments: &VerifyArguments, client: &Client) -> ExitCode {
     let mut report = Report::new(client.json);
     let reached = verify(arguments, client, &mut report).await;
     report.skip_remaining(&READ_ONLY);
-    if arguments.run_process {
-        report.skip_remaining(&process::CHECKS);
-        report.skip_remaining(&["search", "cleanup", "document"]);
+    if arguments.runs_processes() {
+        let whole = arguments.only.is_none();
+        report.skip_remaining(if whole { &process::CHECKS } else { &[] });
+        report.skip_remaining(&Vec::from_iter(arguments.scenarios().map(|it| it.name.as_str())));
+        report.skip_remaining(if whole {
+            &["search", "cleanup", "document"]
+        } else {
+            &["cleanup"]
+        });
     }
     report.finish();
     match (reached, report.ok) {
@@ -63,44 +87,124 @@ async fn verify(arguments: &VerifyArguments, client: &Client, report: &mut Repor
     let healthy = report.record("topology", read_only::topology(&topology));
     report.record("version", read_only::version(&topology));
     let rest = report.record("rest", read_only::rest(&gateway, &topology).await);
-    let mut reads = false;
     if rest {
         report.record("authentication", read_only::authentication(&gateway, &topology).await);
         report.record("identity", read_only::identity(&gateway).await);
-        reads = report.record("reads", read_only::reads(&gateway, &topology).await);
+        report.record("reads", read_only::reads(&gateway, &topology).await);
     }
-    if !arguments.run_process || !healthy {
-        return true;
-    }
-    let mut interruption = match Interruption::watch() {
-        Ok(interruption) => interruption,
-        Err(error) => {
-            let cause = format!("cannot handle signals, so cleanup is not assured: {error}");
-            report.record("run", Err(fail(cause, "run the command again")));
-            return true;
-        }
-    };
-    let id = format!("beegate-verify-{:08x}", uuid::Uuid::new_v4().as_fields().0);
-    let mut run = Run::new(&gateway, &topology, arguments, &id);
-    run.check(report, &mut interruption).await;
-    if reads
-        && run.is_deployed()
-        && let Some(outcome) = interruption.or(search::finds(&gateway, &id, arguments.wait)).await
+    let apis = leaders::apis(&topology, rest);
+    if healthy
+        && report.record("leaders", leaders::check(&gateway, &topology, apis).await)
+        && arguments.runs_processes()
+        && let Err(failure) = run_processes(arguments, client, &gateway, &topology, report).await
     {
+        report.record("run", Err(failure));
+    }
+    true
+}
+
+/// The checks that create something. The error says why they could not begin.
+async fn run_processes(
+    arguments: &VerifyArguments,
+    client: &Client,
+    gateway: &Gateway,
+    topology: &TopologyResponse,
+    report: &mut Report,
+) -> Result<(), Finding> {
+    let compared = compared(arguments, client, topology).await?;
+    let denied = denied(arguments, [gateway].into_iter().chain(&compared)).await?;
+    let mut interruption = Interruption::watch().map_err(|error| {
+        let cause = format!("cannot handle signals, so cleanup is not assured: {error}");
+        fail(cause, "run the command again")
+    })?;
+    let id = &format!("beegate-verify-{:08x}", uuid::Uuid::new_v4().as_fields().0);
+    let cleanup = &Cleanup::new(!predates(topology, Release::V8_9));
+    let (rest, reads) = (report.has_passed("rest"), report.has_passed("reads"));
+    let whole = arguments.only.is_none();
+    if whole {
+        let mut run = Run::new(gateway, topology, arguments, id);
+        run.check(report, &mut interruption).await;
         report.skip_remaining(&process::CHECKS);
-        report.record("search", outcome);
+        if reads
+            && run.is_deployed()
+            && let Some(outcome) = interruption.or(search::finds(gateway, id, arguments.wait)).await
+        {
+            report.record("search", outcome);
+        }
+        report.skip_remaining(&["search"]);
+        run.leave_to(cleanup);
+    }
+    if rest && (!whole || report.has_passed("completion")) && cleanup.run(gateway, id).await.is_ok()
+    {
+        // A gateway may serve an older API than its brokers.
+        let served = Release::of(&topology.gateway_version);
+        let releases = Release::ALL.iter().filter(|it| **it <= served && !predates(topology, **it));
+        let searches = reads.then(|| "searches".to_owned());
+        let scenarios = Scenarios {
+            arguments,
+            gateway,
+            compared,
+            denied,
+            apis: leaders::apis(topology, rest),
+            conditions: releases.map(Release::to_string).chain(searches).collect(),
+            may_delete: arguments.may_delete || read_only::is_unrestricted(gateway, topology).await,
+            id,
+            cleanup,
+            interrupted: Cell::new(false),
+        };
+        scenarios.check(report, &mut interruption).await;
     }
     let interrupted = interruption.has_occurred().await;
     if interrupted {
         report.record("run", Err(fail("interrupted", "run the command again")));
     }
-    report.skip_remaining(&process::CHECKS);
-    report.skip_remaining(&["search"]);
-    report.record("cleanup", run.clean_up().await);
-    if rest && !interrupted {
-        report.record("document", document::round_trip(&gateway, &topology, &id).await);
+    report.record("cleanup", cleanup.run(gateway, id).await);
+    if whole && rest && !interrupted {
+        report.record("document", document::round_trip(gateway, topology, id).await);
     }
-    true
+    Ok(())
+}
+
+/// The gateway of `--compare`. It must be another one of the same cluster.
+async fn compared(
+    arguments: &VerifyArguments,
+    client: &Client,
+    topology: &TopologyResponse,
+) -> Result<Option<Gateway>, Finding> {
+    let Some(address) = &arguments.compare else { return Ok(None) };
+    let unusable = |cause: String| {
+        let cure = "pass the cluster's own gateway with --compare and --compare-rest; a URL says \
+                    whether it uses TLS";
+        fail(format!("cannot compare: {cause}"), cure)
+    };
+    let other = client.at(address, arguments.compare_rest.as_deref());
+    let other = other.map_err(|error| unusable(error.to_string()))?;
+    let (gateway, shown) =
+        connect(arguments, &other).await.map_err(|(_, it)| unusable(it.detail))?;
+    if other.rest_url().await.ok() == client.rest_url().await.ok() {
+        return Err(unusable("both gateways have the same REST address".to_owned()));
+    }
+    for topology in [&shown.map_err(|it| unusable(it.detail))?, topology] {
+        read_only::rest(&gateway, topology).await.map_err(|it| unusable(it.detail))?;
+    }
+    Ok(Some(gateway))
+}
+
+/// The credentials of `--denied-caller`. They must be valid, or a denial would prove nothing.
+async fn denied(
+    arguments: &VerifyArguments,
+    gateways: impl Iterator<Item = &Gateway>,
+) -> Result<Option<HeaderValue>, Finding> {
+    let Some(file) = &arguments.denied_caller else { return Ok(None) };
+    let cure = "pass --denied-caller a file with a valid USER:PASSWORD or token";
+    let header = caller_in(file).map_err(|error| fail(error.to_string(), cure))?;
+    for gateway in gateways {
+        let mut grpc = gateway.with_caller(Some(header.clone())).grpc();
+        if let Err(status) = gateway.call(grpc.topology(TopologyRequest {})).await {
+            return Err(fail(grpc_failure("Topology of the second caller", &status).detail, cure));
+        }
+    }
+    Ok(Some(header))
 }
 
 async fn topology(client: &Client, gateway: &Gateway) -> Result<TopologyResponse, CallError> {

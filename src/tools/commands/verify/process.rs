@@ -1,5 +1,5 @@
-//! The checks of `--run-process`. Each instance of `process.bpmn` passes a job that is polled, a
-//! message, and a job that is pushed.
+//! The checks of `--run-process` that cover every partition. Each instance of `process.bpmn` passes
+//! a job that is polled, a message, and a job that is pushed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,12 +10,13 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Code, Status};
 
 use super::arguments::VerifyArguments;
+use super::call::RETRY_DELAY;
+use super::cleanup::{CANCEL, Cleanup, DELETE};
 use super::gateway::{Gateway, grpc_failure};
 use super::interruption::Interruption;
-use super::read_only::oldest_leader;
 use super::report::{Finding, Outcome, Report, fail, pass, skip};
 use crate::output::listed;
-use beegate_model::{Key, Release};
+use beegate_model::Key;
 use beegate_proto::gateway::deployment::Metadata;
 use beegate_proto::gateway::{self as pb, ActivatedJob, TopologyResponse};
 use beegate_runtime::clock::whole_millis;
@@ -26,9 +27,10 @@ pub(super) const CHECKS: [&str; 6] =
 
 const MODEL: &str = include_str!("process.bpmn");
 const WORKER: &str = "beegate verify";
+/// The element, worker and variables of a pushed job.
+const PUSHED: [&str; 3] = ["pushed", WORKER, r#"{"fetched":1}"#];
 /// Other clients' instances shift the gateway's round robin, so one per partition may not suffice.
 const INSTANCES_PER_PARTITION: usize = 10;
-const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// How long to wait for pushes before polling for the jobs that are missing.
 const PUSH_WINDOW: Duration = Duration::from_secs(1);
 
@@ -134,7 +136,10 @@ impl<'a> Run<'a> {
             }
             let request = pb::CreateProcessInstanceRequest {
                 process_definition_key: self.definition.unwrap_or_default(),
-                variables: format!(r#"{{"correlationKey":"{}"}}"#, self.instances.len()),
+                variables: format!(
+                    r#"{{"correlationKey":"{}","fetched":1}}"#,
+                    self.instances.len()
+                ),
                 tenant_id: self.arguments.tenant.id(),
                 ..Default::default()
             };
@@ -209,6 +214,11 @@ impl<'a> Run<'a> {
                 Ok(Some(Ok(job))) => {
                     existing.insert(job.process_instance_key, job.key);
                     pushed.insert(job.process_instance_key, job.key);
+                    let found = [&*job.element_id, &*job.worker, &*job.variables];
+                    if found != PUSHED {
+                        let cause = format!("a pushed job has {found:?}, expected {PUSHED:?}");
+                        error = Some(fail(cause, "report it as a bug of the gateway"));
+                    }
                 }
                 Ok(Some(Err(status))) => error = Some(grpc_failure("StreamActivatedJobs", &status)),
                 Ok(None) | Err(_) => match self.requeue().await {
@@ -249,29 +259,12 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Cancels what still runs and deletes the process.
-    pub(super) async fn clean_up(&mut self) -> Outcome {
-        let Some(resource_key) = self.definition else { return Ok(skip("nothing was deployed")) };
-        let id = self.id;
-        let leftover = |failure: Finding| {
-            let cure =
-                format!("cancel the instances of {id} and delete resource {resource_key} by hand");
-            fail(failure.detail, cure)
-        };
-        self.cancel_all().await.map_err(leftover)?;
-        let delete = async |delete_history| {
-            let request =
-                pb::DeleteResourceRequest { resource_key, delete_history, ..Default::default() };
-            self.gateway.call(self.gateway.grpc().delete_resource(request)).await
-        };
-        let has_history_deletion =
-            oldest_leader(self.topology).is_some_and(|(it, _)| it >= Release::V8_9);
-        // Deleting history needs secondary storage; without it, the process is still deleted.
-        if has_history_deletion && delete(Some(true)).await.is_ok() {
-            return Ok(pass(format!("deleted {id} and requested the deletion of its history")));
+    /// Hands over the process and the instances that still run.
+    pub(super) fn leave_to(self, cleanup: &Cleanup) {
+        let instances = self.instances.into_iter().map(|key| (CANCEL, key));
+        for (call, key) in self.definition.map(|key| (DELETE, key)).into_iter().chain(instances) {
+            cleanup.add(call, key.to_string());
         }
-        delete(None).await.map_err(|status| leftover(grpc_failure("DeleteResource", &status)))?;
-        Ok(pass(format!("deleted {id}; exported history stays until it expires")))
     }
 
     /// Returns how many instances were still running.
@@ -300,6 +293,7 @@ impl<'a> Run<'a> {
             r#type: format!("{}-push", self.id),
             worker: WORKER.to_owned(),
             timeout: self.job_timeout(),
+            fetch_variable: vec!["fetched".to_owned()],
             tenant_ids: self.tenants(),
             ..Default::default()
         };

@@ -27,7 +27,7 @@ fn release(version: &str) -> Option<Release> {
 }
 
 /// The release and version string of the oldest broker that leads a partition.
-pub(super) fn oldest_leader(topology: &TopologyResponse) -> Option<(Release, &str)> {
+fn oldest_leader(topology: &TopologyResponse) -> Option<(Release, &str)> {
     let leaders = topology.brokers.iter().filter(|broker| {
         broker.partitions.iter().any(|partition| partition.role() == PartitionBrokerRole::Leader)
     });
@@ -131,7 +131,7 @@ fn topology_path(topology: &TopologyResponse) -> &'static str {
 /// Calls without credentials are rejected.
 pub(super) async fn authentication(gateway: &Gateway, topology: &TopologyResponse) -> Outcome {
     let mut open = Vec::new();
-    match gateway.call(gateway.grpc_with(None).topology(TopologyRequest {})).await {
+    match gateway.call(gateway.with_caller(None).grpc().topology(TopologyRequest {})).await {
         Ok(_) => open.push("gRPC"),
         Err(status) if matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied) => {}
         Err(status) => return Err(grpc_failure("Topology without credentials", &status)),
@@ -184,8 +184,27 @@ pub(super) async fn identity(gateway: &Gateway) -> Outcome {
     })
 }
 
+/// Whether the caller certainly has all permissions. Brokers check the permission to delete a
+/// resource only once it exists, which is too late to try.
+pub(super) async fn is_unrestricted(gateway: &Gateway, topology: &TopologyResponse) -> bool {
+    match gateway.get::<CurrentUser>("authentication/me").await {
+        _ if predates(topology, ORCHESTRATION) => true,
+        Ok(user) if user.roles.iter().flatten().any(|role| role == "admin") => true,
+        Ok(user) => !gateway.has_credentials() && user.username.as_deref() == Some("anonymous"),
+        Err(error) => !gateway.has_credentials() && matches!(status_of(&error), Some(401 | 404)),
+    }
+}
+
 /// A search reaches the cluster's secondary storage.
 pub(super) async fn reads(gateway: &Gateway, topology: &TopologyResponse) -> Outcome {
+    // The JVM gateway ignores the parameter. If this call fails, the search reports the cause.
+    if let Ok(shown) = gateway.get::<RestTopology>("topology?source=reads_from").await
+        && is_another_cluster(&shown, topology)
+    {
+        let cure =
+            "set rest.reads_from on the gateway to the REST API of the cluster that it has joined";
+        return Err(fail("searches go to another cluster than commands", cure));
+    }
     let query = json!({"page": {"limit": 1}});
     let error = match gateway.post::<Page<IgnoredAny>>(Definition::PATH, query).await {
         Ok(Page { page, .. }) => {

@@ -2,6 +2,8 @@
 
 use serde::Serialize;
 
+use super::compare::Difference;
+use super::table::LeftOut;
 use crate::output::{print, print_json, printable};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -55,13 +57,17 @@ pub(super) struct Report {
     /// Whether no check has failed.
     pub(super) ok: bool,
     checks: Vec<Check>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) differences: Vec<Difference>,
+    #[serde(rename = "leftOut", skip_serializing_if = "<[_]>::is_empty")]
+    pub(super) left_out: &'static [LeftOut],
     #[serde(skip)]
     json: bool,
 }
 
 impl Report {
     pub(super) fn new(json: bool) -> Self {
-        Self { ok: true, checks: Vec::new(), json }
+        Self { ok: true, checks: Vec::new(), differences: Vec::new(), left_out: &[], json }
     }
 
     /// Records a check. Returns whether checks that depend on it can run.
@@ -79,6 +85,10 @@ impl Report {
         matches!(status, Verdict::Pass | Verdict::Warn)
     }
 
+    pub(super) fn has_passed(&self, name: &str) -> bool {
+        self.checks.iter().any(|check| check.name == name && check.finding.status == Verdict::Pass)
+    }
+
     /// Records those of `names` that have not run as skipped.
     pub(super) fn skip_remaining(&mut self, names: &[&'static str]) {
         for name in names {
@@ -92,6 +102,9 @@ impl Report {
     pub(super) fn finish(&self) {
         if self.json {
             return print_json(self);
+        }
+        for LeftOut { reason, .. } in self.left_out {
+            print(format!("      {:<14}  {reason}", "left out"));
         }
         let count = |status| self.checks.iter().filter(|one| one.finding.status == status).count();
         let [passed, warned, failed, skipped] =

@@ -1,0 +1,149 @@
+//! Finds the differences between the responses of two gateways to the same rows.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::table::pattern::{Fields, visit};
+use crate::error::CallError;
+
+/// Keys, and times in milliseconds, have at least this many digits.
+const KEY_DIGITS: usize = 13;
+
+/// Exchanges by the label of their row.
+pub(super) type Transcript = BTreeMap<String, Exchange>;
+
+/// A request and its response, without what changes from run to run.
+pub(super) struct Exchange {
+    request: Value,
+    response: Value,
+}
+
+impl Exchange {
+    pub(super) fn new(id: &str, request: &Fields, result: &Result<Value, CallError>) -> Self {
+        let response = match result {
+            Ok(body) => json!({ "body": body }),
+            Err(error) => json!({ "error": error.to_string() }),
+        };
+        Self { request: masked(request.clone().into(), id), response: masked(response, id) }
+    }
+}
+
+/// Replaces the id, keys, times and tokens. A string stays a string, and a number a number.
+fn masked(mut value: Value, id: &str) -> Value {
+    let mask = |value: &mut Value| match value {
+        Value::String(text) => {
+            let plain = text.replace(id, "ID");
+            let keys =
+                plain.split(|c: char| !c.is_ascii_digit()).filter(|it| it.len() >= KEY_DIGITS);
+            *text = keys.fold(plain.clone(), |text, key| text.replacen(key, "KEY", 1));
+        }
+        Value::Number(number) if number.to_string().len() >= KEY_DIGITS => {
+            *number = i64::MAX.into()
+        }
+        _ => {}
+    };
+    visit(&mut value, &mut |name, value| match value {
+        Value::String(token) if matches!(name, "jobLeaseToken" | "leaseToken") => {
+            "TOKEN".clone_into(token)
+        }
+        Value::Array(items) => items.iter_mut().for_each(mask),
+        _ => mask(value),
+    });
+    value
+}
+
+/// A field in which two responses differ.
+#[derive(Debug, Serialize)]
+pub(super) struct Difference {
+    check: &'static str,
+    row: String,
+    /// A JSON pointer into both responses.
+    field: String,
+    request: Value,
+    response: Value,
+    compared: Value,
+}
+
+impl Difference {
+    pub(super) fn summary(&self) -> String {
+        let Self { row, field, .. } = self;
+        let [ours, theirs] = [&self.response, &self.compared]
+            .map(|response| response.pointer(field).map_or("absent".to_owned(), Value::to_string));
+        format!("{row}: {field} is {ours}, but {theirs} at the compared gateway")
+    }
+}
+
+/// The differences in the rows that both gateways have reached.
+pub(super) fn differences(
+    check: &'static str,
+    ours: &Transcript,
+    theirs: &Transcript,
+) -> Vec<Difference> {
+    let mut found = Vec::new();
+    for (row, ours) in ours {
+        let Some(theirs) = theirs.get(row) else { continue };
+        for field in differing("", Some(&ours.response), &theirs.response) {
+            found.push(Difference {
+                check,
+                row: row.clone(),
+                field,
+                request: ours.request.clone(),
+                response: ours.response.clone(),
+                compared: theirs.response.clone(),
+            });
+        }
+    }
+    found
+}
+
+/// Two differences are documented: beegate adds the fields of other releases, and writes null for
+/// an absent string.
+fn differing(path: &str, ours: Option<&Value>, theirs: &Value) -> Vec<String> {
+    match (ours, theirs) {
+        (Some(Value::Object(ours)), Value::Object(theirs)) => theirs
+            .iter()
+            .flat_map(|(name, theirs)| differing(&format!("{path}/{name}"), ours.get(name), theirs))
+            .collect(),
+        (Some(Value::Array(ours)), Value::Array(theirs)) if ours.len() == theirs.len() => theirs
+            .iter()
+            .enumerate()
+            .flat_map(|(at, theirs)| differing(&format!("{path}/{at}"), ours.get(at), theirs))
+            .collect(),
+        (Some(ours), _) if ours == theirs || (ours.is_null() && theirs == "") => Vec::new(),
+        _ => vec![path.to_owned()],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn fields(ours: Value, theirs: Value) -> Vec<String> {
+        let [ours, theirs] = [("run-1", ours), ("run-2", theirs)]
+            .map(|(id, body)| Exchange::new(id, &Fields::new(), &Ok(body)).response);
+        differing("", Some(&ours), &theirs)
+    }
+
+    #[test]
+    fn ids_keys_times_and_documented_differences_do_not_count() {
+        let ours = json!({"a": ["run-1"], "key": "2251799813685249-1", "at": 1_700_000_000_000_i64,
+            "tags": [], "message": null});
+        let theirs = json!({"a": ["run-2"], "key": "11258999068426241-1", "at": 1_700_000_000_009_i64,
+            "message": ""});
+        assert_eq!(fields(ours, theirs), [""; 0]);
+    }
+
+    #[test]
+    fn values_types_lengths_and_missing_fields_count() {
+        let ours =
+            json!({"a": [{"retries": 3}], "b": 2_251_799_813_685_249_i64, "c": [1, 1], "e": "-1"});
+        let theirs = json!({"a": [{"retries": 2}], "b": "2251799813685249", "c": [1], "d": null,
+            "e": "2251799813685249"});
+        assert_eq!(
+            fields(ours, theirs),
+            ["/body/a/0/retries", "/body/b", "/body/c", "/body/d", "/body/e"]
+        );
+    }
+}

@@ -1,0 +1,172 @@
+//! Runs the rows of one scenario at one gateway, over one API.
+
+use std::cell::{Cell, RefCell};
+
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use super::call::{self, Api, RETRY_DELAY, is_denial, is_rejection};
+use super::cleanup::Cleanup;
+use super::compare::{Exchange, Transcript};
+use super::gateway::{Gateway, status_of};
+use super::report::{Finding, fail, skip};
+use super::table::pattern::{Fields, Scope, text, visit};
+use super::table::{Call, Row, TABLE};
+use crate::error::CallError;
+
+pub(super) const WRONG_VALUE: &str =
+    "run again with --compare to see whether the cluster's own gateway agrees";
+
+pub(super) struct Runner<'a> {
+    pub(super) gateway: &'a Gateway,
+    /// The same gateway, for a caller without permissions.
+    pub(super) denied: Option<Gateway>,
+    pub(super) api: Api,
+    pub(super) cleanup: &'a Cleanup,
+    /// No call that creates something is abandoned, because cleanup needs the key in its response.
+    pub(super) interrupted: &'a Cell<bool>,
+    pub(super) scope: RefCell<Scope>,
+    pub(super) transcript: RefCell<Transcript>,
+}
+
+impl Runner<'_> {
+    /// Runs rows until one fails or must be skipped. `prefix` begins their numbers.
+    pub(super) async fn run(&self, rows: &[Row], prefix: &str) -> Result<(), Finding> {
+        for (number, row) in (1..).zip(rows) {
+            if !row.when.iter().all(|condition| self.scope.borrow().holds(condition)) {
+                continue;
+            }
+            let call = &TABLE.calls[&row.call];
+            let label = format!("{} row {prefix}{number} ({})", self.api.name(), row.call);
+            let mut request = self.scope.borrow().fill(call.send.iter().chain(&row.send));
+            request.retain(|_, value| value != "!");
+            self.check_denial(row, &label, &request).await?;
+            let prefix = format!("{prefix}{number}.");
+            let meanwhile = Box::pin(self.run(&row.meanwhile, &prefix));
+            tokio::try_join!(self.step(row, &label, &request), meanwhile).map_err(|failure| {
+                let known = row.skip.as_ref().filter(|known| failure.detail.contains(&known.on));
+                known.map_or(failure, |known| skip(format!("from {label} on: {}", known.because)))
+            })?;
+        }
+        Ok(())
+    }
+
+    /// The caller without permissions goes first, while the command would succeed.
+    async fn check_denial(&self, row: &Row, label: &str, request: &Fields) -> Result<(), Finding> {
+        let call = &TABLE.calls[&row.call];
+        let Some(denied) = self.denied.as_ref().filter(|_| !call.open && row.fails.is_none())
+        else {
+            return Ok(());
+        };
+        let label = format!("{label} of the caller without permissions");
+        match self.send(denied, row, request).await {
+            Ok(response) if items(call, &response).is_some_and(<[_]>::is_empty) => Ok(()),
+            Ok(_) => Err(fail(
+                format!("{label} was accepted"),
+                "check authentication.mode on the gateway, that the cluster has authorizations \
+                 enabled, and that this caller has none",
+            )),
+            // The last two are for a caller outside the tenant.
+            Err(error)
+                if is_denial(&error) || error.is_not_found() || status_of(&error) == Some(401) =>
+            {
+                Ok(())
+            }
+            Err(error) => Err(call::failure(&label, &error)),
+        }
+    }
+
+    async fn step(&self, row: &Row, label: &str, request: &Fields) -> Result<(), Finding> {
+        let call = &TABLE.calls[&row.call];
+        let waits = call.waits && row.fails.is_none() && !row.empty;
+        let deadline = Instant::now() + self.gateway.wait;
+        let result = loop {
+            if self.interrupted.get() {
+                return Err(skip("interrupted"));
+            }
+            let result = self.send(self.gateway, row, request).await;
+            let is_early = match &result {
+                Ok(response) => items(call, response).is_some_and(<[_]>::is_empty),
+                Err(error) => {
+                    !is_denial(error) && (error.rejection().is_some() || error.is_not_found())
+                }
+            };
+            if !waits || !is_early || Instant::now() >= deadline {
+                break result;
+            }
+            sleep(RETRY_DELAY).await;
+        };
+        // Searches are forwarded, and differ by the exporter's progress.
+        if !call.is_search() {
+            let exchange = Exchange::new(&self.scope.borrow().variables["id"], request, &result);
+            self.transcript.borrow_mut().insert(label.to_owned(), exchange);
+        }
+        self.judge(row, label, result)
+    }
+
+    fn judge(
+        &self,
+        row: &Row,
+        label: &str,
+        result: Result<Value, CallError>,
+    ) -> Result<(), Finding> {
+        let call = &TABLE.calls[&row.call];
+        let wrong = |cause: String| fail(format!("{label}: {cause}"), WRONG_VALUE);
+        let lacks = call
+            .permission
+            .as_ref()
+            .map(|name| format!("from {label} on: the caller lacks {name}"));
+        let found = match (result, row.fails, lacks) {
+            (Err(error), Some(rejection), _) if is_rejection(&error, rejection) => {
+                json!({ "message": error.rejection() })
+            }
+            (Err(error), _, Some(lacks)) if is_denial(&error) => return Err(skip(lacks)),
+            (Err(error), ..) if error.rejection().is_some() && !is_denial(&error) => {
+                return Err(wrong(error.to_string()));
+            }
+            (Err(error), ..) => return Err(call::failure(label, &error)),
+            (Ok(_), Some(rejection), _) => {
+                return Err(wrong(format!("accepted, expected {rejection:?}")));
+            }
+            (Ok(response), None, lacks) => match (items(call, &response), row.empty, lacks) {
+                (None, ..) => response,
+                (Some([]), true, _) => return Ok(()),
+                (Some([item]), false, _) => item.clone(),
+                // A search hides what the caller may not read.
+                (Some([]), _, Some(lacks)) => return Err(skip(lacks + ", or the exporter lags")),
+                (Some(items), ..) => {
+                    let wanted = if row.empty { "none" } else { "one" };
+                    return Err(wrong(format!("{} results, expected {wanted}", items.len())));
+                }
+            },
+        };
+        let mut scope = self.scope.borrow_mut();
+        let usual = call.expect.iter().filter(|_| row.fails.is_none());
+        let wanted = scope.fill(usual.chain(&row.expect)).into();
+        scope.check("response", &wanted, &found).map_err(wrong)
+    }
+
+    /// Sends a request, and notes what it has created or removed.
+    async fn send(
+        &self,
+        gateway: &Gateway,
+        row: &Row,
+        request: &Fields,
+    ) -> Result<Value, CallError> {
+        let mut response = call::send(gateway, self.api, &row.call, request).await?;
+        if let Some(key) = request.get("key") {
+            self.cleanup.done(&row.call, &text(key));
+        }
+        visit(&mut response, &mut |name, key| {
+            if let Some(undo) = TABLE.calls[&row.call].undo.get(name) {
+                self.cleanup.add(undo, text(key));
+            }
+        });
+        Ok(response)
+    }
+}
+
+/// The items of a response, if the call returns a list.
+fn items<'a>(call: &Call, response: &'a Value) -> Option<&'a [Value]> {
+    Some(response[call.list.as_ref()?].as_array().map_or(&[], Vec::as_slice))
+}

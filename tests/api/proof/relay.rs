@@ -1,0 +1,179 @@
+//! A relay between a gateway and its broker, which drops or alters one field of one command.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+use beegate::model::CommandKind;
+use beegate::wire::Address;
+use beegate::wire::frame::{Frame, FrameDecoder, FrameEncoder, Handshake, ProtocolVersion};
+use beegate::wire::msgpack::{Kind, Reader, Writer};
+use beegate::wire::record::from_properties;
+use beegate::wire::sbe::{ExecuteCommandRequest, Message as _};
+use bytes::{Bytes, BytesMut};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Change {
+    Drop,
+    Alter,
+}
+
+/// A field's path, such as `FailJob.retries`, and what happens to it. `@key` is in the header.
+pub type Fault = (String, Change);
+
+#[derive(Default)]
+pub struct State {
+    pub fault: Option<Fault>,
+    /// The paths of the fields that had a value.
+    pub seen: BTreeSet<String>,
+}
+
+/// What records have in place of an absent value, apart from -1, 0, false and empty ones.
+const DEFAULTS: [&str; 7] = [
+    "<default>",
+    "UNSPECIFIED",
+    "UNKNOWN",
+    "BPMN_ELEMENT",
+    "USER_TASK",
+    "PROPAGATE",
+    "TERMINATE_PROCESS_INSTANCE",
+];
+const DEFAULT_PRIORITY: i64 = 50;
+const SHIFT: i64 = 1_000_000;
+
+/// Returns the relay's address.
+pub async fn start(broker: String, state: Arc<Mutex<State>>) -> String {
+    let listener = TcpListener::bind(("127.0.0.1", harness::ports::next())).await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    tokio::spawn(async move {
+        loop {
+            let (gateway, _) = listener.accept().await.unwrap();
+            tokio::spawn(relay(gateway, broker.clone(), Arc::clone(&state)));
+        }
+    });
+    address
+}
+
+async fn relay(
+    gateway: TcpStream,
+    broker: String,
+    state: Arc<Mutex<State>>,
+) -> std::io::Result<()> {
+    let broker = TcpStream::connect(broker).await?;
+    gateway.set_nodelay(true)?;
+    broker.set_nodelay(true)?;
+    let (mut requests, mut to_gateway) = gateway.into_split();
+    let (mut replies, mut to_broker) = broker.into_split();
+    tokio::spawn(async move { tokio::io::copy(&mut replies, &mut to_gateway).await });
+    let mut handshake = [0; Handshake::LEN];
+    requests.read_exact(&mut handshake).await?;
+    to_broker.write_all(&handshake).await?;
+    let mut decoder = FrameDecoder::new(ProtocolVersion::LATEST, 1 << 20);
+    let mut encoder =
+        FrameEncoder::new(ProtocolVersion::LATEST, &Address::new("127.0.0.1", 1)).unwrap();
+    let (mut input, mut output) = (BytesMut::new(), BytesMut::new());
+    while requests.read_buf(&mut input).await? > 0 {
+        while let Some(Frame::Request { id, subject, mut payload }) =
+            decoder.decode(&mut input).unwrap()
+        {
+            if subject.as_str().contains("command-api") {
+                payload = state.lock().unwrap().command(&payload);
+            }
+            encoder.request(&mut output, id, subject.as_str(), &payload).unwrap();
+        }
+        to_broker.write_all_buf(&mut output).await?;
+    }
+    Ok(())
+}
+
+impl State {
+    fn command(&mut self, payload: &Bytes) -> Bytes {
+        let mut request = ExecuteCommandRequest::decode(payload).unwrap();
+        let kind = CommandKind::ALL.iter().find(|kind| {
+            kind.value_type() == beegate::model::ValueType::from_wire(request.value_type)
+                && kind.intent() == request.intent
+        });
+        let kind = format!("{:?}", kind.expect("a declared command"));
+        // Where header and record have the same key, brokers read only one: both change together.
+        let key = request.key;
+        request.value = self.value(&kind, &request.value, key).expect("a record");
+        match self.change(&format!("{kind}.@key"), key > 0) {
+            Some(Change::Drop) => request.key = -1,
+            Some(Change::Alter) => request.key += SHIFT,
+            None => {}
+        }
+        let mut out = BytesMut::new();
+        request.encode(&mut out);
+        out.freeze()
+    }
+
+    fn change(&mut self, path: &str, has_value: bool) -> Option<Change> {
+        if has_value {
+            self.seen.insert(path.to_owned());
+        }
+        let (faulty, change) = self.fault.as_ref()?;
+        (faulty == path && (has_value || *change == Change::Alter)).then_some(*change)
+    }
+
+    /// A MsgPack value after the fault, or `None` if it is dropped.
+    fn value(&mut self, path: &str, value: &Bytes, key: i64) -> Option<Bytes> {
+        let (mut reader, mut out) = (Reader::new(value), Writer::with_capacity(value.len()));
+        let mut path = path.to_owned();
+        let has_value = match reader.kind().unwrap() {
+            Kind::Map => {
+                let fields = (0..reader.map().unwrap()).filter_map(|_| {
+                    let (name, value) = (reader.str().unwrap(), reader.raw().unwrap());
+                    Some((name, self.value(&format!("{path}.{name}"), &value, key)?))
+                });
+                return Some(from_properties(&Vec::from_iter(fields)));
+            }
+            Kind::Array => {
+                let items = 0..reader.array().unwrap();
+                let items = Vec::from_iter(
+                    items.filter_map(|_| self.value(&path, &reader.raw().unwrap(), key)),
+                );
+                out.array(items.len());
+                out.raw(&items.concat());
+                return Some(out.finish());
+            }
+            Kind::Int => {
+                let number = reader.int().unwrap();
+                if let Some((kind, field)) = path.split_once('.')
+                    && number == key
+                    && key > 0
+                    && !field.contains('.')
+                {
+                    path = format!("{kind}.@key");
+                }
+                out.int(if number < 0 { number } else { number + SHIFT });
+                number > 0 && number != DEFAULT_PRIORITY
+            }
+            Kind::Bool => {
+                out.bool(false);
+                reader.bool().unwrap()
+            }
+            Kind::Str => {
+                let text = reader.str().unwrap();
+                let has_value = !text.is_empty() && !DEFAULTS.contains(&text);
+                out.str(if has_value { "altered" } else { text });
+                has_value
+            }
+            Kind::Bin => {
+                // In a document, this changes the last value.
+                let mut bytes = reader.bin().unwrap().to_vec();
+                if let [_, .., last] = bytes.as_mut_slice() {
+                    *last ^= if *last == 0x80 { 0x10 } else { 1 };
+                }
+                out.bin(&bytes);
+                bytes.len() > 1
+            }
+            other => panic!("{path} is {other:?}"),
+        };
+        match self.change(&path, has_value) {
+            Some(Change::Drop) => None,
+            Some(Change::Alter) => Some(out.finish()),
+            None => Some(value.clone()),
+        }
+    }
+}
