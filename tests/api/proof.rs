@@ -126,7 +126,7 @@ async fn at_least_95_percent_of_dropped_or_altered_fields_are_noticed() {
         broker.stop();
         missed
     };
-    let missed = futures::future::join_all((0..3).map(work)).await.concat();
+    let missed = futures::future::join_all((0..6).map(work)).await.concat();
     let total = 2 * fields.len();
     println!("noticed {} of {total} faults; missed {missed:?}", total - missed.len());
     assert!(missed.len() * 20 <= total);

@@ -354,6 +354,18 @@ async fn addresses_of_another_cluster_are_noticed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_search_that_misses_the_process_only_warns() {
+    let cluster = mock(|_| (200, r#"{"items":[]}"#.to_owned()));
+    let gateway =
+        Process::start(&[&format!("rest.reads_from={cluster}"), "authentication.mode=none"]).await;
+    let mut command = beegate();
+    command.args(["verify", "--run-process", "--timeout", "60s", "--wait", "3s"]);
+    let (_, out, _) = run(command.args(target(&gateway).split(' ')));
+    let search = out.lines().find(|line| line.starts_with("WARN  search"));
+    assert!(search.is_some_and(|line| line.contains("rest.reads_from")), "{out}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn sigterm_ends_the_run_after_its_cleanup() {
     // No search finds the process, so the run waits.
     let cluster = mock(|_| (200, r#"{"items":[]}"#.to_owned()));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-use beegate::model::CommandKind;
+use beegate::model::{CommandKind, ValueType};
 use beegate::wire::Address;
 use beegate::wire::frame::{Frame, FrameDecoder, FrameEncoder, Handshake, ProtocolVersion};
 use beegate::wire::msgpack::{Kind, Reader, Writer};
@@ -91,17 +91,21 @@ impl State {
     fn command(&mut self, payload: &Bytes) -> Bytes {
         let mut request = ExecuteCommandRequest::decode(payload).unwrap();
         let kind = CommandKind::ALL.iter().find(|kind| {
-            kind.value_type() == beegate::model::ValueType::from_wire(request.value_type)
+            kind.value_type() == ValueType::from_wire(request.value_type)
                 && kind.intent() == request.intent
         });
         let kind = format!("{:?}", kind.expect("a declared command"));
         // Where header and record have the same key, brokers read only one: both change together.
         let key = request.key;
         request.value = self.value(&kind, &request.value, key).expect("a record");
-        match self.change(&format!("{kind}.@key"), key > 0) {
-            Some(Change::Drop) => request.key = -1,
-            Some(Change::Alter) => request.key += SHIFT,
-            None => {}
+        for (name, field) in
+            [("key", &mut request.key), ("operationReference", &mut request.operation_reference)]
+        {
+            match self.change(&format!("{kind}.@{name}"), *field > 0) {
+                Some(Change::Drop) => *field = -1,
+                Some(Change::Alter) => *field += SHIFT,
+                None => {}
+            }
         }
         let mut out = BytesMut::new();
         request.encode(&mut out);
@@ -146,7 +150,8 @@ impl State {
                 {
                     path = format!("{kind}.@key");
                 }
-                out.int(if number < 0 { number } else { number + SHIFT });
+                let is_absent = number < 0 || (number == 0 && path.ends_with("Key"));
+                out.int(if is_absent { number } else { number + SHIFT });
                 number > 0 && number != DEFAULT_PRIORITY
             }
             Kind::Bool => {
