@@ -96,6 +96,6 @@ fn the_manual_has_the_current_reference() {
 fn the_manual_lists_the_aliases_of_keys() {
     for (alias, key) in KEY_ALIASES {
         let row = format!("| `{key}` | `{alias}` |");
-        assert!(include_str!("../../docs/reference/aliases.md").contains(&row), "{row}");
+        assert!(include_str!("../../docs/reference/upgrading.md").contains(&row), "{row}");
     }
 }

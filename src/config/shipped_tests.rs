@@ -1,4 +1,4 @@
-//! Checks the configurations that the repository ships, and the tests that the threat model cites.
+//! Checks the configurations that the repository ships.
 
 use super::Layers;
 
@@ -45,22 +45,6 @@ fn every_sample_is_valid_and_requires_credentials() {
             let of_the_chart = ["orchestration", "orchestration-api", "web-modeler-api"];
             assert_eq!(settings.audience, of_the_chart);
         }
-    }
-}
-
-#[test]
-fn the_threat_model_names_tests_that_exist() {
-    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let text = include_str!("../../docs/development/security-tests.md");
-    let named: Vec<&str> = text.split('`').filter(|word| word.ends_with(".rs")).collect();
-    assert!(named.len() > 15);
-    for file in named {
-        let text = [root.join(file), root.join("src").join(file)];
-        let text = text.iter().find_map(|path| std::fs::read_to_string(path).ok());
-        assert!(
-            text.is_some_and(|text| text.contains("#[test]") || text.contains("::test]")),
-            "{file}"
-        );
     }
 }
 

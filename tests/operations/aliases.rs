@@ -1,4 +1,4 @@
-//! A running gateway serves every alias of `docs/reference/aliases.md` beside its released name.
+//! A running gateway serves every alias of `docs/reference/upgrading.md` beside its released name.
 
 use beegate::api::admin::FIELD_ALIASES;
 use serde_json::Value;
@@ -8,7 +8,7 @@ use crate::process::Process;
 
 /// The rows of the manual's table: where, released name, alias.
 fn documented() -> impl Iterator<Item = [&'static str; 3]> {
-    include_str!("../../docs/reference/aliases.md").lines().filter_map(|line| {
+    include_str!("../../docs/reference/upgrading.md").lines().filter_map(|line| {
         let cells = line.split('|').map(|cell| cell.trim().trim_matches('`'));
         cells.filter(|cell| !cell.is_empty()).collect::<Vec<_>>().try_into().ok()
     })

@@ -1,4 +1,4 @@
-"""Schemathesis hooks that allow expected errors and disable waiting (docs/development/testing.md).
+"""Schemathesis hooks that allow expected errors and disable waiting.
 
 The embedded broker returns 501 for unsupported features, and a random key names a partition that
 does not exist, which gives 503. Any other 5xx is a failure, and so is a slow response.
