@@ -20,6 +20,11 @@ pub fn tokens_present(container: &ElementInstance, consumed: &[FlowIndex]) -> bo
     consumed.iter().all(|flow| container.tokens.contains_key(flow))
 }
 
+/// Camunda's engine reads a gateway's flows from last to first, although its manual says otherwise.
+pub fn reads_last_to_first(tx: &Transaction<'_>) -> bool {
+    tx.config.has(Behaviour::ConditionsLastToFirst) && !tx.config.options.conditions_in_file_order
+}
+
 /// The flows a completing element takes.
 pub fn flows_to_take(tx: &Transaction<'_>, context: &Context) -> Result<Vec<FlowIndex>, Failure> {
     let element = context.element();
@@ -54,10 +59,7 @@ fn choose(
     };
     let candidates: Vec<Candidate> = context.element().outgoing.iter().map(candidate).collect();
     let mut ordered = Vec::from_iter(&candidates);
-    // Camunda's engine reads the flows from last to first, although its manual says otherwise.
-    if tx.config.has(Behaviour::ConditionsLastToFirst)
-        && !tx.config.options.conditions_in_file_order
-    {
+    if reads_last_to_first(tx) {
         ordered.reverse();
     }
     let taken = select(&ordered).and_then(|flows| match flows.is_empty() {

@@ -14,6 +14,7 @@ use crate::trigger::condition;
 use crate::trigger::message::partition_of_correlation_key;
 use crate::trigger::signal;
 
+use super::gateway::reads_last_to_first;
 use crate::execution::transaction::Transaction;
 use beegate_bpmn::{ElementIndex, ElementKind, Message, Timer as TimerModel, Trigger};
 use beegate_feel::Expression;
@@ -118,7 +119,11 @@ pub fn evaluate(
     context: &Context,
     which: impl Fn(ElementIndex) -> bool,
 ) -> Result<Vec<Wait>, Failure> {
-    let awaited = awaited(context).into_iter().filter(|(event, ..)| which(*event));
+    let mut awaited = awaited(context);
+    if matches!(context.element().kind, ElementKind::EventBasedGateway) && reads_last_to_first(tx) {
+        awaited.reverse();
+    }
+    let awaited = awaited.into_iter().filter(|(event, ..)| which(*event));
     let evaluated = awaited.map(|(event, awaited, interrupting)| {
         Ok(match awaited {
             Awaited::Timer(timer) => {

@@ -7,7 +7,7 @@ use super::models::{
     boundary, catch, definitions, end, flows, message, on_message, start, sub_process, task,
 };
 use crate::{Response, partition_of_correlation_key};
-use beegate_model::{CommandKind, Key, PartitionId, RejectionType};
+use beegate_model::{CommandKind, Key, PartitionId, RejectionType, Release};
 use beegate_wire::record::{MessageCorrelationRecord, MessageRecord, ProcessInstanceRecord};
 
 fn waiting() -> String {
@@ -331,6 +331,33 @@ fn an_event_based_gateway_continues_with_the_first_event() {
     let (job, _) = cluster.take(1, "by-timer");
     cluster.complete(job, json!({}));
     cluster.check_empty();
+}
+
+#[test]
+fn with_a_release_the_last_flow_wins_among_buffered_messages() {
+    let body = [
+        start("s"),
+        super::models::gateway("eventBased", "g"),
+        catch("m", &on_message("paid")),
+        catch("n", &on_message("canceled")),
+        task("first", "first"),
+        task("last", "last"),
+        flows("s>g>m>first, g>n>last"),
+    ]
+    .concat();
+    let process = format!(r#"<bpmn:process id="p" isExecutable="true">{body}</bpmn:process>"#);
+    let outgoing = "><bpmn:outgoing>g-m</bpmn:outgoing><bpmn:outgoing>g-n</bpmn:outgoing>";
+    let process =
+        process.replace(r#"id="g"/>"#, &format!(r#"id="g"{outgoing}</bpmn:eventBasedGateway>"#));
+    let messages = message("paid", "=order") + &message("canceled", "=order");
+    for (release, winner) in [(Some(Release::V8_10), "last"), (None, "first")] {
+        let mut cluster = Cluster::configured(1, |config| config.release = release);
+        cluster.deploy(&definitions(&(messages.clone() + &process)));
+        cluster.publish(1, "paid", "a", 1000, json!({}));
+        cluster.publish(1, "canceled", "a", 1000, json!({}));
+        cluster.create(1, "p", json!({"order": "a"}));
+        cluster.take(1, winner);
+    }
 }
 
 fn started_by_message() -> String {
