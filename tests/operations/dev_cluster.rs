@@ -100,6 +100,8 @@ async fn nothing_outlives_a_killed_supervisor() {
     let temporary = Folder::new();
     let arguments = ["dev", "--ephemeral", "--brokers=2", "--gateways=2"];
     let mut dev = Dev::of(beegate().args(arguments).env("TMPDIR", temporary.path()));
+    let ready = harness::web::get(format!("{}/ready", dev.address("monitoring"))).await;
+    assert_eq!(ready.expect("responds").status(), 200, "it is announced only when it is ready");
     let status = fault(&dev, "freeze broker 1");
     assert_eq!(status["gateways"][0]["grpc"], dev.address("grpc"));
     let pids = pids(&status);

@@ -14,7 +14,6 @@ mod cluster;
 mod member;
 pub mod messages;
 #[cfg(feature = "broker")]
-#[cfg(feature = "broker")]
 mod settings;
 #[cfg(feature = "broker")]
 pub mod supervisor;

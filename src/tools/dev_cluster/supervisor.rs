@@ -117,6 +117,8 @@ fn banner(cluster: &Cluster<'_>, config: &Config) -> String {
         "" => "in a temporary folder (--data FOLDER keeps it)".to_owned(),
         folder => printable(folder),
     };
+    // Broker 0 also deploys the watched files.
+    let victim = usize::from(status.brokers.len() > 1);
     let limit = match status.brokers.len() {
         1 => "",
         _ => "Searches and the processes page need a single broker. ",
@@ -124,7 +126,7 @@ fn banner(cluster: &Cluster<'_>, config: &Config) -> String {
     format!(
         "beegate dev is ready, with the API of Camunda {version}\n{}\n\
          Live map  {map}\n\
-         Faults    beegate fault kill broker 0\n\
+         Faults    beegate fault kill broker {victim}\n\
          Data      {data}\n\n\
          {limit}Press Ctrl-C to stop.",
         status.tables()
