@@ -120,13 +120,24 @@ pub fn run(live: &LiveConfig, dev: Option<&DevArguments>) -> Result<(), RunError
         member,
         started,
     );
-    let result = actix_rt::System::new().block_on(serving);
+    let result = block_on(serving);
     match (embedded, &result) {
         (Some(embedded), Ok(()) | Err(RunError::Fatal(_))) => embedded.stop(),
         (Some(embedded), Err(_)) => embedded.abandon(),
         (None, _) => {}
     }
     event!(Info, "stopped");
+    result
+}
+
+/// Runs the main task. Its runtime then does not wait for a read from a mount that hangs.
+fn block_on(serving: impl Future<Output = Result<(), RunError>>) -> Result<(), RunError> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = Arc::new(runtime.map_err(StartError::Threads)?);
+    let result = actix_rt::System::with_tokio_rt(|| Arc::clone(&runtime)).block_on(serving);
+    if let Some(runtime) = Arc::into_inner(runtime) {
+        runtime.shutdown_timeout(CUT_OFF);
+    }
     result
 }
 
@@ -152,6 +163,8 @@ async fn serve(
     let mut signals = Signals::watch(Signal::ENDING).map_err(RunError::Signals)?;
     // Registered early, because by default SIGHUP terminates the process.
     let hangup = Signals::watch(&[Signal::Hangup]).map_err(RunError::Signals)?;
+    // Once this is handled, a log that reaches `ulimit -f` fails like one on a full disk.
+    Signals::watch(&[Signal::FileTooLarge]).map_err(RunError::Signals)?;
     let (failed, mut failures) = mpsc::unbounded_channel();
     let fatal = Fatal::new(move |cause| {
         if failed.send(cause.to_owned()).is_err() {

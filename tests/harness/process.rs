@@ -190,6 +190,11 @@ impl Process {
         }
     }
 
+    /// Its configuration file.
+    pub fn config_file(&self) -> std::path::PathBuf {
+        self.folder.path().join("gate.toml")
+    }
+
     /// Replaces the additional lines in the configuration file.
     pub fn rewrite(&self, lines: &str) {
         write_config(&self.folder, &self.listeners, lines);

@@ -1,13 +1,13 @@
 //! What the binary does to the user's files, servers and secrets.
 
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
 use harness::mock::{self, Response};
 use harness::{Retry, eventually, soon, web};
 use serde_json::{Value, json};
 
 use crate::dev_process::{Dev, Folder, assert_has, model, service};
-use crate::process::{beegate, run};
+use crate::process::{Process, beegate, run};
 
 #[tokio::test]
 async fn a_test_run_leaves_stored_documents_alone() {
@@ -106,4 +106,27 @@ async fn a_gateway_serves_and_exits_although_nobody_reads_its_logs() {
     drop(child.stdin.take());
     eventually("it exits", || child.try_wait().expect("a status").is_some()).await;
     assert!(child.wait().expect("a status").success());
+}
+
+#[tokio::test]
+async fn a_gateway_exits_although_reading_its_configuration_hangs() {
+    let mut gateway = Process::embedded("").await;
+    let file = gateway.config_file();
+    std::fs::remove_file(&file).expect("removed");
+    assert!(Command::new("mkfifo").arg(&file).status().expect("runs").success());
+    gateway.signal("HUP");
+    // Opening returns once the gateway reads, which then waits for content.
+    let opening = tokio::task::spawn_blocking(|| std::fs::File::create(file));
+    let _writer = soon(opening).await.expect("no panic").expect("opens");
+    gateway.signal("TERM");
+    assert_eq!(gateway.ended().await, Some(0));
+}
+
+#[tokio::test]
+async fn a_gateway_survives_the_signal_for_a_file_that_is_too_large() {
+    let mut gateway = Process::embedded("").await;
+    gateway.signal("XFSZ");
+    gateway.deploy("p").await;
+    gateway.signal("TERM");
+    assert_eq!(gateway.ended().await, Some(0));
 }

@@ -20,7 +20,7 @@ use beegate_routing::concurrency::Class;
 /// What units are acquired for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// A call that waits for a process instance to complete, however long that takes.
+    /// A call that waits for a process instance to complete, or for the cluster's REST API.
     Waiting,
     /// A call that can be retried when there is capacity again.
     Ordinary,

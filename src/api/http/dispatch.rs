@@ -279,8 +279,8 @@ async fn forward(
 ) -> HttpResponse {
     let forwarded = async {
         let session = session(request, caller, physical_tenant.as_ref())?;
-        // Held until the response begins.
-        let bytes = frontend.gateway.request_bytes(Purpose::Ordinary);
+        // Held until the response begins, so an upstream that hangs must leave room for commands.
+        let bytes = frontend.gateway.request_bytes(Purpose::Waiting);
         let (body, length) = if forwarder.buffers(request, &target) {
             let body = frontend.read(request.headers(), payload, frontend.body_max, &bytes).await;
             let body = body.map_err(ForwardError::Body)?;

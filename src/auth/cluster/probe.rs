@@ -16,6 +16,8 @@ use beegate_model::event;
 /// there, too.
 const PATH: &str = "/v2/topology";
 const INTERVAL: Duration = Duration::from_secs(1);
+const CLOSED: &str = "The cluster's REST API has begun to demand credentials, so beegate does too \
+    until it restarts. If the cluster is meant to be open, set authentication.mode to none.";
 
 /// How the cluster's REST API treats a request without credentials.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,10 +74,12 @@ pub(super) async fn run(
     state: watch::Sender<Option<Protection>>,
     mode: AuthenticationMode,
 ) {
+    let mut was_open = false;
     loop {
         let found = probe(&api).await;
+        was_open |= found == Protection::Open && mode == AuthenticationMode::Auto;
         if state.send_if_modified(|state| state.replace(found) != Some(found)) {
-            match found.warning(mode) {
+            match found.warning(mode).or(was_open.then_some(CLOSED)) {
                 Some(hint) => event!(Warn, "cluster_security", state = found, hint = quoted(hint)),
                 None => event!(Info, "cluster_security", state = found),
             }

@@ -9,6 +9,8 @@ pub enum Signal {
     Terminate,
     /// Never occurs on Windows.
     Hangup,
+    /// A write exceeds the limit on the size of files. Never occurs on Windows.
+    FileTooLarge,
     /// Ends a process at once. It cannot be watched.
     Kill,
     /// Suspends a process, except on Windows. It cannot be watched.
@@ -27,6 +29,7 @@ impl Signal {
             Self::Interrupt => "SIGINT",
             Self::Terminate => "SIGTERM",
             Self::Hangup => "SIGHUP",
+            Self::FileTooLarge => "SIGXFSZ",
             Self::Kill => "SIGKILL",
             Self::Freeze => "SIGSTOP",
             Self::Resume => "SIGCONT",

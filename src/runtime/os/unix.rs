@@ -49,6 +49,7 @@ const fn native(signal: Signal) -> process::Signal {
         Signal::Interrupt => process::Signal::INT,
         Signal::Terminate => process::Signal::TERM,
         Signal::Hangup => process::Signal::HUP,
+        Signal::FileTooLarge => process::Signal::XFSZ,
         Signal::Kill => process::Signal::KILL,
         Signal::Freeze => process::Signal::STOP,
         Signal::Resume => process::Signal::CONT,

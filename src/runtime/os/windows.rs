@@ -50,7 +50,7 @@ pub fn send(child: &mut Child, signal: Signal) -> io::Result<()> {
     match signal {
         Signal::Freeze => Err(io::Error::other("freezing a process needs Linux or macOS")),
         Signal::Resume => Ok(()),
-        Signal::Interrupt | Signal::Terminate | Signal::Hangup | Signal::Kill => child.kill(),
+        _ => child.kill(),
     }
 }
 

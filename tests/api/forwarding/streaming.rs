@@ -148,6 +148,24 @@ fn an_event_stream_outlives_the_timeout_that_cuts_other_responses_off() {
 }
 
 #[test]
+fn searches_that_hang_leave_half_of_the_request_bytes_to_commands() {
+    run(async {
+        let (listener, address) = listen().await;
+        let mut config = forwarding_to(&[format!("http://{address}")]);
+        config.limits.request_bytes = 10_000;
+        with_gateway(config, async |to| {
+            let head = format!("POST {SEARCH} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3000");
+            let search = format!("{head}\r\n\r\n{:>3000}", "{}");
+            let _hanging = open(to, &listener, &search, "{}").await;
+            let mut second = TcpStream::connect(to).await.expect("connects");
+            write(&mut second, &search).await;
+            read_until(&mut second, "5000 reserved").await;
+        })
+        .await;
+    });
+}
+
+#[test]
 fn a_drain_ends_event_streams_cleanly() {
     run(async {
         let ((listener, address), lifecycle) = (listen().await, Lifecycle::default());
