@@ -187,6 +187,9 @@ async fn two_gateways_are_compared() {
         verify(&format!("{} --compare {grpc} --compare-rest {rest}{more}", target(&gateway)), "")
     };
     compare(&gateway, "").exits(1).has("run", "fail", "the same REST address", "--compare-rest");
+    let alias = gateway.grpc.replace("127.0.0.1", "localhost");
+    let options = format!("{} --compare {alias} --compare-rest {}", target(&gateway), own.rest);
+    verify(&options, "").exits(1).has("run", "fail", "the same gRPC address", "--compare");
 
     // The embedded gateway writes keys as numbers.
     let verified = compare(&own, " --only jobs");

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use http::header::CONTENT_TYPE;
+use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
@@ -32,30 +34,73 @@ impl Api {
     }
 }
 
-/// Sends a call. Backpressure means that it was not executed, so then it is repeated.
+/// What clients read of a REST response besides its result.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Envelope {
+    status: u16,
+    /// Empty without a body.
+    media_type: String,
+    /// The fields of a problem document, except its detail.
+    problem: Fields,
+}
+
+impl Envelope {
+    pub(super) fn new(response: &http::Response<Bytes>, body: &Value) -> Self {
+        let header = response.headers().get(CONTENT_TYPE).filter(|_| !response.body().is_empty());
+        let media_type = header.and_then(|it| it.to_str().ok()?.split(';').next());
+        let names = ["type", "title", "status"].into_iter();
+        let names = names.filter(|_| !response.status().is_success());
+        Self {
+            status: response.status().as_u16(),
+            media_type: media_type.unwrap_or_default().to_owned(),
+            problem: names.map(|name| (name.to_owned(), body[name].clone())).collect(),
+        }
+    }
+}
+
+/// Like [`exchange`], for a call that is not compared.
 pub(super) async fn send(
     gateway: &Gateway,
     api: Api,
     name: &str,
     fields: &Fields,
 ) -> Result<Value, CallError> {
+    exchange(gateway, api, name, fields).await.0
+}
+
+/// Sends a call. Backpressure means that it was not executed, so then it is repeated.
+pub(super) async fn exchange(
+    gateway: &Gateway,
+    api: Api,
+    name: &str,
+    fields: &Fields,
+) -> (Result<Value, CallError>, Option<Envelope>) {
     let call = &TABLE.calls[name];
     let rpc = transcode::rpc(call.rpc.as_deref().unwrap_or(name)).filter(|_| api == Api::Grpc);
     let deadline = Instant::now() + gateway.wait;
     loop {
+        let mut envelope = None;
         let (result, backpressure) = if let Some(rpc) = &rpc {
             let result = gateway.call(transcode::call(gateway.transport(), rpc, fields)).await;
             let backpressure =
                 result.as_ref().is_err_and(|it| it.code() == Code::ResourceExhausted);
             (result.map_err(CallError::from), backpressure)
         } else {
-            let (status, body) = rest(gateway, &call.rest, fields.clone()).await?;
+            let response = match rest(gateway, &call.rest, fields.clone()).await {
+                Ok(response) => response,
+                Err(error) => return (Err(error), None),
+            };
+            // A proxy's error page is left out, because it may quote the credentials.
+            let body = serde_json::from_slice(response.body()).unwrap_or_else(|_| json!({}));
+            let status = response.status();
+            envelope = Some(Envelope::new(&response, &body));
             let backpressure = status == 429 || body["title"] == "RESOURCE_EXHAUSTED";
             let error = CallError::Status { status, detail: text(&body["detail"]) };
             (if status.is_success() { Ok(body) } else { Err(error) }, backpressure)
         };
         if !backpressure || Instant::now() >= deadline {
-            return result;
+            return (result, envelope);
         }
         sleep(RETRY_DELAY).await;
     }
@@ -65,7 +110,7 @@ async fn rest(
     gateway: &Gateway,
     route: &str,
     mut fields: Fields,
-) -> Result<(http::StatusCode, Value), CallError> {
+) -> Result<http::Response<Bytes>, CallError> {
     let (method, path) = route.split_once(' ').expect("a method and a path");
     let path = path.replace("{key}", &text(&fields.remove("key").unwrap_or_default()));
     let request = gateway.request(method.parse().expect("a method"), &format!("/v2/{path}"));
@@ -76,10 +121,7 @@ async fn rest(
         "GET" | "DELETE" => ("application/json".to_owned(), String::new()),
         _ => ("application/json".to_owned(), Value::from(fields).to_string()),
     };
-    let response = gateway.http.send(request.header(CONTENT_TYPE, media), body).await?;
-    // A proxy's error page is left out, because it may quote the credentials.
-    let body = serde_json::from_slice(response.body()).unwrap_or_else(|_| json!({}));
-    Ok((response.status(), body))
+    gateway.http.send(request.header(CONTENT_TYPE, media), body).await
 }
 
 fn deployment(fields: &Fields) -> String {
@@ -111,6 +153,21 @@ pub(super) fn is_denial(error: &CallError) -> bool {
     has(error, Code::PermissionDenied, 403)
 }
 
+/// Whether a call that failed may have been executed.
+pub(super) fn is_in_doubt(error: &CallError) -> bool {
+    use Code::{Aborted, Cancelled, DeadlineExceeded, Internal, Unavailable, Unknown};
+    match error {
+        _ if error.rejection().is_some() => false,
+        CallError::Rejected { code, .. } => {
+            matches!(
+                code,
+                Aborted | Cancelled | DeadlineExceeded | Internal | Unavailable | Unknown
+            )
+        }
+        _ => status_of(error).is_none_or(|status| matches!(status, 500 | 502 | 504)),
+    }
+}
+
 fn has(error: &CallError, grpc: Code, http: u16) -> bool {
     matches!(error, CallError::Rejected { code, .. } if *code == grpc)
         || status_of(error) == Some(http)
@@ -120,5 +177,25 @@ pub(super) fn failure(call: &str, error: &CallError) -> Finding {
     match error {
         CallError::Rejected { code, message } => grpc_failure(call, &Status::new(*code, message)),
         _ => rest_failure(call, error),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_lost_response_leaves_doubt() {
+        let grpc = |code| is_in_doubt(&Status::new(code, "").into());
+        assert!(grpc(Code::Aborted) && grpc(Code::DeadlineExceeded));
+        assert!(!grpc(Code::PermissionDenied) && !grpc(Code::ResourceExhausted));
+        let rest = |status: u16| {
+            is_in_doubt(&CallError::Status {
+                status: status.try_into().unwrap(),
+                detail: "".into(),
+            })
+        };
+        assert!(rest(502) && rest(504) && !rest(403) && !rest(503));
+        assert!(is_in_doubt(&CallError::Failed("connection reset".to_owned())));
     }
 }

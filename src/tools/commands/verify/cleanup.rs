@@ -1,12 +1,12 @@
 //! What a run has created, and its removal.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 
 use tokio::time::{Instant, sleep};
 
 use super::call::{self, Api, RETRY_DELAY, is_rejection};
 use super::gateway::Gateway;
-use super::report::{Outcome, fail, pass, skip};
+use super::report::{Outcome, fail, pass, skip, warn};
 use super::table::Rejection;
 use crate::error::CallError;
 
@@ -17,6 +17,8 @@ pub(super) const DELETE: &str = "DeleteResource";
 pub(super) struct Cleanup {
     /// The calls that are still to be made, each with its key, oldest first.
     pending: RefCell<Vec<(&'static str, String)>>,
+    /// A call that may have created something, whose key is unknown.
+    in_doubt: OnceCell<String>,
     used: Cell<bool>,
     can_delete_history: bool,
     history_stays: Cell<bool>,
@@ -37,6 +39,10 @@ impl Cleanup {
         self.pending.borrow_mut().retain(|pending| (pending.0, pending.1.as_str()) != (call, key));
     }
 
+    pub(super) fn doubt(&self, call: &str) {
+        self.in_doubt.get_or_init(|| call.to_owned());
+    }
+
     /// Removes the newest first, so instances go before their process. What fails stays pending.
     pub(super) async fn run(&self, gateway: &Gateway, id: &str) -> Outcome {
         let (mut left, mut cause) = (Vec::new(), None);
@@ -52,6 +58,10 @@ impl Cleanup {
         }
         match cause {
             Some(cause) => Err(fail(cause, format!("remove {id} by hand: {}", left.join(", ")))),
+            None if let Some(call) = self.in_doubt.get() => Ok(warn(
+                format!("{call} may have created something, but its response was lost"),
+                format!("look for resources and instances whose id begins with {id}"),
+            )),
             None if !self.used.get() => Ok(skip("nothing was deployed")),
             None if self.history_stays.get() => {
                 Ok(pass(format!("deleted {id}; exported history stays until it expires")))

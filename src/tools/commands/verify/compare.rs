@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::call::Envelope;
 use super::table::pattern::{Fields, visit};
 use crate::error::CallError;
 
@@ -21,11 +22,19 @@ pub(super) struct Exchange {
 }
 
 impl Exchange {
-    pub(super) fn new(id: &str, request: &Fields, result: &Result<Value, CallError>) -> Self {
-        let response = match result {
+    pub(super) fn new(
+        id: &str,
+        request: &Fields,
+        result: &Result<Value, CallError>,
+        http: Option<Envelope>,
+    ) -> Self {
+        let mut response = match result {
             Ok(body) => json!({ "body": body }),
             Err(error) => json!({ "error": error.to_string() }),
         };
+        if let Some(http) = http {
+            response["http"] = json!(http);
+        }
         Self { request: masked(request.clone().into(), id), response: masked(response, id) }
     }
 }
@@ -69,8 +78,15 @@ pub(super) struct Difference {
 impl Difference {
     pub(super) fn summary(&self) -> String {
         let Self { row, field, .. } = self;
-        let [ours, theirs] = [&self.response, &self.compared]
-            .map(|response| response.pointer(field).map_or("absent".to_owned(), Value::to_string));
+        let [ours, theirs] = [&self.response, &self.compared].map(|response| {
+            match (response.pointer(field), response.get("error")) {
+                (Some(value), _) if *value == i64::MAX => "a key or time as a number".to_owned(),
+                (Some(value), _) if value == "KEY" => "a key or time as a string".to_owned(),
+                (Some(value), _) => value.to_string(),
+                (None, Some(error)) => format!("absent after the error {error}"),
+                (None, None) => "absent".to_owned(),
+            }
+        });
         format!("{row}: {field} is {ours}, but {theirs} at the compared gateway")
     }
 }
@@ -101,8 +117,9 @@ pub(super) fn differences(
 /// Two differences are documented: beegate adds the fields of other releases, and writes null for
 /// an absent string.
 fn differing(path: &str, ours: Option<&Value>, theirs: &Value) -> Vec<String> {
+    let is_user_data = path.ends_with("/variables") || path.ends_with("/customHeaders");
     match (ours, theirs) {
-        (Some(Value::Object(ours)), Value::Object(theirs)) => theirs
+        (Some(Value::Object(ours)), Value::Object(theirs)) if !is_user_data => theirs
             .iter()
             .flat_map(|(name, theirs)| differing(&format!("{path}/{name}"), ours.get(name), theirs))
             .collect(),
@@ -122,7 +139,7 @@ mod tests {
 
     fn fields(ours: Value, theirs: Value) -> Vec<String> {
         let [ours, theirs] = [("run-1", ours), ("run-2", theirs)]
-            .map(|(id, body)| Exchange::new(id, &Fields::new(), &Ok(body)).response);
+            .map(|(id, body)| Exchange::new(id, &Fields::new(), &Ok(body), None).response);
         differing("", Some(&ours), &theirs)
     }
 
@@ -133,6 +150,28 @@ mod tests {
         let theirs = json!({"a": ["run-2"], "key": "11258999068426241-1", "at": 1_700_000_000_009_i64,
             "message": ""});
         assert_eq!(fields(ours, theirs), [""; 0]);
+    }
+
+    #[test]
+    fn an_added_variable_or_header_counts() {
+        let job = |data| json!({"customHeaders": data, "variables": data});
+        let found = fields(job(json!({"x": "1"})), job(json!({})));
+        assert_eq!(found, ["/body/customHeaders", "/body/variables"]);
+    }
+
+    #[test]
+    fn the_status_the_media_type_and_the_title_count() {
+        let respond = |status: u16, media, title| {
+            let response = http::Response::builder().status(status).header("content-type", media);
+            let http =
+                Envelope::new(&response.body("{}".into()).unwrap(), &json!({"title": title}));
+            Exchange::new("id", &Fields::new(), &Ok(json!({})), Some(http)).response
+        };
+        let ours = respond(404, "application/json", "A");
+        assert_eq!(ours, respond(404, "application/json;charset=UTF-8", "A"));
+        let mut found = differing("", Some(&ours), &respond(409, "text/html", "B"));
+        found.sort();
+        assert_eq!(found, ["/http/mediaType", "/http/problem/title", "/http/status"]);
     }
 
     #[test]

@@ -111,7 +111,7 @@ async fn run_processes(
     topology: &TopologyResponse,
     report: &mut Report,
 ) -> Result<(), Finding> {
-    let compared = compared(arguments, client, topology).await?;
+    let compared = compared(arguments, client, gateway, topology).await?;
     let denied = denied(arguments, [gateway].into_iter().chain(&compared)).await?;
     let mut interruption = Interruption::watch().map_err(|error| {
         let cause = format!("cannot handle signals, so cleanup is not assured: {error}");
@@ -169,6 +169,7 @@ async fn run_processes(
 async fn compared(
     arguments: &VerifyArguments,
     client: &Client,
+    own: &Gateway,
     topology: &TopologyResponse,
 ) -> Result<Option<Gateway>, Finding> {
     let Some(address) = &arguments.compare else { return Ok(None) };
@@ -181,13 +182,24 @@ async fn compared(
     let other = other.map_err(|error| unusable(error.to_string()))?;
     let (gateway, shown) =
         connect(arguments, &other).await.map_err(|(_, it)| unusable(it.detail))?;
-    if other.rest_url().await.ok() == client.rest_url().await.ok() {
-        return Err(unusable("both gateways have the same REST address".to_owned()));
+    for (api, ours, theirs) in
+        [("REST", &own.rest_base, &gateway.rest_base), ("gRPC", &own.address, &gateway.address)]
+    {
+        if is_same_address(ours, theirs) {
+            return Err(unusable(format!("both gateways have the same {api} address, {theirs}")));
+        }
     }
     for topology in [&shown.map_err(|it| unusable(it.detail))?, topology] {
         read_only::rest(&gateway, topology).await.map_err(|it| unusable(it.detail))?;
     }
     Ok(Some(gateway))
+}
+
+/// Other names are not resolved, because one ingress may serve both gateways.
+fn is_same_address(ours: &str, theirs: &str) -> bool {
+    let [ours, theirs] = [ours, theirs]
+        .map(|address| address.replace("localhost", "127.0.0.1").replace("[::1]", "127.0.0.1"));
+    ours == theirs
 }
 
 /// The credentials of `--denied-caller`. They must be valid, or a denial would prove nothing.

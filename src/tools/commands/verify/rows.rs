@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::call::{self, Api, RETRY_DELAY, is_denial, is_rejection};
+use super::call::{self, Api, Envelope, RETRY_DELAY, is_denial, is_in_doubt, is_rejection};
 use super::cleanup::Cleanup;
 use super::compare::{Exchange, Transcript};
 use super::gateway::{Gateway, status_of};
@@ -14,8 +14,7 @@ use super::table::pattern::{Fields, Scope, text, visit};
 use super::table::{Call, Row, TABLE};
 use crate::error::CallError;
 
-pub(super) const WRONG_VALUE: &str =
-    "run again with --compare to see whether the cluster's own gateway agrees";
+pub(super) const WRONG_VALUE: &str = "--compare shows whether the cluster's own gateway agrees";
 
 pub(super) struct Runner<'a> {
     pub(super) gateway: &'a Gateway,
@@ -59,7 +58,7 @@ impl Runner<'_> {
             return Ok(());
         };
         let label = format!("{label} of the caller without permissions");
-        match self.send(denied, row, request).await {
+        match self.send(denied, row, request).await.0 {
             Ok(response) if items(call, &response).is_some_and(<[_]>::is_empty) => Ok(()),
             Ok(_) => Err(fail(
                 format!("{label} was accepted"),
@@ -80,11 +79,11 @@ impl Runner<'_> {
         let call = &TABLE.calls[&row.call];
         let waits = call.waits && row.fails.is_none() && !row.empty;
         let deadline = Instant::now() + self.gateway.wait;
-        let result = loop {
+        let (result, envelope) = loop {
             if self.interrupted.get() {
                 return Err(skip("interrupted"));
             }
-            let result = self.send(self.gateway, row, request).await;
+            let (result, envelope) = self.send(self.gateway, row, request).await;
             let is_early = match &result {
                 Ok(response) => items(call, response).is_some_and(<[_]>::is_empty),
                 Err(error) => {
@@ -92,13 +91,14 @@ impl Runner<'_> {
                 }
             };
             if !waits || !is_early || Instant::now() >= deadline {
-                break result;
+                break (result, envelope);
             }
             sleep(RETRY_DELAY).await;
         };
         // Searches are forwarded, and differ by the exporter's progress.
         if !call.is_search() {
-            let exchange = Exchange::new(&self.scope.borrow().variables["id"], request, &result);
+            let id = &self.scope.borrow().variables["id"];
+            let exchange = Exchange::new(id, request, &result, envelope);
             self.transcript.borrow_mut().insert(label.to_owned(), exchange);
         }
         self.judge(row, label, result)
@@ -152,17 +152,24 @@ impl Runner<'_> {
         gateway: &Gateway,
         row: &Row,
         request: &Fields,
-    ) -> Result<Value, CallError> {
-        let mut response = call::send(gateway, self.api, &row.call, request).await?;
-        if let Some(key) = request.get("key") {
-            self.cleanup.done(&row.call, &text(key));
-        }
-        visit(&mut response, &mut |name, key| {
-            if let Some(undo) = TABLE.calls[&row.call].undo.get(name) {
-                self.cleanup.add(undo, text(key));
+    ) -> (Result<Value, CallError>, Option<Envelope>) {
+        let (mut result, envelope) = call::exchange(gateway, self.api, &row.call, request).await;
+        let undo = &TABLE.calls[&row.call].undo;
+        match &mut result {
+            Ok(response) => {
+                if let Some(key) = request.get("key") {
+                    self.cleanup.done(&row.call, &text(key));
+                }
+                visit(response, &mut |name, key| {
+                    if let Some(undo) = undo.get(name) {
+                        self.cleanup.add(undo, text(key));
+                    }
+                });
             }
-        });
-        Ok(response)
+            Err(error) if !undo.is_empty() && is_in_doubt(error) => self.cleanup.doubt(&row.call),
+            Err(_) => {}
+        }
+        (result, envelope)
     }
 }
 

@@ -134,7 +134,10 @@ fn compared_result(
 ) -> Result<(), Finding> {
     if let Some(first) = differences.first() {
         let detail = format!("{} (1 of {} differences)", first.summary(), differences.len());
-        return Err(fail(detail, REPORT_IT));
+        return Err(fail(
+            detail,
+            format!("unless an outage or a setting such as rest.keys explains it, {REPORT_IT}"),
+        ));
     }
     let row = |finding: &Finding| finding.detail.split_once(':').map(|(row, _)| row.to_owned());
     let is_value = |finding: &Finding| finding.cure.as_deref() == Some(WRONG_VALUE);
