@@ -36,16 +36,15 @@ impl NameLimit {
         {
             return Ok(());
         }
-        match self.violation(&command.value) {
+        match self.violation(&mut Reader::new(&command.value)) {
             Ok(None) => Ok(()),
             Ok(Some(message)) => Err(GatewayError::InvalidArgument(message)),
             Err(error) => Err(GatewayError::Internal(format!("unreadable command: {error}"))),
         }
     }
 
-    fn violation(self, record: &Bytes) -> Result<Option<String>, DecodeError> {
+    fn violation(self, properties: &mut Reader<'_>) -> Result<Option<String>, DecodeError> {
         let Self(max) = self;
-        let mut properties = Reader::new(record);
         for _ in 0..properties.map()? {
             let message = match properties.str()? {
                 "correlationKey" => self.excess(properties.str()?).map(|_| {
@@ -57,6 +56,13 @@ impl NameLimit {
                          one with length {length}."
                     )
                 }),
+                "result" => self.violation(properties)?,
+                "activateElements"
+                | "activateInstructions"
+                | "moveInstructions"
+                | "variableInstructions" => (0..properties.array()?)
+                    .find_map(|_| self.violation(properties).transpose())
+                    .transpose()?,
                 _ => properties.skip().map(|()| None)?,
             };
             if message.is_some() {

@@ -123,7 +123,12 @@ fn requests_with(name: &str) -> Vec<(&'static str, String, Value, &'static str)>
     const VARIABLE: &str = "Expected variable names to be no longer than 4 characters, but found one with length 5.";
     const CORRELATION: &str = "The provided correlationKey exceeds the limit of 4 characters.";
     let variables = json!({"a": {"nested names are values": 1}, name: 1});
+    let elements = json!([{"elementId": "a"}, {"elementId": "b", "variables": variables}]);
     let mut requests = vec![
+        ("POST", format!("/v2/process-instances/{KEY}/modification"),
+            json!({"activateInstructions": [{"elementId": "a", "variableInstructions": [{"variables": variables}]}]}), VARIABLE),
+        ("POST", format!("/v2/jobs/{KEY}/completion"),
+            json!({"result": {"type": "adHocSubProcess", "activateElements": elements}}), VARIABLE),
         ("POST", "/v2/process-instances".into(),
             json!({"processDefinitionId": "p", "tenantId": "a", "variables": variables}), VARIABLE),
         ("POST", format!("/v2/jobs/{KEY}/completion"), json!({"variables": variables}), VARIABLE),

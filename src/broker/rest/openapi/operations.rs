@@ -366,7 +366,8 @@ pub fn evaluations_deletion(operation: &mut Operation<'_>) {
 
 /// A batch update of jobs.
 pub fn jobs_update(operation: &mut Operation<'_>) {
-    let changes = optional(json!({"retries": number(), "timeout": number(), "priority": number()}));
+    let small = json!({"type": "integer", "format": "int32"});
+    let changes = optional(json!({"retries": small, "timeout": number(), "priority": small}));
     batch_of(operation, &JOBS, json!({"changeset": changes}));
 }
 
