@@ -212,3 +212,14 @@ async fn an_advertised_address_that_brokers_cannot_reach_is_reported() {
     let gateway = Process::start(&[&format!("cluster.advertised_port={port}")]).await;
     reports(&gateway, "address_unreachable", &format!(":{port}")).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn errors_that_no_element_catches_are_reported() {
+    let gateway = Process::embedded("workers.backlog.interval = '50ms'").await;
+    gateway.deploy("pay").await;
+    for key in take(&mut gateway.client().await, "pay", 3).await {
+        let url = format!("{}/v2/jobs/{key}/error", gateway.rest);
+        assert_eq!(send("POST", url, json!({"errorCode": "declined"})).await.0, 204);
+    }
+    reports(&gateway, "incidents_raised", "UNHANDLED_ERROR_EVENT").await;
+}

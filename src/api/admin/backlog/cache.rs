@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use parking_lot::Mutex;
 
-use super::search::Search;
+use super::search::{Incident, Search};
 use super::survey::{self, Scope, Survey, TYPES_MAX};
 use beegate_actors::gateway::JobTypeName;
 use beegate_config::Config;
@@ -173,6 +173,13 @@ impl Backlog {
         let cache = self.cache.lock();
         let mut whole = cache.iter().filter(|(scope, _)| scope.job_type.is_none());
         whole.find_map(|(_, surveys)| surveys.error.clone())
+    }
+
+    /// The incidents in the latest survey of a physical tenant.
+    pub(crate) fn incidents(&self, physical_tenant: &str) -> Vec<Incident> {
+        let cache = self.cache.lock();
+        let latest = cache.get(&all_types(physical_tenant)).and_then(|all| all.latest.as_ref());
+        latest.map(|(survey, _)| survey.incidents.clone()).unwrap_or_default()
     }
 
     /// The types that had open jobs in the latest surveys.

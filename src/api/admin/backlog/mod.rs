@@ -15,4 +15,5 @@ mod survey;
 pub(super) use beegate_rest_model::admin::{Count, State};
 pub(super) use cache::Backlog;
 pub(super) use metrics::expose;
+pub(super) use search::Incident;
 pub(super) use state::state_of;

@@ -1,8 +1,9 @@
-//! The client for `POST /v2/jobs/search`, which clusters have from 8.8 on.
+//! The client for the searches of jobs and incidents, which clusters have from 8.8 on.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{HeaderName, HeaderValue, Request, StatusCode};
 use jiff::Timestamp;
@@ -12,7 +13,7 @@ use serde_json::{Value, json};
 use super::credentials::Credentials;
 use super::request::{client, post};
 use beegate_config::Config;
-use beegate_model::DEFAULT_GROUP;
+use beegate_model::{DEFAULT_GROUP, Millis};
 use beegate_tls::{Egress, HttpClient};
 
 const PAGE_SIZE: usize = 50;
@@ -46,6 +47,22 @@ pub(super) struct Job {
     #[serde(rename = "type")]
     pub(super) job_type: String,
     creation_time: Option<String>,
+}
+
+/// An open incident.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Incident {
+    pub(crate) process_definition_id: String,
+    pub(crate) element_id: String,
+    pub(crate) error_type: String,
+    creation_time: String,
+}
+
+impl Incident {
+    pub(crate) fn created_at(&self) -> Option<Millis> {
+        Some(Millis(self.creation_time.parse::<Timestamp>().ok()?.as_millisecond()))
+    }
 }
 
 impl Page {
@@ -116,8 +133,8 @@ impl Search {
         let base = self.addresses[self.failures.load(Relaxed) % self.addresses.len()]
             .trim_end_matches('/');
         let url = match physical_tenant {
-            DEFAULT_GROUP => format!("{base}/v2/jobs/search"),
-            name => format!("{base}/physical-tenants/{name}/v2/jobs/search"),
+            DEFAULT_GROUP => format!("{base}/v2"),
+            name => format!("{base}/physical-tenants/{name}/v2"),
         };
         let header = self.credentials.header().await?;
         Ok(Connection { client: client.as_ref()?, search: self, url, header })
@@ -148,11 +165,7 @@ impl Connection<'_> {
         };
         let sort = json!([{ "field": field, "order": order }]);
         let query = json!({ "filter": filter, "sort": sort, "page": { "limit": PAGE_SIZE } });
-        let mut request = Request::post(&self.url).header(CONTENT_TYPE, "application/json");
-        if let Some((name, value)) = &self.header {
-            request = request.header(name, value);
-        }
-        let response = post(self.client, request, query.to_string()).await;
+        let response = self.search("jobs", &query).await;
         let (status, body) = response.map_err(|cause| format!("the job search failed: {cause}"))?;
         let hint = match status {
             StatusCode::OK => {
@@ -169,5 +182,30 @@ impl Connection<'_> {
             _ => "",
         };
         Err(format!("the job search returned status {}{hint}", status.as_u16()))
+    }
+
+    /// The newest open incidents.
+    pub(super) async fn incidents(&self) -> Result<Vec<Incident>, String> {
+        #[derive(Deserialize)]
+        struct Incidents {
+            items: Vec<Incident>,
+        }
+        let query = json!({
+            "filter": { "state": "ACTIVE" },
+            "sort": [{ "field": "creationTime", "order": "DESC" }],
+            "page": { "limit": PAGE_SIZE },
+        });
+        let (status, body) = self.search("incidents", &query).await?;
+        let page = serde_json::from_slice::<Incidents>(&body);
+        page.map(|page| page.items).map_err(|error| format!("status {status}: {error}"))
+    }
+
+    async fn search(&self, entity: &str, query: &Value) -> Result<(StatusCode, Bytes), String> {
+        let url = format!("{}/{entity}/search", self.url);
+        let mut request = Request::post(url).header(CONTENT_TYPE, "application/json");
+        if let Some((name, value)) = &self.header {
+            request = request.header(name, value);
+        }
+        post(self.client, request, query.to_string()).await
     }
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::json;
 
-use super::search::{Connection, Retries, Search};
-use beegate_model::Millis;
+use super::search::{Connection, Incident, Retries, Search};
+use beegate_model::{Millis, event};
 use beegate_runtime::clock::wall;
 
 /// Maximum number of job types that are counted.
@@ -37,11 +37,13 @@ pub(super) struct OpenJobs {
 }
 
 /// The open jobs in a [`Scope`].
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Survey {
     counted: BTreeMap<String, OpenJobs>,
     /// Whether no other type has open jobs.
     complete: bool,
+    /// The newest open incidents, in a survey of all types.
+    pub(super) incidents: Vec<Incident>,
 }
 
 impl Survey {
@@ -92,7 +94,7 @@ async fn survey(
     expected: BTreeSet<String>,
 ) -> Result<Survey, String> {
     let connection = search.connect(&scope.physical_tenant).await?;
-    let mut survey = Survey { counted: BTreeMap::new(), complete: scope.job_type.is_none() };
+    let mut survey = Survey { complete: scope.job_type.is_none(), ..Survey::default() };
     // Few types have jobs without retries, so none is expected to.
     for (retries, mut types) in [(Retries::Left, expected), (Retries::Zero, BTreeSet::new())] {
         if let Some(job_type) = &scope.job_type {
@@ -106,6 +108,13 @@ async fn survey(
         let mut counts = counts.buffer_unordered(PARALLEL);
         while let Some((job_type, jobs)) = counts.try_next().await? {
             survey.add(job_type, jobs);
+        }
+    }
+    if scope.job_type.is_none() {
+        // The counts stay usable without them.
+        match connection.incidents().await {
+            Ok(incidents) => survey.incidents = incidents,
+            Err(cause) => event!(Debug, "incidents_not_searched", cause = escaped(cause)),
         }
     }
     Ok(survey)

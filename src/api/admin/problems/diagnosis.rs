@@ -170,7 +170,8 @@ impl Diagnosis {
         let gateway =
             group.map_or(Some(self.gateway.clone()), |name| self.gateway.for_group(name))?;
         let leaders = leaders::by_partition(&self.gateway.statuses(), group);
-        Some(Cluster { physical_tenant, view: Arc::clone(&gateway.view()), leaders })
+        let incidents = self.backlog.incidents(&physical_tenant);
+        Some(Cluster { physical_tenant, view: Arc::clone(&gateway.view()), leaders, incidents })
     }
 
     /// Writes one series for each kind, at its own severity and at each lower one.

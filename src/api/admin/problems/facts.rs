@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::kinds::Kind;
+use crate::admin::backlog::Incident;
 use crate::admin::history::Calls;
 use beegate_actors::gateway::{Failure, LeaderStatus, LimitUsage, MemberOutcome};
 use beegate_fleet::FleetView;
@@ -51,6 +52,7 @@ pub(super) struct Cluster {
     pub(super) physical_tenant: Arc<str>,
     pub(super) view: Arc<ClusterView>,
     pub(super) leaders: BTreeMap<u16, LeaderStatus>,
+    pub(super) incidents: Vec<Incident>,
 }
 
 /// Something that is wrong at the moment. It becomes a problem if it lasts, and no cause hides it.

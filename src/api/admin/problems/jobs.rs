@@ -7,6 +7,7 @@ use super::facts::{Facts, Finding, list, qualified};
 use super::kinds::{Kind, RESTART};
 use beegate_actors::gateway::Cause;
 use beegate_model::Millis;
+use beegate_model::text::similar;
 use beegate_rest_model::admin::{JobType, State};
 use beegate_rest_model::workers::{JobTypeName, WorkerReport};
 
@@ -36,7 +37,7 @@ pub(super) fn find(facts: &Facts, marks: &mut Marks, found: &mut Vec<Finding>) {
             _ if is_locked_out(job_type, facts, found) => failing(job_type),
             _ => {
                 let may_wait = facts.may_wait.contains(&job_type.report.name.job_type);
-                let backlog = no_worker(job_type)
+                let backlog = no_worker(job_type, facts)
                     .or_else(|| stalled(job_type))
                     .or_else(|| overtaken(job_type, &earlier, marks, facts.now))
                     .map(|finding| finding.harmful_if(is_overdue(job_type) && !may_wait));
@@ -147,7 +148,7 @@ fn slots_held(job_type: &JobType) -> Option<Finding> {
     })
 }
 
-fn no_worker(job_type: &JobType) -> Option<Finding> {
+fn no_worker(job_type: &JobType, facts: &Facts) -> Option<Finding> {
     let JobType { report, backlog, state: State::NoWorker, .. } = job_type else { return None };
     let idle_ms = report.asked_ms_ago.into_iter().chain(report.finished_ms_ago).min();
     let idle_ms = idle_ms.unwrap_or(i64::MAX);
@@ -161,8 +162,12 @@ fn no_worker(job_type: &JobType) -> Option<Finding> {
     };
     let last = report.workers.iter().min_by_key(|worker| worker.last_seen_ms_ago);
     let last = last.map(|worker| format!(" The last one was {}.", describe(worker)));
-    let evidence =
+    let mut evidence =
         format!("{jobs}. No worker asks this fleet for them.{}", last.unwrap_or_default());
+    let served = facts.job_types.iter().filter(|other| !other.report.is_unserved());
+    let names = served.map(|other| other.report.name.job_type.as_str());
+    let typo = similar(&report.name.job_type, names);
+    evidence.extend(typo.map(|name| format!(" Workers ask for the similar type '{name}'.")));
     let age = Millis(waited_ms.unwrap_or(0).min(idle_ms));
     Some(Finding { age, ..finding(Kind::NoWorker, "No worker for", job_type, evidence) })
 }
@@ -225,6 +230,8 @@ fn overtaken(
     );
     (at - mark.at >= STANDSTILL).then(|| {
         finding(Kind::BacklogOvertaken, "New jobs overtake the backlog of", job_type, evidence)
+            // Jobs also wait for the end of a back-off.
+            .harmful_if(report.jobs.failed + BACKLOG_MIN <= waiting)
     })
 }
 

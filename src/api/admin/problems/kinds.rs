@@ -78,6 +78,8 @@ kinds! {
         "Check the CPU, disk and network there. /requests/slow has the timings.";
     JobsFailing "jobs_failing", Critical after 0 s:
         "Stop the damage with `beegate job-types pause`, fix the worker, then run `beegate incidents`.";
+    IncidentsRaised "incidents_raised", Warning after 0 s:
+        "Read their messages with `beegate incidents`, and correct the process or its variables.";
     JobsTimingOut "jobs_timing_out", Warning after 0 s:
         "Restart the worker if it hangs. Otherwise raise its job timeout, or let it take fewer jobs.";
     SlotsHeld "slots_held", Notice after 20 s:

@@ -1,7 +1,7 @@
 //! Finds out what is wrong, for `/problems`, a metric and the log. It only reads.
 //!
 //! ```text
-//! diagnosis ─▶ facts ─▶ rules (cluster, calls, jobs, gateways) ─▶ findings ─▶ tracker ─▶ problems
+//! diagnosis ─▶ facts ─▶ rules (cluster, calls, jobs, …) ─▶ findings ─▶ tracker ─▶ problems
 //! ```
 //!
 //! `observers` adds the failed calls and logged warnings to the facts.
@@ -12,6 +12,7 @@ mod cluster;
 mod diagnosis;
 mod facts;
 mod gateways;
+mod incidents;
 mod jobs;
 mod kinds;
 mod observers;

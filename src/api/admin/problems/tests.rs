@@ -19,7 +19,7 @@ use beegate_model::{
     MemberState, MemberView, Millis, PartitionHealth, PartitionId, PartitionRole, PartitionView,
     ReplicaView,
 };
-use beegate_request_log::{Blame, Client, Entry, Headers, Operation, RequestLog, Status};
+use beegate_request_log::{Blame, Client, Entry, Headers, Operation, RequestLog, Status, iso_time};
 use beegate_rest_model::admin::State;
 use beegate_rest_model::problems::{Problem, Severity};
 use beegate_rest_model::workers::WorkerReport;
@@ -86,6 +86,7 @@ fn healthy(now: Millis) -> Facts {
             physical_tenant: "default".into(),
             view: view.into(),
             leaders: [].into(),
+            incidents: Vec::new(),
         }],
         calls: Calls { total: 200, failed: 3 },
         job_types: vec![serde_json::from_value(job_type).unwrap()],
@@ -102,6 +103,12 @@ impl Stage<'_> {
 
     fn worker(&mut self) -> &mut WorkerReport {
         &mut self.facts.job_types[0].report.workers[0]
+    }
+
+    fn incidents(&mut self, count: usize, error: &str, age: Millis) {
+        let incident = json!({"processDefinitionId": "order", "elementId": "check",
+            "errorType": error, "creationTime": iso_time(self.facts.wall - age)});
+        self.facts.clusters[0].incidents = vec![serde_json::from_value(incident).unwrap(); count];
     }
 
     fn refuse(&self, cause: Cause, subject: &str) {
@@ -294,9 +301,17 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("cpu_starved", "CPU", |stage| stage.refuse(Cause::Starved, "")),
     ("errors_logged", "cause=disk", |stage| stage.log(Level::Error, "event=new cause=disk")),
     ("jobs_failing", "'billing'", |stage| stage.worker().last_minute.incidents = 300),
+    ("incidents_raised", "check: CONDITION", |stage| {
+        stage.incidents(3, "CONDITION_ERROR", Millis(0))
+    }),
     ("jobs_timing_out", "'billing' let 90", |stage| stage.worker().last_minute.timed_out = 90),
     ("slots_held", "'billing' holds 2", |stage| stage.hold_slots(State::Stalled)),
     ("no_worker", "Open jobs: 5", |stage| stage.backlog(State::NoWorker, 5)),
+    ("no_worker", "similar type 'Pay'", |stage| {
+        stage.backlog(State::NoWorker, 5);
+        stage.facts.job_types.extend(healthy(stage.facts.now).job_types);
+        stage.facts.job_types[1].report.name.job_type = "Pay".into();
+    }),
     ("jobs_stalled", "Waiting jobs: 5", |stage| stage.backlog(State::Stalled, 5)),
     ("backlog_overtaken", "500 jobs wait", |stage| stage.backlog(State::Busy, 500)),
     ("paused", "maintenance", |stage| stage.rule(State::Paused, "pause", None)),
@@ -343,7 +358,9 @@ fn every_kind_is_staged_and_documented() {
 
 #[test]
 fn healthy_workloads_and_restarts_are_no_problem() {
-    let workloads: [(&str, i64, Scenario); 12] = [
+    let workloads: [(&str, i64, Scenario); 14] = [
+        ("single incidents", 60, |stage| stage.incidents(2, "CONDITION_ERROR", Millis(0))),
+        ("old incidents", 60, |stage| stage.incidents(9, "CONDITION_ERROR", Millis(61_000))),
         ("an election", 10, |stage| stage.view().partitions[0].leader = None),
         ("a short outage", 20, |stage| stage.fail(GatewayError::NoTopology)),
         ("duplicate messages", 300, |stage| stage.calls(Status::Grpc(6), |_| {})),
@@ -392,7 +409,11 @@ fn a_cause_replaces_its_symptom_without_a_gap_and_workers_get_time_to_return() {
 
 #[test]
 fn without_harm_there_is_only_a_notice() {
-    let situations: [(&str, i64, Scenario); 12] = [
+    let situations: [(&str, i64, Scenario); 13] = [
+        ("backlog_overtaken", 900, |stage| {
+            stage.backlog(State::Busy, 500);
+            stage.facts.job_types[0].report.jobs.failed = 500;
+        }),
         ("brokers_missing", 10, |stage| {
             stage.view().members.push(MemberView {
                 id: MemberId("0".into()),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Facts, Finding};
 use super::kinds::{Definition, Kind, RESTART};
-use super::{calls, cluster, gateways, jobs};
+use super::{calls, cluster, gateways, incidents, jobs};
 use beegate_actors::gateway::Cause;
 use beegate_model::Millis;
 use beegate_request_log::iso_time;
@@ -47,6 +47,7 @@ impl Tracker {
         gateways::find(facts, &mut found);
         calls::find(facts, &mut found);
         jobs::find(facts, &mut self.marks, &mut found);
+        incidents::find(facts, &mut found);
         self.track(found, facts);
         let mut reported: Vec<_> =
             self.tracked.values().filter(|entry| entry.is_reported).collect();
