@@ -215,7 +215,7 @@ async fn an_advertised_address_that_brokers_cannot_reach_is_reported() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn errors_that_no_element_catches_are_reported() {
-    let gateway = Process::embedded("workers.backlog.interval = '50ms'").await;
+    let gateway = Process::embedded("[workers.backlog]\ninterval = '50ms'").await;
     gateway.deploy("pay").await;
     for key in take(&mut gateway.client().await, "pay", 3).await {
         let url = format!("{}/v2/jobs/{key}/error", gateway.rest);
