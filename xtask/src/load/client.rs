@@ -17,7 +17,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
-use super::request::{Call, Load, PUSHED_TYPE, Request};
+use super::request::{Load, Request};
 use super::security::Credentials;
 use super::stub::Stub;
 
@@ -52,7 +52,10 @@ enum Connection {
     /// HTTP/1.1 has one call at a time, so clones wait for each other.
     Rest(Arc<Mutex<http1::SendRequest<Full<Bytes>>>>),
     /// The broker initiates the call, and a job stream receives the job.
-    Push(Stub),
+    Push {
+        stub: Stub,
+        job_type: String,
+    },
 }
 
 trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -75,13 +78,12 @@ impl Client {
         let (sender, connection) = http.handshake(dial(target, target.grpc, b"h2").await?).await?;
         tokio::spawn(connection);
         let client = Self { connection: Connection::Grpc(sender), request, authorization };
-        if load.call != Call::Push {
-            return Ok(client);
-        }
+        let Some(job_type) = client.request.pushed_type.clone() else { return Ok(client) };
         let mut stream = client.clone();
         tokio::spawn(async move { stream.exchange().await });
         let stub = target.stub.as_ref().context("only a gateway receives pushed jobs")?;
-        Ok(Self { connection: Connection::Push(stub.with_new_connection()), ..client })
+        let connection = Connection::Push { stub: stub.with_new_connection(), job_type };
+        Ok(Self { connection, ..client })
     }
 
     /// Makes one call, checks its response, and returns the size of its body.
@@ -90,7 +92,7 @@ impl Client {
     }
 
     async fn exchange(&mut self) -> Result<usize> {
-        let Request { uri, body, min_bytes } = &self.request;
+        let Request { uri, body, min_bytes, .. } = &self.request;
         let mut head = http::Request::post(uri);
         if let Some(authorization) = &self.authorization {
             head = head.header(AUTHORIZATION, authorization);
@@ -98,7 +100,7 @@ impl Client {
         let received = match &mut self.connection {
             Connection::Grpc(sender) => rpc(sender.clone(), head, body.clone()).await?,
             Connection::Rest(sender) => post(&mut *sender.lock().await, head, body.clone()).await?,
-            Connection::Push(stub) => return stub.push(PUSHED_TYPE).await.map(|()| 0),
+            Connection::Push { stub, job_type } => return stub.push(job_type).await.map(|()| 0),
         };
         ensure!(received >= *min_bytes, "{uri} returned {received} bytes, expected {min_bytes}");
         Ok(received)

@@ -1,5 +1,7 @@
 //! The kinds of calls, and their requests.
 
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+
 use beegate_proto::gateway as pb;
 use bytes::Bytes;
 use prost::Message;
@@ -9,8 +11,10 @@ use super::stub::BATCH;
 
 /// The type of the jobs that clients poll for.
 const JOB_TYPE: &str = "charge-0";
-/// The type of the jobs that are pushed. It has no backlog, which would be polled instead.
-pub const PUSHED_TYPE: &str = "pushed-0";
+/// How the types of pushed jobs begin. They have no backlog, which would be polled instead.
+pub const PUSHED_PREFIX: &str = "pushed-";
+/// Each load has a type of its own, so that nothing is pushed to the closed stream of an earlier one.
+static PUSHED_TYPES: AtomicU32 = AtomicU32::new(0);
 
 /// A kind of call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,6 +143,8 @@ pub struct Request {
     pub body: Bytes,
     /// The minimum size of the response's body, in bytes.
     pub min_bytes: usize,
+    /// The job type of a stream.
+    pub pushed_type: Option<String>,
 }
 
 impl Request {
@@ -185,13 +191,15 @@ impl Request {
                 Self::grpc("ActivateJobs", &poll, batch_bytes)
             }
             Call::Push => {
+                let job_type = format!("{PUSHED_PREFIX}{}", PUSHED_TYPES.fetch_add(1, Relaxed));
                 let stream = pb::StreamActivatedJobsRequest {
-                    r#type: PUSHED_TYPE.to_owned(),
+                    r#type: job_type.clone(),
                     worker,
                     timeout,
                     ..Default::default()
                 };
-                Self::grpc("StreamActivatedJobs", &stream, 0)
+                let request = Self::grpc("StreamActivatedJobs", &stream, 0)?;
+                Ok(Self { pushed_type: Some(job_type), ..request })
             }
             Call::RestCreate => {
                 let body = format!(r#"{{"processDefinitionId":"order","variables":{variables}}}"#);
@@ -222,11 +230,11 @@ impl Request {
         let length = u32::try_from(message.encoded_len())?.to_be_bytes();
         let body = [&[0], &length[..], &message.encode_to_vec()].concat().into();
         let uri = format!("http://localhost/gateway_protocol.Gateway/{rpc}").parse()?;
-        Ok(Self { uri, body, min_bytes })
+        Ok(Self { uri, body, min_bytes, pushed_type: None })
     }
 
     fn rest(path: &str, body: String, min_bytes: usize) -> anyhow::Result<Self> {
-        Ok(Self { uri: path.parse()?, body: body.into(), min_bytes })
+        Ok(Self { uri: path.parse()?, body: body.into(), min_bytes, pushed_type: None })
     }
 }
 

@@ -32,7 +32,7 @@ use harness::TEST_TIMEOUT;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::request::PUSHED_TYPE;
+use super::request::PUSHED_PREFIX;
 
 /// Number of jobs in the response to a poll.
 pub const BATCH: usize = 32;
@@ -250,7 +250,9 @@ impl Responses {
         let mut intent = command.intent + 1;
         let value = match value_type {
             ValueType::JobBatch
-                if JobBatchRecord::from_bytes(&command.value)?.job_type != PUSHED_TYPE =>
+                if !JobBatchRecord::from_bytes(&command.value)?
+                    .job_type
+                    .starts_with(PUSHED_PREFIX) =>
             {
                 self.batch.clone()
             }
