@@ -110,6 +110,7 @@ pub async fn attack_on<F: Future<Output = Ended>>(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "memory is read from /proc")]
 async fn frame_floods_close_the_connection() {
     let process = Process::start(&["threads.grpc=2", "abuse.window_updates=1000"]).await;
     // Warm up, so that one-time allocations do not count towards the first attack.
@@ -137,6 +138,7 @@ async fn frame_floods_close_the_connection() {
 
 /// gateway-behaviour §1: a client that pings every second is disconnected on its third ping.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "memory is read from /proc")]
 async fn the_strict_ping_policy_matches_the_jvm_gateway() {
     let process = Process::start(&["grpc.ping_policy=strict"]).await;
     let ended = attack(&process, &["too_many_pings"], || async {
@@ -155,6 +157,7 @@ async fn the_strict_ping_policy_matches_the_jvm_gateway() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "memory is read from /proc")]
 async fn rapid_resets_close_the_connection() {
     let process = Process::start(&["threads.grpc=2"]).await;
     // h2 detects the attack if streams are reset before they are accepted. Otherwise the gateway
@@ -188,6 +191,7 @@ async fn rapid_resets_close_the_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "memory is read from /proc")]
 async fn continuation_and_empty_data_floods_close_the_connection() {
     let process = Process::start(&["threads.grpc=2"]).await;
     // Endless CONTINUATION frames: h2 limits them per header block, the gateway per connection.
@@ -222,6 +226,7 @@ async fn continuation_and_empty_data_floods_close_the_connection() {
 
 /// One long header is added to the HPACK table and referenced repeatedly: 16 KiB expand to 50 MB.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "memory is read from /proc")]
 async fn header_bombs_are_not_expanded() {
     let process = Process::start(&["threads.grpc=2"]).await;
     let (memory, mut raw) = (process.peak(), Raw::greeted(&process.grpc).await);
@@ -247,6 +252,7 @@ async fn header_bombs_are_not_expanded() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "memory is read from /proc")]
 async fn incomplete_requests_time_out() {
     let settings = ["abuse.header_timeout=500ms", "abuse.body_timeout=1s"];
     let process = Process::start(&settings).await;
@@ -347,6 +353,7 @@ async fn connections_and_calls_have_limits() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs several loopback addresses")]
 async fn connections_per_address_are_limited() {
     let process = Process::start(&["limits.connections_per_address=3", "threads.http=1"]).await;
     let full = series("grpc", "limits.connections_per_address");
@@ -416,6 +423,7 @@ async fn old_and_idle_connections_receive_goaway() {
 
 /// tonic ends each request with an empty frame of its own, so h2 counts the message as a small frame.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "memory is read from /proc")]
 async fn a_burst_of_small_requests_is_no_attack() {
     const CALLS: usize = 10_000;
     // On a busy machine, a debug build needs longer than these limits for the calls of one read.

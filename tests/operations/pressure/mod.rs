@@ -1,7 +1,6 @@
 //! Tests of gateway processes in front of an embedded broker: under memory pressure, with clients
 //! that abuse HTTP, and shutting down under load. Memory is measured only on Linux.
 
-#[cfg(target_os = "linux")]
 mod abuse;
 #[cfg(target_os = "linux")]
 mod budget;

@@ -27,6 +27,7 @@ async fn flood(process: &Process, reason: &str, bytes: Vec<u8>) -> Vec<Ended> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "memory is read from /proc")]
 async fn frame_floods_close_the_connection() {
     let process = Process::start(&["threads.http=1", "abuse.window_updates=1000"]).await;
     let window = frame(WINDOW_UPDATE, 0, 0, &1u32.to_be_bytes());
@@ -58,6 +59,7 @@ async fn frame_floods_close_the_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[cfg_attr(not(target_os = "linux"), ignore = "memory is read from /proc")]
 async fn incomplete_requests_time_out() {
     let settings = ["abuse.header_timeout=500ms", "abuse.body_timeout=1s", "limits.connections=4"];
     let process = Process::start(&settings).await;
