@@ -56,7 +56,7 @@ def take(client: CamundaClient, job_type: str) -> list:
 
 
 def order(client: CamundaClient) -> None:
-    deployed = client.deploy_resources_from_files([str(ROOT / "docs" / "tour" / "order.bpmn")])
+    deployed = client.deploy_resources_from_files([str(ROOT / "src" / "tools" / "cli" / "order.bpmn")])
     check(is_key(deployed.deployment_key), "a deployment")
     check(is_key(deployed.processes[0].process_definition_key), "its process")
     number = f"order-{uuid.uuid4()}"

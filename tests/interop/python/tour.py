@@ -111,7 +111,7 @@ async def topology_and_deployment(client: ZeebeClient, stub: GatewayStub) -> Non
     health = await client.healthcheck()
     check(health.status == 1, "the health service reports SERVING")
     deployed = await client.deploy_resource(
-        ROOT / "docs" / "tour" / "order.bpmn",
+        ROOT / "src" / "tools" / "cli" / "order.bpmn",
         RESOURCES / "one_task.bpmn",
         RESOURCES / "parallel.bpmn",
     )
