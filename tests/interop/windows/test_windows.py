@@ -94,11 +94,12 @@ class Windows(unittest.TestCase):
 
     def test_a_cluster_ends_with_dev_and_cannot_be_frozen(self):
         self.dev("--brokers", "2")
-        self.assertIn("needs Linux or macOS", self.beegate("fault", "freeze", "broker", "1", code=1))
+        self.assertIn("needs Linux or macOS", self.beegate("fault", "freeze", "broker", "1", code=2))
 
     def test_a_port_in_use_is_refused(self):
         self.dev()
-        output = self.beegate("dev", "--port-offset", "100", "--set", "grpc.port=26500", code=1)
+        # The offset moves this port to the first one's, and all others away.
+        output = self.beegate("dev", "--port-offset", "100", "--set", "grpc.port=25500", code=1)
         self.assertIn("grpc.port", output)
 
     def test_instances_and_documents_survive_a_kill(self):

@@ -3,7 +3,7 @@
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
 scratch=$(mktemp -d)
-export WINEPREFIX=$scratch/prefix WINEDEBUG=-all LC_ALL=C.UTF-8
+export WINEPREFIX=$scratch/prefix WINEDEBUG=-all,err+virtual,err+seh LC_ALL=C.UTF-8
 export WINEDLLOVERRIDES='mscoree,mshtml=' # or Wine offers to download them
 mkdir "$WINEPREFIX"
 wineserver --persistent
