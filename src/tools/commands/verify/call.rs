@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::CONTENT_TYPE;
-use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Status};
 
+use super::compare::Envelope;
 use super::gateway::{Gateway, grpc_failure, rest_failure, status_of};
 use super::report::Finding;
 use super::table::pattern::{Fields, text};
@@ -30,31 +30,6 @@ impl Api {
         match self {
             Self::Grpc => "gRPC",
             Self::Rest => "REST",
-        }
-    }
-}
-
-/// What clients read of a REST response besides its result.
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Envelope {
-    status: u16,
-    /// Empty without a body.
-    media_type: String,
-    /// The fields of a problem document, except its detail.
-    problem: Fields,
-}
-
-impl Envelope {
-    pub(super) fn new(response: &http::Response<Bytes>, body: &Value) -> Self {
-        let header = response.headers().get(CONTENT_TYPE).filter(|_| !response.body().is_empty());
-        let media_type = header.and_then(|it| it.to_str().ok()?.split(';').next());
-        let names = ["type", "title", "status"].into_iter();
-        let names = names.filter(|_| !response.status().is_success());
-        Self {
-            status: response.status().as_u16(),
-            media_type: media_type.unwrap_or_default().to_owned(),
-            problem: names.map(|name| (name.to_owned(), body[name].clone())).collect(),
         }
     }
 }

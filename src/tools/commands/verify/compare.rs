@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
+use http::header::CONTENT_TYPE;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::call::Envelope;
 use super::table::pattern::{Fields, visit};
 use crate::error::CallError;
 
@@ -14,6 +15,31 @@ const KEY_DIGITS: usize = 13;
 
 /// Exchanges by the label of their row.
 pub(super) type Transcript = BTreeMap<String, Exchange>;
+
+/// What clients read of a REST response besides its result.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Envelope {
+    status: u16,
+    /// Empty without a body.
+    media_type: String,
+    /// The fields of a problem document, except its detail.
+    problem: Fields,
+}
+
+impl Envelope {
+    pub(super) fn new(response: &http::Response<Bytes>, body: &Value) -> Self {
+        let header = response.headers().get(CONTENT_TYPE).filter(|_| !response.body().is_empty());
+        let media_type = header.and_then(|it| it.to_str().ok()?.split(';').next());
+        let names = ["type", "title", "status"].into_iter();
+        let names = names.filter(|_| !response.status().is_success());
+        Self {
+            status: response.status().as_u16(),
+            media_type: media_type.unwrap_or_default().to_owned(),
+            problem: names.map(|name| (name.to_owned(), body[name].clone())).collect(),
+        }
+    }
+}
 
 /// A request and its response, without what changes from run to run.
 pub(super) struct Exchange {

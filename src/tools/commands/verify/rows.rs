@@ -5,9 +5,9 @@ use std::cell::{Cell, RefCell};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::call::{self, Api, Envelope, RETRY_DELAY, is_denial, is_in_doubt, is_rejection};
+use super::call::{self, Api, RETRY_DELAY, is_denial, is_in_doubt, is_rejection};
 use super::cleanup::Cleanup;
-use super::compare::{Exchange, Transcript};
+use super::compare::{Envelope, Exchange, Transcript};
 use super::gateway::{Gateway, status_of};
 use super::report::{Finding, fail, skip};
 use super::table::pattern::{Fields, Scope, text, visit};
