@@ -448,3 +448,16 @@ async fn a_burst_of_small_requests_is_no_attack() {
         responses = messages.map(|(_, stream)| stream).collect::<BTreeSet<_>>().len();
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_reloaded_rate_applies_to_new_connections() {
+    let process = Process::embedded("[abuse]\npings = 100000").await;
+    process.rewrite("[abuse]\npings = 1");
+    process.signal("HUP");
+    let mut retry = Retry::default();
+    while ended(&process, "grpc", &["too_many_pings"]).await == 0 {
+        let mut raw = Raw::greeted(&process.grpc).await;
+        raw.send(&frame(PING, 0, 0, &[7; 8]).repeat(100)).await;
+        retry.pause("the old rate still applies").await;
+    }
+}
