@@ -50,7 +50,7 @@ jobs:
         if: startsWith(matrix.platform, 'windows')
         run: |
           sudo apt-get update
-          sudo apt-get install -y --no-install-recommends gcc-mingw-w64-x86-64-win32 wine wine64
+          sudo apt-get install -y --no-install-recommends gcc-mingw-w64-x86-64-win32 wine wine64 wine64-preloader
       - run: cargo xtask package --out packages --test ${{ matrix.options }}
       - name: Install the Debian package
         if: startsWith(matrix.platform, 'linux')
