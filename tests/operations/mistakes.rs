@@ -108,6 +108,8 @@ fn errors_name_the_cause_and_the_next_step() {
         ("start loan --process-version 9", "version '9'"),
         ("start loan.bpmn", "`beegate run loan.bpmn`"),
         ("start loan --variables vars.json", "write @vars.json"),
+        ("start loan --variables {amount:1}", "pass \"@FILE\""),
+        ("deploy *.bpmn", "name a folder instead of using a wildcard"),
         ("decisions evaluate riks", "no decision with the id riks is deployed; did you mean risk?"),
         ("decisions evaluate risk --variables [1]", "the variables are not a JSON object"),
         (&format!("instances --rest-address {grpc}"), "speaks gRPC, not HTTP/1.1"),

@@ -68,10 +68,14 @@ impl Merge {
 
     pub(super) fn file(&mut self, name: &str, text: &str) -> Result<(), ConfigError> {
         let lines = Lines::of(text);
-        let parsed = DeTable::parse(text).map_err(|e| ConfigError::Syntax {
-            name: name.to_owned(),
-            line: e.span().map_or(1, |span| lines.at(span.start)),
-            cause: e.message().to_owned(),
+        let parsed = DeTable::parse(text).map_err(|error| {
+            let line = error.span().map_or(1, |span| lines.at(span.start));
+            let mut cause = error.message().to_owned();
+            let source = text.lines().nth(line - 1).unwrap_or_default();
+            if source.split_once('"').is_some_and(|(_, quoted)| quoted.contains('\\')) {
+                cause.push_str("; a path with backslashes needs single quotes");
+            }
+            ConfigError::Syntax { name: name.to_owned(), line, cause }
         })?;
         self.file_table(name, &lines, parsed.get_ref(), "")
     }

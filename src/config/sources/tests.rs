@@ -85,6 +85,15 @@ fn errors_name_file_line_and_the_nearest_key() {
 }
 
 #[test]
+fn a_windows_path_in_double_quotes_gets_a_hint() {
+    for path in [r"C:\Users\me", r"C:\data", r"data\"] {
+        let error = message(&file(&format!("[broker]\r\ndata = \"{path}\"\r\n")));
+        assert!(error.ends_with("; a path with backslashes needs single quotes"), "{error}");
+        file(&format!("[broker]\r\ndata = '{path}'\r\n")).load().expect("the hint works");
+    }
+}
+
+#[test]
 fn environment_errors_name_the_variable() {
     insta::assert_snapshot!(
         message(&environment(&[("ZEEBE_GATEWAY_NETWORK_PORT", "abc")])),

@@ -53,7 +53,7 @@ pub(super) async fn hide(jobs: &mut [ActivatedJob], client: &Client) {
         job.variables = Json::of(&variables).to_string();
     }
     if !can_search {
-        warn("without a search result, any text may be a secret; --show-secrets prints them all");
+        warn("text is masked, as it could not be checked for secrets; --show-secrets prints it");
     }
 }
 

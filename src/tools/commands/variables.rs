@@ -4,6 +4,7 @@ use std::io::{self, Read as _};
 use std::path::Path;
 
 use crate::error::CallError;
+use crate::output::hints::quoting_hint;
 use beegate_rest_model::{Json, Object};
 
 /// The argument itself, or the content of the file that it names after an `@`. `@-` is standard input.
@@ -26,6 +27,9 @@ fn text(given: &str) -> Result<String, CallError> {
         None if given.ends_with(".json") || Path::new(given).is_file() => Err(CallError::Failed(
             format!("`{given}` is not a JSON object; write @{given} to read the file"),
         )),
+        None if let Some(hint) = quoting_hint(given) => {
+            Err(CallError::Failed(format!("`{given}` is not a JSON object: {hint}")))
+        }
         None => Ok(given.to_owned()),
     }
 }

@@ -37,7 +37,8 @@ fn hint(error: &clap::Error, arguments: &[String]) -> Option<String> {
     };
     let Some(ContextValue::String(given)) = context.get(kind) else { return None };
     let Some(name) = given.strip_prefix("--") else {
-        return file_hint(given);
+        let split_json = arguments.iter().find_map(|argument| quoting_hint(argument));
+        return file_hint(given).or(split_json.map(str::to_owned));
     };
     let name = name.replace(['-', '.'], "_");
     let matches = |key: &String| {
@@ -62,6 +63,14 @@ fn hint(error: &clap::Error, arguments: &[String]) -> Option<String> {
 pub(crate) fn file_hint(name: &str) -> Option<String> {
     let is_file = [".toml", ".yaml", ".yml"].iter().any(|end| name.ends_with(end));
     is_file.then(|| format!("pass a configuration file with --config {name}"))
+}
+
+/// The hint for a JSON object without its double quotes, as cmd and Windows PowerShell pass it on.
+pub(crate) fn quoting_hint(argument: &str) -> Option<&'static str> {
+    let members = argument.trim_start_matches('\'').strip_prefix('{')?;
+    (members.contains(':') && !members.contains('"')).then_some(
+        "JSON needs double quotes; if your shell removes them, save it in a file and pass \"@FILE\"",
+    )
 }
 
 /// The value that follows a flag.
@@ -94,10 +103,12 @@ mod tests {
             ("beegate --rest-port=8081", "--set rest.port=8081"),
             ("beegate --log.level", "--set log.level=VALUE"),
             ("beegate gate.toml", "--config gate.toml"),
+            ("beegate start order --variables '{id: 1}'", "@FILE"),
         ] {
             let hint = hinted(line).unwrap_or_default();
             assert!(hint.contains(expected), "{line}: {hint}");
         }
         assert_eq!(hinted("beegate --colour"), None);
+        assert_eq!(hinted(r#"beegate start order --variables {"id":1} again"#), None);
     }
 }

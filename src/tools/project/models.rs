@@ -167,6 +167,11 @@ fn find_by(
     let mut seen = BTreeSet::new();
     for root in paths {
         let unreadable = |cause| ModelError::Unreadable { path: root.clone(), cause };
+        // Windows' shells pass wildcards on as they are.
+        if !root.exists() && root.to_string_lossy().contains('*') {
+            let advice = "no such file; name a folder instead of using a wildcard";
+            return Err(unreadable(io::Error::new(io::ErrorKind::NotFound, advice)));
+        }
         let is_named = !root.metadata().map_err(unreadable)?.is_dir();
         for entry in walk(root).build() {
             let entry = match entry.map_err(ignore::Error::into_io_error) {

@@ -87,6 +87,11 @@ class Windows(unittest.TestCase):
         for program in "mvn", "mvn.cmd", "mvnw", r".\mvnw":
             self.assertIn("process order, version 1", self.beegate("test", "--", program, "project", code=7))
 
+    def test_bash_syntax_in_cmd_gets_a_hint(self):
+        for line, hint in (f"start order --variables '{ORDER}'", "@FILE"), (r"deploy project\*.bpmn", "name a folder"):
+            self.save("pasted.cmd", f"@echo off\nbeegate {line}\nexit /b %errorlevel%\n")
+            self.assertIn(hint, self.beegate("test", "--", "pasted.cmd", code=2))
+
     def test_a_worker_ends_with_the_run(self):
         self.save("worker.cmd", '@echo off\n:again\nbeegate jobs other --complete "{}" --timeout 5s\ngoto again\n')
         self.assertIn("3 passed", self.beegate("test", "project", "--worker", "worker.cmd"))
