@@ -46,11 +46,17 @@ jobs:
         run: |
           version=$(cargo metadata --no-deps --format-version 1 | jq -r '.packages[] | select(.name == "beegate").version')
           test "$GITHUB_REF_NAME" = "v$version"
-      - name: Install MinGW and Wine
+      - uses: mamba-org/setup-micromamba@v2
+        if: startsWith(matrix.platform, 'windows')
+        with:
+          init-shell: none
+      - name: Install MinGW, Wine and the README's grpcurl
         if: startsWith(matrix.platform, 'windows')
         run: |
           sudo apt-get update
           sudo apt-get install -y --no-install-recommends gcc-mingw-w64-x86-64-win32 wine wine64 wine64-preloader
+          micromamba create --yes --prefix "$RUNNER_TEMP/grpcurl" --channel conda-forge grpcurl
+          echo "$RUNNER_TEMP/grpcurl/bin" >> "$GITHUB_PATH"
       - run: cargo xtask package --out packages --test ${{ matrix.options }}
       - name: Install the Debian package
         if: startsWith(matrix.platform, 'linux')

@@ -69,7 +69,7 @@ cargo xtask <command>
                             cross-compiles the archive for Windows instead, and needs MinGW
   manual FOLDER             build the manual as a site with a search, and check its links
   systems                   type-check for macOS and Windows, and test under Wine; needs MinGW,
-                            Wine and the default ports
+                            Wine with its preloader, grpcurl and the default ports
   crates [--install]        package the crates and type-check them; --install installs beegate from
                             them, and from a git URL
   dist                      build the binary that the suites test, and print its path
