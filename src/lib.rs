@@ -25,6 +25,7 @@ pub use beegate_config as config;
 pub use beegate_error as error;
 pub use beegate_fleet as fleet;
 pub use beegate_gossip as gossip;
+pub use beegate_jobs as jobs;
 pub use beegate_logging as logging;
 pub use beegate_metrics as metrics;
 pub use beegate_model as model;
@@ -32,8 +33,13 @@ pub use beegate_net as net;
 #[cfg(feature = "otlp")]
 pub use beegate_otlp as otlp;
 pub use beegate_request_log as request_log;
-pub use beegate_routing as routing;
 pub use beegate_runtime::{clock, random};
 pub use beegate_tls as tls;
 pub use beegate_tools as tools;
 pub use beegate_wire as wire;
+
+/// Partition selection, retries and leader health. It also has aliases for modules of other crates.
+pub mod routing {
+    pub use beegate_jobs::{job_rules, job_streams, job_timing, long_poll, workers};
+    pub use beegate_routing::*;
+}

@@ -48,6 +48,7 @@ const PURE: &[&str] = &[
     "wire",
     "gossip",
     "routing",
+    "jobs",
     "fleet",
     "auth/core",
     "broker/engine",

@@ -13,6 +13,7 @@ pub mod command;
 pub mod ids;
 pub mod intent;
 pub mod jobs;
+pub mod last_minute;
 mod log_event;
 pub mod management;
 pub mod principal;

@@ -2,6 +2,20 @@
 
 /// Maximum number of characters of a name that are compared, which takes quadratic time.
 const NAME_CHARS: usize = 100;
+/// Names are cut off after this many bytes.
+pub const NAME_MAX: usize = 256;
+
+/// A name that a client chose, cut off at [`NAME_MAX`].
+#[must_use]
+pub fn shortened(name: &str) -> String {
+    match name.len() {
+        ..=NAME_MAX => name.to_owned(),
+        _ => {
+            let end = (0..=NAME_MAX).rfind(|end| name.is_char_boundary(*end)).unwrap_or(0);
+            format!("{}…", name.get(..end).unwrap_or_default())
+        }
+    }
+}
 
 /// Whether a terminal or log viewer would act on this character instead of showing it: control
 /// characters, line separators, and the characters that reorder bidirectional text.

@@ -5,10 +5,10 @@ use std::fmt::Display;
 
 use parking_lot::Mutex;
 
-use crate::last_minute::LastMinute;
-use crate::workers::shortened;
 use beegate_error::{ErrorClass, GatewayError};
 use beegate_model::Millis;
+use beegate_model::last_minute::LastMinute;
+use beegate_model::text::shortened;
 
 /// Maximum number of subjects of one cause, and of accepted callers. Clients choose their names.
 const SUBJECTS_MAX: usize = 100;

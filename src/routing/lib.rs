@@ -1,4 +1,4 @@
-//! Routing policies: partition selection, retries, overload control, quotas and job distribution.
+//! Routing policies: partition selection, retries, leader health and overload control.
 //!
 //! They are pure functions and state machines over the [`ClusterView`](beegate_model::ClusterView),
 //! without a clock, IO or randomness. The actors drive them. Source: command-api §3.
@@ -10,11 +10,6 @@ pub mod failures;
 pub mod health;
 pub mod hold;
 pub mod idempotency;
-pub mod job_rules;
-pub mod job_streams;
-pub mod job_timing;
-mod last_minute;
-pub mod long_poll;
 pub mod management;
 pub mod partition;
 pub mod queue_time;
@@ -23,7 +18,6 @@ pub mod response_bytes;
 pub mod retry;
 pub mod round_robin;
 pub mod versions;
-pub mod workers;
 
 pub use concurrency::{Class, Concurrency, Throttle};
 pub use correlation::correlation_partition;

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 /// Where brokers cut a batch off by default.
-pub(crate) const BATCH_BYTES: usize = 4 << 20;
+pub const BATCH_BYTES: usize = 4 << 20;
 /// A batch of this size usually fits into the buffers of its connection.
 const SMALL_BATCH_BYTES: usize = 128 << 10;
 
@@ -76,7 +76,7 @@ impl ResponseBytes {
     }
 
     /// How many jobs of this size a poll of this queue may have in all.
-    pub(crate) fn jobs_per_poll(&self, account: &Account, job_bytes: usize) -> usize {
+    pub fn jobs_per_poll(&self, account: &Account, job_bytes: usize) -> usize {
         let small_batch = (SMALL_BATCH_BYTES / job_bytes.max(1)).max(1);
         match self.quarters_used() {
             0 => usize::MAX,
@@ -87,7 +87,7 @@ impl ResponseBytes {
     }
 
     /// Reserves the expected size of a batch.
-    pub(crate) fn reserve(self: &Arc<Self>, account: &Account, bytes: usize) -> Charge {
+    pub fn reserve(self: &Arc<Self>, account: &Account, bytes: usize) -> Charge {
         let mut charge = self.charge(bytes.min(BATCH_BYTES));
         charge._account = Some(account.clone());
         charge
@@ -96,7 +96,7 @@ impl ResponseBytes {
 
 /// Shared by a queue and its charges, to tell whether it has any.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Account(Arc<()>);
+pub struct Account(Arc<()>);
 
 /// Bytes of the budget, released on drop.
 #[derive(Debug)]

@@ -1,7 +1,7 @@
 //! What the gateway may still do with an activated job, as its lock runs out (ADR 0008).
 
+use beegate_jobs::job_timing::{DELIVERY_MIN, RETURN_TRANSIT};
 use beegate_model::Millis;
-use beegate_routing::job_timing::{DELIVERY_MIN, RETURN_TRANSIT};
 
 /// A broker's lock on a job, on the gateway's monotonic clock. The job's own deadline is not used,
 /// because it refers to the broker's clock.

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 
+use beegate_jobs::job_rules::UNKNOWN_TENANTS;
 use beegate_model::{Authorization, Release};
-use beegate_routing::job_rules::UNKNOWN_TENANTS;
 use beegate_wire::record::AuthInfo;
 
 /// The property that makes brokers use all tenants of the caller in place of the requested ones.

@@ -32,6 +32,7 @@ use crate::ticket::{Holder, ReplyTo, Responded, Ticket};
 use crate::workers::recorder::intended_outcome;
 use crate::workers::trace;
 use beegate_error::{ErrorClass, GatewayError};
+use beegate_jobs::workers::{ClientRef, Mode, PollSize, Presence, WorkerRef};
 use beegate_metrics::connections::Connections;
 use beegate_model::{ActivateJobs, Command, DispatchInfo, Millis, Reply, StreamJobs};
 use beegate_request_log::{Blame, Client, current, note};
@@ -39,7 +40,6 @@ use beegate_routing::IdempotencyKey;
 use beegate_routing::failures::root_cause;
 use beegate_routing::idempotency::Fingerprint;
 use beegate_routing::quota::{Source, Use};
-use beegate_routing::workers::{ClientRef, Mode, PollSize, Presence, WorkerRef};
 
 /// A client's session. Cheap to clone, and usable from any thread.
 #[derive(Clone, Debug)]

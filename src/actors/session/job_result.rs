@@ -8,8 +8,8 @@ use std::time::Duration;
 use crate::shared::Shared;
 use crate::ticket::Responded;
 use beegate_error::GatewayError;
+use beegate_jobs::workers::Outcome;
 use beegate_model::{Backoff, Key};
-use beegate_routing::workers::Outcome;
 
 const PAUSE: Backoff =
     Backoff { first: Duration::from_millis(10), max: Duration::from_millis(500) };

@@ -11,9 +11,9 @@ use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::runtime::policy::WORKERS;
 use crate::runtime::supervise;
 use crate::shared::Shared;
+use beegate_jobs::job_timing::{COLLECT_AFTER, COLLECT_SOON};
+use beegate_jobs::workers::Urgency;
 use beegate_model::{Millis, event};
-use beegate_routing::job_timing::{COLLECT_AFTER, COLLECT_SOON};
-use beegate_routing::workers::Urgency;
 use beegate_runtime::task;
 
 /// The kind of this actor.

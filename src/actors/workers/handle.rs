@@ -20,10 +20,10 @@ use crate::session::registry::Sessions;
 use crate::shared::Shared;
 use beegate_config::JobRule;
 use beegate_fleet::{FleetMember, UnauthenticatedPeer};
+use beegate_jobs::job_rules::{Conflict, Rule, Source};
+use beegate_jobs::workers::{JobTypeName, Problem, Report};
 use beegate_model::{Millis, event};
 use beegate_net::{Handlers, Messenger};
-use beegate_routing::job_rules::{Conflict, Rule, Source};
-use beegate_routing::workers::{JobTypeName, Problem, Report};
 
 /// Reads workers and changes rules. Cheap to clone; never waits for an actor.
 #[derive(Clone, Debug)]

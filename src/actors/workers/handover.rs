@@ -8,9 +8,9 @@ use futures::future::join_all;
 use super::peers::Peers;
 use crate::shared::Shared;
 use beegate_fleet::FleetMember;
+use beegate_jobs::job_timing::HANDOVER_OVERLAP;
+use beegate_jobs::workers::{JobResult, LimitedJob, Outcome};
 use beegate_model::{Key, event};
-use beegate_routing::job_timing::HANDOVER_OVERLAP;
-use beegate_routing::workers::{JobResult, LimitedJob, Outcome};
 
 /// Call this when the gateway activates no more jobs.
 pub(super) async fn hand_over(shared: &Shared, peers: &Peers) {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use super::recorder::Recorder;
 use super::rules::Rules;
+use beegate_jobs::job_rules::RuleKind;
+use beegate_jobs::workers::{Ledger, Series};
 use beegate_metrics::{Exposition, Kind, Source};
 use beegate_model::{DEFAULT_GROUP, Millis, PHYSICAL_TENANT};
-use beegate_routing::job_rules::RuleKind;
-use beegate_routing::workers::{Ledger, Series};
 use beegate_runtime::clock::wall;
 
 const CALLS: &str = "beegate_worker_open_calls";

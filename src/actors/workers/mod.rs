@@ -7,7 +7,7 @@
 //! job actors ◀─ gates ─── Rules ◀────┘               └── admin port (Workers)
 //! ```
 //!
-//! The logic is in [`beegate_routing::workers`] and [`beegate_routing::job_rules`]. The state lives
+//! The logic is in [`beegate_jobs::workers`] and [`beegate_jobs::job_rules`]. The state lives
 //! outside the actor, which only runs the timers. So it survives a restart of the actor, and the
 //! admin port never waits for one.
 

@@ -19,13 +19,13 @@ use crate::session::job_call::WorkerSelector;
 use crate::session::registry::Sessions;
 use crate::shared::Shared;
 use beegate_fleet::FleetMember;
-use beegate_model::{Millis, event};
-use beegate_net::{Handlers, Message, Messenger, RequestError, Responder};
-use beegate_routing::job_rules::{Exchange, Scope};
-use beegate_routing::job_timing::PEER_TIMEOUT;
-use beegate_routing::workers::{
+use beegate_jobs::job_rules::{Exchange, Scope};
+use beegate_jobs::job_timing::PEER_TIMEOUT;
+use beegate_jobs::workers::{
     JobResult, LimitedJob, NewJob, PollSize, PollerId, Problem, Report, Watch, WorkerRef,
 };
+use beegate_model::{Millis, event};
+use beegate_net::{Handlers, Message, Messenger, RequestError, Responder};
 use beegate_runtime::clock::wall;
 use beegate_wire::Address;
 

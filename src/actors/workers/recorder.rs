@@ -15,13 +15,13 @@ use super::trace;
 use crate::jobs::delivery::ActivatedJob;
 use beegate_config::Config;
 use beegate_error::GatewayError;
-use beegate_metrics::PerThread;
-use beegate_model::{Command, CommandKind, DispatchInfo, Key, Millis, RejectionType, Reply};
-use beegate_request_log::{JobSpan, RequestLog, Trace};
-use beegate_routing::workers::{
+use beegate_jobs::workers::{
     ClientRef, JobResult, Ledger, NewJob, Observations, Outcome, PollSize, PollerId, Pollers,
     Presence, TracedJob, Urgency, Watch, WorkerRef,
 };
+use beegate_metrics::PerThread;
+use beegate_model::{Command, CommandKind, DispatchInfo, Key, Millis, RejectionType, Reply};
+use beegate_request_log::{JobSpan, RequestLog, Trace};
 use beegate_runtime::clock::Clock;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::Reader;

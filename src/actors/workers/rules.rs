@@ -6,9 +6,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use beegate_config::{Config, JobRule};
+use beegate_jobs::job_rules::{Gate, JobRules, Rule, RuleChange, RuleKind, Scope, Source};
 use beegate_model::{DEFAULT_GROUP, Millis, event};
 use beegate_request_log::{RequestLog, iso_time, log_event};
-use beegate_routing::job_rules::{Gate, JobRules, Rule, RuleChange, RuleKind, Scope, Source};
 use beegate_runtime::clock::{self, Clock};
 
 /// The rules have changed for a job actor's physical tenant.

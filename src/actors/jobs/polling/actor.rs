@@ -23,13 +23,13 @@ use crate::ticket::{CommandResult, ReplyTo};
 use crate::workers::rules::GateChanged;
 use beegate_config::Config;
 use beegate_error::GatewayError;
+use beegate_jobs::long_poll::{
+    ActivationId, LongPolls, NewPoll, Output, PartitionResponse, PollId, QueueKey, Settings, Share,
+    Wait,
+};
 use beegate_metrics::polls::{WaitingPolls, Waits};
 use beegate_model::{
     ActivateJobs, BrokerId, Command, CommandKind, Key, Millis, PartitionId, Route, event,
-};
-use beegate_routing::long_poll::{
-    ActivationId, LongPolls, NewPoll, Output, PartitionResponse, PollId, QueueKey, Settings, Share,
-    Wait,
 };
 use beegate_runtime::clock::whole_millis;
 use beegate_wire::Address;

@@ -7,9 +7,9 @@ use super::activated::{Activated, split_front};
 use super::actor::{ActivationParts, Progress};
 use crate::jobs::delivery::{Delivered, JobDelivery};
 use crate::jobs::job_return::JobReturn;
+use beegate_jobs::long_poll::PollId;
+use beegate_jobs::workers::{Watch, WorkerRef};
 use beegate_model::ActivateJobs;
-use beegate_routing::long_poll::PollId;
-use beegate_routing::workers::{Watch, WorkerRef};
 
 impl Activated {
     /// Removes the next `count` jobs, for the client of a poll.

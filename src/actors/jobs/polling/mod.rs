@@ -1,7 +1,7 @@
 //! Long polling for jobs.
 //!
 //! Session → **job-activation** → dispatcher → leader connections.
-//! [`LongPolls`](beegate_routing::long_poll::LongPolls) decides which partition to query and which
+//! [`LongPolls`](beegate_jobs::long_poll::LongPolls) decides which partition to query and which
 //! poll to serve. The actor holds the rest: the requests, the clients' queues, and the jobs in
 //! transit. Each data thread has one actor for its share of the job types. Activations are sent,
 //! and their responses decoded, on the thread of the poll's client.

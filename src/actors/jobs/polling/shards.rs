@@ -15,9 +15,9 @@ use crate::runtime::spawner::{by_name, of_thread};
 use crate::runtime::supervise;
 use crate::shared::{Shared, ViewChanged};
 use crate::submitter::Submitter;
+use beegate_jobs::long_poll::FAN_OUT;
 use beegate_metrics::polls::WaitingPolls;
 use beegate_model::ActivateJobs;
-use beegate_routing::long_poll::FAN_OUT;
 
 /// The mailboxes of the job activation actors. Cheap to clone.
 #[derive(Clone, Debug)]

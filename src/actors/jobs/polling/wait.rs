@@ -1,8 +1,8 @@
 //! The wait time of a poll.
 
 use beegate_config::LongPolling;
+use beegate_jobs::long_poll::Wait;
 use beegate_model::Millis;
-use beegate_routing::long_poll::Wait;
 use beegate_runtime::clock::whole_millis;
 
 /// Interprets a request timeout: 0 is the configured time, and a negative value disables waiting

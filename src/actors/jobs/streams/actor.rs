@@ -25,13 +25,13 @@ use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::shared::{BrokerEvent, Retire, Shared};
 use crate::workers::rules::GateChanged;
 use beegate_error::GatewayError;
-use beegate_model::{BrokerId, MemberId, Millis, Release, StreamJobs};
-use beegate_net::Messenger;
-use beegate_routing::job_rules::Gate;
-use beegate_routing::job_streams::{
+use beegate_jobs::job_rules::Gate;
+use beegate_jobs::job_streams::{
     Buffer, ClientId, Effect, JobStreams, NewClient, PollLimits, PushDelays,
 };
-use beegate_routing::workers::WorkerRef;
+use beegate_jobs::workers::WorkerRef;
+use beegate_model::{BrokerId, MemberId, Millis, Release, StreamJobs};
+use beegate_net::Messenger;
 use beegate_runtime::random;
 use beegate_wire::Address;
 

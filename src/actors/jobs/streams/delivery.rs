@@ -12,11 +12,11 @@ use crate::jobs::job_return::{JobReturn, NOT_SENT, ReturnReason};
 use crate::jobs::lock::JobLock;
 use crate::jobs::polling::{PolledJob, StreamPoller};
 use crate::runtime::mailbox::Mailbox;
+use beegate_jobs::job_rules::Slots;
+use beegate_jobs::job_streams::{ClientId, Origin};
+use beegate_jobs::job_timing::PUSH_AGE_MAX;
+use beegate_jobs::workers::{Watch, WorkerRef};
 use beegate_model::{Key, Millis, StreamErrorCode};
-use beegate_routing::job_rules::Slots;
-use beegate_routing::job_streams::{ClientId, Origin};
-use beegate_routing::job_timing::PUSH_AGE_MAX;
-use beegate_routing::workers::{Watch, WorkerRef};
 use beegate_wire::sbe::stream::{PushStreamResponse, RemoveStreamRequest};
 
 /// The size of a job without its variables and headers, roughly.

@@ -5,9 +5,9 @@ use crate::jobs::polling::{Activate, JobActivation, Poller, StreamPoller};
 use crate::jobs::queue::{CallerLeft, DeliveryQueue, JobCaller};
 use crate::jobs::{polling, tenants};
 use crate::runtime::mailbox::Mailbox;
+use beegate_jobs::job_rules::{Coverage, Gate};
+use beegate_jobs::job_timing::STREAM_POLL_TIMEOUT;
 use beegate_model::{ActivateJobs, Frontend, StreamJobs};
-use beegate_routing::job_rules::{Coverage, Gate};
-use beegate_routing::job_timing::STREAM_POLL_TIMEOUT;
 
 /// How far rules apply to the stream.
 pub(super) fn coverage(gate: &Gate, stream: &StreamJobs) -> Coverage {

@@ -9,9 +9,9 @@ use super::messages::blocked;
 use crate::jobs::delivery::ActivatedJob;
 use crate::jobs::lock::JobLock;
 use crate::jobs::polling::PolledJob;
+use beegate_jobs::job_rules::Slots;
+use beegate_jobs::job_streams::ClientId;
 use beegate_net::Responder;
-use beegate_routing::job_rules::Slots;
-use beegate_routing::job_streams::ClientId;
 use beegate_routing::response_bytes::Charge;
 use beegate_wire::record::JobPush;
 

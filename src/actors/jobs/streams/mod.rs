@@ -2,7 +2,7 @@
 //! both kinds of jobs to clients.
 //!
 //! Brokers, job-activation → **job-streams** → frontends.
-//! [`JobStreams`](beegate_routing::job_streams::JobStreams) makes the decisions. The actor sends
+//! [`JobStreams`](beegate_jobs::job_streams::JobStreams) makes the decisions. The actor sends
 //! its requests, holds the clients' queues, and learns from the ledger of workers when jobs end.
 //!
 //! Invariant: a pushed job reaches a client only after the push was accepted in time.

@@ -6,8 +6,8 @@ use arc_swap::ArcSwap;
 use serde::Serialize;
 
 use crate::runtime::cell::Observe;
+use beegate_jobs::job_streams::StreamInfo;
 use beegate_model::MemberId;
-use beegate_routing::job_streams::StreamInfo;
 
 /// How many streams the admin port lists.
 pub(super) const LISTED_MAX: usize = 100;

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use beegate_routing::job_streams::{Buffer, Report};
-use beegate_routing::workers::Observer;
+use beegate_jobs::job_streams::{Buffer, Report};
+use beegate_jobs::workers::Observer;
 
 /// The reports that the actor has not taken yet.
 pub(super) struct Reports {

@@ -1,7 +1,7 @@
 //! Warnings about streams that lack jobs.
 
+use beegate_jobs::job_streams::StreamInfo;
 use beegate_model::{Millis, event};
-use beegate_routing::job_streams::StreamInfo;
 
 /// Why a stream may not get the jobs that it could.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -12,27 +12,16 @@ use serde::{Deserialize, Serialize};
 use super::pollers::{PollSize, PollerId};
 use super::table::id;
 use super::watch::Watch;
+use beegate_model::text::shortened;
 use beegate_model::{Frontend, Key, Millis};
 use beegate_rest_model::recent_jobs::RecentJobs;
 use beegate_rest_model::workers::{Client, JobCounts, JobTypeName, Mode};
 
-/// Names are cut off after this many bytes.
-pub const NAME_MAX: usize = 256;
 /// Maximum number of tenants that are listed for a client.
 const TENANTS_MAX: usize = 16;
 /// Maximum number of names of each kind, and of jobs, between two collections.
 const NAMES_MAX: usize = 20_000;
 pub(super) const JOBS_MAX: usize = 100_000;
-
-pub(crate) fn shortened(name: &str) -> String {
-    match name.len() {
-        ..=NAME_MAX => name.to_owned(),
-        _ => {
-            let end = (0..=NAME_MAX).rfind(|end| name.is_char_boundary(*end)).unwrap_or(0);
-            format!("{}…", name.get(..end).unwrap_or_default())
-        }
-    }
-}
 
 fn type_name(physical_tenant: &str, job_type: &str) -> JobTypeName {
     JobTypeName { job_type: shortened(job_type), physical_tenant: physical_tenant.to_owned() }

@@ -15,15 +15,15 @@ mod table;
 mod tests;
 mod watch;
 
+pub use beegate_model::text::NAME_MAX;
 pub use beegate_rest_model::problems::Problem;
 pub use beegate_rest_model::workers::{
     Client, ClientReport, JobCounts, JobTypeName, JobTypeReport, LIMITS, Limits, Mode, Report,
     WorkerReport,
 };
 pub use ledger::{Ledger, LimitedJob, SERIES_MAX, Series, TracedJob};
-pub(crate) use observations::shortened;
 pub use observations::{
-    ClientRef, JobResult, NAME_MAX, NewJob, Observations, Outcome, Presence, Urgency, WorkerRef,
+    ClientRef, JobResult, NewJob, Observations, Outcome, Presence, Urgency, WorkerRef,
 };
 pub use pollers::{PollSize, PollerId, Pollers};
 pub use watch::{Observer, Watch};

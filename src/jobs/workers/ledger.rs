@@ -10,14 +10,13 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use serde::{Deserialize, Serialize};
 
-use super::observations::{
-    Activation, Calls, JOBS_MAX, JobResult, Observations, Outcome, Worker, shortened,
-};
+use super::observations::{Activation, Calls, JOBS_MAX, JobResult, Observations, Outcome, Worker};
 use super::pollers::{PollSize, PollerId, Pollers};
 use super::table::Table;
 use crate::job_rules::{JobRules, Scope};
 use crate::job_timing::RESULT_FORWARDING;
-use crate::last_minute::LastMinute;
+use beegate_model::last_minute::LastMinute;
+use beegate_model::text::shortened;
 use beegate_model::{Key, Millis};
 use beegate_rest_model::recent_jobs::RecentJobs;
 use beegate_rest_model::workers::{

@@ -1,17 +1,17 @@
 //! A sliding window over the last minute.
 
-use beegate_model::Millis;
+use crate::time::Millis;
 
 const SLOT_MS: i64 = 10_000;
 const SLOTS: i64 = 6;
 
 /// A value for each slot of ten seconds in which something happened.
 #[derive(Debug, Default)]
-pub(crate) struct LastMinute<T>(Vec<(i64, T)>);
+pub struct LastMinute<T>(Vec<(i64, T)>);
 
 impl<T: Default> LastMinute<T> {
     /// The value of the current slot.
-    pub(crate) fn current(&mut self, now: Millis) -> &mut T {
+    pub fn current(&mut self, now: Millis) -> &mut T {
         let current = now.0 / SLOT_MS;
         if self.0.last().is_none_or(|(slot, _)| *slot < current) {
             self.0.retain(|(slot, _)| *slot > current - SLOTS);
@@ -20,7 +20,8 @@ impl<T: Default> LastMinute<T> {
         &mut self.0.last_mut().expect("the current slot exists").1
     }
 
-    pub(crate) fn values(&self, now: Millis) -> impl Iterator<Item = &T> {
+    /// The values of the last minute, oldest first.
+    pub fn values(&self, now: Millis) -> impl Iterator<Item = &T> {
         let expired = now.0 / SLOT_MS - SLOTS;
         self.0.iter().filter(move |(slot, _)| *slot > expired).map(|(_, value)| value)
     }

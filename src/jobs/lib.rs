@@ -1,0 +1,9 @@
+//! Job policies: which partition a poll asks, which stream gets a job, and what workers may take.
+//!
+//! They are state machines without a clock, IO or randomness. The job actors drive them.
+
+pub mod job_rules;
+pub mod job_streams;
+pub mod job_timing;
+pub mod long_poll;
+pub mod workers;
