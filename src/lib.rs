@@ -26,6 +26,7 @@ pub use beegate_error as error;
 pub use beegate_fleet as fleet;
 pub use beegate_gossip as gossip;
 pub use beegate_jobs as jobs;
+pub use beegate_limits as limits;
 pub use beegate_logging as logging;
 pub use beegate_metrics as metrics;
 pub use beegate_model as model;
@@ -41,5 +42,6 @@ pub use beegate_wire as wire;
 /// Partition selection, retries and leader health. It also has aliases for modules of other crates.
 pub mod routing {
     pub use beegate_jobs::{job_rules, job_streams, job_timing, long_poll, workers};
+    pub use beegate_limits::{quota, response_bytes};
     pub use beegate_routing::*;
 }

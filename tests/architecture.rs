@@ -49,6 +49,7 @@ const PURE: &[&str] = &[
     "gossip",
     "routing",
     "jobs",
+    "limits/quota",
     "fleet",
     "auth/core",
     "broker/engine",

@@ -15,8 +15,6 @@
 //! Work in flight is bounded by permits ([`admission`]), not by mailboxes. Handlers take
 //! microseconds and never block, and no actor holds a future or a timer per command.
 
-pub mod admission;
-mod client;
 pub mod dispatcher;
 pub mod fleet;
 pub mod gateway;
@@ -38,4 +36,5 @@ pub mod ticket;
 pub mod topology;
 mod workers;
 
+pub use beegate_limits as admission;
 pub use gateway::{Gateway, SessionHandle};

@@ -8,11 +8,6 @@ use std::time::Duration;
 use arc_swap::{ArcSwap, Guard};
 use parking_lot::{Mutex, RwLock};
 
-use crate::admission::budget::Budget;
-use crate::admission::permits::Admission;
-use crate::admission::queue_time::QueueRefusals;
-use crate::admission::quotas::Quotas;
-use crate::admission::usage::Usage;
 use crate::runtime::cell::{ActorCell, AnyObserve, Registry};
 use crate::runtime::spawner::Spawner;
 use crate::runtime::supervise::{Fatal, Policy, Supervision};
@@ -21,6 +16,11 @@ use crate::workers::rules::Rules;
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_gossip::Change;
+use beegate_limits::budget::Budget;
+use beegate_limits::permits::Admission;
+use beegate_limits::queue_time::QueueRefusals;
+use beegate_limits::quotas::Quotas;
+use beegate_limits::usage::Usage;
 use beegate_metrics::{self as metrics, RequestMetrics};
 use beegate_model::{
     BrokerId, ClusterView, CommandKind, DEFAULT_GROUP, Millis, PHYSICAL_TENANT, PartitionId, Reply,

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::admission::permits::Permits;
 use crate::dispatcher::{Dispatch, Dispatcher};
 use crate::runtime::mailbox::Mailbox;
 use crate::shared::Shared;
 use crate::ticket::{Holder, ReplyTo, Ticket};
+use beegate_limits::permits::Permits;
 use beegate_model::Command;
 use beegate_runtime::clock::instant;
 

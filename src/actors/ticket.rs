@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
 
-use crate::admission::budget::{Budget, Purpose};
-use crate::admission::permits::Permits;
 use beegate_error::GatewayError;
+use beegate_limits::budget::{Budget, Purpose};
+use beegate_limits::permits::Permits;
 use beegate_model::{BrokerId, ClusterView, Command, DispatchInfo, Millis, PartitionId, Reply};
 use beegate_routing::health::is_prompt;
 use beegate_routing::retry::error_of_repetition;
@@ -353,8 +353,8 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::admission::permits::Admission;
     use beegate_config::{Compatibility, Config};
+    use beegate_limits::permits::Admission;
     use beegate_model::{CommandKind, Key, Route, ValueType};
 
     fn admission() -> Arc<Admission> {

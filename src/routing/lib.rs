@@ -13,8 +13,6 @@ pub mod idempotency;
 pub mod management;
 pub mod partition;
 pub mod queue_time;
-pub mod quota;
-pub mod response_bytes;
 pub mod retry;
 pub mod round_robin;
 pub mod versions;

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::pauses::{Pause, Waiting};
-use crate::admission::permits::HoldPermits;
 use crate::runtime::alarm::Alarm;
 use crate::ticket::Ticket;
 use beegate_error::GatewayError;
+use beegate_limits::permits::HoldPermits;
 use beegate_model::{ClusterView, Millis};
 use beegate_routing::{Awaited, HoldQueue, Place};
 

@@ -10,9 +10,9 @@ use actix::{AsyncContext, Context};
 
 use super::Dispatcher;
 use super::held::{HeldCommand, Holding};
-use crate::admission::budget::Purpose;
 use crate::ticket::Ticket;
 use beegate_error::GatewayError;
+use beegate_limits::budget::Purpose;
 use beegate_model::{Class, Millis};
 use beegate_routing::{Awaited, HoldEvent, Place, RetryPolicy};
 use beegate_runtime::clock::iso_duration;

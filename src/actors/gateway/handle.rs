@@ -6,9 +6,6 @@ use std::sync::{Arc, OnceLock};
 use arc_swap::{ArcSwap, Guard};
 use tokio::sync::oneshot;
 
-use crate::admission::budget::{LimitUsage, Purpose};
-use crate::admission::permits::RequestBytes;
-use crate::client::SessionInfo;
 use crate::fleet::FleetHandle;
 use crate::management::{Manage, Management};
 use crate::paths::{DataPath, Paths};
@@ -22,6 +19,10 @@ use crate::shared::BrokerEvent;
 use crate::workers::handle::Workers;
 use beegate_config::Config;
 use beegate_error::GatewayError;
+use beegate_limits::budget::{LimitUsage, Purpose};
+use beegate_limits::client::SessionInfo;
+use beegate_limits::permits::RequestBytes;
+use beegate_limits::response_bytes::Charge;
 use beegate_metrics as metrics;
 use beegate_model::management::{ManagementOperation, ManagementOutcome};
 use beegate_model::{ActorSnapshot, BrokerId, ClusterView, Millis, PartitionId};
@@ -29,7 +30,6 @@ use beegate_net::{Handlers, Membership};
 use beegate_request_log::RequestLog;
 use beegate_routing::failures::Failures;
 use beegate_routing::management::ManagementError;
-use beegate_routing::response_bytes::Charge;
 use beegate_runtime::clock::Clock;
 
 /// A value that follows the configuration.

@@ -6,9 +6,6 @@ mod start;
 pub use handle::{Gateway, Reloadable};
 pub use start::Shutdown;
 
-pub use crate::admission::budget::{LimitUsage, Purpose};
-pub use crate::admission::permits::RequestBytes;
-pub use crate::client::SessionInfo;
 pub use crate::fleet::{FleetHandle, Listeners};
 pub use crate::jobs::delivery::{
     ActivatedJob, Delivered, JobDelivery, OnDelivered, OnTaken, Returned,
@@ -28,6 +25,9 @@ pub use crate::topology::{GossipCounts, MemberOptions, StartError, TopologyStatu
 pub use crate::workers::handle::{MemberOutcome, RuleRequest, Workers};
 pub use beegate_jobs::job_rules::{Rule, RuleKind};
 pub use beegate_jobs::workers::{JobTypeName, JobTypeReport, LIMITS as WORKER_LIMITS, Report};
+pub use beegate_limits::budget::{LimitUsage, Purpose};
+pub use beegate_limits::client::SessionInfo;
+pub use beegate_limits::permits::RequestBytes;
+pub use beegate_limits::response_bytes::Charge;
 pub use beegate_routing::failures::{Cause, Failure, Failures, PERSISTENT};
 pub use beegate_routing::management::{ManagementError, Refusal};
-pub use beegate_routing::response_bytes::Charge;

@@ -26,7 +26,6 @@ use peers::{Changes, Peers};
 use relay::{RelayRequest, encode_response};
 use tokio::sync::oneshot;
 
-use crate::admission::permits::Permits;
 use crate::fleet::FleetHandle;
 use crate::runtime::alarm::Alarm;
 use crate::runtime::cell::AnyObserve;
@@ -39,6 +38,7 @@ use crate::submitter::Submitter;
 use crate::ticket::{CommandResult, ReplyTo};
 use beegate_config as config;
 use beegate_error::GatewayError;
+use beegate_limits::permits::Permits;
 use beegate_model::{Command, Millis, event};
 use beegate_net::{Handlers, Message, Messenger, Responder};
 use beegate_routing::idempotency::{Attempts, Bounds, Decision, Fingerprint, IdempotencyKey};

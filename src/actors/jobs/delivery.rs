@@ -7,8 +7,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use beegate_limits::response_bytes::Charge;
 use beegate_model::{Key, Millis};
-use beegate_routing::response_bytes::Charge;
 use beegate_runtime::clock::Clock;
 use beegate_wire::record::JobRecord;
 

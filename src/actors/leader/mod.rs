@@ -28,7 +28,6 @@ use std::sync::Arc;
 
 use actix::{Actor, Context, Handler, Supervised};
 
-use crate::admission::budget::Budget;
 use crate::runtime::alarm::Alarm;
 use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::runtime::policy::LEADER_CONNECTION;
@@ -37,6 +36,7 @@ use crate::runtime::supervise;
 use crate::shared::{Shared, ViewChanged};
 use crate::ticket::{Holder, Ticket};
 use beegate_error::GatewayError;
+use beegate_limits::budget::Budget;
 use beegate_model::{Millis, PartitionId};
 use beegate_routing::health::{HealthLog, PING_AFTER};
 use beegate_routing::{CircuitBreaker, Throttle};

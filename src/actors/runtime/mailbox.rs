@@ -2,7 +2,7 @@
 //!
 //! actix does not expose a mailbox's length, and its capacity bounds nothing. Messages are
 //! therefore wrapped in [`Mail`], which is counted in the receiver's cell until it is opened or
-//! dropped. The depth is bounded earlier, by [permits](crate::admission::permits).
+//! dropped. The depth is bounded earlier, by [permits](beegate_limits::permits).
 
 use std::fmt;
 use std::sync::Arc;

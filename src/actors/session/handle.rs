@@ -18,11 +18,6 @@ use super::job_result::PendingResult;
 use super::lifetime::{CallId, ConnectionLimits};
 use super::registry::Sessions;
 use super::state::SessionState;
-use crate::admission::budget::Purpose;
-use crate::admission::overflow::Sender;
-use crate::admission::permits::{Permits, RequestBytes};
-use crate::admission::quotas::{Held, QuotaUse};
-use crate::client::SessionInfo;
 use crate::dispatcher::Dispatch;
 use crate::jobs::delivery::JobDelivery;
 use crate::jobs::queue::{DeliveryQueue, EndReason};
@@ -33,13 +28,18 @@ use crate::workers::recorder::intended_outcome;
 use crate::workers::trace;
 use beegate_error::{ErrorClass, GatewayError};
 use beegate_jobs::workers::{ClientRef, Mode, PollSize, Presence, WorkerRef};
+use beegate_limits::budget::Purpose;
+use beegate_limits::client::SessionInfo;
+use beegate_limits::overflow::Sender;
+use beegate_limits::permits::{Permits, RequestBytes};
+use beegate_limits::quota::{Source, Use};
+use beegate_limits::quotas::{Held, QuotaUse};
 use beegate_metrics::connections::Connections;
 use beegate_model::{ActivateJobs, Command, DispatchInfo, Millis, Reply, StreamJobs};
 use beegate_request_log::{Blame, Client, current, note};
 use beegate_routing::IdempotencyKey;
 use beegate_routing::failures::root_cause;
 use beegate_routing::idempotency::Fingerprint;
-use beegate_routing::quota::{Source, Use};
 
 /// A client's session. Cheap to clone, and usable from any thread.
 #[derive(Clone, Debug)]

@@ -8,13 +8,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use serde::Serialize;
 
 use super::activity::Activity;
-use crate::admission::budget::{Budget, Permit};
-use crate::admission::quotas::AccountCache;
-use crate::client::SessionInfo;
 use crate::runtime::cell::Observe;
 use crate::runtime::counter::Counted;
 use crate::shared::Shared;
 use beegate_error::GatewayError;
+use beegate_limits::budget::{Budget, Permit};
+use beegate_limits::client::SessionInfo;
+use beegate_limits::quotas::AccountCache;
 use beegate_model::Frontend;
 use beegate_request_log::Client;
 

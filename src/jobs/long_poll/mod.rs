@@ -20,7 +20,7 @@
 //!   asks for more than it can take. Other polls skip a slow partition while it has a request.
 //! - **Rules hold.** Every request passes the [`Gate`](crate::job_rules::Gate). Polls that it holds
 //!   back wait as if there were no jobs.
-//! - **Bounded memory.** Every request reserves [bytes](beegate_routing::response_bytes). Polls that find none
+//! - **Bounded memory.** Every request reserves [bytes](beegate_limits::response_bytes). Polls that find none
 //!   wait, and continue oldest first.
 //!
 //! Clients see the behaviour of command-api §4: a poll makes a pass over the partitions, a pass that

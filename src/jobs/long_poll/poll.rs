@@ -4,8 +4,8 @@ use super::ids::PollId;
 use super::queue::QueueKey;
 use super::types::Wait;
 use crate::job_rules::Permit;
+use beegate_limits::response_bytes::Charge;
 use beegate_model::{Millis, PartitionId};
-use beegate_routing::response_bytes::Charge;
 
 /// Maximum number of concurrent requests for one poll.
 pub const FAN_OUT: usize = 16;

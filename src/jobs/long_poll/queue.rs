@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::ids::PollId;
+use beegate_limits::response_bytes::Account;
 use beegate_model::{Backoff, Millis, PartitionId};
-use beegate_routing::response_bytes::Account;
 
 /// The delay before a failed partition is retried.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(5) };

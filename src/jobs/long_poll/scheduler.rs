@@ -8,8 +8,8 @@ use super::poll::{Poll, Request};
 use super::queue::{Clock, EmptyResponse, PartitionState, Queue, QueueKey};
 use super::types::{NewPoll, Output, PartitionResponse, Settings, Share};
 use crate::job_rules::{Gate, Permit};
+use beegate_limits::response_bytes::{Charge, ResponseBytes};
 use beegate_model::{Millis, PartitionId};
-use beegate_routing::response_bytes::{Charge, ResponseBytes};
 
 /// How long notifications are distrusted after jobs were found without one.
 const UNANNOUNCED: Millis = Millis(60_000);

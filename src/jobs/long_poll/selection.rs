@@ -3,8 +3,8 @@
 use super::poll::{FAN_OUT, Poll};
 use super::queue::{Clock, PartitionState, Queue};
 use super::types::Wait;
+use beegate_limits::response_bytes::BATCH_BYTES;
 use beegate_model::{Millis, PartitionId};
-use beegate_routing::response_bytes::BATCH_BYTES;
 
 /// The fan-out while a partition reports backpressure.
 const OVERLOAD_FAN_OUT: usize = 3;

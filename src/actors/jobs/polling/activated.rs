@@ -7,8 +7,8 @@ use crate::jobs::delivery::ActivatedJob;
 use crate::jobs::job_return::{JobReturn, JobReturner, NOT_SENT, ReturnReason};
 use crate::jobs::lock::JobLock;
 use beegate_jobs::job_rules::{Permit, Slots};
+use beegate_limits::response_bytes::Charge;
 use beegate_model::Millis;
-use beegate_routing::response_bytes::Charge;
 
 /// A job that was polled for a stream.
 #[derive(Debug)]

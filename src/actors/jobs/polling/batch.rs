@@ -11,8 +11,8 @@ use crate::jobs::job_return::{JobReturner, ReturnReason};
 use crate::jobs::lock::JobLock;
 use crate::jobs::tenants::TENANT_FILTER;
 use beegate_error::GatewayError;
+use beegate_limits::response_bytes::Charge;
 use beegate_model::{ActivateJobs, Authorization, ErrorCode, Key, Reply};
-use beegate_routing::response_bytes::Charge;
 use beegate_wire::record::{JobBatchRecord, Record as _, with_properties};
 
 /// A partition's response.

@@ -11,8 +11,8 @@ use crate::jobs::lock::JobLock;
 use crate::jobs::polling::PolledJob;
 use beegate_jobs::job_rules::Slots;
 use beegate_jobs::job_streams::ClientId;
+use beegate_limits::response_bytes::Charge;
 use beegate_net::Responder;
-use beegate_routing::response_bytes::Charge;
 use beegate_wire::record::JobPush;
 
 /// What the poll of a stream reports.

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::super::*;
+use beegate_limits::response_bytes::{BATCH_BYTES, Charge, ResponseBytes};
 use beegate_model::{Millis, PartitionId};
-use beegate_routing::response_bytes::{BATCH_BYTES, Charge, ResponseBytes};
 
 const PARTITIONS: u16 = 120;
 const BROKERS: u16 = 10;

@@ -12,7 +12,7 @@ use beegate_routing::{Class, QueueTime};
 
 /// Rejected commands, by class.
 #[derive(Debug, Default)]
-pub(crate) struct QueueRefusals([AtomicU64; 3]);
+pub struct QueueRefusals([AtomicU64; 3]);
 
 impl Source for QueueRefusals {
     fn expose(&self, out: &mut Exposition) {
@@ -33,7 +33,7 @@ impl QueueRefusals {
     ///
     /// # Errors
     /// [`GatewayError::Overloaded`] if it waited too long.
-    pub(crate) fn pass(
+    pub fn pass(
         &self,
         queue: &mut QueueTime,
         kind: CommandKind,

@@ -16,7 +16,7 @@ const WINDOW: usize = 1 << 20;
 
 /// The connection of a job's result.
 #[derive(Debug)]
-pub(crate) struct Sender {
+pub struct Sender {
     pub session: u64,
     /// Its commands.
     pub in_flight: Budget,

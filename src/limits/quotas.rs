@@ -1,5 +1,5 @@
 //! Client and tenant quotas, checked for every command, poll and job stream before it acquires
-//! permits. The rules are in [`routing::quota`](beegate_routing::quota).
+//! permits. The rules are in [`quota`](crate::quota).
 //!
 //! Invariants: without a configured quota nothing is looked up; a session caches its client's
 //! account, so it needs no lock; commands of [`Class::Completion`] are only counted.
@@ -13,14 +13,14 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::client::SessionInfo;
+use crate::quota::{
+    ACCOUNTS_MAX, Account, Accounts, Entered, Exceeded, Measure, QuotaLimits, Source, Use,
+};
 use beegate_config::{self as config, Config};
 use beegate_error::GatewayError;
 use beegate_metrics::{Exposition, Kind, Source as MetricsSource};
 use beegate_model::{CommandKind, event};
 use beegate_routing::Class;
-use beegate_routing::quota::{
-    ACCOUNTS_MAX, Account, Accounts, Entered, Exceeded, Measure, QuotaLimits, Source, Use,
-};
 use beegate_runtime::clock::instant;
 
 /// The retry delay when it depends on another call ending.
@@ -62,7 +62,7 @@ impl Scope {
 
 /// How a call counts against quotas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum QuotaUse {
+pub enum QuotaUse {
     /// It starts work or waits for work.
     Work(Use),
     /// It completes work, and is never rejected.
@@ -71,7 +71,7 @@ pub(crate) enum QuotaUse {
 
 impl QuotaUse {
     /// Classifies a command.
-    pub(crate) fn of(kind: CommandKind) -> Self {
+    pub fn of(kind: CommandKind) -> Self {
         match Class::of(kind) {
             Class::Completion => Self::Completion,
             _ => Self::Work(Use::Call),
@@ -81,14 +81,14 @@ impl QuotaUse {
 
 /// The accounts that a session used last.
 #[derive(Debug, Default)]
-pub(crate) struct AccountCache {
+pub struct AccountCache {
     client: ArcSwapOption<Account>,
     tenant: ArcSwapOption<Account>,
 }
 
 /// The quota that a call holds until it ends.
 #[derive(Debug, Default)]
-pub(crate) struct Held(Vec<Entered>);
+pub struct Held(Vec<Entered>);
 
 /// The accounts of clients, or of tenants.
 #[derive(Debug)]
@@ -102,7 +102,7 @@ struct Side {
 
 /// The quotas of all clients and tenants.
 #[derive(Debug)]
-pub(crate) struct Quotas {
+pub struct Quotas {
     started_at: Instant,
     multi_tenancy: bool,
     dry_run: AtomicBool,
@@ -114,7 +114,7 @@ pub(crate) struct Quotas {
 }
 
 impl Quotas {
-    pub(crate) fn new(config: &Config) -> Self {
+    pub fn new(config: &Config) -> Self {
         let quotas = Self {
             started_at: instant(),
             multi_tenancy: config.multi_tenancy.enabled,
@@ -129,7 +129,7 @@ impl Quotas {
     }
 
     /// Applies new quotas. Open calls are not affected.
-    pub(crate) fn reconfigure(&self, quotas: &config::Quotas) {
+    pub fn reconfigure(&self, quotas: &config::Quotas) {
         self.dry_run.store(quotas.dry_run, Relaxed);
         self.clients.set(&quotas.client, quotas.client_overrides(), true);
         self.tenants.set(&quotas.tenant, quotas.tenant_overrides(), self.multi_tenancy);
@@ -139,7 +139,7 @@ impl Quotas {
     ///
     /// # Errors
     /// [`GatewayError::QuotaExceeded`].
-    pub(crate) fn admit<'t>(
+    pub fn admit<'t>(
         &self,
         accounts: &AccountCache,
         info: &SessionInfo,
@@ -237,7 +237,7 @@ impl Quotas {
     }
 
     /// The busiest accounts, for the admin port.
-    pub(crate) fn snapshot(&self) -> Value {
+    pub fn snapshot(&self) -> Value {
         json!({
             "dry_run": self.dry_run.load(Relaxed),
             "clients": self.clients.snapshot(),
@@ -321,7 +321,7 @@ impl Side {
             let used = stats.admitted.saturating_add(stats.exempt);
             (std::cmp::Reverse((over, used)), account.name().to_owned())
         });
-        let used = |stats: &beegate_routing::quota::AccountStats| {
+        let used = |stats: &crate::quota::AccountStats| {
             stats.admitted > 0 || stats.exempt > 0 || stats.exceeded != [0; Measure::ALL.len()]
         };
         let busiest = all.iter().filter(|(_, stats)| used(stats)).take(LISTED_MAX);

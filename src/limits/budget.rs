@@ -139,13 +139,13 @@ impl Budget {
     }
 
     /// Like [`Self::take`], even above the limit.
-    pub(crate) fn take_always(&self, units: usize) -> Permit {
+    pub fn take_always(&self, units: usize) -> Permit {
         self.claim_always(units);
         Permit { budget: self.clone(), units }
     }
 
     /// Acquires units until [`Self::release`] is called.
-    pub(crate) fn claim(&self, units: usize, purpose: Purpose) -> Result<(), GatewayError> {
+    pub fn claim(&self, units: usize, purpose: Purpose) -> Result<(), GatewayError> {
         let (pool, limit) = (&self.handle.pool, self.limit());
         let reserve = if pool.reserves { purpose.reserved(limit) } else { 0 };
         let max = limit - reserve;
@@ -158,7 +158,7 @@ impl Budget {
 
     /// Acquires units even above the limit, for work that the gateway must do, such as returning
     /// jobs.
-    pub(crate) fn claim_always(&self, units: usize) {
+    pub fn claim_always(&self, units: usize) {
         if !self.take_from_cache(units, usize::MAX) {
             self.handle.pool.taken.fetch_add(units, AcqRel);
         }
@@ -179,7 +179,7 @@ impl Budget {
         filled
     }
 
-    pub(crate) fn release(&self, units: usize) {
+    pub fn release(&self, units: usize) {
         let Handle { pool, cache } = &**self.handle;
         let batch = pool.batch();
         let surplus = match cache {
@@ -211,11 +211,11 @@ impl Budget {
     }
 
     /// Changes the limit of all budgets that share it. Units in use above it stay acquired.
-    pub(crate) fn set_limit(&self, limit: usize) {
+    pub fn set_limit(&self, limit: usize) {
         self.handle.pool.limit.store(limit, Relaxed);
     }
 
-    pub(crate) fn snapshot(&self) -> LimitUsage {
+    pub fn snapshot(&self) -> LimitUsage {
         let Pool { key, ref refused, .. } = *self.handle.pool;
         LimitUsage { key, limit: self.limit(), used: self.used(), refused: refused.load(Relaxed) }
     }

@@ -15,13 +15,13 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use crate::admission::budget::{Budget, LimitUsage, Permit, Purpose};
-use crate::admission::overflow::{Overflow, Sender};
+use crate::budget::{Budget, LimitUsage, Permit, Purpose};
+use crate::overflow::{Overflow, Sender};
+use crate::response_bytes::ResponseBytes;
 use beegate_config::{Compatibility, Limits};
 use beegate_error::GatewayError;
 use beegate_metrics::{Local, PerThread};
 use beegate_routing::concurrency::Entered;
-use beegate_routing::response_bytes::ResponseBytes;
 
 /// How often a job's result looks for room.
 const RESULT_RETRY: Duration = Duration::from_millis(50);
@@ -89,7 +89,7 @@ impl RequestBytes {
         Self { budgets, purpose, held: 0.into(), sender: None, borrowed: 0.into() }
     }
 
-    pub(crate) fn sent_by(mut self, sender: Option<Sender>) -> Self {
+    pub fn sent_by(mut self, sender: Option<Sender>) -> Self {
         self.sender = sender;
         self
     }
@@ -194,13 +194,13 @@ impl Permits {
     }
 
     /// Makes room on the command's connection and at its partition, while it waits for a leader.
-    pub(crate) fn release_for_hold(&mut self) {
+    pub fn release_for_hold(&mut self) {
         self.session = None;
         self.partition = None;
     }
 
     /// Whether the gateway that issued them is stopping.
-    pub(crate) fn is_stopping(&self) -> bool {
+    pub fn is_stopping(&self) -> bool {
         self.budgets.is_stopping()
     }
 }
@@ -214,7 +214,7 @@ impl Drop for Permits {
 
 /// What a command holds in addition to its [`Permits`] while it waits for a leader.
 #[derive(Debug)]
-pub(crate) struct HoldPermits {
+pub struct HoldPermits {
     _command: Permit,
     _bytes: Permit,
 }
@@ -228,7 +228,7 @@ fn hold_limits(limits: &Limits) -> (usize, usize) {
 /// The gateway's limits and their usage.
 #[derive(Debug)]
 pub struct Admission {
-    pub(crate) responses: Arc<ResponseBytes>,
+    pub responses: Arc<ResponseBytes>,
     budgets: Budgets,
     cached: PerThread<Budgets>,
     sessions: Budget,
@@ -322,17 +322,13 @@ impl Admission {
     ///
     /// # Errors
     /// [`GatewayError::Overloaded`].
-    pub(crate) fn admit_hold(
-        &self,
-        bytes: usize,
-        purpose: Purpose,
-    ) -> Result<HoldPermits, GatewayError> {
+    pub fn admit_hold(&self, bytes: usize, purpose: Purpose) -> Result<HoldPermits, GatewayError> {
         let _command = self.held_commands.take(1, purpose)?;
         Ok(HoldPermits { _command, _bytes: self.held_bytes.take(bytes, purpose)? })
     }
 
     /// Like [`Self::admit_hold`], regardless of the limits.
-    pub(crate) fn admit_hold_always(&self, bytes: usize) -> HoldPermits {
+    pub fn admit_hold_always(&self, bytes: usize) -> HoldPermits {
         let _command = self.held_commands.take_always(1);
         HoldPermits { _command, _bytes: self.held_bytes.take_always(bytes) }
     }
