@@ -14,7 +14,7 @@ use crate::runtime::supervise::{Fatal, Policy, Supervision};
 use crate::workers::recorder::Recorder;
 use crate::workers::rules::Rules;
 use beegate_config::Config;
-use beegate_error::GatewayError;
+use beegate_error::{GatewayError, Limit};
 use beegate_gossip::Change;
 use beegate_limits::budget::Budget;
 use beegate_limits::permits::Admission;
@@ -263,11 +263,12 @@ impl Shared {
         &self.inner.common.admission
     }
 
-    /// The budget of commands in flight to a partition, with a cache for one thread.
+    /// The budget of commands in flight to a partition.
     #[must_use]
     pub(super) fn partition_budget(&self, id: PartitionId) -> Budget {
         let mut budgets = self.inner.budgets.lock();
-        budgets.entry(id).or_insert_with(|| self.admission().partition_budget()).with_cache()
+        let new = || self.admission().budget(Limit::PerPartition).another();
+        budgets.entry(id).or_insert_with(new).clone()
     }
 
     /// The totals of what clients have open.

@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
 
-use beegate_error::GatewayError;
+use beegate_error::{GatewayError, Limit};
 use beegate_limits::budget::{Budget, Purpose};
-use beegate_limits::permits::Permits;
+use beegate_limits::permits::{Admission, Permits};
 use beegate_model::{BrokerId, ClusterView, Command, DispatchInfo, Millis, PartitionId, Reply};
 use beegate_routing::health::is_prompt;
 use beegate_routing::retry::error_of_repetition;
@@ -286,7 +286,7 @@ impl Ticket {
         permits.hold_partition(None);
         let kind = self.0.command.kind;
         let entered = throttle.enter(kind).map_err(|share| GatewayError::Overloaded {
-            limit: "limits.adaptive_concurrency",
+            limit: Limit::Adaptive,
             detail: format!(
                 "{} commands in flight, the leader takes {} at a time, {share} of this kind",
                 throttle.in_flight(),
@@ -295,6 +295,24 @@ impl Ticket {
         })?;
         permits.hold_partition(Some((budget.take(1, Purpose::of(kind))?, entered)));
         Ok(())
+    }
+
+    /// Counts it as held until its next attempt.
+    ///
+    /// # Errors
+    /// [`GatewayError::Overloaded`].
+    pub fn count_as_held(&mut self, admission: &Admission) -> Result<(), GatewayError> {
+        let (bytes, purpose) = (Self::bytes_of(self.command()), Purpose::of(self.command().kind));
+        if let Some(permits) = &mut self.0.permits {
+            permits.count_as_held(admission.admit_hold(bytes, purpose)?);
+        }
+        Ok(())
+    }
+
+    /// Whether it has been admitted by [`Self::count_as_held`].
+    #[must_use]
+    pub fn counts_as_held(&self) -> bool {
+        self.0.permits.as_ref().is_some_and(|permits| permits.stalled.is_some())
     }
 
     /// Whether its caller has stopped waiting.
@@ -354,7 +372,6 @@ mod tests {
 
     use super::*;
     use beegate_config::{Compatibility, Config};
-    use beegate_limits::permits::Admission;
     use beegate_model::{CommandKind, Key, Route, ValueType};
 
     fn admission() -> Arc<Admission> {

@@ -3,11 +3,14 @@
 //! Messages and codes follow the JVM gateway, because clients parse them (command-api §5,
 //! gateway-behaviour §2.1, rest-v2 §3.1).
 
+pub mod limit;
+
 use std::time::Duration;
 
 use tonic::Code;
 
 use beegate_model::{ErrorCode, PartitionId, RejectionType, Release};
+pub use limit::Limit;
 
 /// The reason a command failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -147,8 +150,8 @@ pub enum GatewayError {
     /// One of the gateway's own limits is reached; nothing was sent.
     #[error("gateway limit `{limit}` reached: {detail}")]
     Overloaded {
-        /// The configuration key of the limit.
-        limit: &'static str,
+        /// The limit.
+        limit: Limit,
         /// What would have exceeded the limit.
         detail: String,
     },

@@ -14,8 +14,6 @@ pub const PUSH_AGE_MAX: Millis = Millis(4_500);
 const _: () = assert!(PUSH_DELAY_MAX.0 + CLIENT_WAIT_MAX.0 < PUSH_AGE_MAX.0);
 const _: () = assert!(PUSH_AGE_MAX.0 < BROKER_PUSH_TIMEOUT.0);
 
-/// How often polls that wait for memory try again. Any thread may have freed some.
-pub const MEMORY_RETRY: Millis = Millis(10);
 /// A poll waits at least this long for memory, however short its timeout is.
 pub const MEMORY_WAIT_MIN: Millis = Millis(5_000);
 /// How long a job type waits for the responses that show the size of its jobs.

@@ -1,4 +1,4 @@
-//! A counting semaphore that any thread can acquire units from without waiting.
+//! A counting semaphore with thresholds, which any thread can use. It enforces a [`Limit`].
 //!
 //! While at most half of the units are taken, each thread acquires them in batches and caches the
 //! ones it releases, so few calls write shared memory (ADR 0014). The limit is never exceeded, and
@@ -6,16 +6,17 @@
 //! at that moment still count as used.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed};
-use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize};
+use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, SeqCst};
+use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, fence};
 
 use arc_swap::ArcSwap;
 use crossbeam_utils::CachePadded;
+use tokio::sync::{Mutex, Notify};
 
-use beegate_error::GatewayError;
+use beegate_error::limit::{Scope, Unit};
+use beegate_error::{GatewayError, Limit};
 use beegate_metrics::Local;
-use beegate_model::CommandKind;
-use beegate_routing::concurrency::Class;
+use beegate_model::{Class, CommandKind};
 
 /// What units are acquired for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,19 +41,10 @@ impl Purpose {
             _ => Self::Ordinary,
         }
     }
-
-    /// How many units of `limit` it must leave for other purposes.
-    const fn reserved(self, limit: usize) -> usize {
-        match self {
-            Self::Waiting => limit / 2,
-            Self::Ordinary => limit / RESERVE,
-            Self::Priority | Self::JobResult => 0,
-        }
-    }
 }
 
-/// One part in this many of a limit is reserved for [`Purpose::Priority`].
-const RESERVE: usize = 8;
+/// The largest payload that counts as small, unless its budget is tiny.
+const SMALL_BYTES: usize = 16 << 10;
 /// Batches per limit and cache. A cache holds at most two, so all caches together hold a quarter of
 /// the limit.
 const BATCHES: usize = 8;
@@ -69,18 +61,24 @@ struct Handle {
     cache: Option<Local<AtomicUsize>>,
 }
 
+/// Shared by all budgets of one limit.
+#[derive(Debug)]
+struct Meter {
+    of: Limit,
+    limit: AtomicUsize,
+    refused: AtomicU64,
+    waiting: AtomicUsize,
+}
+
 #[derive(Debug)]
 struct Pool {
-    key: &'static str,
-    unit: &'static str,
-    /// Shared by all budgets with this key.
-    limit: Arc<AtomicUsize>,
-    /// Whether a part of the limit is reserved for [`Purpose::Priority`].
-    reserves: bool,
+    meter: Arc<Meter>,
     caches: ArcSwap<Vec<Local<AtomicUsize>>>,
     /// The batch size is the limit shifted right by this many bits.
     batch_shift: AtomicU32,
-    refused: AtomicU64,
+    /// Waiters queue for this lock, so that a release wakes only the oldest.
+    turn: Mutex<()>,
+    released: Notify,
     /// Units in use or in a cache.
     taken: CachePadded<AtomicUsize>,
 }
@@ -88,34 +86,48 @@ struct Pool {
 /// The usage of a limit, for operators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LimitUsage {
-    /// Its configuration key.
+    /// Its name, which begins with its configuration key.
     pub key: &'static str,
     /// The total number of units.
     pub limit: usize,
+    /// Whether all calls share it. Otherwise `used` is unknown.
+    pub is_shared: bool,
     /// Units in use.
     pub used: usize,
-    /// How many requests it has rejected.
+    /// How many calls wait for room.
+    pub waiting: usize,
+    /// How many calls it has made fail.
     pub refused: u64,
+    /// Whether calls wait, or an ordinary one might find no room.
+    pub is_reached: bool,
 }
 
 impl Budget {
-    /// Creates a budget of `limit` units. `key` is the limit's configuration key.
+    /// Creates a budget of `limit` units.
     #[must_use]
-    pub fn new(key: &'static str, unit: &'static str, limit: usize) -> Self {
-        Self::of(key, unit, Arc::new(limit.into()), false)
+    pub fn new(of: Limit, limit: usize) -> Self {
+        Self::with(Arc::new(Meter {
+            of,
+            limit: limit.into(),
+            refused: 0.into(),
+            waiting: 0.into(),
+        }))
     }
 
-    /// Creates a budget with a reserve for [`Purpose::Priority`]. Other budgets may share `limit`.
+    /// Creates a budget with the same limit and metrics, and a count of its own.
     #[must_use]
-    pub fn with_reserve(key: &'static str, unit: &'static str, limit: Arc<AtomicUsize>) -> Self {
-        Self::of(key, unit, limit, true)
+    pub fn another(&self) -> Self {
+        Self::with(Arc::clone(self.meter()))
     }
 
-    fn of(key: &'static str, unit: &'static str, limit: Arc<AtomicUsize>, reserves: bool) -> Self {
-        let (caches, batch_shift, refused, taken) = Default::default();
-        let pool =
-            Arc::new(Pool { key, unit, limit, reserves, caches, batch_shift, refused, taken });
+    fn with(meter: Arc<Meter>) -> Self {
+        let (caches, batch_shift, turn, released, taken) = Default::default();
+        let pool = Arc::new(Pool { meter, caches, batch_shift, turn, released, taken });
         Self { handle: Arc::new(Handle { pool, cache: None }.into()) }
+    }
+
+    fn meter(&self) -> &Arc<Meter> {
+        &self.handle.pool.meter
     }
 
     /// Returns a handle to this budget with a new cache, for one thread. The cache is never
@@ -129,36 +141,82 @@ impl Budget {
         Self { handle: Arc::new(Handle { pool, cache: Some(cache) }.into()) }
     }
 
+    /// Whether a payload of this size may use the reserve.
+    pub(crate) fn is_small(&self, bytes: usize) -> bool {
+        bytes <= SMALL_BYTES.min(self.limit() / 64)
+    }
+
+    /// The usage up to which a call of this size is admitted. A full gateway regains capacity only
+    /// when work completes, so workers come first, and calls that wait for them last.
+    fn threshold(&self, size: usize, purpose: Purpose) -> usize {
+        let limit = self.limit();
+        let reserve = match (self.meter().of.row().unit, purpose) {
+            (Unit::Other, _) => 0,
+            (Unit::Bytes, _) if self.is_small(size) => match purpose {
+                Purpose::Waiting => limit / 16,
+                Purpose::Ordinary => limit / 32,
+                Purpose::Priority | Purpose::JobResult => 0,
+            },
+            (_, Purpose::Waiting) => limit / 2,
+            (Unit::Bytes, _) | (_, Purpose::Ordinary) => limit / 8,
+            (Unit::Commands, _) => 0,
+        };
+        limit - reserve
+    }
+
+    /// The units that are left for calls of this size.
+    #[must_use]
+    pub fn free(&self, size: usize, purpose: Purpose) -> usize {
+        self.threshold(size, purpose).saturating_sub(self.used())
+    }
+
     /// Acquires units until the permit is dropped.
     ///
     /// # Errors
-    /// [`GatewayError::Overloaded`] if too few are left.
+    /// [`GatewayError::Overloaded`] if too few are left. It is not counted, because the call may
+    /// still wait or go elsewhere.
     pub fn take(&self, units: usize, purpose: Purpose) -> Result<Permit, GatewayError> {
-        self.claim(units, purpose)?;
+        self.claim(units, units, purpose)?;
         Ok(Permit { budget: self.clone(), units })
     }
 
+    /// Like [`Self::take`], for something that gets no second attempt.
+    ///
+    /// # Errors
+    /// [`GatewayError::Overloaded`], which is counted.
+    pub fn admit(&self, units: usize) -> Result<Permit, GatewayError> {
+        self.take(units, Purpose::Priority).inspect_err(|_| self.count_refusal())
+    }
+
     /// Like [`Self::take`], even above the limit.
+    #[must_use]
     pub fn take_always(&self, units: usize) -> Permit {
         self.claim_always(units);
         Permit { budget: self.clone(), units }
     }
 
-    /// Acquires units until [`Self::release`] is called.
-    pub fn claim(&self, units: usize, purpose: Purpose) -> Result<(), GatewayError> {
-        let (pool, limit) = (&self.handle.pool, self.limit());
-        let reserve = if pool.reserves { purpose.reserved(limit) } else { 0 };
-        let max = limit - reserve;
-        if self.take_from_cache(units, max) || pool.take(units, max).is_ok() {
+    /// Acquires units of a call that has `size` in all, until [`Self::release`] is called.
+    pub(crate) fn claim(
+        &self,
+        units: usize,
+        size: usize,
+        purpose: Purpose,
+    ) -> Result<(), GatewayError> {
+        // While half of the units are free, no threshold matters.
+        if self.take_from_cache(units, self.limit() / 2) {
+            return Ok(());
+        }
+        let (pool, max) = (&self.handle.pool, self.threshold(size, purpose));
+        if pool.take(units, max).is_ok() {
             return Ok(());
         }
         pool.reclaim_caches();
-        pool.take(units, max).map_err(|used| pool.refusal(used, units, reserve, purpose))
+        pool.take(units, max).map_err(|used| pool.meter.refusal(used, units, max, purpose))
     }
 
     /// Acquires units even above the limit, for work that the gateway must do, such as returning
     /// jobs.
-    pub fn claim_always(&self, units: usize) {
+    pub(crate) fn claim_always(&self, units: usize) {
         if !self.take_from_cache(units, usize::MAX) {
             self.handle.pool.taken.fetch_add(units, AcqRel);
         }
@@ -179,22 +237,55 @@ impl Budget {
         filled
     }
 
-    pub fn release(&self, units: usize) {
+    pub(crate) fn release(&self, units: usize) {
         let Handle { pool, cache } = &**self.handle;
-        let batch = pool.batch();
-        let surplus = match cache {
-            Some(cache) if batch > 0 => {
+        let surplus = match cache.as_ref().map(|cache| (cache, pool.batch())) {
+            Some((cache, batch @ 1..)) => {
                 let retained =
                     |have: usize| if have + units > 2 * batch { batch } else { have + units };
                 let (Ok(had) | Err(had)) =
-                    cache.fetch_update(AcqRel, Acquire, |have| Some(retained(have)));
+                    cache.fetch_update(SeqCst, Acquire, |have| Some(retained(have)));
                 had + units - retained(had)
             }
             _ => units,
         };
         if surplus > 0 {
-            pool.taken.fetch_sub(surplus, AcqRel);
+            pool.taken.fetch_sub(surplus, SeqCst);
         }
+        if pool.meter.waiting.load(SeqCst) > 0 {
+            pool.released.notify_waiters();
+        }
+    }
+
+    /// Waits behind older callers, and then for the release after which `succeeds` is true.
+    pub async fn wait_until(&self, succeeds: impl FnMut() -> bool) {
+        let _waiter = self.waiter();
+        let _turn = self.handle.pool.turn.lock().await;
+        self.follow_releases(succeeds).await;
+    }
+
+    /// Calls `succeeds` now and after releases, until it is true.
+    pub async fn follow_releases(&self, mut succeeds: impl FnMut() -> bool) {
+        loop {
+            let released = self.handle.pool.released.notified();
+            if succeeds() {
+                return;
+            }
+            released.await;
+        }
+    }
+
+    /// Counts a call as waiting. Releases wake nobody while none is counted.
+    #[must_use]
+    pub fn waiter(&self) -> Waiter {
+        self.meter().waiting.fetch_add(1, SeqCst);
+        fence(SeqCst);
+        Waiter(Arc::clone(self.meter()))
+    }
+
+    /// Counts a call that has failed for lack of room.
+    pub fn count_refusal(&self) {
+        self.meter().refused.fetch_add(1, Relaxed);
     }
 
     /// Units in use. While other threads acquire and release, it may be too high but never too low.
@@ -207,17 +298,30 @@ impl Budget {
     /// The limit.
     #[must_use]
     pub fn limit(&self) -> usize {
-        self.handle.pool.limit.load(Relaxed)
+        self.meter().limit.load(Relaxed)
     }
 
     /// Changes the limit of all budgets that share it. Units in use above it stay acquired.
-    pub fn set_limit(&self, limit: usize) {
-        self.handle.pool.limit.store(limit, Relaxed);
+    pub(crate) fn set_limit(&self, limit: usize) {
+        self.meter().limit.store(limit, Relaxed);
+        self.handle.pool.released.notify_waiters();
     }
 
-    pub fn snapshot(&self) -> LimitUsage {
-        let Pool { key, ref refused, .. } = *self.handle.pool;
-        LimitUsage { key, limit: self.limit(), used: self.used(), refused: refused.load(Relaxed) }
+    /// Its usage.
+    #[must_use]
+    pub fn usage(&self) -> LimitUsage {
+        let (meter, limit) = (self.meter(), self.limit());
+        let (row, waiting) = (meter.of.row(), meter.waiting.load(Relaxed));
+        let size = if row.unit == Unit::Bytes { limit / 16 } else { 1 };
+        LimitUsage {
+            key: row.name,
+            limit,
+            is_shared: row.scope == Scope::Gateway,
+            used: self.used(),
+            waiting,
+            refused: meter.refused.load(Relaxed),
+            is_reached: waiting > 0 || (limit > 0 && self.free(size, Purpose::Ordinary) < size),
+        }
     }
 }
 
@@ -230,7 +334,7 @@ impl Pool {
 
     /// How many units refill a cache; zero while more than half are taken.
     fn batch(&self) -> usize {
-        let limit = self.limit.load(Relaxed);
+        let limit = self.meter.limit.load(Relaxed);
         if self.taken.load(Acquire) > limit / 2 {
             0
         } else {
@@ -239,33 +343,49 @@ impl Pool {
     }
 
     fn reclaim_caches(&self) {
+        // Loading the list is costly, and most budgets have no cache.
+        if self.batch_shift.load(Relaxed) == 0 {
+            return;
+        }
         // Under overload all caches are empty, so this only reads.
         for cache in self.caches.load().iter().filter(|cache| cache.load(Acquire) > 0) {
             self.taken.fetch_sub(cache.swap(0, AcqRel), AcqRel);
         }
     }
+}
 
+impl Meter {
     #[cold]
-    fn refusal(&self, used: usize, units: usize, reserve: usize, purpose: Purpose) -> GatewayError {
-        self.refused.fetch_add(1, Relaxed);
-        let (limit, unit) = (self.limit.load(Relaxed), self.unit);
-        let mut detail = format!("{used} of {limit} {unit} in use, {units} more requested");
-        if reserve > 0 {
-            let others = match purpose {
-                Purpose::Waiting => "calls that do not await a result",
+    fn refusal(&self, used: usize, units: usize, max: usize, purpose: Purpose) -> GatewayError {
+        let (limit, row) = (self.limit.load(Relaxed), self.of.row());
+        let mut detail = format!("{used} of {limit} {} in use, {units} more requested", row.what);
+        if max < limit {
+            let others = match (purpose, row.unit) {
+                (Purpose::Waiting, _) => "calls that do not await a result",
+                (_, Unit::Bytes) => "workers and small requests",
                 _ => "workers",
             };
-            detail += &format!(", {reserve} reserved for {others}");
+            detail += &format!(", {} reserved for {others}", limit - max);
         }
-        GatewayError::Overloaded { limit: self.key, detail }
+        GatewayError::Overloaded { limit: self.of, detail }
+    }
+}
+
+/// Counts a call as waiting until it is dropped.
+#[derive(Debug)]
+pub struct Waiter(Arc<Meter>);
+
+impl Drop for Waiter {
+    fn drop(&mut self) {
+        self.0.waiting.fetch_sub(1, Relaxed);
     }
 }
 
 /// Units of a budget, released on drop.
 #[derive(Debug)]
 pub struct Permit {
-    budget: Budget,
-    units: usize,
+    pub(crate) budget: Budget,
+    pub(crate) units: usize,
 }
 
 impl Drop for Permit {
@@ -281,7 +401,7 @@ mod tests {
     use super::*;
 
     fn with_caches(limit: usize, threads: usize) -> Vec<Budget> {
-        let budget = Budget::with_reserve("limit", "units", Arc::new(limit.into()));
+        let budget = Budget::new(Limit::InFlight, limit);
         (0..threads).map(|_| budget.with_cache()).collect()
     }
 
@@ -319,6 +439,38 @@ mod tests {
         assert_eq!(budgets[0].used(), 0);
     }
 
+    #[test]
+    fn large_payloads_leave_room_for_small_ones_of_any_purpose() {
+        let budget = Budget::new(Limit::RequestBytes, 64 << 20);
+        let large: Vec<_> = (0..).map_while(|_| budget.admit(1 << 20).ok()).collect();
+        assert_eq!(large.len(), 56);
+        for purpose in [Purpose::Waiting, Purpose::Ordinary, Purpose::JobResult] {
+            assert!(budget.take(16 << 10, purpose).is_ok(), "{purpose:?}");
+            assert!(budget.take(17 << 10, purpose).is_err(), "{purpose:?}");
+        }
+        assert!(budget.usage().is_reached);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_release_wakes_the_oldest_waiter_and_waiting_is_no_refusal() {
+        let budget = Budget::new(Limit::InFlight, 1);
+        let (held, served) = (budget.take_always(1), parking_lot::Mutex::new(Vec::new()));
+        let wait = async |name| {
+            budget.wait_until(|| budget.claim(1, 1, Purpose::Priority).is_ok()).await;
+            served.lock().push(name);
+            budget.release(1);
+        };
+        let release = async {
+            assert_eq!(budget.usage().waiting, 2);
+            drop(held);
+        };
+        let began = tokio::time::Instant::now();
+        tokio::join!(wait("older"), wait("newer"), release);
+        assert_eq!(*served.lock(), ["older", "newer"]);
+        assert!(began.elapsed().is_zero());
+        assert_eq!((budget.usage().waiting, budget.usage().refused), (0, 0));
+    }
+
     #[derive(Clone, Debug)]
     enum Step {
         Take(usize, usize, Purpose),
@@ -341,11 +493,11 @@ mod tests {
         fn caches_change_no_decision(steps in prop::collection::vec(step(), 0..300)) {
             let (budgets, mut held) = (with_caches(1_000, 3), Vec::<Permit>::new());
             for step in steps {
-                let (used, limit) = (held.iter().map(|one| one.units).sum::<usize>(), budgets[0].limit());
+                let used = held.iter().map(|one| one.units).sum::<usize>();
                 match step {
                     Step::Take(thread, units, purpose) => {
                         let permit = budgets[thread].take(units, purpose);
-                        prop_assert_eq!(permit.is_ok(), used + units <= limit - purpose.reserved(limit));
+                        prop_assert_eq!(permit.is_ok(), used + units <= budgets[0].threshold(units, purpose));
                         held.extend(permit);
                     }
                     Step::Release(_) if held.is_empty() => {}

@@ -1,4 +1,4 @@
-//! Job results beyond `limits.request_bytes`.
+//! Job results beyond their budget.
 //!
 //! Such a result stays unread until there is room. But unread bodies fill the window of their HTTP/2
 //! connection, which also stops its admitted ones, so waiting alone could end in a deadlock. One
@@ -8,25 +8,33 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::timeout;
 
 use super::budget::Budget;
 
 /// The most that a connection buffers for unread bodies.
 const WINDOW: usize = 1 << 20;
+/// A result is refused if its connection has been stuck for this long, which frees the window.
+const STUCK_MAX: Duration = Duration::from_secs(2);
 
 /// The connection of a job's result.
 #[derive(Debug)]
 pub struct Sender {
+    /// Its id.
     pub session: u64,
     /// Its commands.
     pub in_flight: Budget,
     /// How long the result may wait.
-    pub patience: Duration,
+    pub timeout: Duration,
 }
 
 /// The bytes that are borrowed, and those that wait.
 #[derive(Debug, Default)]
-pub(super) struct Overflow(Mutex<State>);
+pub(super) struct Overflow {
+    state: Mutex<State>,
+    repaid: Notify,
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -39,7 +47,7 @@ struct State {
 impl Overflow {
     /// Succeeds if no other session has borrowed, and this one stays within `limit`.
     pub fn borrow(&self, session: u64, bytes: usize, limit: usize) -> bool {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         let is_free = state.borrowed == 0 || state.borrower == session;
         let succeeds = is_free && state.borrowed + bytes <= limit;
         if succeeds {
@@ -51,19 +59,30 @@ impl Overflow {
 
     pub fn repay(&self, bytes: usize) {
         if bytes > 0 {
-            self.0.lock().borrowed -= bytes;
+            self.state.lock().borrowed -= bytes;
+            self.repaid.notify_waiters();
+        }
+    }
+
+    /// Tries `borrows` after each repayment, until it succeeds or the sender is stuck.
+    pub async fn wait_until(&self, sender: &Sender, borrows: impl Fn() -> bool) {
+        loop {
+            let repaid = self.repaid.notified();
+            if borrows() || (timeout(STUCK_MAX, repaid).await.is_err() && self.is_stuck(sender)) {
+                return;
+            }
         }
     }
 
     /// Whether the sender may be waiting only for itself: it has borrowed, and no response is due.
-    pub fn is_stuck(&self, sender: &Sender) -> bool {
-        let state = self.0.lock();
+    fn is_stuck(&self, sender: &Sender) -> bool {
+        let state = self.state.lock();
         (state.borrowed == 0 || state.borrower == sender.session) && sender.in_flight.used() == 0
     }
 
     /// Counts a body as waiting, unless the connections would then buffer more than `limit`.
     pub fn wait(&self, session: u64, bytes: usize, limit: usize) -> Option<Waiting<'_>> {
-        let mut state = self.0.lock();
+        let mut state = self.state.lock();
         *state.waiting.entry(session).or_default() += bytes;
         let buffered: usize = state.waiting.values().map(|bytes| WINDOW.min(*bytes)).sum();
         drop(state);
@@ -80,7 +99,7 @@ pub(super) struct Waiting<'a> {
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        let waiting = &mut self.overflow.0.lock().waiting;
+        let waiting = &mut self.overflow.state.lock().waiting;
         if let Some(all) = waiting.remove(&self.session).filter(|all| *all > self.bytes) {
             waiting.insert(self.session, all - self.bytes);
         }
@@ -107,6 +126,6 @@ mod tests {
         let waiting = [1, 1, 2, 3].map(|session| overflow.wait(session, 3 * WINDOW, 2 * WINDOW));
         assert_eq!(waiting.each_ref().map(Option::is_some), [true, true, true, false]);
         drop(waiting);
-        assert!(overflow.0.lock().waiting.is_empty());
+        assert!(overflow.state.lock().waiting.is_empty());
     }
 }

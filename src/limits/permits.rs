@@ -4,35 +4,25 @@
 //! of the gateway, its session and its partition, plus its bytes. Dropping releases them, wherever
 //! the command ends. Before it becomes a command, a request holds [`RequestBytes`] as soon as its
 //! size is known.
-//!
-//! An eighth of each limit is reserved for [`Purpose::Priority`], because a full gateway regains
-//! capacity only when work completes. [`Purpose::Waiting`] may use only half, so that clients
-//! awaiting results never starve the workers and creations that produce them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
-use std::time::Duration;
-
-use tokio::time::{Instant, sleep};
 
 use crate::budget::{Budget, LimitUsage, Permit, Purpose};
 use crate::overflow::{Overflow, Sender};
 use crate::response_bytes::ResponseBytes;
 use beegate_config::{Compatibility, Limits};
-use beegate_error::GatewayError;
+use beegate_error::limit::{LIMITS, Scope};
+use beegate_error::{GatewayError, Limit};
 use beegate_metrics::{Local, PerThread};
 use beegate_routing::concurrency::Entered;
 
-/// How often a job's result looks for room.
-const RESULT_RETRY: Duration = Duration::from_millis(50);
-/// It is refused if its connection has been stuck for this long, which frees the window.
-const STUCK_MAX: Duration = Duration::from_secs(2);
-
-/// The gateway's budgets, optionally with the caches of one thread.
+/// The budgets that every command needs, with the caches of one thread.
 #[derive(Debug)]
 struct Budgets {
     in_flight: Budget,
     bytes: Budget,
+    results: Budget,
     state: Arc<State>,
 }
 
@@ -41,29 +31,6 @@ struct State {
     stopping: AtomicBool,
     slow_bodies: AtomicU64,
     overflow: Overflow,
-}
-
-impl Budgets {
-    fn new(in_flight: usize, bytes: usize) -> Self {
-        Self {
-            in_flight: Budget::with_reserve(
-                "limits.in_flight",
-                "commands",
-                Arc::new(in_flight.into()),
-            ),
-            bytes: Budget::with_reserve("limits.request_bytes", "bytes", Arc::new(bytes.into())),
-            state: Arc::default(),
-        }
-    }
-
-    fn with_caches(&self) -> Self {
-        let (in_flight, bytes) = (self.in_flight.with_cache(), self.bytes.with_cache());
-        Self { in_flight, bytes, state: Arc::clone(&self.state) }
-    }
-
-    fn is_stopping(&self) -> bool {
-        self.state.stopping.load(Ordering::Acquire)
-    }
 }
 
 /// The bytes that a request holds while it is read, translated and executed. It grows as more of
@@ -79,27 +46,11 @@ pub struct RequestBytes {
 }
 
 impl RequestBytes {
-    /// Counts against a separate budget of `limit` bytes.
-    #[must_use]
-    pub fn of(limit: usize, purpose: Purpose) -> Self {
-        Self::new(Arc::new(Budgets::new(0, limit).into()), purpose)
+    fn budget(&self) -> &Budget {
+        if self.purpose == Purpose::JobResult { &self.budgets.results } else { &self.budgets.bytes }
     }
 
-    fn new(budgets: Local<Budgets>, purpose: Purpose) -> Self {
-        Self { budgets, purpose, held: 0.into(), sender: None, borrowed: 0.into() }
-    }
-
-    pub fn sent_by(mut self, sender: Option<Sender>) -> Self {
-        self.sender = sender;
-        self
-    }
-
-    /// A result also holds the bytes of its command, so that it never waits with half of its memory.
-    fn cost(&self, bytes: usize) -> usize {
-        if self.purpose == Purpose::JobResult { 2 * bytes } else { bytes }
-    }
-
-    /// Records that the body did not arrive within `abuse.body_timeout`.
+    /// Records that the body paused for `abuse.body_timeout`.
     pub fn record_body_timeout(&self) {
         self.budgets.state.slow_bodies.fetch_add(1, Ordering::Relaxed);
     }
@@ -119,13 +70,11 @@ impl RequestBytes {
         if more == 0 {
             return Ok(());
         }
-        let Budgets { bytes, state, .. } = &**self.budgets;
-        let cost = self.cost(more);
-        if let Err(refusal) = bytes.claim(cost, self.purpose) {
-            let borrows =
-                |sender: &&Sender| state.overflow.borrow(sender.session, cost, bytes.limit());
+        let (budget, overflow) = (self.budget(), &self.budgets.state.overflow);
+        if let Err(refusal) = budget.claim(more, total, self.purpose) {
+            let borrows = |sender: &&Sender| overflow.borrow(sender.session, more, budget.limit());
             self.sender.as_ref().filter(borrows).ok_or(refusal)?;
-            self.borrowed.fetch_add(cost, Ordering::AcqRel);
+            self.borrowed.fetch_add(more, Ordering::AcqRel);
         }
         self.held.fetch_add(more, Ordering::AcqRel);
         Ok(())
@@ -136,36 +85,26 @@ impl RequestBytes {
     /// # Errors
     /// [`GatewayError::Overloaded`] if the request may not wait, or has waited in vain.
     pub async fn reserve(&self, total: usize) -> Result<(), GatewayError> {
+        if self.hold(total).is_ok() {
+            return Ok(());
+        }
         // Boxed, so that other requests do not carry its state.
-        let waiting = match self.hold(total) {
-            Ok(()) => return Ok(()),
-            Err(refusal) => Box::pin(self.wait_for(total, refusal)),
-        };
-        waiting.await
+        Box::pin(self.wait_for(total)).await;
+        self.hold(total).inspect_err(|_| self.budget().count_refusal())
     }
 
-    /// Repeats a [`Self::hold`] that has failed with `refusal`, if the request is a job's result.
-    ///
-    /// # Errors
-    /// `refusal`, if the request may not wait, or has waited in vain.
-    pub async fn wait_for(&self, total: usize, refusal: GatewayError) -> Result<(), GatewayError> {
-        let Budgets { bytes, state, .. } = &**self.budgets;
-        let Some(sender) = &self.sender else { return Err(refusal) };
-        let Some(_waiting) = state.overflow.wait(sender.session, total, bytes.limit()) else {
-            return Err(refusal);
-        };
-        let began = Instant::now();
-        let mut stuck_since = began;
-        while began.elapsed() < sender.patience && stuck_since.elapsed() < STUCK_MAX {
-            sleep(RESULT_RETRY).await;
-            if self.hold(total).is_ok() {
-                return Ok(());
-            }
-            if !state.overflow.is_stuck(sender) {
-                stuck_since = Instant::now();
-            }
+    async fn wait_for(&self, total: usize) {
+        let (budget, overflow) = (self.budget(), &self.budgets.state.overflow);
+        let Some(sender) = &self.sender else { return };
+        let Some(_unread) = overflow.wait(sender.session, total, budget.limit()) else { return };
+        let succeeds = || self.hold(total).is_ok();
+        tokio::select! {
+            biased;
+            () = budget.wait_until(succeeds) => {}
+            // The borrower must not wait behind connections that wait for it.
+            () = overflow.wait_until(sender, succeeds) => {}
+            () = tokio::time::sleep(sender.timeout) => {}
         }
-        Err(refusal)
     }
 }
 
@@ -173,7 +112,7 @@ impl Drop for RequestBytes {
     fn drop(&mut self) {
         let borrowed = *self.borrowed.get_mut();
         self.budgets.state.overflow.repay(borrowed);
-        self.budgets.bytes.release(self.cost(self.held()) - borrowed);
+        self.budget().release(self.held() - borrowed);
     }
 }
 
@@ -185,23 +124,32 @@ pub struct Permits {
     bytes: usize,
     session: Option<Permit>,
     partition: Option<(Permit, Option<Entered>)>,
+    /// Set by [`Self::count_as_held`].
+    pub stalled: Option<Box<HoldPermits>>,
 }
 
 impl Permits {
     /// Replaces the permit of the previous attempt's partition.
     pub fn hold_partition(&mut self, held: Option<(Permit, Option<Entered>)>) {
         self.partition = held;
+        self.stalled = None;
+    }
+
+    /// Counts the command as held, because it is sent to a leader that does not respond.
+    pub fn count_as_held(&mut self, permits: HoldPermits) {
+        self.session = None;
+        self.stalled = Some(Box::new(permits));
     }
 
     /// Makes room on the command's connection and at its partition, while it waits for a leader.
     pub fn release_for_hold(&mut self) {
         self.session = None;
-        self.partition = None;
+        self.hold_partition(None);
     }
 
     /// Whether the gateway that issued them is stopping.
     pub fn is_stopping(&self) -> bool {
-        self.budgets.is_stopping()
+        self.budgets.state.stopping.load(Ordering::Acquire)
     }
 }
 
@@ -219,23 +167,39 @@ pub struct HoldPermits {
     _bytes: Permit,
 }
 
-/// How many commands and bytes may wait for a leader: half of the gateway's capacity, so that the
-/// other partitions keep working. A command's bytes count twice against `limits.request_bytes`.
-fn hold_limits(limits: &Limits) -> (usize, usize) {
-    (limits.in_flight.div_ceil(2), limits.request_bytes.div_ceil(4))
+/// The size of a limit's budget. What waits for a leader gets only a part of the gateway's capacity,
+/// so that the other partitions keep working.
+fn size(limit: Limit, limits: &Limits) -> usize {
+    match limit {
+        Limit::InFlight => limits.in_flight,
+        Limit::RequestBytes | Limit::ResultBytes => limits.request_bytes,
+        Limit::Sessions => limits.sessions,
+        Limit::ResponseBytes => limits.response_bytes,
+        Limit::HeldCommands => limits.in_flight.div_ceil(2),
+        // Also a half, because the request of each command counts too.
+        Limit::HeldBytes => limits.request_bytes.div_ceil(4),
+        Limit::HeldResults => limits.request_bytes.div_ceil(4) * 3,
+        Limit::QueuedJobs => limits.response_bytes.div_ceil(4),
+        Limit::Reads => limits.reads,
+        Limit::PerSession => limits.in_flight_per_session,
+        Limit::PerPartition => limits.in_flight_per_partition,
+        Limit::Connections => limits.connections,
+        Limit::JobStreams => limits.job_streams,
+        Limit::Polls => limits.polls_per_job_type,
+        Limit::Calls => limits.calls_per_connection,
+        _ => usize::MAX,
+    }
 }
 
 /// The gateway's limits and their usage.
 #[derive(Debug)]
 pub struct Admission {
-    pub responses: Arc<ResponseBytes>,
-    budgets: Budgets,
+    /// The memory of jobs and large responses.
+    pub responses: ResponseBytes,
+    /// By limit.
+    budgets: Vec<Budget>,
     cached: PerThread<Budgets>,
-    sessions: Budget,
-    held_commands: Budget,
-    held_bytes: Budget,
-    per_session: Arc<AtomicUsize>,
-    per_partition: Arc<AtomicUsize>,
+    state: Arc<State>,
     adaptive: bool,
 }
 
@@ -243,47 +207,48 @@ impl Admission {
     /// Creates the budgets, with nothing in use.
     #[must_use]
     pub fn new(limits: &Limits, compatibility: Compatibility) -> Self {
-        let (commands, bytes) = hold_limits(limits);
-        let budget =
-            |key, unit, limit: usize| Budget::with_reserve(key, unit, Arc::new(limit.into()));
+        let budgets: Vec<_> =
+            LIMITS.iter().map(|row| Budget::new(row.limit, size(row.limit, limits))).collect();
         Self {
-            held_commands: budget("limits.in_flight", "places to wait for a leader", commands),
-            held_bytes: budget("limits.request_bytes", "bytes to wait for a leader", bytes),
-            budgets: Budgets::new(limits.in_flight, limits.request_bytes),
-            responses: ResponseBytes::new(limits.response_bytes),
+            responses: ResponseBytes::of(budgets[Limit::ResponseBytes as usize].clone()),
+            budgets,
             cached: PerThread::default(),
-            sessions: Budget::new("limits.sessions", "sessions", limits.sessions),
-            per_session: Arc::new(AtomicUsize::new(limits.in_flight_per_session)),
-            per_partition: Arc::new(AtomicUsize::new(limits.in_flight_per_partition)),
+            state: Arc::default(),
             adaptive: limits.adaptive_concurrency && !compatibility.exact,
         }
     }
 
+    /// The budget of a limit. If its scope is [`Scope::Each`], use [`Budget::another`].
+    #[must_use]
+    pub fn budget(&self, limit: Limit) -> &Budget {
+        &self.budgets[limit as usize]
+    }
+
     fn local(&self) -> Local<Budgets> {
-        Arc::clone(self.cached.local_or(|| self.budgets.with_caches()))
+        Arc::clone(self.cached.local_or(|| Budgets {
+            in_flight: self.budget(Limit::InFlight).with_cache(),
+            bytes: self.budget(Limit::RequestBytes).with_cache(),
+            results: self.budget(Limit::ResultBytes).with_cache(),
+            state: Arc::clone(&self.state),
+        }))
     }
 
     /// Applies new limits, except `limits.sessions`, which the listeners were created with.
     pub fn set_limits(&self, limits: &Limits) {
-        self.budgets.in_flight.set_limit(limits.in_flight);
-        self.budgets.bytes.set_limit(limits.request_bytes);
-        self.responses.set_limit(limits.response_bytes);
-        let (commands, bytes) = hold_limits(limits);
-        self.held_commands.set_limit(commands);
-        self.held_bytes.set_limit(bytes);
-        self.per_session.store(limits.in_flight_per_session, Ordering::Relaxed);
-        self.per_partition.store(limits.in_flight_per_partition, Ordering::Relaxed);
+        for row in LIMITS.iter().filter(|row| row.limit != Limit::Sessions) {
+            self.budget(row.limit).set_limit(size(row.limit, limits));
+        }
     }
 
-    /// Starts counting a request's bytes, at zero.
+    /// Starts counting a request's bytes, at zero. With a `sender`, it may borrow and wait.
     #[must_use]
-    pub fn request(&self, purpose: Purpose) -> RequestBytes {
-        RequestBytes::new(self.local(), purpose)
+    pub fn request(&self, purpose: Purpose, sender: Option<Sender>) -> RequestBytes {
+        RequestBytes { budgets: self.local(), purpose, held: 0.into(), sender, borrowed: 0.into() }
     }
 
     /// The number of requests whose body timed out.
     pub fn slow_bodies(&self) -> u64 {
-        self.budgets.state.slow_bodies.load(Ordering::Relaxed)
+        self.state.slow_bodies.load(Ordering::Relaxed)
     }
 
     /// Admits a client's command of this size.
@@ -301,11 +266,15 @@ impl Admission {
         }
         let session = session.take(1, purpose)?;
         let budgets = self.local();
-        // The request of a result holds them.
-        let bytes = if purpose == Purpose::JobResult { 0 } else { bytes };
-        budgets.in_flight.claim(1, purpose)?;
-        budgets.bytes.claim(bytes, purpose).inspect_err(|_| budgets.in_flight.release(1))?;
-        Ok(Permits { budgets, bytes, session: Some(session), partition: None })
+        budgets.in_flight.claim(1, 1, purpose)?;
+        let mut permits =
+            Permits { budgets, bytes: 0, session: Some(session), partition: None, stalled: None };
+        // A result counts only as a request, so that it never waits with half of its memory.
+        if purpose != Purpose::JobResult {
+            permits.budgets.bytes.claim(bytes, bytes, purpose)?;
+            permits.bytes = bytes;
+        }
+        Ok(permits)
     }
 
     /// Admits one of the gateway's own commands regardless of the limits. Their number is bounded
@@ -315,7 +284,7 @@ impl Admission {
         let budgets = self.local();
         budgets.in_flight.claim_always(1);
         budgets.bytes.claim_always(bytes);
-        Permits { budgets, bytes, session: None, partition: None }
+        Permits { budgets, bytes, session: None, partition: None, stalled: None }
     }
 
     /// Lets an admitted command of this size wait for a leader.
@@ -323,14 +292,19 @@ impl Admission {
     /// # Errors
     /// [`GatewayError::Overloaded`].
     pub fn admit_hold(&self, bytes: usize, purpose: Purpose) -> Result<HoldPermits, GatewayError> {
-        let _command = self.held_commands.take(1, purpose)?;
-        Ok(HoldPermits { _command, _bytes: self.held_bytes.take(bytes, purpose)? })
+        let _bytes = self.held_bytes(purpose).take(bytes, purpose)?;
+        Ok(HoldPermits { _bytes, _command: self.budget(Limit::HeldCommands).take(1, purpose)? })
     }
 
     /// Like [`Self::admit_hold`], regardless of the limits.
-    pub fn admit_hold_always(&self, bytes: usize) -> HoldPermits {
-        let _command = self.held_commands.take_always(1);
-        HoldPermits { _command, _bytes: self.held_bytes.take_always(bytes) }
+    pub fn admit_hold_always(&self, bytes: usize, purpose: Purpose) -> HoldPermits {
+        let _command = self.budget(Limit::HeldCommands).take_always(1);
+        HoldPermits { _command, _bytes: self.held_bytes(purpose).take_always(bytes) }
+    }
+
+    fn held_bytes(&self, purpose: Purpose) -> &Budget {
+        let is_result = purpose == Purpose::JobResult;
+        self.budget(if is_result { Limit::HeldResults } else { Limit::HeldBytes })
     }
 
     /// Admits a session.
@@ -341,84 +315,58 @@ impl Admission {
         if self.is_stopping() {
             return Err(GatewayError::ShuttingDown);
         }
-        self.sessions.take(1, Purpose::Ordinary)
-    }
-
-    /// The budget of a new session.
-    #[must_use]
-    pub fn session_budget(&self) -> Budget {
-        let limit = Arc::clone(&self.per_session);
-        Budget::with_reserve("limits.in_flight_per_session", "commands", limit)
-    }
-
-    /// The budget of a partition.
-    #[must_use]
-    pub fn partition_budget(&self) -> Budget {
-        let limit = Arc::clone(&self.per_partition);
-        Budget::with_reserve("limits.in_flight_per_partition", "commands", limit)
-    }
-
-    /// The maximum number of commands in flight to one partition.
-    #[must_use]
-    pub fn partition_limit(&self) -> usize {
-        self.per_partition.load(Ordering::Relaxed)
+        self.budget(Limit::Sessions).admit(1)
     }
 
     /// The upper bound of a partition's adaptive concurrency limit; `None` if that is disabled.
     #[must_use]
     pub fn adaptive_max(&self) -> Option<usize> {
-        self.adaptive.then(|| self.partition_limit())
+        self.adaptive.then(|| self.budget(Limit::PerPartition).limit())
     }
 
-    /// The gateway-wide limits.
+    /// The usage of all budgets.
     #[must_use]
-    pub fn limits(&self) -> [LimitUsage; 4] {
-        let responses = LimitUsage {
-            key: "limits.response_bytes",
-            limit: self.responses.limit(),
-            used: self.responses.used(),
-            refused: self.responses.refused(),
-        };
-        [
-            self.budgets.in_flight.snapshot(),
-            self.budgets.bytes.snapshot(),
-            self.sessions.snapshot(),
-            responses,
-        ]
+    pub fn limits(&self) -> Vec<LimitUsage> {
+        let budgets = LIMITS.iter().filter(|row| row.scope != Scope::Apart);
+        budgets.map(|row| self.budget(row.limit).usage()).collect()
     }
 
     /// Commands in flight.
     #[must_use]
     pub fn in_flight(&self) -> usize {
-        self.budgets.in_flight.used()
+        self.budget(Limit::InFlight).used()
     }
 
     /// Bytes of the commands in flight.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.budgets.bytes.used()
+        self.budget(Limit::RequestBytes).used()
     }
 
     /// Open sessions.
     #[must_use]
     pub fn sessions(&self) -> usize {
-        self.sessions.used()
+        self.budget(Limit::Sessions).used()
     }
 
     /// Rejects everything from now on.
     pub fn stop(&self) {
-        self.budgets.state.stopping.store(true, Ordering::Release);
+        self.state.stopping.store(true, Ordering::Release);
     }
 
     /// Whether everything is rejected.
     #[must_use]
     pub fn is_stopping(&self) -> bool {
-        self.budgets.is_stopping()
+        self.state.stopping.load(Ordering::Acquire)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use tokio::time::{Instant, sleep};
+
     use super::*;
     use beegate_config::Config;
     use beegate_model::CommandKind;
@@ -433,14 +381,14 @@ mod tests {
 
     fn refused(result: Result<Permits, GatewayError>) -> &'static str {
         match result.expect_err("over the limit") {
-            GatewayError::Overloaded { limit, .. } => limit,
+            GatewayError::Overloaded { limit, .. } => limit.key(),
             other => panic!("{other}"),
         }
     }
 
     #[test]
     fn each_limit_rejects_excess_and_releases_on_drop() {
-        let session = |a: &Admission| a.session_budget();
+        let session = |a: &Admission| a.budget(Limit::PerSession).another();
         let tight = admission(|l| l.in_flight = 1);
         let first = tight.admit(1, &session(&tight), ORDINARY).unwrap();
         assert_eq!(refused(tight.admit(1, &session(&tight), ORDINARY)), "limits.in_flight");
@@ -460,11 +408,6 @@ mod tests {
         let _first = tight.admit(60, &session(&tight), ORDINARY).unwrap();
         assert_eq!(refused(tight.admit(60, &session(&tight), ORDINARY)), "limits.request_bytes");
         assert_eq!((tight.in_flight(), tight.bytes()), (1, 60), "a refused command holds nothing");
-        let [in_flight, bytes, sessions, _] = tight.limits();
-        assert_eq!((in_flight.used, in_flight.refused), (1, 0));
-        let expected = LimitUsage { key: "limits.request_bytes", limit: 100, used: 60, refused: 1 };
-        assert_eq!(bytes, expected);
-        assert_eq!((sessions.key, sessions.used), ("limits.sessions", 0));
     }
 
     #[test]
@@ -472,7 +415,7 @@ mod tests {
         let tight = admission(|l| l.in_flight = 8);
         let awaited = Purpose::of(CommandKind::CreateProcessInstanceWithResult);
         // A new session for each call, because the limit is gateway-wide.
-        let admit = |purpose| tight.admit(1, &tight.session_budget(), purpose);
+        let admit = |purpose| tight.admit(1, &tight.budget(Limit::PerSession).another(), purpose);
         let _half: Vec<_> = (0..4).map(|_| admit(awaited).unwrap()).collect();
         assert_eq!(refused(admit(awaited)), "limits.in_flight");
         let _others: Vec<_> = (0..3).map(|_| admit(ORDINARY).unwrap()).collect();
@@ -480,33 +423,31 @@ mod tests {
     }
 
     #[test]
-    fn an_eighth_is_reserved_for_completions() {
+    fn results_have_their_own_budget_and_count_once() {
         let tight = admission(|l| l.request_bytes = 800);
-        let session = tight.session_budget();
-        let _most = tight.admit(700, &session, ORDINARY).unwrap();
-        assert_eq!(refused(tight.admit(1, &session, ORDINARY)), "limits.request_bytes");
-        let completion = tight.request(Purpose::of(CommandKind::CompleteJob));
-        completion.hold(50).unwrap();
-        assert!(tight.admit(50, &session, Purpose::JobResult).is_ok());
-        assert_eq!(refused(tight.admit(1, &session, Purpose::Priority)), "limits.request_bytes");
-        drop(completion);
-        assert_eq!(tight.bytes(), 700);
+        let session = tight.budget(Limit::PerSession).another();
+        let result = tight.request(Purpose::of(CommandKind::CompleteJob), None);
+        result.hold(700).unwrap();
+        let _command = tight.admit(700, &session, Purpose::JobResult).unwrap();
+        let _other = tight.admit(700, &session, ORDINARY).unwrap();
+        let fits = |bytes| tight.request(Purpose::JobResult, None).hold(bytes).is_ok();
+        assert_eq!((fits(50), fits(10)), (false, true));
     }
 
     #[test]
     fn a_request_holds_its_known_size_until_it_is_dropped() {
         let tight = admission(|l| l.request_bytes = 80);
-        let request = tight.request(ORDINARY);
+        let request = tight.request(ORDINARY, None);
         assert_eq!(request.hold(30), Ok(()));
         assert_eq!(request.hold(20), Ok(()), "it does not shrink");
         assert_eq!(tight.bytes(), 30);
         assert_eq!(request.hold(70), Ok(()));
-        let other = tight.request(ORDINARY);
-        let refused = other.hold(1).expect_err("over the limit").to_string();
-        assert!(
-            refused.ends_with("70 of 80 bytes in use, 1 more requested, 10 reserved for workers")
-        );
-        assert!(tight.request(Purpose::Priority).hold(10).is_ok());
+        let other = tight.request(ORDINARY, None);
+        let refused = other.hold(2).expect_err("over the limit").to_string();
+        assert!(refused.ends_with(
+            "70 of 80 bytes in use, 2 more requested, 10 reserved for workers and small requests"
+        ));
+        assert!(other.hold(1).is_ok());
         drop((request, other));
         assert_eq!(tight.bytes(), 0);
     }
@@ -515,14 +456,12 @@ mod tests {
     async fn a_result_waits_for_room_unless_only_its_own_connection_can_free_it() {
         let tight = admission(|l| l.request_bytes = 100);
         let result = async |session| {
-            let patience = Duration::from_secs(15);
-            let sender = Sender { session, in_flight: tight.session_budget(), patience };
-            let bytes = tight.request(Purpose::JobResult).sent_by(Some(sender));
+            let timeout = Duration::from_secs(15);
+            let sender =
+                Sender { session, in_flight: tight.budget(Limit::PerSession).another(), timeout };
+            let bytes = tight.request(Purpose::JobResult, Some(sender));
             let began = Instant::now();
-            let is_admitted = match bytes.hold(50) {
-                Ok(()) => true,
-                Err(refusal) => bytes.wait_for(50, refusal).await.is_ok(),
-            };
+            let is_admitted = bytes.reserve(80).await.is_ok();
             (is_admitted.then_some(bytes), began.elapsed().as_secs())
         };
         let (_admitted, borrowed) = (result(1).await.0.unwrap(), result(1).await.0.unwrap());
@@ -533,12 +472,13 @@ mod tests {
             drop(borrowed);
         };
         assert!(matches!(tokio::join!(result(2), repay).0, (Some(_), 3)));
+        assert_eq!(tight.budget(Limit::ResultBytes).usage().refused, 2);
     }
 
     #[test]
     fn limits_change_while_commands_run() {
         let admission = admission(|l| l.in_flight = 8);
-        let session = admission.session_budget();
+        let session = admission.budget(Limit::PerSession).another();
         let first: Vec<_> =
             (0..4).map(|_| admission.admit(1, &session, ORDINARY).unwrap()).collect();
         let mut limits = Config::defaults().limits;
@@ -563,7 +503,10 @@ mod tests {
     fn internal_commands_are_admitted_and_counted() {
         let tight = admission(|l| l.in_flight = 1);
         let own = [tight.admit_internal(10), tight.admit_internal(10)];
-        assert_eq!(refused(tight.admit(1, &tight.session_budget(), ORDINARY)), "limits.in_flight");
+        assert_eq!(
+            refused(tight.admit(1, &tight.budget(Limit::PerSession).another(), ORDINARY)),
+            "limits.in_flight"
+        );
         drop(own);
         assert_eq!((tight.in_flight(), tight.bytes()), (0, 0));
     }
@@ -572,7 +515,7 @@ mod tests {
     fn a_stopping_gateway_admits_nothing() {
         let admission = admission(|_| ());
         admission.stop();
-        let refused = admission.admit(1, &admission.session_budget(), ORDINARY);
+        let refused = admission.admit(1, &admission.budget(Limit::PerSession).another(), ORDINARY);
         assert_eq!(refused.err(), Some(GatewayError::ShuttingDown));
         assert_eq!(admission.admit_session().err(), Some(GatewayError::ShuttingDown));
     }

@@ -5,7 +5,7 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use beegate_error::GatewayError;
+use beegate_error::{GatewayError, Limit};
 use beegate_metrics::{Exposition, Kind, Source};
 use beegate_model::{CommandKind, Millis};
 use beegate_routing::{Class, QueueTime};
@@ -49,7 +49,7 @@ impl QueueRefusals {
             let (waited, allowed) = (waited.as_millis(), allowed.as_millis());
             let detail =
                 format!("waited {waited} ms to be sent, {allowed} ms allowed while all wait");
-            GatewayError::Overloaded { limit: "limits.max_queue_time", detail }
+            GatewayError::Overloaded { limit: Limit::QueueTime, detail }
         })
     }
 }

@@ -2,135 +2,159 @@
 //!
 //! A broker limits a batch only to 4 MiB, and reserving that much for every request would allow too
 //! few of them. So a request reserves the size that its job type had last, and its response is then
-//! counted as it is. Each quarter of the budget is harder to get:
+//! counted as it is. Nothing is reserved for a type that has had no job.
 //!
-//! | in use | polls | other responses |
-//! |---|---|---|
-//! | from a quarter | get small batches, which a stalled client cannot hold for long | |
-//! | from half | wait, unless their queue holds nothing | fail if they are not read |
-//! | from three quarters | wait | large pushes are refused |
-//! | all | lose the jobs that exceed their reservation, which go back | are dropped |
+//! What a connection or a queue already holds counts against it once more. Slow readers therefore
+//! stop before the budget is full, and leave the rest to others.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use crate::budget::{Budget, Permit, Purpose};
+use beegate_error::Limit;
 
 /// Where brokers cut a batch off by default.
 pub const BATCH_BYTES: usize = 4 << 20;
-/// A batch of this size usually fits into the buffers of its connection.
-const SMALL_BATCH_BYTES: usize = 128 << 10;
+/// The number of jobs that the official clients ask for.
+const USUAL_BATCH: usize = 32;
 
 /// The budget. Threads check and charge it in two steps, so each may exceed a threshold once.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ResponseBytes {
-    limit: AtomicUsize,
-    used: AtomicUsize,
-    refused: AtomicU64,
+    /// All bytes that are held or reserved. Use [`Budget::another`] to count a part of them.
+    pub total: Budget,
+    /// Jobs of unknown size that are requested.
+    unsized_jobs: Budget,
+}
+
+/// The unread bytes of those whom a poll is for.
+#[derive(Clone, Debug)]
+pub struct Readers {
+    /// Of all polls with its job type, tenants and caller.
+    pub queue: Budget,
+    /// Of its connection; `None` if the gateway polls for a stream.
+    pub connection: Option<Budget>,
 }
 
 impl ResponseBytes {
     /// A budget of `limit` bytes.
     #[must_use]
-    pub fn new(limit: usize) -> Arc<Self> {
-        Arc::new(Self { limit: limit.into(), used: 0.into(), refused: 0.into() })
+    pub fn new(limit: usize) -> Self {
+        Self::of(Budget::new(Limit::ResponseBytes, limit))
     }
 
-    /// Changes the limit.
-    pub fn set_limit(&self, limit: usize) {
-        self.limit.store(limit, Relaxed);
+    pub(crate) fn of(total: Budget) -> Self {
+        Self { unsized_jobs: total.another(), total }
     }
 
-    /// The limit.
-    pub fn limit(&self) -> usize {
-        self.limit.load(Relaxed)
-    }
-
-    /// The bytes that are held or reserved.
-    pub fn used(&self) -> usize {
-        self.used.load(Relaxed)
-    }
-
-    /// How many pushes, batches and responses found no room.
-    pub fn refused(&self) -> u64 {
-        self.refused.load(Relaxed)
-    }
-
-    fn quarters_used(&self) -> usize {
-        self.used() / self.limit().div_ceil(4).max(1)
-    }
-
-    /// Counts these bytes, whatever is in use.
+    /// How many more jobs of this size a poll may request, which has received or requested `jobs`.
     #[must_use]
-    pub fn charge(self: &Arc<Self>, bytes: usize) -> Charge {
-        self.used.fetch_add(bytes, Relaxed);
-        Charge { budget: Arc::clone(self), bytes, _account: None }
+    pub fn room(&self, job_bytes: Option<usize>, jobs: usize, readers: &Readers) -> usize {
+        let (size, limit) = (job_bytes.unwrap_or(0).max(1), self.total.limit());
+        let is_small = self.total.is_small(size);
+        let connection = readers.connection.as_ref().filter(|_| !is_small);
+        let held = connection.map_or(0, Budget::used).max(readers.queue.used() / 4);
+        let free = self.total.free(size, Purpose::Priority).saturating_sub(held);
+        if free == 0 || (held > 0 && free < size) {
+            return 0;
+        }
+        // The last quarter goes to single jobs, so that it serves many polls.
+        let batch = free.saturating_sub(limit / 4) / 4;
+        match job_bytes {
+            _ if batch >= BATCH_BYTES.min(limit / 16) => usize::MAX,
+            None => 1,
+            Some(_) if is_small => (batch / size).max(USUAL_BATCH).saturating_sub(jobs),
+            // A poll cannot give up a second message without losing the first.
+            Some(_) if jobs > 0 => 0,
+            Some(_) => (batch / size).max(1),
+        }
+    }
+
+    /// What the requests to one broker may reserve.
+    #[must_use]
+    pub fn share(&self) -> usize {
+        self.total.limit() / 4
+    }
+
+    /// Whether so many jobs of unknown size are requested that they might take more than a share.
+    #[must_use]
+    pub fn awaits_sizes(&self) -> bool {
+        self.unsized_jobs.used() / USUAL_BATCH >= self.share().div_ceil(BATCH_BYTES)
+    }
+
+    /// Reserves memory for these jobs, and counts it for their partition.
+    #[must_use]
+    pub fn reserve(
+        &self,
+        job_bytes: Option<usize>,
+        jobs: usize,
+        partition: Option<&Budget>,
+        readers: Readers,
+    ) -> Reservation {
+        let bytes = job_bytes.unwrap_or(0).saturating_mul(jobs).min(BATCH_BYTES);
+        let _part = match job_bytes {
+            Some(_) => partition.map(|reserved| reserved.take_always(bytes)),
+            None => Some(self.unsized_jobs.take_always(jobs.min(USUAL_BATCH))),
+        };
+        Reservation { _part, total: self.total.take_always(bytes), readers }
     }
 
     /// Counts a pushed job, if there is room.
     #[must_use]
-    pub fn admit_push(self: &Arc<Self>, bytes: usize) -> Option<Charge> {
-        if self.quarters_used() >= 3 {
-            self.refused.fetch_add(1, Relaxed);
-            return None;
-        }
-        Some(self.charge(bytes))
+    pub fn admit_push(&self, bytes: usize) -> Option<Charge> {
+        Charge::new(&self.total, bytes, self.total.free(bytes, Purpose::Priority) > 0)
     }
 
-    /// How many jobs of this size a poll of this queue may have in all.
-    pub fn jobs_per_poll(&self, account: &Account, job_bytes: usize) -> usize {
-        let small_batch = (SMALL_BATCH_BYTES / job_bytes.max(1)).max(1);
-        match self.quarters_used() {
-            0 => usize::MAX,
-            1 => small_batch,
-            2 if Arc::strong_count(&account.0) == 1 => small_batch,
-            _ => 0,
-        }
-    }
-
-    /// Reserves the expected size of a batch.
-    pub fn reserve(self: &Arc<Self>, account: &Account, bytes: usize) -> Charge {
-        let mut charge = self.charge(bytes.min(BATCH_BYTES));
-        charge._account = Some(account.clone());
-        charge
+    /// Counts the reply to a command, unless the budget is far exceeded.
+    #[must_use]
+    pub fn admit_reply(&self, bytes: usize) -> Option<Charge> {
+        Charge::new(&self.total, bytes, takes_unreserved(&self.total))
     }
 }
 
-/// Shared by a queue and its charges, to tell whether it has any.
-#[derive(Clone, Debug, Default)]
-pub struct Account(Arc<()>);
+/// A response that is already in memory may exceed the budget by half, because dropping it is costly.
+fn takes_unreserved(total: &Budget) -> bool {
+    total.used().saturating_sub(total.limit()) < total.limit() / 2
+}
 
-/// Bytes of the budget, released on drop.
+/// The memory for the response to an activation request.
+#[derive(Debug)]
+pub struct Reservation {
+    /// Dropped before `total`, whose release wakes the waiting polls.
+    _part: Option<Permit>,
+    total: Permit,
+    readers: Readers,
+}
+
+impl Reservation {
+    /// Counts the response in its place; `None` if that is larger and finds no room.
+    #[must_use]
+    pub fn settle(self, bytes: usize) -> Option<Charge> {
+        let Permit { budget, units } = &self.total;
+        let mut charge = Charge::new(budget, bytes, bytes <= *units || takes_unreserved(budget))?;
+        let readers = [Some(&self.readers.queue), self.readers.connection.as_ref()];
+        charge._parts = readers.map(|reader| Some(reader?.take_always(bytes)));
+        Some(charge)
+    }
+}
+
+/// The bytes of a response, released on drop.
 #[derive(Debug)]
 pub struct Charge {
-    budget: Arc<ResponseBytes>,
-    bytes: usize,
-    _account: Option<Account>,
+    _parts: [Option<Permit>; 2],
+    total: Permit,
 }
 
 impl Charge {
-    /// Replaces a reservation with the size of its response. `None` if that exceeds the reservation
-    /// while others use the whole budget.
-    #[must_use]
-    pub fn settle(mut self, bytes: usize) -> Option<Self> {
-        let others = self.budget.used().saturating_sub(self.bytes);
-        if bytes > self.bytes && others >= self.budget.limit() {
-            self.budget.refused.fetch_add(1, Relaxed);
-            return None;
+    fn new(total: &Budget, bytes: usize, fits: bool) -> Option<Self> {
+        if !fits {
+            total.count_refusal();
         }
-        self.budget.used.fetch_add(bytes, Relaxed);
-        self.budget.used.fetch_sub(std::mem::replace(&mut self.bytes, bytes), Relaxed);
-        Some(self)
+        fits.then(|| Self { _parts: [None, None], total: total.take_always(bytes) })
     }
 
-    /// Whether so much of the budget is in use that polls wait.
+    /// Whether other calls lack memory. Below a third, polls wait only for a broker's share.
     #[must_use]
     pub fn is_contended(&self) -> bool {
-        self.budget.quarters_used() >= 2
-    }
-}
-
-impl Drop for Charge {
-    fn drop(&mut self) {
-        self.budget.used.fetch_sub(self.bytes, Relaxed);
+        let usage = self.total.budget.usage();
+        usage.is_reached && usage.used > usage.limit / 3
     }
 }
 
@@ -138,24 +162,56 @@ impl Drop for Charge {
 mod tests {
     use super::*;
 
+    const MIB: usize = 1 << 20;
+
+    fn readers(memory: &ResponseBytes) -> Readers {
+        Readers { queue: memory.total.another(), connection: Some(memory.total.another()) }
+    }
+
+    /// Takes single jobs of 1 MiB until there is no room.
+    fn fill(memory: &ResponseBytes, next: impl Fn() -> Readers) -> Vec<Charge> {
+        let admitted =
+            std::iter::repeat_with(next).take_while(|it| memory.room(Some(MIB), 0, it) > 0);
+        admitted.map(|it| memory.reserve(Some(MIB), 1, None, it).settle(MIB).unwrap()).collect()
+    }
+
     #[test]
-    fn each_quarter_is_harder_to_get() {
-        let budget = ResponseBytes::new(400);
-        let (busy, idle) = (Account::default(), Account::default());
-        for (used, for_busy, for_idle, takes_push, takes_surprise) in [
-            (99, usize::MAX, usize::MAX, true, true),
-            (100, 128, 128, true, true),
-            (200, 0, 128, true, true),
-            (300, 0, 0, false, true),
-            (400, 0, 0, false, false),
-        ] {
-            let _held = budget.reserve(&busy, used);
-            assert_eq!(budget.jobs_per_poll(&busy, 1024), for_busy, "{used}");
-            assert_eq!(budget.jobs_per_poll(&idle, 1024), for_idle, "{used}");
-            assert_eq!(budget.admit_push(1).is_some(), takes_push, "{used}");
-            assert_eq!(budget.charge(5).settle(6).is_some(), takes_surprise, "{used}");
-            assert!(budget.charge(5).settle(5).is_some(), "{used}");
+    fn a_batch_shrinks_with_what_is_free() {
+        let memory = ResponseBytes::new(64 * MIB);
+        let any = usize::MAX;
+        for (used, expected) in
+            [(24, [any; 3]), (32, [2, any, any]), (55, [1, 32, 1]), (56, [0, 32, 1]), (64, [0; 3])]
+        {
+            let _held = memory.total.take_always(used * MIB);
+            let room = |job_bytes| memory.room(job_bytes, 0, &readers(&memory));
+            assert_eq!([Some(MIB), Some(1_000), None].map(room), expected, "{used} MiB");
         }
-        assert_eq!((budget.used(), budget.refused()), (0, 3));
+    }
+
+    #[test]
+    fn neither_one_connection_nor_one_queue_fills_the_budget() {
+        let memory = ResponseBytes::new(64 * MIB);
+        let slow = readers(&memory);
+        let connection = || Readers { connection: slow.connection.clone(), ..readers(&memory) };
+        assert_eq!(fill(&memory, connection).len(), 28);
+        let queue = || Readers { queue: slow.queue.clone(), ..readers(&memory) };
+        assert_eq!(fill(&memory, queue).len(), 45);
+        assert_eq!(fill(&memory, || readers(&memory)).len(), 56);
+    }
+
+    #[test]
+    fn nothing_is_reserved_for_jobs_of_unknown_size() {
+        let memory = ResponseBytes::new(64 * MIB);
+        let _requests = [(); 4].map(|()| memory.reserve(None, 32, None, readers(&memory)));
+        assert_eq!((memory.total.used(), memory.awaits_sizes()), (0, true));
+    }
+
+    #[test]
+    fn unread_responses_keep_their_memory_until_others_need_it() {
+        let memory = ResponseBytes::new(64 * MIB);
+        let unread = memory.admit_reply(48 * MIB).unwrap();
+        assert!(!unread.is_contended());
+        let _poll = memory.total.waiter();
+        assert!(unread.is_contended());
     }
 }

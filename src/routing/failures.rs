@@ -5,7 +5,7 @@ use std::fmt::Display;
 
 use parking_lot::Mutex;
 
-use beegate_error::{ErrorClass, GatewayError};
+use beegate_error::{ErrorClass, GatewayError, Limit};
 use beegate_model::Millis;
 use beegate_model::last_minute::LastMinute;
 use beegate_model::text::shortened;
@@ -146,10 +146,10 @@ impl Failures {
             matches!(error.class(), ErrorClass::Forbidden | ErrorClass::PermissionDenied);
         let (cause, subject) = match (error, error.exhausted_reason()) {
             // This limit follows the leader's capacity.
-            (GatewayError::Overloaded { limit: "limits.adaptive_concurrency", .. }, _) => {
+            (GatewayError::Overloaded { limit: Limit::Adaptive, .. }, _) => {
                 (Cause::Backpressure, "")
             }
-            (GatewayError::Overloaded { limit, .. }, _) => (Cause::Limit, *limit),
+            (GatewayError::Overloaded { limit, .. }, _) => (Cause::Limit, limit.row().name),
             (GatewayError::QuotaExceeded { quota, .. }, _) => (Cause::Quota, *quota),
             (_, Some("BACKPRESSURE")) => (Cause::Backpressure, ""),
             (_, Some("DISK_FULL")) => (Cause::DiskFull, ""),

@@ -154,7 +154,10 @@ mod tests {
     }
 
     fn overload() -> [GatewayError; 2] {
-        let own_limit = GatewayError::Overloaded { limit: "x", detail: String::new() };
+        let own_limit = GatewayError::Overloaded {
+            limit: beegate_error::Limit::PerPartition,
+            detail: String::new(),
+        };
         [broker(ErrorCode::ResourceExhausted), own_limit]
     }
 

@@ -152,7 +152,8 @@ impl Fleet {
                 let tenants: Vec<_> = tenants.iter().map(|it| (*it).to_owned()).collect();
                 let wait = if waits { Wait::For(Millis(10_000)) } else { Wait::Never };
                 let queue = QueueKey::new("t", &tenants);
-                let poll = NewPoll { queue, params: index as u64, max_jobs, wait };
+                let poll =
+                    NewPoll { queue, params: index as u64, max_jobs, wait, connection: None };
                 let now = self.clock(gateway);
                 let id = self.gateways[gateway].polls.arrive(poll, now, &mut out).expect("room");
                 self.gateways[gateway].workers.insert(id, index);

@@ -53,10 +53,13 @@ impl Dispatcher {
         }
         let (shared, bytes) = (&self.parts.shared, Ticket::bytes_of(ticket.command()));
         // A command that returns from an attempt must not lose its place to a newer one.
-        let permits = if is_new && shared.retry_policy() == RetryPolicy::Uniform {
+        let permits = if is_new
+            && !ticket.counts_as_held()
+            && shared.retry_policy() == RetryPolicy::Uniform
+        {
             shared.admission().admit_hold(bytes, Purpose::of(kind))
         } else {
-            Ok(shared.admission().admit_hold_always(bytes))
+            Ok(shared.admission().admit_hold_always(bytes, Purpose::of(kind)))
         };
         match permits {
             Ok(_permits) => {

@@ -259,11 +259,22 @@ impl Dispatcher {
             return self.refuse(ticket, error);
         }
         let leader = Rc::clone(self.leader(partition));
-        if ticket.command().kind == CommandKind::ActivateJobs && self.should_skip(&leader, &view) {
+        let is_stalled = !leader.breaker.is_healthy() && self.has_healthy_leader(&view);
+        let is_poll = ticket.command().kind == CommandKind::ActivateJobs;
+        // A poll would wait for this partition instead of trying the next one.
+        if is_stalled && is_poll && !leader.breaker.admits(self.parts.shared.clock().now()) {
             let error = unresponsive_leader(partition, &leader.breaker);
             return self.after(ticket, error, context);
         }
         if let Err(error) = ticket.hold_partition(&leader.budget, &leader.throttle) {
+            return self.after(ticket, of_partition(error, partition), context);
+        }
+        // Commands pile up before such a leader as they do without one.
+        if is_stalled
+            && !is_poll
+            && ticket.place().is_none()
+            && let Err(error) = ticket.count_as_held(self.parts.shared.admission())
+        {
             return self.after(ticket, of_partition(error, partition), context);
         }
         ticket.held_by(Holder::LeaderConnection);
@@ -272,12 +283,7 @@ impl Dispatcher {
         leader.mailbox.send(Transmit(ticket));
     }
 
-    /// Whether a poll skips a partition because its leader is unresponsive while another one is
-    /// healthy. Otherwise the poll would wait for it instead of trying the next partition.
-    fn should_skip(&self, leader: &LeaderHandle, view: &ClusterView) -> bool {
-        if leader.breaker.is_healthy() || leader.breaker.admits(self.parts.shared.clock().now()) {
-            return false;
-        }
+    fn has_healthy_leader(&self, view: &ClusterView) -> bool {
         self.leaders.iter().any(|(id, other)| other.breaker.is_healthy() && view.has_leader(*id))
     }
 

@@ -18,8 +18,8 @@ use crate::session::shedding;
 use crate::shared::BrokerEvent;
 use crate::workers::handle::Workers;
 use beegate_config::Config;
-use beegate_error::GatewayError;
-use beegate_limits::budget::{LimitUsage, Purpose};
+use beegate_error::{GatewayError, Limit};
+use beegate_limits::budget::{Budget, LimitUsage, Purpose};
 use beegate_limits::client::SessionInfo;
 use beegate_limits::permits::RequestBytes;
 use beegate_limits::response_bytes::Charge;
@@ -334,9 +334,9 @@ impl Gateway {
         self.path.shared.reconfigure(config);
     }
 
-    /// The gateway-wide limits and their usage.
+    /// The limits and their usage.
     #[must_use]
-    pub fn limits(&self) -> [LimitUsage; 4] {
+    pub fn limits(&self) -> Vec<LimitUsage> {
         self.path.shared.admission().limits()
     }
 
@@ -346,23 +346,23 @@ impl Gateway {
         self.path.shared.quotas().snapshot()
     }
 
-    /// The maximum number of commands in flight to one partition.
+    /// The budget of a limit.
     #[must_use]
-    pub fn partition_limit(&self) -> usize {
-        self.path.shared.admission().partition_limit()
+    pub fn budget(&self, limit: Limit) -> &Budget {
+        self.path.shared.admission().budget(limit)
     }
 
     /// Starts counting a request against `limits.request_bytes`. Its command is counted separately,
     /// because both the received and the encoded form are in memory.
     #[must_use]
     pub fn request_bytes(&self, purpose: Purpose) -> RequestBytes {
-        self.path.shared.admission().request(purpose)
+        self.path.shared.admission().request(purpose, None)
     }
 
-    /// Counts a response against `limits.response_bytes`, unless others use all of it.
+    /// Counts a response against `limits.response_bytes`, unless that is far exceeded.
     #[must_use]
     pub fn response_bytes(&self, bytes: usize) -> Option<Charge> {
-        self.path.shared.admission().responses.charge(0).settle(bytes)
+        self.path.shared.admission().responses.admit_reply(bytes)
     }
 
     /// Publishes a view to the actors of a gateway without gossip.

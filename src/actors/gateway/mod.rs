@@ -25,7 +25,7 @@ pub use crate::topology::{GossipCounts, MemberOptions, StartError, TopologyStatu
 pub use crate::workers::handle::{MemberOutcome, RuleRequest, Workers};
 pub use beegate_jobs::job_rules::{Rule, RuleKind};
 pub use beegate_jobs::workers::{JobTypeName, JobTypeReport, LIMITS as WORKER_LIMITS, Report};
-pub use beegate_limits::budget::{LimitUsage, Purpose};
+pub use beegate_limits::budget::{Budget, LimitUsage, Permit, Purpose};
 pub use beegate_limits::client::SessionInfo;
 pub use beegate_limits::permits::RequestBytes;
 pub use beegate_limits::response_bytes::Charge;

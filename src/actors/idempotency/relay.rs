@@ -10,7 +10,7 @@ use bincode::{BorrowDecode, Encode};
 use bytes::Bytes;
 
 use crate::ticket::CommandResult;
-use beegate_error::GatewayError;
+use beegate_error::{GatewayError, Limit};
 use beegate_model::{
     Command, CommandKind, ErrorCode, Key, PartitionId, RejectionType, Reply, Route, ValueType,
 };
@@ -19,8 +19,6 @@ use beegate_wire::record::{AuthInfo, CreationLabels, Record as _};
 
 /// The only version that is written and read.
 const VERSION: u8 = 1;
-/// The limit's name in an overload error that the key's owner returned.
-const OWNER_LIMIT: &str = "of the gateway that keeps this idempotency key";
 
 /// A creation relayed to its key's owner, or a lookup of the key.
 #[derive(Clone, Debug)]
@@ -242,7 +240,7 @@ impl<'a> ErrorForm<'a> {
                 GatewayError::LeaderChanged { detail: detail.into_owned() }
             }
             Self::Overloaded(detail) => {
-                GatewayError::Overloaded { limit: OWNER_LIMIT, detail: detail.into_owned() }
+                GatewayError::Overloaded { limit: Limit::KeyOwner, detail: detail.into_owned() }
             }
             Self::ShuttingDown => GatewayError::ShuttingDown,
             Self::KeyReused => GatewayError::IdempotencyKeyReused,
@@ -372,7 +370,7 @@ mod tests {
             assert_eq!(decode_response(&bytes, "CREATE"), Ok(Some(response)));
         }
         assert_eq!(decode_response(&encode_response(None), "CREATE"), Ok(None));
-        let ours = GatewayError::Overloaded { limit: "limits.in_flight", detail: detail() };
+        let ours = GatewayError::Overloaded { limit: Limit::InFlight, detail: detail() };
         let read = decode_response(&encode_response(Some(&Err(ours))), "CREATE").expect("readable");
         let Some(Err(error @ GatewayError::Overloaded { .. })) = read else { panic!("{read:?}") };
         assert!(error.to_string().contains("limits.in_flight"), "{error}");

@@ -123,14 +123,14 @@ impl Jobs {
         self.streams.all().for_each(|one| one.send(retire));
     }
 
-    /// Starts a poll for a client on data thread `thread`.
+    /// Starts a poll for a client.
     pub(crate) fn activate(
         &self,
         poll: ActivateJobs,
-        thread: usize,
+        poller: polling::Poller,
         queue: DeliveryQueue,
     ) -> JobActor {
-        JobActor::Polling(self.activation.activate(poll, thread, queue).clone())
+        JobActor::Polling(self.activation.activate(poll, poller, queue).clone())
     }
 
     /// Opens a job stream for which up to `window` jobs may be queued.

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 
 use super::delivery::JobDelivery;
 use beegate_error::GatewayError;
+use beegate_limits::response_bytes::Charge;
 
 /// Notifies a job actor that a call was cancelled. The actor then checks all its callers, at most
 /// once per second, so it needs no timer while they wait.
@@ -91,6 +92,14 @@ impl DeliveryQueue {
     /// Takes the next delivery or the error, if one is ready.
     pub fn try_next(&self) -> Option<Result<JobDelivery, GatewayError>> {
         std::iter::from_fn(|| self.0.lock().pop()).find(|next| !is_stale(next))
+    }
+
+    /// The memory of a queued delivery, as soon as one has any.
+    pub fn poll_charge(&self, cx: &Context<'_>) -> Poll<Arc<Charge>> {
+        let mut inner = self.0.lock();
+        inner.receiver = Some(cx.waker().clone());
+        let charge = inner.deliveries.iter().find_map(|delivery| delivery.charge.clone());
+        charge.map_or(Poll::Pending, Poll::Ready)
     }
 
     /// Ends the call and returns its queued jobs to the brokers. The first reason counts.

@@ -140,7 +140,7 @@ pub(super) fn start(
     let supervision = shared.supervision(LEADER_CONNECTION);
     let arbiter = shared.spawner().nth(thread);
     let requests = shared.requests().partition(id);
-    let budget = shared.partition_budget(id);
+    let budget = shared.partition_budget(id).with_cache();
     let (shared, connector) = (shared.clone(), connector.clone());
     let mailbox = supervise::start_here(arbiter, cell, supervision, move |mailbox| {
         let cell = Arc::clone(mailbox.cell());

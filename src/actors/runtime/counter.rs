@@ -14,13 +14,6 @@ impl Counted {
         count.fetch_add(1, Relaxed);
         Self(Arc::clone(count))
     }
-
-    /// Increments `count` unless it has reached `limit`.
-    #[must_use]
-    pub fn count_up_to(count: &Arc<AtomicU64>, limit: u64) -> Option<Self> {
-        count.fetch_update(Relaxed, Relaxed, |open| (open < limit).then_some(open + 1)).ok()?;
-        Some(Self(Arc::clone(count)))
-    }
 }
 
 impl Drop for Counted {

@@ -21,6 +21,8 @@ pub struct Activity {
     /// there is none.
     incomplete_since: AtomicU64,
     incomplete: Notify,
+    /// How many pieces of large responses it has taken.
+    pub pieces: AtomicUsize,
 }
 
 impl Activity {
@@ -33,6 +35,7 @@ impl Activity {
             idle_since: AtomicU64::new(0),
             incomplete_since: AtomicU64::new(1),
             incomplete: Notify::new(),
+            pieces: AtomicUsize::new(0),
         })
     }
 
@@ -91,7 +94,8 @@ impl Activity {
 /// Counts one call as open until it is dropped.
 #[derive(Debug)]
 pub struct ActiveCall {
-    activity: Arc<Activity>,
+    /// The counters of its connection.
+    pub activity: Arc<Activity>,
     others: usize,
 }
 

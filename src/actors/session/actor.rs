@@ -18,6 +18,7 @@ use futures::future::BoxFuture;
 use super::job_call::{JobCall, WorkerSelector};
 use super::lifetime::{Action, CallId, ConnectionLimits, Lifetime, Observed};
 use super::state::SessionState;
+use crate::jobs::polling::Poller;
 use crate::jobs::queue::EndReason;
 use crate::paths::DataPath;
 use crate::runtime::alarm::Alarm;
@@ -140,7 +141,10 @@ impl Session {
                 let max = valid_for.map_or(max, |valid_for| valid_for.min(max));
                 let poll = poll
                     .with_max_timeout(whole_millis(max), whole_millis(config.long_polling.timeout));
-                let actor = path.jobs.activate(poll, self.state.thread, queue);
+                let total = &self.shared.admission().responses.total;
+                let unread = self.state.unread.get_or_init(|| total.another()).clone();
+                let poller = Poller::Client { thread: self.state.thread, unread };
+                let actor = path.jobs.activate(poll, poller, queue);
                 (actor, &published.polls, [&published.open_polls, usage.polls.local()])
             }
             JobRequest::Stream { stream, library_polls } => {

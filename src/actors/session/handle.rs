@@ -34,6 +34,7 @@ use beegate_limits::overflow::Sender;
 use beegate_limits::permits::{Permits, RequestBytes};
 use beegate_limits::quota::{Source, Use};
 use beegate_limits::quotas::{Held, QuotaUse};
+use beegate_limits::response_bytes::Charge;
 use beegate_metrics::connections::Connections;
 use beegate_model::{ActivateJobs, Command, DispatchInfo, Millis, Reply, StreamJobs};
 use beegate_request_log::{Blame, Client, current, note};
@@ -140,9 +141,11 @@ impl SessionHandle {
         let mut result = PendingResult::new(&self.path().shared, intended);
         loop {
             let responded = self.attempt(command.clone(), tenant).await;
-            let Some(pause) = result.responded(&responded) else { return responded };
+            let full = result.responded(&responded, &self.inner.state.in_flight);
+            let Some(budget) = full else { return responded };
             drop(responded);
-            tokio::time::sleep(pause).await;
+            // Boxed, so that other commands do not carry its state.
+            Box::pin(result.wait(budget, Purpose::of(command.kind))).await;
         }
     }
 
@@ -163,6 +166,10 @@ impl SessionHandle {
     pub fn record_error(&self, error: &GatewayError) {
         let now = self.path().shared.clock().now();
         let error = root_cause(error);
+        if let GatewayError::Overloaded { limit, .. } = error {
+            self.path().shared.admission().budget(*limit).count_refusal();
+            self.inner.state.refused.fetch_add(1, Relaxed);
+        }
         let is_counted =
             self.path().shared.failures().record_error(error, self.caller.as_deref(), now);
         note(|note| match error {
@@ -225,9 +232,9 @@ impl SessionHandle {
         let sender = (purpose == Purpose::JobResult).then(|| Sender {
             session: state.id,
             in_flight: state.in_flight.clone(),
-            patience: path.shared.config().cluster.request_timeout,
+            timeout: path.shared.config().cluster.request_timeout,
         });
-        path.shared.admission().request(purpose).sent_by(sender)
+        path.shared.admission().request(purpose, sender)
     }
 
     /// Exempts from shedding all connections with this one's caller and address, while it is open.
@@ -395,11 +402,7 @@ impl SessionHandle {
         }
         let held = self.quota(QuotaUse::of(command.kind), tenant.into_iter())?;
         let (bytes, purpose) = (Ticket::bytes_of(command), Purpose::of(command.kind));
-        let admission = path.shared.admission();
-        let permits = admission.admit(bytes, &state.in_flight, purpose).inspect_err(|_| {
-            state.refused.fetch_add(1, Relaxed);
-        })?;
-        Ok((held, permits))
+        Ok((held, path.shared.admission().admit(bytes, &state.in_flight, purpose)?))
     }
 
     fn submit(&self, command: Command, permits: Permits, caller: oneshot::Sender<Responded>) {
@@ -448,6 +451,22 @@ impl JobDeliveries {
     /// Returns the next delivery if it is ready.
     pub fn try_next(&mut self) -> Option<Result<JobDelivery, GatewayError>> {
         self.queue.try_next()
+    }
+
+    /// The counters of the call's connection.
+    #[must_use]
+    pub fn activity(&self) -> &Activity {
+        &self.session.state.activity
+    }
+
+    /// Waits until a queued delivery holds memory of `limits.response_bytes`.
+    pub async fn queued_charge(&self) -> Arc<Charge> {
+        poll_fn(|cx| self.queue.poll_charge(cx)).await
+    }
+
+    /// Returns the queued jobs to their brokers, and ends the deliveries.
+    pub fn cancel(&self) {
+        self.queue.cancel(None);
     }
 
     /// Returns the quota of a call that has ended, so that another can take its place.

@@ -3,43 +3,40 @@
 //! A refused result would make its job run again, so one that finds no room waits. Its call stays
 //! open meanwhile, and counts against `limits.calls_per_connection` and `limits.request_bytes`.
 
-use std::time::Duration;
+use tokio::time::{Instant, timeout_at};
 
 use crate::shared::Shared;
 use crate::ticket::Responded;
-use beegate_error::GatewayError;
+use beegate_error::{GatewayError, Limit};
 use beegate_jobs::workers::Outcome;
-use beegate_model::{Backoff, Key};
-
-const PAUSE: Backoff =
-    Backoff { first: Duration::from_millis(10), max: Duration::from_millis(500) };
+use beegate_limits::budget::{Budget, Purpose};
+use beegate_model::{Key, PartitionId};
 
 /// A command for a job. Dropping it without a response, as when its client's deadline passes,
 /// records a failure.
 pub(super) struct PendingResult<'a> {
     shared: &'a Shared,
     intended: Option<(Key, Outcome)>,
-    refusals: u32,
-    waited: Duration,
+    /// Until when it may wait, once it has begun to.
+    deadline: Option<Instant>,
+    has_timed_out: bool,
 }
 
 impl<'a> PendingResult<'a> {
     pub fn new(shared: &'a Shared, intended: (Key, Outcome)) -> Self {
-        Self { shared, intended: Some(intended), refusals: 0, waited: Duration::ZERO }
+        Self { shared, intended: Some(intended), deadline: None, has_timed_out: false }
     }
 
-    /// Returns the pause before another attempt if the gateway had no room for this one, which
-    /// then reached no broker. Otherwise it records the response.
-    pub fn responded(&mut self, (response, dispatch): &Responded) -> Option<Duration> {
+    /// Returns the budget to wait for if the gateway had no room for this attempt, which then
+    /// reached no broker. Otherwise it records the response.
+    pub fn responded(&mut self, responded: &Responded, session: &Budget) -> Option<Budget> {
+        let (response, dispatch) = responded;
         if let Err(GatewayError::Overloaded { limit, .. }) = response
-            && (limit.starts_with("limits.in_flight") || *limit == "limits.request_bytes")
             && dispatch.broker.is_none()
-            && self.waited < self.shared.config().cluster.request_timeout
+            && !self.has_timed_out
+            && let Some(budget) = self.budget(*limit, session)
         {
-            self.refusals += 1;
-            let pause = PAUSE.delay(self.refusals);
-            self.waited += pause;
-            return Some(pause);
+            return Some(budget);
         }
         self.shared.workers().finished(
             self.shared.group(),
@@ -48,6 +45,29 @@ impl<'a> PendingResult<'a> {
             dispatch,
         );
         None
+    }
+
+    /// The budget of a limit that results wait for. Waiting for held bytes would only keep more.
+    fn budget(&self, limit: Limit, session: &Budget) -> Option<Budget> {
+        match limit {
+            Limit::PerSession => Some(session.clone()),
+            Limit::PerPartition => {
+                let number = self.intended?.0.partition_number().try_into().ok()?;
+                Some(self.shared.partition_budget(PartitionId(number)))
+            }
+            Limit::InFlight | Limit::HeldCommands => {
+                Some(self.shared.admission().budget(limit).clone())
+            }
+            _ => None,
+        }
+    }
+
+    /// Waits until another attempt may succeed, or must be the last.
+    pub async fn wait(&mut self, budget: Budget, purpose: Purpose) {
+        let timeout = self.shared.config().cluster.request_timeout;
+        let deadline = *self.deadline.get_or_insert(Instant::now() + timeout);
+        let room = budget.wait_until(|| budget.free(1, purpose) > 0);
+        self.has_timed_out = timeout_at(deadline, room).await.is_err();
     }
 }
 

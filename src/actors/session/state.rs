@@ -2,8 +2,8 @@
 //! admitted against, and the figures for the admin port.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 
 use serde::Serialize;
 
@@ -11,7 +11,7 @@ use super::activity::Activity;
 use crate::runtime::cell::Observe;
 use crate::runtime::counter::Counted;
 use crate::shared::Shared;
-use beegate_error::GatewayError;
+use beegate_error::{GatewayError, Limit};
 use beegate_limits::budget::{Budget, Permit};
 use beegate_limits::client::SessionInfo;
 use beegate_limits::quotas::AccountCache;
@@ -29,6 +29,8 @@ pub(super) struct SessionState {
     pub thread: usize,
     pub activity: Arc<Activity>,
     pub in_flight: Budget,
+    /// Counts the bytes of the jobs that its polls have not read.
+    pub unread: OnceLock<Budget>,
     pub accounts: AccountCache,
     pub commands: AtomicU64,
     pub refused: AtomicU64,
@@ -72,7 +74,8 @@ impl SessionState {
             info,
             thread,
             activity: Activity::new(),
-            in_flight: shared.admission().session_budget(),
+            in_flight: shared.admission().budget(Limit::PerSession).another(),
+            unread: OnceLock::new(),
             accounts: AccountCache::default(),
             commands: AtomicU64::new(0),
             refused: AtomicU64::new(0),

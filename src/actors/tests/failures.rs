@@ -182,7 +182,7 @@ async fn a_command_over_a_limit_is_rejected_at_once() {
     let held = [call(keyed(1, 1)), call(keyed(1, 2))];
     let (one, two) = (arrived.recv().await.unwrap(), arrived.recv().await.unwrap());
     let limit = |error: GatewayError| match error {
-        GatewayError::Overloaded { limit, .. } => limit,
+        GatewayError::Overloaded { limit, .. } => limit.key(),
         other => panic!("{other}"),
     };
     let other =

@@ -6,6 +6,7 @@ use tokio::task::JoinHandle;
 
 use super::broker::{Arrived, FakeBroker, view};
 use super::*;
+use beegate_error::Limit;
 
 type Call = JoinHandle<Result<Reply, GatewayError>>;
 
@@ -158,6 +159,34 @@ async fn held_commands_are_released_gradually_and_completions_first() {
 }
 
 #[tokio::test]
+async fn held_results_beyond_their_budget_are_refused_instead_of_stopping_others() {
+    let (broker, mut config) = (FakeBroker::start(&[2]).await, patient());
+    config.limits.request_bytes = 2 * crate::ticket::Ticket::bytes_of(&completion());
+    let (gateway, _shutdown) = gateway(config, view(1, &[None, Some(&broker.address)]));
+    let session = session(&gateway);
+    let _held = call(&session, completion());
+    reaches(&gateway, "beegate_held_commands", "1", 1).await;
+    let error = execute(&session, completion()).await.unwrap_err();
+    assert!(matches!(error, GatewayError::Overloaded { limit: Limit::HeldResults, .. }), "{error}");
+}
+
+#[tokio::test]
+async fn commands_for_an_unresponsive_leader_count_as_held() {
+    let (stalled, healthy) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);
+    let _unanswered = stalled.hold();
+    let leaders = [Some(&stalled.address), Some(&healthy.address)];
+    let (gateway, _shutdown) = gateway(patient(), view(1, &leaders));
+    let session = session(&gateway);
+    execute(&session, keyed(2, 1)).await.unwrap();
+    let (mut calls, mut retry) = (Vec::new(), harness::Retry::default());
+    while gateway.budget(Limit::HeldCommands).used() == 0 {
+        calls.push(call(&session, message()));
+        retry.pause("no command counts as held").await;
+    }
+    assert!(calls.len() > 1 && !calls[0].is_finished());
+}
+
+#[tokio::test]
 async fn held_commands_leave_capacity_for_the_other_partitions() {
     let broker = FakeBroker::start(&[1, 2]).await;
     let mut by_number = patient();
@@ -170,7 +199,10 @@ async fn held_commands_leave_capacity_for_the_other_partitions() {
         let mut calls: Vec<Call> = (0..7).map(|_| call(&session, message())).collect();
         reaches(&gateway, "beegate_held_commands", "1", 7).await;
         let error = execute(&session, message()).await.unwrap_err();
-        assert!(matches!(error, GatewayError::Overloaded { limit, .. } if limit == key), "{error}");
+        assert!(
+            matches!(error, GatewayError::Overloaded { limit, .. } if limit.key() == key),
+            "{error}"
+        );
         reaches(&gateway, "beegate_holds_rejected_total", "1", 1).await;
         // The last place is reserved for a worker.
         calls.push(call(&session, completion()));

@@ -338,7 +338,10 @@ async fn job_types_are_spread_over_actors_that_share_one_limit_and_show_their_su
     assert_eq!(actors()[0].observed["shown"].as_array().unwrap().len(), TYPES);
 
     let error = fixture.open("w").next().await.unwrap().unwrap_err();
-    assert!(matches!(error, GatewayError::Overloaded { limit: "limits.job_streams", .. }));
+    assert!(matches!(
+        error,
+        GatewayError::Overloaded { limit: beegate_error::Limit::JobStreams, .. }
+    ));
     drop(streams);
     eventually("removed", || fixture.removed.lock().unwrap().len() == TYPES).await;
     assert_eq!(fixture.shutdown.jobs().open_streams(), 0);

@@ -8,6 +8,7 @@ use super::responses::problem;
 use crate::lifecycle::Lifecycle;
 use beegate_actors::gateway::Gateway;
 use beegate_config::Drain;
+use beegate_error::Limit;
 use beegate_metrics::{Exposition, Kind};
 use beegate_model::event;
 
@@ -26,15 +27,14 @@ pub(super) struct State {
 impl State {
     /// The current state.
     pub(super) fn of(gateway: &Gateway, lifecycle: &Lifecycle, settings: &Drain) -> Self {
-        let [commands, _, sessions, _] = gateway.limits();
         Self {
             state: lifecycle.phase().name(),
             cause: lifecycle.cause(),
             for_ms: lifecycle.since().elapsed().as_millis(),
             delay_ms: settings.delay.as_millis(),
             timeout_ms: settings.timeout.as_millis(),
-            commands_in_flight: commands.used,
-            sessions: sessions.used,
+            commands_in_flight: gateway.budget(Limit::InFlight).used(),
+            sessions: gateway.budget(Limit::Sessions).used(),
         }
     }
 }

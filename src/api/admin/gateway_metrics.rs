@@ -7,6 +7,7 @@ use beegate_actors::gateway::{
     FleetHandle, Gateway, GossipCounts, LeaderStatus, LimitUsage, PollStatus, StreamsStatus,
     TopologyStatus,
 };
+use beegate_error::Limit;
 use beegate_fleet::FleetMember;
 use beegate_metrics::{Exposition, Kind};
 use beegate_model::{
@@ -67,7 +68,7 @@ pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {
     for tenant in tenants {
         let write = |out: &mut Exposition| {
             let connections = leaders::by_partition(&connections, tenant);
-            partitions(&connections, gateway.partition_limit(), out);
+            partitions(&connections, gateway.budget(Limit::PerPartition).limit(), out);
             polls(&status_of(gateway, tenant), out);
             streams(&status_of(gateway, tenant), out);
         };
@@ -88,17 +89,20 @@ pub(super) fn expose(gateway: &Gateway, out: &mut Exposition) {
 }
 
 fn limits(limits: &[LimitUsage], out: &mut Exposition) {
-    let mut family = |name, kind, help, value: fn(&LimitUsage) -> u64| {
+    let mut family = |name, kind, help, value: fn(&LimitUsage) -> Option<u64>| {
         out.family(name, kind, help);
-        for limit in limits {
-            out.sample(name, &[("limit", limit.key)], value(limit));
+        for (key, value) in limits.iter().filter_map(|one| Some((one.key, value(one)?))) {
+            out.sample(name, &[("limit", key)], value);
         }
     };
-    family("beegate_limit", Kind::Gauge, "Configured value of a limit.", |one| one.limit as u64);
+    let help = "Configured value of a limit.";
+    family("beegate_limit", Kind::Gauge, help, |one| Some(one.limit as u64));
     let help = "Current usage of a limit.";
-    family("beegate_limit_used", Kind::Gauge, help, |one| one.used as u64);
+    family("beegate_limit_used", Kind::Gauge, help, |one| one.is_shared.then_some(one.used as u64));
+    let help = "Calls that wait for room under a limit.";
+    family("beegate_limit_waiting", Kind::Gauge, help, |one| Some(one.waiting as u64));
     let help = "Calls and connections refused by a limit.";
-    family("beegate_limit_refused_total", Kind::Counter, help, |one| one.refused);
+    family("beegate_limit_refused_total", Kind::Counter, help, |one| Some(one.refused));
 }
 
 const STATES: [(ActorState, &str); 5] = [

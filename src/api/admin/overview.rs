@@ -49,9 +49,13 @@ impl Overview {
         let view = gateway.view();
         let with_leader =
             view.partitions.iter().filter(|partition| partition.leader.is_some()).count();
-        let limits = gateway.limits().map(|one| {
-            json!({ "key": one.key, "limit": one.limit, "used": one.used, "refused": one.refused })
-        });
+        let shared = gateway.limits().into_iter().filter(|one| one.is_shared);
+        let limits = Vec::from_iter(shared.map(|one| {
+            json!({
+                "key": one.key, "limit": one.limit, "used": one.used, "waiting": one.waiting,
+                "refused": one.refused,
+            })
+        }));
         json!({
             "version": env!("CARGO_PKG_VERSION"),
             "build": beegate_runtime::build_id::get(),

@@ -46,16 +46,22 @@ pub(crate) use versioned::{FieldError, VersionedFields, is_at_least};
 #[cfg(test)]
 pub(crate) mod tests;
 
-use beegate_error::GatewayError;
+use beegate_actors::gateway::Gateway;
+use beegate_error::{GatewayError, Limit};
 
 /// Admits a call on a connection that has `others` open.
 ///
 /// # Errors
 /// [`GatewayError::Overloaded`] when the limit is reached.
-pub(crate) fn check_connection_capacity(others: usize, limit: usize) -> Result<(), GatewayError> {
+pub(crate) fn check_connection_capacity(
+    others: usize,
+    gateway: &Gateway,
+) -> Result<(), GatewayError> {
+    let limit = gateway.budget(Limit::Calls).limit();
     if others < limit {
         return Ok(());
     }
+    gateway.budget(Limit::Calls).count_refusal();
     let detail = format!("{limit} calls are open on this connection");
-    Err(GatewayError::Overloaded { limit: "limits.calls_per_connection", detail })
+    Err(GatewayError::Overloaded { limit: Limit::Calls, detail })
 }

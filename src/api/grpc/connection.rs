@@ -11,7 +11,7 @@ use futures::FutureExt as _;
 use h2::RecvStream;
 use h2::server::SendResponse;
 use http::request::Parts;
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::framing::framed;
 use super::head::Head;
@@ -19,7 +19,7 @@ use super::jobs::{Encoder, Form, Jobs};
 use super::library::{Library, workers_poll};
 use super::renewal::{Owner, Renewal, Renewals};
 use super::request::{self, BodyRules};
-use super::response::{Response, Stop, unless_evicted};
+use super::response::{Response, Stop};
 use super::rpcs::{Action, Input, Rpc};
 use super::services::{self, Services};
 use super::status::status;
@@ -59,9 +59,7 @@ pub struct Common {
     /// Whether responses are compressed for clients that accept it.
     pub compression: bool,
     pub compatibility: Compatibility,
-    /// The maximum number of open calls per connection.
-    pub calls_max: usize,
-    /// How long a client may take to send its message.
+    /// How long a client may pause within its message.
     pub body_timeout: Duration,
 }
 
@@ -149,7 +147,7 @@ impl Connection {
         body: RecvStream,
         response: &mut Response,
     ) -> Result<Option<Jobs>, Stop> {
-        call::check_connection_capacity(call.others, self.common.calls_max)
+        call::check_connection_capacity(call.others, &self.common.gateway)
             .map_err(|full| self.status(&full))?;
         call.head.check(&call.request.method)?;
         if let Some(timeout) = call.head.timeout()? {
@@ -163,8 +161,12 @@ impl Connection {
         match content? {
             Content::Message(message, None) => response.send(message).await?,
             // After UNAVAILABLE, the client would repeat a command that was executed.
-            Content::Message(message, charge) => {
-                Box::pin(unless_evicted(charge, Code::Aborted, response.send(message))).await?;
+            Content::Message(message, Some(charge)) => {
+                let stalled = async || {
+                    unread::stalled(&charge, self.scope.session.activity()).await;
+                    Status::aborted(unread::EVICTED)
+                };
+                Box::pin(response.send_unless(stalled, message)).await?;
             }
             Content::Service(body) => services::relay(body, response).await?,
             Content::Jobs(jobs) => return Ok(Some(jobs)),
@@ -293,7 +295,8 @@ impl Connection {
         let Common { max_message_size: limit, compatibility, .. } = *self.common;
         let encoder =
             Encoder { form, limit, compatibility, physical_tenant: Arc::clone(gateway.group()) };
-        Jobs { deliveries, renewal: None, socket: Rc::clone(&self.socket), encoder }
+        let socket = Rc::clone(&self.socket);
+        Jobs { deliveries, renewal: None, socket, encoder, must_succeed: false }
     }
 
     fn status(&self, error: &GatewayError) -> Status {

@@ -9,16 +9,16 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use futures::{FutureExt as _, TryFutureExt as _};
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::convert::activated;
 use super::framing::{self, PREFIX};
 use super::library::Library;
 use super::renewal::Renewal;
-use super::response::{Response, Stop, unless_evicted};
+use super::response::{Response, Stop, unless};
 use super::status::status;
 use super::transport::ClientSocket;
-use crate::call;
+use crate::call::{self, unread};
 use beegate_actors::gateway::{ActivatedJob, EndReason, JobDeliveries, JobDelivery, Returned};
 use beegate_config::Compatibility;
 use beegate_error::GatewayError;
@@ -48,6 +48,8 @@ pub struct Jobs {
     pub renewal: Option<Box<Renewal>>,
     pub socket: Rc<ClientSocket>,
     pub encoder: Encoder,
+    /// Whether it is a poll that has sent jobs. Clients drop the jobs of a poll that fails.
+    pub must_succeed: bool,
 }
 
 /// Encodes the jobs of one call.
@@ -77,7 +79,13 @@ impl Jobs {
     /// Sends jobs until the call ends.
     pub async fn send(&mut self, response: &mut Response) -> Result<(), Stop> {
         let Form::Stream(library) = self.encoder.form else {
-            return self.send_deliveries(response).await;
+            return match self.send_deliveries(response).await {
+                Err(Stop::Failed(status)) if self.must_succeed => {
+                    event!(Debug, "poll_ended_early", error = quoted(status.message()));
+                    Ok(())
+                }
+                outcome => outcome,
+            };
         };
         response.begin()?;
         loop {
@@ -118,24 +126,13 @@ impl Jobs {
     ) -> Result<(), Stop> {
         let failed = |error| status(&error, self.encoder.compatibility);
         let first = self.encoder.clone().first(first.map_err(failed)?).await;
-        let (first, messages) = first.map_err(failed)?;
-        let charge = first.delivery.charge.clone();
-        let sending = pin!(self.send_encoded(first, messages, response));
-        unless_evicted(charge, Code::Unavailable, sending).await
-    }
-
-    async fn send_encoded(
-        &mut self,
-        first: Outgoing,
-        mut messages: Vec<u8>,
-        response: &mut Response,
-    ) -> Result<(), Stop> {
-        let failed = |error| status(&error, self.encoder.compatibility);
-        let window = response.window(BURST).await?;
+        let (first, mut messages) = first.map_err(failed)?;
+        let window = unless(|| self.stalled(Some(&first)), response.window(BURST)).await?;
         let mut last = Some(first).filter(|first| !first.delivery.time_left().is_zero());
         if last.is_none() {
             messages.clear();
         }
+        let is_poll = matches!(self.encoder.form, Form::Poll);
         let mut outcome = Ok(());
         // The last delivery may exceed the window, and is probably as large as the first.
         let burst_capacity = window + messages.capacity();
@@ -143,6 +140,7 @@ impl Jobs {
             && let Some(delivery) = self.deliveries.try_next()
         {
             let complete = messages.len();
+            self.must_succeed |= is_poll && complete > 0;
             messages.reserve(burst_capacity - complete);
             match delivery.and_then(|delivery| self.encoder.write(delivery, &mut messages)) {
                 Ok(written) => last.replace(written).into_iter().for_each(Outgoing::delivered),
@@ -155,10 +153,10 @@ impl Jobs {
         }
         let is_empty = messages.is_empty();
         let is_cut = messages.len() > window;
-        let sending = response.send(messages.into());
-        match (self.encoder.form, &last) {
-            // A stream finishes its one job instead, because it cannot skip a message.
-            (Form::Poll, Some(last)) if is_cut => {
+        let sending = response.send_unless(|| self.stalled(last.as_ref()), messages.into());
+        match &last {
+            // Other calls finish their message instead, because they cannot skip it.
+            Some(last) if is_cut && is_poll && !self.must_succeed => {
                 let sent = tokio::time::timeout(last.delivery.time_left(), sending).await;
                 sent.map_err(|_| Status::unavailable(NOT_READ))??;
             }
@@ -166,9 +164,26 @@ impl Jobs {
         }
         last.into_iter().for_each(Outgoing::delivered);
         if !is_empty {
-            response.flush(&self.socket).await?;
+            self.must_succeed = is_poll;
+            unless(|| self.stalled(None), response.flush(&self.socket)).await?;
         }
         outcome
+    }
+
+    /// Resolves when the call must fail to free the memory of its `current` or queued deliveries.
+    /// A poll that must succeed only gives up the queued ones.
+    async fn stalled(&self, current: Option<&Outgoing>) -> Status {
+        let charge = match current.and_then(|current| current.delivery.charge.clone()) {
+            Some(charge) => charge,
+            None => self.deliveries.queued_charge().await,
+        };
+        Box::pin(unread::stalled(&charge, self.deliveries.activity())).await;
+        if self.must_succeed {
+            drop(charge);
+            self.deliveries.cancel();
+            return std::future::pending().await;
+        }
+        Status::unavailable(unread::EVICTED)
     }
 }
 

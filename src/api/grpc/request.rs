@@ -31,7 +31,7 @@ pub struct BodyRules {
     pub gzip: bool,
     /// Maximum message size after decompression, in bytes.
     pub limit: usize,
-    /// Timeout for receiving the body.
+    /// How long the body may pause.
     pub timeout: Duration,
     /// Determines the format of errors.
     pub compatibility: Compatibility,
@@ -53,8 +53,8 @@ pub fn read(
                 let start = || Box::pin(inflate(std::mem::take(message), bytes, rules));
                 return inflating.get_or_insert_with(start).as_mut().poll(cx).map_err(Stop::from);
             }
-            if let State::NoRoom(refusal, first) = &mut reader.state {
-                let start = || Box::pin(bytes.wait_for(reader.left, GatewayError::clone(refusal)));
+            if let State::NoRoom(first) = &mut reader.state {
+                let start = || Box::pin(bytes.reserve(reader.left));
                 let waited = ready!(room.get_or_insert_with(start).as_mut().poll(cx));
                 waited.map_err(|error| status(&error, rules.compatibility))?;
                 let first = std::mem::take(first);
@@ -71,6 +71,9 @@ pub fn read(
                 continue;
             };
             body.flow_control().release_capacity(data.len())?;
+            if !data.is_empty() {
+                timer = None;
+            }
             reader.take(data)?;
         }
         let body_timeout = rules.timeout;
@@ -80,7 +83,7 @@ pub fn read(
             return Poll::Pending;
         }
         bytes.record_body_timeout();
-        let text = format!("the request did not arrive within {body_timeout:?}");
+        let text = format!("the request made no progress for {body_timeout:?}");
         Poll::Ready(Err(Status::deadline_exceeded(text).into()))
     })
 }
@@ -99,7 +102,7 @@ enum State {
     /// The prefix, and how many of its bytes have arrived.
     Prefix([u8; PREFIX], usize),
     /// The budget has refused the message, of which these bytes came with the prefix.
-    NoRoom(Box<GatewayError>, Bytes),
+    NoRoom(Bytes),
     Plain(Vec<u8>),
     Whole(Bytes),
     /// The body has ended, and this message is being decompressed.
@@ -123,7 +126,7 @@ impl<'a> Reader<'a> {
             self.left = u32::from_be_bytes(length) as usize;
             self.state = self.begin(flag)?;
             self.is_compressed = flag == 1;
-            if let State::NoRoom(_, first) = &mut self.state {
+            if let State::NoRoom(first) = &mut self.state {
                 *first = data;
                 return Ok(());
             }
@@ -151,7 +154,7 @@ impl<'a> Reader<'a> {
             1 if !gzip => Err(Status::internal(NOT_ANNOUNCED)),
             0 | 1 => match self.bytes.hold(self.left) {
                 Ok(()) => Ok(State::Plain(Vec::new())),
-                Err(error) => Ok(State::NoRoom(Box::new(error), Bytes::new())),
+                Err(_full) => Ok(State::NoRoom(Bytes::new())),
             },
             _ => Err(Status::internal(format!("the compression flag is {flag}, not 0 or 1"))),
         }
@@ -162,7 +165,6 @@ impl<'a> Reader<'a> {
         match (&mut self.state, self.left) {
             (State::Whole(message), _) => Ok(std::mem::take(message)),
             (State::Plain(message), 0) => Ok(std::mem::take(message).into()),
-            (State::NoRoom(error, _), _) => Err(status(error, self.rules.compatibility)),
             (State::Prefix(_, 0), _) => Err(Status::internal("Half-closed without a request")),
             _ => Err(Status::internal("Encountered end-of-stream mid-frame")),
         }
@@ -195,6 +197,7 @@ mod tests {
     use tonic::Code;
 
     use super::*;
+    use beegate_actors::admission::permits::Admission;
     use beegate_actors::gateway::Purpose;
 
     /// Reads a body in chunks of this size. Returns the message and the reserved bytes.
@@ -204,11 +207,19 @@ mod tests {
         budget_bytes: usize,
         gzip: bool,
     ) -> Result<(Vec<u8>, usize), Status> {
-        let bytes = RequestBytes::of(budget_bytes, Purpose::Priority);
         let compatibility = Compatibility { exact: false };
+        let mut limits = beegate_config::Config::defaults().limits;
+        // An eighth is reserved for small requests.
+        limits.request_bytes = budget_bytes + budget_bytes / 7;
+        let bytes = Admission::new(&limits, compatibility).request(Purpose::Priority, None);
         let rules = BodyRules { gzip, limit: 100_000, timeout: Duration::ZERO, compatibility };
         let mut reader = Reader::new(&bytes, rules);
-        body.chunks(size).try_for_each(|piece| reader.take(Bytes::copy_from_slice(piece)))?;
+        for piece in body.chunks(size) {
+            reader.take(Bytes::copy_from_slice(piece))?;
+            if let State::NoRoom(_) = reader.state {
+                bytes.hold(reader.left).map_err(|error| status(&error, compatibility))?;
+            }
+        }
         let mut message = reader.finish()?;
         if reader.is_compressed {
             message = inflate(message, &bytes, rules).now_or_never().expect("does not wait")?;

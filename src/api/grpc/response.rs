@@ -3,9 +3,9 @@
 //! HTTP/2 only gets bytes that fit the client's flow-control window. A client that does not read
 //! therefore keeps its call open, and after the next flush all sent bytes have been written.
 
-use std::future::poll_fn;
+use std::future::{pending, poll_fn};
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use tonic::{Code, Status};
 use super::framing;
 use super::transport::ClientSocket;
 use crate::call::unread;
-use beegate_actors::gateway::{ActiveCall, Charge};
+use beegate_actors::gateway::ActiveCall;
 use beegate_metrics::grpc::RunningCall;
 use beegate_request_log::{self as request_log, Blame, Call, Note};
 
@@ -66,7 +66,7 @@ pub struct Response {
     counted: Option<RunningCall>,
     deadline: Option<Pin<Box<Sleep>>>,
     gzip: bool,
-    _open: ActiveCall,
+    open: ActiveCall,
 }
 
 impl Response {
@@ -76,7 +76,7 @@ impl Response {
         counted: Option<RunningCall>,
         open: ActiveCall,
     ) -> Self {
-        Self { head, body: None, entry, counted, deadline: None, gzip: false, _open: open }
+        Self { head, body: None, entry, counted, deadline: None, gzip: false, open }
     }
 
     /// The call's details for the request log.
@@ -146,7 +146,16 @@ impl Response {
     }
 
     /// Sends complete messages, subject to flow control.
-    pub async fn send(&mut self, mut messages: Bytes) -> Result<(), Stop> {
+    pub fn send(&mut self, messages: Bytes) -> impl Future<Output = Result<(), Stop>> {
+        self.send_unless(pending, messages)
+    }
+
+    /// Like [`Self::send`], but fails if `stalled` resolves while a piece waits for the window.
+    pub async fn send_unless(
+        &mut self,
+        stalled: impl AsyncFn() -> Status,
+        mut messages: Bytes,
+    ) -> Result<(), Stop> {
         if self.gzip {
             messages = framing::gzipped(&messages).into();
         }
@@ -154,14 +163,17 @@ impl Response {
         if let Some(counted) = self.counted.as_ref().filter(|counted| counted.streams()) {
             counted.sent(framing::messages(&messages).count() as u64);
         }
-        let body = self.begin()?;
         if messages.is_empty() {
-            body.reserve_capacity(0);
+            self.begin()?.reserve_capacity(0);
         }
         let total = messages.len();
         while !messages.is_empty() {
-            let window = window(body, messages.len()).await?;
+            let body = self.begin()?;
+            let window = unless(&stalled, window(body, messages.len())).await?;
             body.send_data(unread::next_piece(&mut messages, window, total), false)?;
+            if !messages.is_empty() {
+                self.open.activity.pieces.fetch_add(1, Relaxed);
+            }
         }
         Ok(())
     }
@@ -237,16 +249,15 @@ impl Response {
     }
 }
 
-/// Awaits `sending`, or fails with `code` if the client does not read and the memory of `charge` is needed.
-pub async fn unless_evicted(
-    charge: Option<Arc<Charge>>,
-    code: Code,
-    sending: impl Future<Output = Result<(), Stop>>,
-) -> Result<(), Stop> {
+/// Awaits `sending`, unless it has to wait and `stop` resolves first.
+pub async fn unless<T>(
+    stop: impl AsyncFnOnce() -> Status,
+    sending: impl Future<Output = Result<T, Stop>>,
+) -> Result<T, Stop> {
     tokio::select! {
         biased;
         sent = sending => sent,
-        () = unread::eviction(charge) => Err(Status::new(code, unread::EVICTED).into()),
+        status = stop() => Err(status.into()),
     }
 }
 

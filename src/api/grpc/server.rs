@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -30,9 +30,10 @@ use crate::fleet::Fleet;
 use crate::limits::flood::{Allowance, FloodWatch};
 use crate::listeners;
 use crate::proxies::{self, Opening, Proxies};
-use beegate_actors::gateway::{ConnectionLimits, Gateway, Reloadable, SessionInfo};
+use beegate_actors::gateway::{Budget, ConnectionLimits, Gateway, Reloadable, SessionInfo};
 use beegate_auth::Authenticator;
 use beegate_config::{self as config, Config};
+use beegate_error::Limit;
 use beegate_metrics::connections::{Connections, Reason};
 use beegate_model::{Frontend, Principal, event};
 use beegate_runtime::task;
@@ -152,10 +153,10 @@ pub fn serve_guarded(
             Allowance::new(&config.grpc, &config.abuse, config.compatibility)
         }),
         per_address: gateway.reloadable(config, |config| config.limits.connections_per_address),
+        permits: gateway.budget(Limit::Connections).another(),
         common: Arc::new(common(config, gateway, authenticator, health, &closed)?),
         config: config.clone(),
         ended,
-        permits: Arc::new(Semaphore::new(config.limits.connections.min(Semaphore::MAX_PERMITS))),
         addresses: Arc::default(),
         tasks: TaskTracker::new(),
         shutdown,
@@ -216,7 +217,6 @@ fn common(
         name_limit: NameLimit::new(config),
         compression: config.grpc.compression,
         compatibility: config.compatibility,
-        calls_max: config.limits.calls_per_connection,
         body_timeout: config.abuse.body_timeout,
     })
 }
@@ -237,7 +237,7 @@ struct Acceptor {
     allowance: Reloadable<Allowance>,
     per_address: Reloadable<usize>,
     ended: Arc<Connections>,
-    permits: Arc<Semaphore>,
+    permits: Budget,
     addresses: Arc<Addresses>,
     tasks: TaskTracker,
     /// Closes the port.
@@ -286,7 +286,7 @@ impl Acceptor {
     }
 
     fn admit(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr) {
-        let permit = Arc::clone(&self.permits).try_acquire_owned().ok();
+        let permit = self.permits.admit(1).ok();
         let Some(permit) = permit.filter(|_| descriptors::admits(&stream, Peer::Client)) else {
             self.ended.ended(Reason::Full, peer);
             return;

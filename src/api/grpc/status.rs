@@ -46,7 +46,7 @@ pub fn status(error: &GatewayError, compatibility: Compatibility) -> Status {
     let mut reasons = Vec::new();
     if let Some(reason) = error.exhausted_reason().filter(|_| !compatibility.exact) {
         let limit = match error {
-            GatewayError::Overloaded { limit, .. } => vec![("limit", (*limit).to_owned())],
+            GatewayError::Overloaded { limit, .. } => vec![("limit", limit.to_string())],
             GatewayError::QuotaExceeded { quota, .. } => vec![("quota", (*quota).to_owned())],
             _ => Vec::new(),
         };
@@ -231,7 +231,10 @@ mod tests {
             code: ErrorCode::ResourceExhausted,
             message: "Cannot accept requests for partition 1. Broker is out of disk space".into(),
         };
-        let ours = GatewayError::Overloaded { limit: "limits.in_flight", detail: "full".into() };
+        let ours = GatewayError::Overloaded {
+            limit: beegate_error::Limit::InFlight,
+            detail: "full".into(),
+        };
         let polled = GatewayError::JobsExhausted { job_type: "t".into() };
         let all = GatewayError::AllPartitionsFailed { attempts: vec![disk.clone(), exhausted(1)] };
         for (error, reason, retried, attempts) in [
@@ -294,7 +297,10 @@ mod tests {
                 assert!(headers(&plain) <= MAX_HEADERS + 2, "{}", headers(&plain));
                 let complete = plain.message() == text;
                 assert!(complete || plain.message().ends_with(TRUNCATED), "{length}");
-                let reasons = GatewayError::Overloaded { limit: "l", detail: text };
+                let reasons = GatewayError::Overloaded {
+                    limit: beegate_error::Limit::InFlight,
+                    detail: text,
+                };
                 let reasons = status(&reasons, OURS);
                 assert!(headers(&reasons) <= MAX_HEADERS + 2, "{}", headers(&reasons));
                 let rich = tonic_types::Status::decode(reasons.details()).unwrap();

@@ -194,7 +194,9 @@ impl Call<'_> {
         let json = call::offload_if_large(bytes, write).await?;
         Ok(match charge {
             None => self.ok(json),
-            charge => self.ok(evictable(JobsBody::new(json, Vec::new(), false), charge)),
+            charge => {
+                self.ok(evictable(JobsBody::new(json, Vec::new(), false), charge, self.request))
+            }
         })
     }
 
@@ -345,7 +347,7 @@ impl Call<'_> {
             }
         };
         let charge = self.charge(content.len())?;
-        let body = evictable(JobsBody::new(content, Vec::new(), false), charge);
+        let body = evictable(JobsBody::new(content, Vec::new(), false), charge, self.request);
         Ok(HttpResponse::Ok().content_type(media_type).body(body))
     }
 
@@ -418,6 +420,7 @@ impl Call<'_> {
             return self.json(|fields| fields.array("jobs", |_| Ok(())));
         }
         let charge = deliveries.first().and_then(|delivery| delivery.charge.clone());
-        Ok(self.ok(evictable(JobsBody::new(json, deliveries, half_close.is_eof()), charge)))
+        let body = JobsBody::new(json, deliveries, half_close.is_eof());
+        Ok(self.ok(evictable(body, charge, self.request)))
     }
 }

@@ -54,7 +54,7 @@ pub(super) async fn handle(
     let connection = request.conn_data::<Connection>();
     let open = connection.map(|connection| connection.activity.begin());
     let others = open.as_ref().map_or(0, |open| open.others());
-    let capacity = call::check_connection_capacity(others, frontend.calls_max);
+    let capacity = call::check_connection_capacity(others, &frontend.gateway);
     let mut call = begin(&request, &frontend);
     let payload = framing::request_body(&request, payload);
     let serving = pin!(guarded(&request, payload, &frontend, capacity));

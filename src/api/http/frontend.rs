@@ -27,6 +27,7 @@ use crate::proxies::Proxies;
 use beegate_actors::gateway::{Gateway, RequestBytes};
 use beegate_auth::Authenticator;
 use beegate_config::{BasePath, Config, IdPattern, KeyForm, Keys};
+use beegate_error::Limit;
 use beegate_metrics::http::HttpMetrics;
 use beegate_model::Frontend::Rest;
 use beegate_model::{ClusterView, Release};
@@ -55,8 +56,6 @@ pub(super) struct Frontend {
     pub(super) cross_origin: CrossOrigin,
     /// The proxies that are trusted to name a request's client.
     pub(super) proxies: Proxies,
-    /// Maximum number of open requests on one connection.
-    pub(super) calls_max: usize,
     /// Maximum size of a body, in bytes.
     pub(super) body_max: usize,
     /// How long a client may take to send it.
@@ -128,7 +127,8 @@ impl Frontend {
         };
         let metrics = Arc::new(HttpMetrics::new(&rows(ENDPOINTS), &forward::metric_rows()));
         gateway.metrics().add(metrics.clone());
-        let forwarder = Forwarder::new(config, authenticator.as_ref(), lifecycle.clone())?;
+        let reads = gateway.budget(Limit::Reads).clone();
+        let forwarder = Forwarder::new(config, reads, authenticator.as_ref(), lifecycle.clone())?;
         let guard = authenticator.map(|one| Guard::new(one, Rest, config, &gateway));
         let needs_credentials = guard.is_some() && config.authentication.mode.is_enforced();
         Ok(Self {
@@ -144,7 +144,6 @@ impl Frontend {
             anonymous: Arc::new(Caller::unauthenticated(Rest, &config.multi_tenancy)),
             guard,
             proxies: Proxies::new(config, config.rest.proxy_protocol),
-            calls_max: config.limits.calls_per_connection,
             body_max: config.rest.max_body_size,
             body_timeout: config.abuse.body_timeout,
             jobs_max: config.grpc.max_message_size,

@@ -64,9 +64,11 @@ impl<J> JobStreams<J> {
             if stream.has_outdated_poll(self.polled_jobs) {
                 self.cancel_poll(id, out);
             }
-        } else if !stream.is_stalled && self.waiting_bytes.enter(bytes) {
+        } else if !stream.is_stalled
+            && let Ok(_permit) = self.waiting_bytes.admit(bytes)
+        {
             let until = now + CLIENT_WAIT_MAX.min(Millis(stream.params.timeout_ms / 4));
-            stream.waiting.push_back(Waiting { job, bytes, origin, until });
+            stream.waiting.push_back(Waiting { job, bytes, origin, until, _permit });
             self.timers.insert((until, id));
         } else {
             out.push(Effect::Refuse { job, clients: stream.clients.len() });
@@ -81,7 +83,6 @@ impl<J> JobStreams<J> {
             && let Some(client) = stream.next_client(origin, self.polled_jobs)
             && let Some(Waiting { job, bytes, .. }) = stream.waiting.pop_front()
         {
-            self.waiting_bytes.leave(bytes);
             out.push(stream.send(job, bytes, client));
         }
         match stream.waiting.front() {
@@ -116,8 +117,7 @@ impl<J> JobStreams<J> {
         self.cancel_poll(id, out);
         let Some(stream) = self.streams.get_mut(&id) else { return };
         stream.is_stalled = true;
-        for Waiting { job, bytes, .. } in std::mem::take(&mut stream.waiting) {
-            self.waiting_bytes.leave(bytes);
+        for Waiting { job, .. } in std::mem::take(&mut stream.waiting) {
             out.push(Effect::Refuse { job, clients: stream.clients.len() });
         }
     }

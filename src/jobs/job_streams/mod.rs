@@ -17,11 +17,9 @@ mod listing;
 mod polling;
 mod push_delay;
 mod state;
-mod waiting_bytes;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 
 use uuid::Uuid;
 
@@ -32,9 +30,9 @@ pub use state::{Buffer, ClientId, Effect, JobStreams, Origin, PollLimits, Report
 use crate::job_rules::Coverage;
 use crate::job_timing::{FIRST_POLL_WAIT, POLLER_MEMORY};
 use crate::workers::{PollerId, Pollers};
+use beegate_limits::budget::Budget;
 use beegate_model::{Millis, StreamJobs};
 use state::{Client, Poll, Stream};
-use waiting_bytes::WaitingBytes;
 
 /// A client that opens a stream.
 #[derive(Debug)]
@@ -57,7 +55,7 @@ impl<J> JobStreams<J> {
     /// A registry with ids above `id`, so that they differ from those of its predecessor. Registries
     /// with the same `waiting_bytes` share the limit for queued jobs.
     #[must_use]
-    pub fn new(id: u64, waiting_bytes: Arc<AtomicUsize>, pollers: Arc<Pollers>) -> Self {
+    pub fn new(id: u64, waiting_bytes: Budget, pollers: Arc<Pollers>) -> Self {
         Self {
             streams: BTreeMap::new(),
             by_params: HashMap::new(),
@@ -69,7 +67,7 @@ impl<J> JobStreams<J> {
             review_at: None,
             polled_jobs: PollLimits::default(),
             pollers,
-            waiting_bytes: WaitingBytes { held: 0, total: waiting_bytes },
+            waiting_bytes,
             next_id: id,
         }
     }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use super::waiting_bytes::WaitingBytes;
 use crate::job_rules::Coverage;
 use crate::workers::{PollSize, PollerId, Pollers};
+use beegate_limits::budget::{Budget, Permit};
 use beegate_model::{MemberId, Millis, StreamJobs};
 
 /// A client of a stream.
@@ -113,6 +113,7 @@ pub(super) struct Waiting<J> {
     pub(super) bytes: usize,
     pub(super) origin: Origin,
     pub(super) until: Millis,
+    pub(super) _permit: Permit,
 }
 
 /// A stream, shared by all clients with the same parameters.
@@ -170,7 +171,7 @@ pub struct JobStreams<J> {
     pub(super) review_at: Option<Millis>,
     pub(super) polled_jobs: PollLimits,
     pub(super) pollers: Arc<Pollers>,
-    pub(super) waiting_bytes: WaitingBytes,
+    pub(super) waiting_bytes: Budget,
     pub(super) next_id: u64,
 }
 

@@ -1,10 +1,10 @@
 //! Tests of the registry's invariants.
 
 use super::brokers::{REFRESH, RETRY, REVIEW};
-use super::waiting_bytes::WAITING_BYTES;
 use super::*;
 use crate::job_timing::{CLIENT_WAIT_MAX, STREAM_POLL_PAUSE};
 use crate::workers::{PollSize, WorkerRef};
+use beegate_limits::response_bytes::ResponseBytes;
 use beegate_model::MemberId;
 
 const TIMEOUT: Millis = Millis(60_000);
@@ -76,10 +76,10 @@ struct Rig {
 
 impl Rig {
     fn new() -> Self {
-        Self::sharing(Arc::default())
+        Self::sharing(ResponseBytes::new(16 << 20).total)
     }
 
-    fn sharing(waiting_bytes: Arc<AtomicUsize>) -> Self {
+    fn sharing(waiting_bytes: Budget) -> Self {
         let mut streams = JobStreams::new(0, waiting_bytes, Arc::default());
         let mut out = Vec::new();
         streams.configure(limits(POLLED_JOBS), |_| Coverage::None, Millis(0), &mut out);
@@ -325,7 +325,7 @@ fn a_client_that_does_not_read_holds_its_buffer_and_the_next_one_gets_the_others
     let reader = rig.join(true);
     rig.read(index);
     assert_eq!(rig.sent_to(reader), 10 - BUFFER.jobs);
-    assert_eq!(rig.streams.waiting_bytes.held, 0);
+    assert_eq!(rig.streams.waiting_bytes.used(), 0);
 }
 
 #[test]
@@ -442,19 +442,21 @@ fn queued_jobs_are_refused_when_the_last_client_leaves() {
     rig.push(8);
     rig.streams.close(client, &mut rig.out);
     rig.push(1);
-    assert_eq!((rig.refused(), rig.streams.waiting_bytes.held), (9 - BUFFER.jobs, 0));
+    assert_eq!((rig.refused(), rig.streams.waiting_bytes.used()), (9 - BUFFER.jobs, 0));
 }
 
 #[test]
 fn registries_share_the_limit_for_queued_jobs() {
-    let total = Arc::default();
+    let total = ResponseBytes::new(16 << 20).total;
     let [mut first, mut second] = [(); 2].map(|()| {
-        let mut rig = Rig::sharing(Arc::clone(&total));
+        let mut rig = Rig::sharing(total.clone());
         rig.join(false);
         rig.push(BUFFER.jobs);
         rig
     });
-    first.streams.offer(id(1), 0, WAITING_BYTES, Origin::Push, Millis(0), &mut first.out);
+    for _ in 0..1024 {
+        first.streams.offer(id(1), 0, 16 << 10, Origin::Push, Millis(0), &mut first.out);
+    }
     second.push(1);
     assert_eq!((first.refused(), second.refused()), (0, 1));
     drop(first);

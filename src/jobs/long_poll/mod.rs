@@ -20,13 +20,14 @@
 //!   asks for more than it can take. Other polls skip a slow partition while it has a request.
 //! - **Rules hold.** Every request passes the [`Gate`](crate::job_rules::Gate). Polls that it holds
 //!   back wait as if there were no jobs.
-//! - **Bounded memory.** Every request reserves [bytes](beegate_limits::response_bytes). Polls that find none
-//!   wait, and continue oldest first.
+//! - **Bounded memory.** Requests reserve [bytes](beegate_limits::response_bytes). Polls that find
+//!   none wait, and continue oldest first.
 //!
 //! Clients see the behaviour of command-api §4: a poll makes a pass over the partitions, a pass that
 //! finds jobs completes the poll, and the timeout starts after the first empty pass.
 
 mod ids;
+mod memory;
 mod pass;
 mod poll;
 mod queue;
@@ -39,6 +40,7 @@ mod tests;
 mod types;
 
 pub use ids::{ActivationId, PollId};
+pub use memory::Leader;
 pub use poll::FAN_OUT;
 pub use queue::QueueKey;
 pub use scheduler::{LongPolls, TooManyPolls};

@@ -7,7 +7,7 @@ use super::scheduler::LongPolls;
 use super::selection::{Selection, select};
 use super::types::{Output, Wait};
 use crate::job_rules::Admission;
-use crate::job_timing::{JOB_SIZE_WAIT, MEMORY_RETRY, MEMORY_WAIT_MIN};
+use crate::job_timing::{JOB_SIZE_WAIT, MEMORY_WAIT_MIN};
 use beegate_model::Millis;
 
 /// Maximum number of queues without polls that are retained for their partition state.
@@ -17,6 +17,7 @@ const MAX_IDLE_QUEUES: usize = 4096;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Attempt {
     Sent,
+    Skipped,
     NothingToSend,
     NoMemory,
 }
@@ -45,7 +46,7 @@ impl LongPolls {
     /// Queries the next partitions of the pass, or ends the pass.
     pub(super) fn step(&mut self, id: PollId, now: Millis, out: &mut Vec<Output>) {
         let mut attempt = Attempt::Sent;
-        while attempt == Attempt::Sent {
+        while matches!(attempt, Attempt::Sent | Attempt::Skipped) {
             attempt = self.request_next(id, now, out);
         }
         let Some(poll) = self.polls.get(&id).filter(|poll| poll.is_parked()) else { return };
@@ -57,24 +58,37 @@ impl LongPolls {
             Wait::For(wait) => wait.max(MEMORY_WAIT_MIN),
         };
         self.end_by(id, now + wait);
-        self.without_memory.insert(id);
-        self.memory_retry.get_or_insert(now + MEMORY_RETRY);
+        self.memory.polls.insert(id, self.memory.bytes.total.waiter());
     }
 
     /// Continues the polls that wait for memory, as far as there is some.
-    pub(super) fn retry_for_memory(&mut self, now: Millis, out: &mut Vec<Output>) {
-        self.memory_retry = None;
-        for id in std::mem::take(&mut self.without_memory) {
-            let Some(key) = self.polls.get(&id).map(|poll| poll.queue.clone()) else { continue };
-            let queue = self.queues.get(&key);
-            if queue.is_some_and(|queue| self.memory.jobs_per_poll(&queue.account, 1) == 0) {
-                self.without_memory.insert(id);
-                self.memory_retry = Some(now + MEMORY_RETRY);
-            } else {
+    pub fn memory_freed(&mut self, now: Millis, out: &mut Vec<Output>) {
+        for id in self.memory.polls.keys().copied().collect::<Vec<_>>() {
+            let Some(poll) = self.polls.get(&id) else { continue };
+            let job_bytes = self.queues.get(&poll.queue).and_then(|queue| queue.job_bytes);
+            if self.memory.bytes.room(job_bytes, 0, &poll.readers) > 0 {
+                // It stays counted meanwhile, so that no release goes unnoticed.
+                let (key, _waiter) = (poll.queue.clone(), self.memory.polls.remove(&id));
                 self.step(id, now, out);
                 self.wake(&key, now, out);
             }
         }
+        self.resume_skipped(now, out);
+    }
+
+    /// Returns to the skipped partitions whose broker has room again.
+    pub(super) fn resume_skipped(&mut self, now: Millis, out: &mut Vec<Output>) {
+        let mut still_skipped = Vec::new();
+        for (key, partition, waiter) in std::mem::take(&mut self.memory.skipped) {
+            let Some(queue) = self.queues.get_mut(&key) else { continue };
+            let state = queue.state_mut(partition);
+            if self.memory.has_used_share(partition) {
+                still_skipped.push((key, partition, waiter));
+            } else if std::mem::take(&mut state.is_skipped) {
+                self.wake(&key, now, out);
+            }
+        }
+        self.memory.skipped.splice(..0, still_skipped);
     }
 
     /// Sends one more request for this poll, if it can.
@@ -86,12 +100,24 @@ impl LongPolls {
         else {
             return Attempt::NothingToSend;
         };
-        let job_bytes = queue.expected_job_bytes();
-        let room = self.memory.jobs_per_poll(&queue.account, job_bytes).saturating_sub(poll.jobs());
-        if room == 0 {
+        let memory = &mut self.memory;
+        let room = memory.bytes.room(queue.job_bytes, poll.jobs(), &poll.readers);
+        let is_unsized = queue.job_bytes.is_none() && !is_probe;
+        // One job is enough to show their size.
+        let is_sample = is_unsized && memory.bytes.awaits_sizes();
+        let lacks_share = !is_unsized && !is_probe && memory.has_used_share(partition);
+        // A poll without a timeout asks every partition, so it waits where others skip.
+        let must_skip = lacks_share || (is_sample && queue.requests >= FAN_OUT);
+        if room == 0 || (must_skip && poll.wait == Wait::Never) {
             return Attempt::NoMemory;
         }
-        let (key, wanted) = (&poll.queue, i32::try_from(jobs.min(room)).unwrap_or(i32::MAX));
+        if lacks_share {
+            queue.state_mut(partition).is_skipped = true;
+            memory.skipped.push((poll.queue.clone(), partition, memory.bytes.total.waiter()));
+            return Attempt::Skipped;
+        }
+        let wanted = if is_sample { 1 } else { i32::try_from(jobs.min(room)).unwrap_or(i32::MAX) };
+        let key = &poll.queue;
         let permit = match self.gate.admit(&key.job_type, &key.tenant_ids, wanted, now) {
             Admission::Free => None,
             Admission::Permit(permit) => {
@@ -105,8 +131,9 @@ impl LongPolls {
         };
         let max_jobs = permit.as_ref().map_or(wanted, |permit| permit.jobs);
         let expected_jobs = if is_probe { 0 } else { max_jobs.unsigned_abs() as usize };
+        let reserved = memory.leaders.get(&partition).map(|leader| &leader.reserved);
         let reservation =
-            self.memory.reserve(&queue.account, job_bytes.saturating_mul(expected_jobs));
+            memory.bytes.reserve(queue.job_bytes, expected_jobs, reserved, poll.readers.clone());
         poll.todo.iter_mut().for_each(|todo| todo.retain(|other| *other != partition));
         poll.sent += 1;
         poll.requests += 1;
@@ -115,9 +142,8 @@ impl LongPolls {
         let state = queue.state_mut(partition);
         state.in_flight += 1;
         state.asked_at = now;
-        // Each response may be a full batch, and the default budget has room for this many.
-        let is_announced = state.empty.is_some() && !is_probe;
-        if is_announced && queue.job_bytes.is_none() && queue.requests >= FAN_OUT {
+        let may_have_backlog = || queue.partitions.values().all(|state| state.empty.is_none());
+        if (is_unsized && queue.requests >= FAN_OUT) || (is_sample && may_have_backlog()) {
             queue.held_until = now + JOB_SIZE_WAIT;
         }
         let request = Request {
@@ -194,6 +220,7 @@ impl LongPolls {
 
     pub(super) fn remove(&mut self, id: PollId, now: Millis) -> Option<QueueKey> {
         let poll = self.polls.remove(&id)?;
+        self.memory.polls.remove(&id);
         if let Some(at) = poll.deadline {
             self.timers.remove(&(at, id));
         }

@@ -4,7 +4,7 @@ use super::ids::PollId;
 use super::queue::QueueKey;
 use super::types::Wait;
 use crate::job_rules::Permit;
-use beegate_limits::response_bytes::Charge;
+use beegate_limits::response_bytes::{Readers, Reservation};
 use beegate_model::{Millis, PartitionId};
 
 /// Maximum number of concurrent requests for one poll.
@@ -16,6 +16,7 @@ pub(super) struct Poll {
     pub(super) queue: QueueKey,
     pub(super) params: u64,
     pub(super) wait: Wait,
+    pub(super) readers: Readers,
     /// Jobs that it still wants, not counting those being delivered.
     pub(super) remaining: i32,
     /// Jobs requested by its requests in flight.
@@ -83,5 +84,5 @@ pub(super) struct Request {
     /// Its bounds, if a rule applies.
     pub(super) permit: Option<Box<Permit>>,
     /// The memory for its response, until the caller takes it.
-    pub(super) reservation: Option<Charge>,
+    pub(super) reservation: Option<Reservation>,
 }

@@ -6,17 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::ids::PollId;
-use beegate_limits::response_bytes::Account;
+use beegate_limits::budget::Budget;
 use beegate_model::{Backoff, Millis, PartitionId};
 
 /// The delay before a failed partition is retried.
 const BACKOFF: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(5) };
 /// Maximum number of concurrent requests to a partition that keeps returning jobs.
 const MAX_WIDTH: u32 = 64;
-/// The job size that a queue reserves until it has seen a job. It is large at first, when a backlog
-/// may be waiting, and is halved by each of the first empty responses.
-const UNKNOWN_JOB_BYTES: usize = 512 << 10;
-const UNKNOWN_HALVINGS: u32 = 3;
 
 /// Identifies the jobs that one request can activate. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -85,6 +81,8 @@ pub(super) struct PartitionState {
     pub(super) asked_at: Millis,
     /// The end of the backoff.
     pub(super) retry_at: Millis,
+    /// Whether it waits for its broker's share of the memory.
+    pub(super) is_skipped: bool,
     /// Consecutive failures.
     failures: u32,
     /// Whether the last failure was overload.
@@ -103,7 +101,7 @@ impl PartitionState {
     /// response after the first, which may have contained all the jobs.
     pub(super) fn is_busy(&self) -> bool {
         let doublings = self.full_responses.saturating_sub(1).min(MAX_WIDTH.ilog2());
-        self.in_flight >= 1 << doublings
+        self.is_skipped || self.in_flight >= 1 << doublings
     }
 
     pub(super) fn responded(&mut self) {
@@ -144,18 +142,13 @@ pub(super) struct Queue {
     pub(super) last_admitted: u64,
     /// The size of its recent jobs.
     pub(super) job_bytes: Option<usize>,
-    pub(super) empty_responses: u32,
-    pub(super) account: Account,
+    /// Counts the unread bytes of its polls.
+    pub(super) unread: Option<Budget>,
 }
 
 impl Queue {
     pub(super) fn state_mut(&mut self, partition: PartitionId) -> &mut PartitionState {
         self.partitions.entry(partition).or_default()
-    }
-
-    /// The bytes to reserve for each job.
-    pub(super) fn expected_job_bytes(&self) -> usize {
-        self.job_bytes.unwrap_or(UNKNOWN_JOB_BYTES >> self.empty_responses.min(UNKNOWN_HALVINGS))
     }
 
     /// The partition's last response, if that left no jobs and none were announced since.
@@ -212,7 +205,7 @@ impl Queue {
             let state = self.partitions.get(partition).copied().unwrap_or_default();
             let empty = self.last_empty(&state);
             let trusted_until = empty.map_or(Millis(i64::MIN), |e| e.trusted_until(probe));
-            (state.in_flight == 0).then_some(trusted_until.max(state.retry_at))
+            (state.in_flight == 0 && !state.is_skipped).then_some(trusted_until.max(state.retry_at))
         });
         times.min().map(|at| at.max(self.held_until)).filter(|at| at.0 < i64::MAX)
     }

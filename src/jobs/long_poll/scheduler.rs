@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::ids::{ActivationId, PollId};
+use super::memory::{Leader, Memory};
 use super::poll::{Poll, Request};
 use super::queue::{Clock, EmptyResponse, PartitionState, Queue, QueueKey};
 use super::types::{NewPoll, Output, PartitionResponse, Settings, Share};
 use crate::job_rules::{Gate, Permit};
-use beegate_limits::response_bytes::{Charge, ResponseBytes};
+use beegate_limits::response_bytes::{Readers, Reservation, ResponseBytes};
 use beegate_model::{Millis, PartitionId};
 
 /// How long notifications are distrusted after jobs were found without one.
@@ -35,10 +36,7 @@ pub struct LongPolls {
     pub(super) wakes: BTreeSet<(Millis, QueueKey)>,
     pub(super) idle: usize,
     pub(super) gate: Arc<Gate>,
-    pub(super) memory: Arc<ResponseBytes>,
-    /// The polls that wait for memory, of which some may have ended, and when they try again.
-    pub(super) without_memory: BTreeSet<PollId>,
-    pub(super) memory_retry: Option<Millis>,
+    pub(super) memory: Memory,
     pub(super) next_id: u64,
 }
 
@@ -51,7 +49,7 @@ impl LongPolls {
 
     /// A scheduler with ids above `id`, so that they differ from those of its predecessor.
     #[must_use]
-    pub fn with_ids_from(settings: Settings, id: u64, memory: Arc<ResponseBytes>) -> Self {
+    pub fn with_ids_from(settings: Settings, id: u64, memory: ResponseBytes) -> Self {
         Self {
             settings,
             ring: Vec::new(),
@@ -62,11 +60,20 @@ impl LongPolls {
             wakes: BTreeSet::new(),
             idle: 0,
             gate: Arc::default(),
-            memory,
-            without_memory: BTreeSet::new(),
-            memory_retry: None,
+            memory: Memory::new(memory),
             next_id: id,
         }
+    }
+
+    /// Sets the leader of each partition, whose requests share a part of the memory.
+    pub fn set_leaders(&mut self, leaders: BTreeMap<PartitionId, Leader>) {
+        self.memory.leaders = leaders;
+    }
+
+    /// Whether [`LongPolls::memory_freed`] must be called after each release.
+    #[must_use]
+    pub fn awaits_memory(&self) -> bool {
+        !self.memory.polls.is_empty() || !self.memory.skipped.is_empty()
     }
 
     /// Changes the settings for future polls and requests.
@@ -95,7 +102,7 @@ impl LongPolls {
     }
 
     /// Takes the memory that a request has reserved, to hold it until its jobs have left.
-    pub fn reservation(&mut self, request: ActivationId) -> Option<Charge> {
+    pub fn reservation(&mut self, request: ActivationId) -> Option<Reservation> {
         self.requests.get_mut(&request)?.reservation.take()
     }
 
@@ -136,7 +143,7 @@ impl LongPolls {
     pub fn next_deadline(&self) -> Option<Millis> {
         let timer = self.timers.first().map(|(at, _)| *at);
         let wake = self.wakes.first().map(|(at, _)| *at);
-        timer.into_iter().chain(wake).chain(self.memory_retry).min()
+        timer.into_iter().chain(wake).min()
     }
 
     /// Panics if a poll is waiting although a partition is eligible.
@@ -189,8 +196,6 @@ impl LongPolls {
         now: Millis,
         out: &mut Vec<Output>,
     ) -> Result<PollId, TooManyPolls> {
-        // Older polls go first.
-        self.retry_for_memory(now, out);
         let id = PollId(self.next());
         if !self.queues.contains_key(&new.queue) {
             self.queues.insert(new.queue.clone(), Queue::default());
@@ -209,7 +214,9 @@ impl LongPolls {
         queue.used_at = now;
         let since = if now < queue.unannounced_until { now } else { Millis(i64::MIN) };
         let todo = if new.max_jobs > 0 { queue.next_pass(&self.ring) } else { Vec::new() };
+        let unread = queue.unread.get_or_insert_with(|| self.memory.bytes.total.another());
         let poll = Poll {
+            readers: Readers { queue: unread.clone(), connection: new.connection },
             queue: new.queue.clone(),
             params: new.params,
             wait: new.wait,
@@ -255,6 +262,9 @@ impl LongPolls {
         // Unused tokens and bytes must be back before the next request.
         request.permit = None;
         request.reservation = None;
+        if !self.memory.skipped.is_empty() {
+            self.resume_skipped(now, out);
+        }
         let alive = self.polls.contains_key(&request.poll);
         let shares = match response {
             PartitionResponse::Jobs { count, truncated } if count > 0 => {
@@ -315,7 +325,6 @@ impl LongPolls {
                 if truncated && count == 0 && repeated >= MAX_EMPTY_TRUNCATIONS {
                     state.failed(false, now);
                 }
-                queue.empty_responses = queue.empty_responses.saturating_add(u32::from(count == 0));
                 if unannounced {
                     queue.unannounced_until = now + UNANNOUNCED;
                 }
@@ -467,9 +476,6 @@ impl LongPolls {
         while let Some((at, id)) = self.timers.first().copied().filter(|(at, _)| *at <= now) {
             self.timers.remove(&(at, id));
             self.timed_out(id, now, out);
-        }
-        if self.memory_retry.is_some_and(|at| at <= now) {
-            self.retry_for_memory(now, out);
         }
         while self.wakes.first().is_some_and(|(at, _)| *at <= now) {
             for key in self.take_due_queues(now) {

@@ -11,7 +11,7 @@ fn queue(job_type: &str) -> QueueKey {
 }
 
 fn poll(max_jobs: i32, wait: Wait) -> NewPoll {
-    NewPoll { queue: queue("t"), params: 0, max_jobs, wait }
+    NewPoll { queue: queue("t"), params: 0, max_jobs, wait, connection: None }
 }
 
 fn partitions(count: u16) -> Vec<PartitionId> {

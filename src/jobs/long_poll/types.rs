@@ -1,5 +1,6 @@
 //! The inputs, outputs and settings of the scheduler.
 
+use beegate_limits::budget::Budget;
 use beegate_model::{Millis, PartitionId};
 
 use super::ids::{ActivationId, PollId};
@@ -39,6 +40,8 @@ pub struct NewPoll {
     pub max_jobs: i32,
     /// How long it waits.
     pub wait: Wait,
+    /// Counts the unread bytes of its connection.
+    pub connection: Option<Budget>,
 }
 
 /// A partition's response to an activation request.

@@ -1,6 +1,10 @@
 //! Jobs and their results when the gateway's budgets for bytes are used up.
 
+use std::time::Duration;
+
 use beegate::api::grpc::proto as pb;
+use beegate::error::Limit;
+use futures::TryStreamExt as _;
 use futures::future::join_all;
 use harness::{eventually, soon};
 use serde_json::json;
@@ -20,9 +24,28 @@ async fn tight() -> Fixture {
     fixture
 }
 
+fn unread(fixture: &Fixture) -> usize {
+    fixture.gateway.budget(Limit::ResponseBytes).used()
+}
+
+/// Polls with the default window of HTTP/2, which only the caller opens.
+async fn rest_poll(fixture: &Fixture) -> h2::RecvStream {
+    let socket = tokio::net::TcpStream::connect(fixture.rest).await.expect("connects");
+    let (mut client, connection) = h2::client::handshake(socket).await.expect("speaks HTTP/2");
+    tokio::spawn(connection);
+    let head = http::Request::post(format!("http://{}/v2/jobs/activation", fixture.rest));
+    let head = head.header("content-type", "application/json").body(()).expect("a request");
+    let (response, mut body) = client.send_request(head, false).expect("sends");
+    let request = json!({ "type": "t", "timeout": 3_600_000, "maxJobsToActivate": 1 });
+    body.send_data(request.to_string().into(), true).expect("sends");
+    let response = soon(response).await.expect("begins");
+    assert_eq!(response.status(), 200);
+    response.into_body()
+}
+
 async fn another_worker_gets_the_job(fixture: &Fixture) {
     take_until(&mut Vec::new(), &mut fixture.client().await, 1).await;
-    eventually("the memory is free", || fixture.gateway.limits()[3].used == 0).await;
+    eventually("the memory is free", || unread(fixture) == 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -49,17 +72,56 @@ async fn so_does_a_stream_with_a_large_job() {
 async fn so_does_a_poll_over_rest() {
     let fixture = tight().await;
     create(&fixture, "p", JOB_BYTES).await;
-    let socket = tokio::net::TcpStream::connect(fixture.rest).await.expect("connects");
-    let (mut client, connection) = h2::client::handshake(socket).await.expect("speaks HTTP/2");
-    tokio::spawn(connection);
-    let head = http::Request::post(format!("http://{}/v2/jobs/activation", fixture.rest));
-    let head = head.header("content-type", "application/json").body(()).expect("a request");
-    let (response, mut body) = client.send_request(head, false).expect("sends");
-    let request = json!({ "type": "t", "timeout": 3_600_000, "maxJobsToActivate": 1 });
-    body.send_data(request.to_string().into(), true).expect("sends");
-    let stalled = soon(response).await.expect("begins");
-    assert_eq!(stalled.status(), 200);
+    let _stalled = rest_poll(&fixture).await;
     another_worker_gets_the_job(&fixture).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn so_does_a_stream_whose_large_job_is_queued_behind_a_small_one() {
+    let fixture = tight().await;
+    let _stalled = narrow(&fixture).await.stream_activated_jobs(open("t")).await.expect("opens");
+    registered(&fixture, 1).await;
+    for bytes in [50_000, 30_000, JOB_BYTES] {
+        create(&fixture, "p", bytes).await;
+    }
+    eventually("the large job is queued", || unread(&fixture) > 0).await;
+    another_worker_gets_the_job(&fixture).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_slow_reader_keeps_its_job() {
+    let fixture = tight().await;
+    create(&fixture, "p", JOB_BYTES).await;
+    let (mut body, mut json) = (rest_poll(&fixture).await, Vec::new());
+    while let Some(piece) = body.data().await {
+        let piece = piece.expect("is not cut off");
+        // 15 s in all.
+        tokio::time::sleep(Duration::from_micros(25 * piece.len() as u64)).await;
+        body.flow_control().release_capacity(piece.len()).expect("opens the window");
+        json.extend(piece);
+    }
+    assert!(json.len() > JOB_BYTES && json.ends_with(b"]}"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_poll_that_has_sent_a_job_does_not_fail() {
+    let fixture = tight().await;
+    // The first partition to be asked has one job, and the window closes within the second.
+    for _ in 0..2 {
+        create(&fixture, "p", 40_000).await;
+    }
+    let request = pb::ActivateJobsRequest { timeout: 3_600_000, ..poll("t", 2, 60_000) };
+    let response = narrow(&fixture).await.activate_jobs(request).await.expect("begins");
+    let delivered =
+        |actor: &beegate::model::actor::ActorSnapshot| actor.observed["jobs_delivered"] == 1;
+    eventually("the second job is stuck", || {
+        fixture.gateway.actors().iter().any(delivered) && unread(&fixture) > 0
+    })
+    .await;
+    let _others = fixture.gateway.response_bytes(JOB_BYTES).expect("fits");
+    tokio::time::sleep(Duration::from_secs(13)).await;
+    let batches: Vec<_> = response.into_inner().try_collect().await.expect("succeeds");
+    assert_eq!(batches.len(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -70,8 +132,8 @@ async fn results_wait_for_room() {
     })
     .await;
     // Leaves them only what one connection at a time may borrow.
-    let others = fixture.gateway.request_bytes(beegate::actors::gateway::Purpose::Priority);
-    others.hold(4 << 20).expect("fits");
+    let others = fixture.gateway.budget(Limit::ResultBytes);
+    let _all = others.take_always(4 << 20);
     let (job_key, variables) = ((1 << 51) + 1, json!({ "text": "x".repeat(450_000) }));
     let over_grpc = async |number| {
         let client = fixture.client().await;
@@ -91,10 +153,11 @@ async fn results_wait_for_room() {
         assert_eq!(response.expect_err("no job").code(), Code::NotFound);
     }
     assert!(rest.iter().all(|response| response.status == 404), "{rest:?}");
+    assert_eq!((others.usage().waiting, others.usage().refused), (0, 0));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_large_response_is_dropped_only_while_others_use_the_whole_budget() {
+async fn a_large_response_is_dropped_only_while_others_exceed_the_budget_by_half() {
     let fixture = tight().await;
     fixture.deploy(&empty_process("empty")).await.expect("deploys");
     let variables = |bytes| json!({ "text": "x".repeat(bytes) });
@@ -103,7 +166,7 @@ async fn a_large_response_is_dropped_only_while_others_use_the_whole_budget() {
         let request = pb::CreateProcessInstanceWithResultRequest { request, ..Default::default() };
         fixture.client().await.create_process_instance_with_result(request).await.map(drop)
     };
-    let others = fixture.gateway.response_bytes(JOB_BYTES).expect("fits");
+    let others = fixture.gateway.response_bytes(JOB_BYTES / 2 * 3).expect("fits");
     over_grpc(100).await.expect("a small response passes");
     let text = "the command was executed, but its response exceeds limits.response_bytes";
     assert_eq!(refused(over_grpc(JOB_BYTES).await), (Code::Aborted, text.to_owned()));

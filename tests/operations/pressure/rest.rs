@@ -81,12 +81,20 @@ async fn incomplete_requests_time_out() {
         .await;
     }))
     .await;
+    // A body may take longer than its timeout, as long as it keeps arriving.
+    let mut raw = Raw::connect(&process.rest).await;
+    let head = "POST /v2/process-instances HTTP/1.1\r\nHost: a\r\n\
+        Content-Type: application/json\r\nContent-Length: 100\r\n\r\n";
+    raw.send(head.as_bytes()).await;
+    for _ in 0..100 {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+        raw.send(b" ").await;
+    }
+    assert!(raw.read_some().await.starts_with(b"HTTP/1.1 400 "));
     // A slow body is counted against the request, not the connection.
     let counted = process.metric(&series("rest", "slow_headers")).await;
     let mut raw = Raw::connect(&process.rest).await;
-    let head = "POST /v2/process-instances HTTP/1.1\r\nHost: a\r\n\
-        Content-Type: application/json\r\nContent-Length: 100\r\n\r\n{";
-    raw.send(head.as_bytes()).await;
+    raw.send(format!("{head}{{").as_bytes()).await;
     let response = raw.read_some().await;
     assert!(response.starts_with(b"HTTP/1.1 408 "), "{}", String::from_utf8_lossy(&response));
     raw.ended().await;

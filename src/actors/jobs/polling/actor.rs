@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use actix::{Actor, Context, Handler, Supervised};
+use actix::{Actor, AsyncContext, Context, Handler, SpawnHandle, Supervised, WrapFuture};
+use parking_lot::Mutex;
 
 use super::activated::{Activated, StreamPoller};
 use super::batch::{Batch, command, is_exhausted, poll_params, read, restricted};
@@ -22,11 +23,12 @@ use crate::submitter::Submitter;
 use crate::ticket::{CommandResult, ReplyTo};
 use crate::workers::rules::GateChanged;
 use beegate_config::Config;
-use beegate_error::GatewayError;
+use beegate_error::{GatewayError, Limit};
 use beegate_jobs::long_poll::{
-    ActivationId, LongPolls, NewPoll, Output, PartitionResponse, PollId, QueueKey, Settings, Share,
-    Wait,
+    ActivationId, Leader, LongPolls, NewPoll, Output, PartitionResponse, PollId, QueueKey,
+    Settings, Share, Wait,
 };
+use beegate_limits::budget::Budget;
 use beegate_metrics::polls::{WaitingPolls, Waits};
 use beegate_model::{
     ActivateJobs, BrokerId, Command, CommandKind, Key, Millis, PartitionId, Route, event,
@@ -60,6 +62,8 @@ pub enum Poller {
     Client {
         /// Its data thread.
         thread: usize,
+        /// Counts the unread bytes of its connection.
+        unread: Budget,
     },
     /// A job stream.
     Stream(Box<dyn StreamPoller>),
@@ -86,12 +90,14 @@ struct Responded {
     outcome: Result<Batch, GatewayError>,
 }
 
-/// What the frontend did with a delivery.
+/// What became of a delivery.
 pub(super) enum Progress {
     /// It keeps `count` of its `of` jobs.
     Taken { poll: PollId, count: usize, of: usize },
     /// It dropped them, because the client is gone.
     Gone { poll: PollId },
+    /// Its memory is free. It may be that of another actor.
+    MemoryFreed,
 }
 
 /// The state that survives restarts of the actor.
@@ -104,6 +110,8 @@ pub(super) struct ActivationParts {
     pub(super) returner: JobReturner,
     pub(super) gauges: Arc<Gauges>,
     pub(super) waiting: Arc<WaitingPolls>,
+    /// The memory that all actors have reserved for each partition.
+    pub(super) reserved: Arc<Mutex<BTreeMap<PartitionId, Budget>>>,
 }
 
 /// A poll's request and its client.
@@ -127,6 +135,8 @@ pub struct JobActivation {
     callers_left: bool,
     next_sweep: Millis,
     alarm: Alarm,
+    /// Reports released memory while polls wait for it.
+    memory_watch: Option<SpawnHandle>,
 }
 
 fn settings(config: &Config) -> Settings {
@@ -141,7 +151,7 @@ impl JobActivation {
     pub(super) fn new(parts: Arc<ActivationParts>) -> Self {
         let incarnation = parts.gauges.incarnations.fetch_add(1, Relaxed);
         let settings = settings(&parts.shared.config());
-        let memory = Arc::clone(&parts.shared.admission().responses);
+        let memory = parts.shared.admission().responses.clone();
         let polls = LongPolls::with_ids_from(settings, incarnation << INCARNATION_SHIFT, memory);
         let mut actor = Self {
             polls,
@@ -150,6 +160,7 @@ impl JobActivation {
             callers_left: false,
             next_sweep: Millis(0),
             alarm: Alarm::default(),
+            memory_watch: None,
             parts,
         };
         let mut activations = actor.update_partitions();
@@ -175,6 +186,12 @@ impl JobActivation {
             return out;
         }
         let now = self.now();
+        let leader = |(&partition, &broker)| {
+            let new = || self.parts.shared.admission().responses.total.another();
+            let reserved = self.parts.reserved.lock().entry(partition).or_insert_with(new).clone();
+            (partition, Leader { broker, reserved })
+        };
+        self.polls.set_leaders(leaders.iter().map(leader).collect());
         let before = std::mem::replace(&mut self.leaders, leaders);
         if !before.keys().eq(self.leaders.keys()) {
             self.polls.set_partitions(self.leaders.keys().copied().collect(), now, &mut out);
@@ -201,7 +218,11 @@ impl JobActivation {
         let Activate { poll: request, poller, caller } = activate;
         let mut out = Vec::new();
         let gauges = &self.parts.gauges;
-        let is_client = matches!(poller, Poller::Client { .. });
+        let connection = match &poller {
+            Poller::Client { unread, .. } => Some(unread.clone()),
+            Poller::Stream(_) => None,
+        };
+        let is_client = connection.is_some();
         gauges.polls.fetch_add(u64::from(is_client), Relaxed);
         if gauges.retired.load(Relaxed) {
             // As if there were no jobs: the worker retries, by then at another gateway.
@@ -218,8 +239,8 @@ impl JobActivation {
         } else {
             Wait::For(Millis(request.request_timeout_ms))
         };
-        let new =
-            NewPoll { queue, params: poll_params(&request), max_jobs: request.max_jobs, wait };
+        let params = poll_params(&request);
+        let new = NewPoll { queue, params, max_jobs: request.max_jobs, wait, connection };
         match self.polls.arrive(new, self.now(), &mut out) {
             Ok(id) => {
                 let _waits = is_client.then(|| self.parts.waiting.enter(&request.job_type));
@@ -227,10 +248,11 @@ impl JobActivation {
                 let open = Open { request, caller, poller, _waits, _for_stream };
                 self.open.insert(id, Box::new(open));
             }
-            Err(full) => caller.fail(GatewayError::Overloaded {
-                limit: "limits.polls_per_job_type",
-                detail: format!("job type '{}': {full}", request.job_type),
-            }),
+            Err(full) => {
+                self.parts.shared.admission().budget(Limit::Polls).count_refusal();
+                let detail = format!("job type '{}': {full}", request.job_type);
+                caller.fail(GatewayError::Overloaded { limit: Limit::Polls, detail });
+            }
         }
         out
     }
@@ -257,6 +279,24 @@ impl JobActivation {
         gauges.waiting.store(clients, Relaxed);
         gauges.in_flight.store(self.polls.activations_in_flight() as u64, Relaxed);
         self.set_timer(context);
+        self.watch_memory(context);
+    }
+
+    fn watch_memory(&mut self, context: &mut Context<Self>) {
+        let is_needed = self.polls.awaits_memory();
+        if let Some(watch) = self.memory_watch.take_if(|_| !is_needed) {
+            context.cancel_future(watch);
+        } else if is_needed && self.memory_watch.is_none() {
+            let parts = Arc::clone(&self.parts);
+            let watch = async move {
+                let report = || {
+                    parts.mailbox.send(Progress::MemoryFreed);
+                    false
+                };
+                parts.shared.admission().responses.total.follow_releases(report).await;
+            };
+            self.memory_watch = Some(context.spawn(watch.into_actor(self)));
+        }
     }
 
     fn perform_one(&mut self, output: Output, thread: Option<usize>, out: &mut Vec<Output>) {
@@ -307,7 +347,7 @@ impl JobActivation {
             return self.withdraw(activation, poll, out);
         };
         let thread = thread.unwrap_or(match open.poller {
-            Poller::Client { thread } => thread,
+            Poller::Client { thread, .. } => thread,
             Poller::Stream(_) => self.parts.thread,
         });
         let tenants = self.polls.permit(activation).and_then(|permit| {
@@ -401,6 +441,7 @@ impl JobActivation {
         let now = self.now();
         let mut out = Vec::new();
         match progress {
+            Progress::MemoryFreed => self.polls.memory_freed(now, &mut out),
             Progress::Taken { poll, count, of } => {
                 self.polls.taken(poll, count, of, now, &mut out);
             }

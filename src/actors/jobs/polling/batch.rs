@@ -11,7 +11,7 @@ use crate::jobs::job_return::{JobReturner, ReturnReason};
 use crate::jobs::lock::JobLock;
 use crate::jobs::tenants::TENANT_FILTER;
 use beegate_error::GatewayError;
-use beegate_limits::response_bytes::Charge;
+use beegate_limits::response_bytes::Reservation;
 use beegate_model::{ActivateJobs, Authorization, ErrorCode, Key, Reply};
 use beegate_wire::record::{JobBatchRecord, Record as _, with_properties};
 
@@ -27,7 +27,7 @@ pub(super) struct Batch {
 /// Decodes a reply, and counts its size in place of the `reservation`.
 pub(super) fn read(
     reply: &Reply,
-    reservation: Option<Charge>,
+    reservation: Option<Reservation>,
     lock: JobLock,
     returner: JobReturner,
 ) -> Result<Batch, GatewayError> {
@@ -37,7 +37,7 @@ pub(super) fn read(
     let jobs: Vec<_> = jobs.map(|(key, record)| ActivatedJob { key: Key(key), record }).collect();
     let bytes = reply.value.len() + size_of_val(&jobs[..]);
     let job_bytes = bytes.checked_div(jobs.len());
-    let memory = job_bytes.and(reservation).and_then(|charge| charge.settle(bytes)).map(Arc::new);
+    let memory = job_bytes.and(reservation).and_then(|it| it.settle(bytes)).map(Arc::new);
     let fits = memory.is_some() || jobs.is_empty();
     let why = if fits { ReturnReason::Late } else { ReturnReason::NotSent };
     let jobs = Activated { jobs, slots: Vec::new(), lock, memory, why, returner };

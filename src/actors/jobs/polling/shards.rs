@@ -38,7 +38,9 @@ impl Shards {
         shared.measure(waiting.clone());
         let gauges = (0..shared.spawner().data_threads()).map(|_| Arc::default()).collect();
         let totals = Arc::new(Totals { gauges, returner: returner.clone() });
+        let reserved = Arc::default();
         let start = |(thread, gauges): (usize, Arc<Gauges>)| {
+            let reserved = Arc::clone(&reserved);
             let observed_state: Arc<dyn AnyObserve> =
                 if thread == 0 { totals.clone() } else { Arc::new(()) };
             let cell = shared.register(KIND, &of_thread(thread), observed_state);
@@ -55,6 +57,7 @@ impl Shards {
                     returner,
                     gauges,
                     waiting,
+                    reserved,
                 };
                 JobActivation::new(Arc::new(parts))
             })
@@ -72,16 +75,16 @@ impl Shards {
         shards
     }
 
-    /// Starts a poll for a client on this data thread. Returns the actor that serves it.
+    /// Starts a poll for a client. Returns the actor that serves it.
     pub(crate) fn activate(
         &self,
         poll: ActivateJobs,
-        thread: usize,
+        poller: Poller,
         queue: DeliveryQueue,
     ) -> &Mailbox<JobActivation> {
         let actor = self.of(&poll.job_type);
         let caller = JobCaller::new(queue, FAN_OUT, KIND);
-        actor.send(Activate { poll, poller: Poller::Client { thread }, caller });
+        actor.send(Activate { poll, poller, caller });
         actor
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use actix::{Actor, Context, Handler, Supervised};
 use bytes::Bytes;
@@ -20,16 +20,16 @@ use crate::jobs::job_return::JobReturner;
 use crate::jobs::polling::{self, JobsAvailable, Reconfigured};
 use crate::jobs::queue::{CallerLeft, JobCaller};
 use crate::runtime::alarm::Alarm;
-use crate::runtime::counter::Counted;
 use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::shared::{BrokerEvent, Retire, Shared};
 use crate::workers::rules::GateChanged;
-use beegate_error::GatewayError;
+use beegate_error::Limit;
 use beegate_jobs::job_rules::Gate;
 use beegate_jobs::job_streams::{
     Buffer, ClientId, Effect, JobStreams, NewClient, PollLimits, PushDelays,
 };
 use beegate_jobs::workers::WorkerRef;
+use beegate_limits::budget::{Budget, Permit};
 use beegate_model::{BrokerId, MemberId, Millis, Release, StreamJobs};
 use beegate_net::Messenger;
 use beegate_runtime::random;
@@ -92,7 +92,7 @@ pub(super) struct Client {
     pub(super) worker: String,
     pub(super) caller: JobCaller,
     pub(super) reports: Arc<Reports>,
-    _counted: Counted,
+    _permit: Permit,
 }
 
 pub(super) type Effects = Vec<Effect<Box<StreamJob>>>;
@@ -110,9 +110,7 @@ pub(super) struct JobStreamParts {
     pub(super) observed: Published,
     pub(super) incarnations: Arc<AtomicU64>,
     /// The number of clients of all actors.
-    pub(super) open: Arc<AtomicU64>,
-    /// The bytes of the jobs that wait for a client, over all actors.
-    pub(super) waiting_bytes: Arc<AtomicUsize>,
+    pub(super) open: Budget,
 }
 
 /// The schedule for ending all streams.
@@ -155,7 +153,7 @@ pub struct JobStreamActor {
 impl JobStreamActor {
     pub(super) fn new(parts: JobStreamParts) -> Self {
         let incarnation = parts.incarnations.fetch_add(1, Relaxed);
-        let waiting_bytes = Arc::clone(&parts.waiting_bytes);
+        let waiting_bytes = parts.shared.admission().budget(Limit::QueuedJobs).clone();
         let pollers = Arc::clone(&parts.shared.workers().pollers);
         let has_remote_brokers = !parts.shared.config().embedded_broker()
             || parts.shared.config().broker.cluster_size > 1;
@@ -199,13 +197,12 @@ impl JobStreamActor {
     }
 
     fn open(&mut self, open: Open) -> Effects {
-        let limit = self.parts.shared.config().limits.job_streams;
-        let Some(counted) = Counted::count_up_to(&self.parts.open, limit as u64) else {
-            open.caller.fail(GatewayError::Overloaded {
-                limit: "limits.job_streams",
-                detail: format!("{limit} job streams are open"),
-            });
-            return Vec::new();
+        let _permit = match self.parts.open.admit(1) {
+            Ok(permit) => permit,
+            Err(error) => {
+                open.caller.fail(error);
+                return Vec::new();
+            }
         };
         let Open { stream: params, library_polls, caller } = open;
         let JobStreamParts { shared, shard, .. } = &self.parts;
@@ -229,7 +226,7 @@ impl JobStreamActor {
         let id = self.streams.open(new, shared.clock().now(), &mut out);
         let mailbox = self.parts.mailbox.clone();
         let reports = Reports::new(buffer, move || mailbox.send(Reported(id)));
-        let client = Client { job_type, worker, caller, reports, _counted: counted };
+        let client = Client { job_type, worker, caller, reports, _permit };
         self.clients.insert(id, Box::new(client));
         out
     }

@@ -4,7 +4,6 @@
 //! actor also tracks the brokers, and notifies the others when one is ready for their streams.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use bytes::Bytes;
 
@@ -21,6 +20,8 @@ use crate::runtime::policy::JOB_ACTIVATION;
 use crate::runtime::spawner::{by_name, of_thread};
 use crate::runtime::supervise;
 use crate::shared::Shared;
+use beegate_error::Limit;
+use beegate_limits::budget::Budget;
 use beegate_model::StreamErrorCode;
 use beegate_net::{Messenger, Responder};
 use beegate_wire::record::{JobPush, Record as _};
@@ -31,7 +32,7 @@ use beegate_wire::sbe::stream::PushStreamRequest;
 #[derive(Clone, Debug)]
 pub struct Shards {
     actors: Arc<[Mailbox<JobStreamActor>]>,
-    open: Arc<AtomicU64>,
+    open: Budget,
 }
 
 impl Shards {
@@ -45,14 +46,14 @@ impl Shards {
     ) -> Self {
         let executors = shared.spawner().cluster();
         let published: Vec<Published> = executors.iter().map(|_| Arc::default()).collect();
-        let (open, waiting_bytes) = (Arc::default(), Arc::default());
+        let open = shared.admission().budget(Limit::JobStreams).another();
         let start = |shard: usize, followers, observed_state: Arc<dyn AnyObserve>| {
             let cell = shared.register(KIND, &of_thread(shard), observed_state);
             let supervision = shared.supervision(JOB_ACTIVATION);
             let (shared, messenger, returner) =
                 (shared.clone(), messenger.clone(), returner.unshared());
-            let (observed, open) = (Arc::clone(&published[shard]), Arc::clone(&open));
-            let (waiting_bytes, polls) = (Arc::clone(&waiting_bytes), polls.clone());
+            let (observed, open) = (Arc::clone(&published[shard]), open.clone());
+            let polls = polls.clone();
             supervise::start(&executors[shard], cell, supervision, move |mailbox| {
                 let incarnations = Arc::default();
                 JobStreamActor::new(JobStreamParts {
@@ -66,7 +67,6 @@ impl Shards {
                     observed,
                     incarnations,
                     open,
-                    waiting_bytes,
                 })
             })
         };
@@ -116,6 +116,6 @@ impl Shards {
     /// The number of open client streams.
     #[must_use]
     pub fn open(&self) -> usize {
-        self.open.load(Relaxed) as usize
+        self.open.used()
     }
 }

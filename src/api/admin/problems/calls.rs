@@ -15,9 +15,12 @@ const REPEATED: u64 = 3;
 
 pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
     found.extend(facts.failures.iter().filter_map(|failure| judge(failure, facts.calls)));
-    for LimitUsage { key, limit, used, .. } in &facts.limits {
-        if used >= limit {
-            let evidence = format!("{used} of {limit} are in use.");
+    for LimitUsage { key, limit, used, waiting, is_reached, .. } in &facts.limits {
+        if *is_reached {
+            let evidence = match waiting {
+                0 => format!("{used} of {limit} are in use."),
+                _ => format!("The limit is {limit}. Calls that wait for room: {waiting}."),
+            };
             let finding =
                 Finding::new(Kind::GatewayLimit, key, format!("{key} is reached"), evidence);
             found.push(finding.harmful_if(false));

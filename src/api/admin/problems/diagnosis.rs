@@ -145,7 +145,7 @@ impl Diagnosis {
             contact_errors: gateway.unreachable_contact_points(),
             failures: gateway.failures().recent(now),
             calls: self.history.recent_calls(),
-            limits: gateway.limits().into(),
+            limits: gateway.limits(),
             job_types: reports
                 .into_iter()
                 .map(|report| job_type_of(report, &rules, backlog))

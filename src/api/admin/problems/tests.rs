@@ -274,7 +274,10 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("http1_on_grpc_port", "HTTP/1.1", |stage| stage.refuse(Cause::Http1, "")),
     ("tls_handshakes_failing", "the reason", |stage| stage.refuse(Cause::Handshake, "")),
     ("gateway_limit", "limits.in_flight", |stage| {
-        stage.fail(GatewayError::Overloaded { limit: "limits.in_flight", detail: String::new() });
+        stage.fail(GatewayError::Overloaded {
+            limit: beegate_error::Limit::InFlight,
+            detail: String::new(),
+        });
     }),
     ("quota_exceeded", "shop", |stage| {
         let (detail, retry_after) = ("client 'shop'".into(), Default::default());

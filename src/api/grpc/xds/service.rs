@@ -18,7 +18,7 @@ use super::targets::Endpoint;
 use crate::grpc::status::status;
 use beegate_actors::gateway::Gateway;
 use beegate_config::{Compatibility, Config};
-use beegate_error::GatewayError;
+use beegate_error::{GatewayError, Limit};
 use beegate_fleet::FleetView;
 use beegate_metrics::xds::{OpenStream, XdsMetrics};
 use beegate_model::event;
@@ -98,7 +98,7 @@ impl Xds {
     }
 
     fn full(&self) -> Status {
-        let (limit, max_clients) = ("fleet.xds_clients", self.0.clients);
+        let (limit, max_clients) = (Limit::XdsClients, self.0.clients);
         let detail = format!("{max_clients} xDS clients are already connected");
         status(&GatewayError::Overloaded { limit, detail }, self.0.compatibility)
     }

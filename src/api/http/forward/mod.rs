@@ -31,17 +31,15 @@ use bytes::Bytes;
 use http::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderMap, Request, Response};
 use hyper::body::Incoming;
-use tokio::sync::Semaphore;
 
 use super::problem::Problem;
 use super::request::body::{BodyError, announced_length};
 use crate::call::Caller;
 use crate::lifecycle::Lifecycle;
 use crate::proxies::Proxies;
-use beegate_actors::gateway::OpenCall;
+use beegate_actors::gateway::{Budget, OpenCall};
 use beegate_auth::{Authenticator, caller_header};
 use beegate_config::Config;
-use beegate_error::GatewayError;
 use request::{Outgoing, PublicAddress, UploadError};
 use response::{Relay, Rewriter};
 use route::{RESOURCE_METADATA, Routes};
@@ -55,8 +53,7 @@ pub(super) use table::ENDPOINTS;
 pub(super) struct Forwarder {
     pub(super) routes: Routes,
     upstreams: Upstreams,
-    permits: Arc<Semaphore>,
-    capacity: usize,
+    permits: Budget,
     /// `rest.reads_timeout`.
     timeout: Duration,
     body_timeout: Duration,
@@ -137,6 +134,7 @@ impl Forwarder {
     /// TLS cannot be set up.
     pub(super) fn new(
         config: &Config,
+        permits: Budget,
         authenticator: Option<&Authenticator>,
         lifecycle: Lifecycle,
     ) -> io::Result<Option<Self>> {
@@ -147,8 +145,7 @@ impl Forwarder {
         Ok(Some(Self {
             routes: Routes::new(config, authenticator),
             upstreams: Upstreams::new(rest)?,
-            permits: Arc::new(Semaphore::new(config.limits.reads.min(Semaphore::MAX_PERMITS))),
-            capacity: config.limits.reads,
+            permits,
             timeout: rest.reads_timeout,
             body_timeout: config.abuse.body_timeout,
             buffer_max: rest.max_body_size as u64,
@@ -187,10 +184,7 @@ impl Forwarder {
         forwarded: Forwarded<'_>,
     ) -> Result<HttpResponse, ForwardError> {
         let Forwarded { request, target, caller, peer, body, open } = forwarded;
-        let permit = Arc::clone(&self.permits).try_acquire_owned().map_err(|_full| {
-            let detail = format!("{} forwarded requests are open", self.capacity);
-            Problem::from(GatewayError::Overloaded { limit: "limits.reads", detail })
-        })?;
+        let permit = self.permits.admit(1).map_err(Problem::from)?;
         let (body, upload) = match body {
             RequestBody::Buffered(bytes) => (Outgoing::Buffered(bytes), None),
             RequestBody::Streamed(payload) => {

@@ -7,7 +7,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::{self, HeaderMap};
 use actix_web::web::Payload;
 use bytes::{Bytes, BytesMut};
-use futures::StreamExt;
+use futures::{FutureExt, StreamExt};
 
 use beegate_actors::gateway::RequestBytes;
 use beegate_error::GatewayError;
@@ -17,7 +17,7 @@ use beegate_error::GatewayError;
 pub(in crate::http) enum BodyError {
     /// It is larger than the limit.
     TooLarge,
-    /// It did not arrive in time.
+    /// It paused for too long.
     TooSlow,
     /// The client disconnected, or the body's framing is invalid.
     Broken,
@@ -43,10 +43,11 @@ pub(in crate::http) fn announced_length(headers: &HeaderMap) -> Option<u64> {
     length.filter(|_| !headers.contains_key(header::TRANSFER_ENCODING))
 }
 
-/// Reads the whole body, up to `limit` bytes, which are reserved in `bytes`.
+/// Reads the whole body, up to `limit` bytes, which are reserved in `bytes`. It may pause for
+/// `timeout`, or for ever if that is zero.
 pub(in crate::http) async fn read(
     headers: &HeaderMap,
-    payload: Payload,
+    mut payload: Payload,
     limit: usize,
     timeout: Duration,
     bytes: &RequestBytes,
@@ -55,25 +56,20 @@ pub(in crate::http) async fn read(
         let length = usize::try_from(length).ok().filter(|&length| length <= limit);
         bytes.reserve(length.ok_or(BodyError::TooLarge)?).await.map_err(BodyError::NoCapacity)?;
     }
-    let collected = collect(payload, limit, bytes);
-    if timeout.is_zero() {
-        return collected.await;
-    }
-    tokio::time::timeout(timeout, collected).await.unwrap_or_else(|_| {
-        bytes.record_body_timeout();
-        Err(BodyError::TooSlow)
-    })
-}
-
-async fn collect(
-    mut payload: Payload,
-    limit: usize,
-    bytes: &RequestBytes,
-) -> Result<Bytes, BodyError> {
+    let timeout = if timeout.is_zero() { Duration::MAX } else { timeout };
     // Most bodies arrive in one chunk and need no copy.
     let mut first = Bytes::new();
     let mut joined = BytesMut::new();
-    while let Some(chunk) = payload.next().await {
+    loop {
+        // Most chunks are already there, and need no timer.
+        let next = match payload.next().now_or_never() {
+            Some(next) => next,
+            None => tokio::time::timeout(timeout, payload.next()).await.map_err(|_| {
+                bytes.record_body_timeout();
+                BodyError::TooSlow
+            })?,
+        };
+        let Some(chunk) = next else { break };
         let chunk = chunk.map_err(|_| BodyError::Broken)?;
         let length = first.len() + joined.len() + chunk.len();
         if length > limit {

@@ -18,7 +18,6 @@ use actix_service::Service;
 use bytes::{Bytes, BytesMut};
 use futures::future::LocalBoxFuture;
 use tokio::net::TcpStream;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{Connection, HalfClose};
@@ -34,10 +33,11 @@ use crate::limits::goaway::{CloseSignal, GoAwayIo};
 use crate::listeners::finish_handshake;
 use crate::proxies::{self, Early, Opening, Proxies, Refused};
 use beegate_actors::gateway::{
-    ConnectionControl, ConnectionLimits, Gateway, Reloadable, SessionHandle, SessionInfo,
+    Budget, ConnectionControl, ConnectionLimits, Gateway, Permit, Reloadable, SessionHandle,
+    SessionInfo,
 };
 use beegate_config::{Abuse, Config};
-use beegate_error::GatewayError;
+use beegate_error::{GatewayError, Limit};
 use beegate_metrics::connections::{Connections, Reason};
 use beegate_model::{Frontend, Principal, event};
 use beegate_runtime::task;
@@ -57,8 +57,7 @@ pub(in crate::http) struct ConnectionContext {
     lifecycle: Lifecycle,
     proxies: Proxies,
     tls: Option<HttpTls>,
-    limit: usize,
-    permits: Arc<Semaphore>,
+    permits: Budget,
     addresses: Arc<Addresses>,
     limits: ConnectionLimits,
     abuse: Arc<Abuse>,
@@ -86,16 +85,14 @@ impl ConnectionContext {
     ) -> Self {
         let ended = Arc::new(Connections::new("rest"));
         gateway.metrics().add(ended.clone());
-        let limit = config.limits.connections;
         Self {
+            permits: gateway.budget(Limit::Connections).another(),
             allowance: gateway.reloadable(config, |config| Allowance::of_rest(&config.abuse)),
             per_address: gateway.reloadable(config, |config| config.limits.connections_per_address),
             gateway,
             lifecycle,
             proxies: Proxies::new(config, config.rest.proxy_protocol),
             tls,
-            limit,
-            permits: Arc::new(Semaphore::new(limit.min(Semaphore::MAX_PERMITS))),
             addresses: Arc::default(),
             limits: ConnectionLimits::rest(&config.rest, &config.abuse),
             abuse: Arc::new(config.abuse.clone()),
@@ -132,31 +129,24 @@ impl ConnectionContext {
         &self,
         info: SessionInfo,
         thread: usize,
-        permit: Option<&OwnedSemaphorePermit>,
+        permit: Option<&Permit>,
         counted: Option<&Counted>,
     ) -> Result<SessionHandle, (Reason, GatewayError)> {
-        let over = |reason: Reason, detail| {
-            (reason, GatewayError::Overloaded { limit: reason.label(), detail })
-        };
+        let over = |limit, detail| GatewayError::Overloaded { limit, detail };
         if counted.is_none() {
             let max = self.per_address.load();
             let detail = format!("{max} connections are open from this address");
-            return Err(over(Reason::AddressFull, detail));
+            return Err((Reason::AddressFull, over(Limit::PerAddress, detail)));
         }
         if permit.is_none() {
-            let detail = format!("{} connections are open", self.limit);
-            return Err(over(Reason::Full, detail));
+            let detail = format!("{} connections are open", self.permits.limit());
+            return Err((Reason::Full, over(Limit::Connections, detail)));
         }
         self.gateway.open_session_on(thread, info).map_err(|error| (Reason::Full, error))
     }
 
     /// Opens the connection's session and wraps its I/O.
-    fn admit(
-        &self,
-        opened: Opened,
-        thread: usize,
-        permit: Option<OwnedSemaphorePermit>,
-    ) -> Admitted {
+    fn admit(&self, opened: Opened, thread: usize, permit: Option<Permit>) -> Admitted {
         let Opened { client, principal, protocol, arrived, io } = opened;
         let info = SessionInfo { frontend: Frontend::Rest, peer: Some(client), principal };
         let counted = self.addresses.enter(client.ip(), **self.per_address.load());
@@ -291,7 +281,7 @@ where
         event!(Debug, "rest_nodelay_refused", peer, cause = quoted(error));
     }
     // A connection without a permit gets the error as its first response.
-    let permit = Arc::clone(&context.permits).try_acquire_owned().ok();
+    let permit = context.permits.admit(1).ok();
     let opened =
         finish_handshake(pin!(context.open(stream, peer)), context.lifecycle.drains()).await;
     let Some(opened) = opened else { return };

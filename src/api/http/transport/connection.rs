@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::http::Version;
-use tokio::sync::{Notify, OwnedSemaphorePermit};
+use tokio::sync::Notify;
 
 use crate::addresses::Counted;
 use crate::cross_origin::Arrived;
 use crate::limits::goaway::CloseSignal;
-use beegate_actors::gateway::{Activity, SessionHandle};
+use beegate_actors::gateway::{Activity, Permit, SessionHandle};
 use beegate_auth::LastToken;
 use beegate_error::GatewayError;
 use beegate_request_log::Client;
@@ -36,7 +36,7 @@ pub(in crate::http) struct Connection {
     pub(in crate::http) half_close: Rc<HalfClose>,
     /// The local address that it arrived at.
     pub(in crate::http) arrived: Arrived,
-    pub(in crate::http) _permit: Option<(OwnedSemaphorePermit, Counted)>,
+    pub(in crate::http) _permit: Option<(Permit, Counted)>,
 }
 
 /// Tracks whether a client has half-closed its connection. Most such clients are gone, but some
@@ -118,7 +118,7 @@ impl Connection {
         peer: SocketAddr,
         arrived: Arrived,
         half_close: HalfClose,
-        permit: Option<(OwnedSemaphorePermit, Counted)>,
+        permit: Option<(Permit, Counted)>,
     ) -> Self {
         let (client, activity) = match &session {
             Ok(session) => (Arc::clone(session.client()), Arc::clone(session.activity())),

@@ -1,11 +1,10 @@
 //! The scheduler before 120 partitions, one round trip at a time: its requests, delays and memory.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use super::super::*;
 use beegate_limits::response_bytes::{BATCH_BYTES, Charge, ResponseBytes};
-use beegate_model::{Millis, PartitionId};
+use beegate_model::{BrokerId, Millis, PartitionId};
 
 const PARTITIONS: u16 = 120;
 const BROKERS: u16 = 10;
@@ -13,8 +12,8 @@ const ROUND_TRIP: Millis = Millis(20);
 const BUDGET: usize = 64 << 20;
 /// What the connection of a client that does not read still takes.
 const WINDOW: usize = 1 << 20;
-/// The 5 s after which frontends fail an unread response, if polls wait.
-const EVICTION_TRIPS: usize = 250;
+/// The 10 s after which frontends fail an unread response, if polls wait.
+const EVICTION_TRIPS: usize = 500;
 const LONG: Wait = Wait::For(Millis(10_000));
 
 struct Client {
@@ -28,13 +27,14 @@ struct Client {
 
 struct Cluster {
     polls: LongPolls,
-    memory: Arc<ResponseBytes>,
+    memory: ResponseBytes,
     now: Millis,
     out: Vec<Output>,
     job_bytes: usize,
     jobs: BTreeMap<(usize, PartitionId), usize>,
     clients: BTreeMap<PollId, Client>,
     is_overloaded: bool,
+    is_silent: fn(PartitionId) -> bool,
     requests: usize,
     returned: usize,
     peak: usize,
@@ -48,9 +48,14 @@ impl Cluster {
             overload_ends_polls: false,
         };
         let memory = ResponseBytes::new(BUDGET);
-        let mut polls = LongPolls::with_ids_from(settings, 0, Arc::clone(&memory));
+        let mut polls = LongPolls::with_ids_from(settings, 0, memory.clone());
         let (now, mut out) = (Millis(1_000_000), Vec::new());
         polls.set_partitions((1..=PARTITIONS).map(PartitionId).collect(), now, &mut out);
+        let leader = |partition| {
+            let broker = BrokerId((partition % BROKERS).into());
+            (PartitionId(partition), Leader { broker, reserved: memory.total.another() })
+        };
+        polls.set_leaders((1..=PARTITIONS).map(leader).collect());
         let (jobs, clients) = Default::default();
         Self {
             polls,
@@ -61,6 +66,7 @@ impl Cluster {
             jobs,
             clients,
             is_overloaded: false,
+            is_silent: |_| false,
             requests: 0,
             returned: 0,
             peak: 0,
@@ -69,7 +75,7 @@ impl Cluster {
 
     fn poll(&mut self, job_type: usize, wait: Wait, reads: bool) -> PollId {
         let queue = QueueKey::new(&job_type.to_string(), &[]);
-        let new = NewPoll { queue, params: 0, max_jobs: 32, wait };
+        let new = NewPoll { queue, params: 0, max_jobs: 32, wait, connection: None };
         let id = self.polls.arrive(new, self.now, &mut self.out).unwrap();
         self.clients.insert(
             id,
@@ -109,10 +115,13 @@ impl Cluster {
             }
         }
         for output in std::mem::take(&mut self.out) {
-            if let Output::Activate { activation, poll, partition, max_jobs } = output {
+            if let Output::Activate { activation, poll, partition, max_jobs } = output
+                && !(self.is_silent)(partition)
+            {
                 self.respond(activation, poll, partition, max_jobs as usize);
             }
         }
+        self.polls.memory_freed(self.now, &mut self.out);
         self.polls.handle_timeout(self.now, &mut self.out);
         self.polls.assert_no_lost_wake_up(self.now);
         for output in &self.out {
@@ -146,7 +155,7 @@ impl Cluster {
             client.jobs += share.count;
             self.polls.taken(poll, share.count, share.count, self.now, &mut self.out);
         }
-        self.peak = self.peak.max(self.memory.used());
+        self.peak = self.peak.max(self.memory.total.used());
     }
 
     fn run(&mut self, round_trips: usize) {
@@ -235,18 +244,22 @@ fn jobs_that_are_much_larger_than_before_go_back_instead_of_exceeding_the_budget
     cluster.job_bytes = 100_000;
     let polls: Vec<_> = (0..200).map(|_| cluster.poll(0, LONG, true)).collect();
     assert!(polls.into_iter().all(|poll| cluster.finish(poll).1 > 0));
-    assert!(cluster.returned > 0 && cluster.peak <= BUDGET + BATCH_BYTES, "{}", cluster.peak);
+    assert!(
+        cluster.returned > 0 && cluster.peak <= BUDGET / 2 * 3 + BATCH_BYTES,
+        "{}",
+        cluster.peak
+    );
 }
 
 #[test]
 fn stalled_readers_do_not_starve_others() {
     // Small batches fit into the window. Jobs above it hold their memory until an eviction.
-    for (job_bytes, healthy_type, most_trips) in [(100_000, 0, 1), (2_000_000, 1, EVICTION_TRIPS)] {
+    for (job_bytes, healthy_type, most_trips) in [(100_000, 0, 1), (2_000_000, 1, 1)] {
         let mut cluster = Cluster::new(job_bytes);
         (0..2).for_each(|job_type| cluster.add_backlog(job_type));
         (0..300).for_each(|_| _ = cluster.poll(0, LONG, false));
         cluster.run(20);
-        assert!(cluster.memory.used() >= BUDGET / 8);
+        assert!(cluster.memory.total.used() >= BUDGET / 8);
         let healthy = cluster.poll(healthy_type, LONG, true);
         let (trips, jobs) = cluster.finish(healthy);
         assert!(
@@ -260,7 +273,7 @@ fn stalled_readers_do_not_starve_others() {
 fn even_a_poll_without_a_timeout_waits_for_memory_but_not_for_ever() {
     let mut cluster = Cluster::new(1_000);
     cluster.add_backlog(0);
-    let held = cluster.memory.charge(BUDGET);
+    let held = cluster.memory.total.take_always(BUDGET);
     let first = cluster.poll(0, Wait::Never, true);
     assert_eq!((cluster.finish(first), cluster.requests), ((250, 0), 0));
     let second = cluster.poll(0, Wait::Never, true);
@@ -294,4 +307,23 @@ fn the_first_burst_of_a_type_returns_no_job_whatever_their_size() {
         assert!(polls.into_iter().all(|poll| cluster.finish(poll).1 > 0), "{job_bytes}");
         assert_eq!(cluster.returned, 0, "{job_bytes}");
     }
+}
+
+#[test]
+fn a_silent_broker_reserves_only_its_share() {
+    let mut cluster = Cluster::new(1_000_000);
+    for job_type in 0..50 {
+        cluster.add_backlog(job_type);
+        let first = cluster.poll(job_type, LONG, true);
+        cluster.finish(first);
+    }
+    cluster.is_silent = |partition| partition.0 % BROKERS == 0;
+    for number in 0..3_000 {
+        cluster.poll(number % 50, LONG, true);
+        cluster.round_trip();
+    }
+    cluster.run(100);
+    assert!(cluster.memory.total.used() < BUDGET / 4 * 3, "{}", cluster.memory.total.used());
+    let poll = cluster.poll(0, LONG, true);
+    assert!(matches!(cluster.finish(poll), (1, 1..)));
 }

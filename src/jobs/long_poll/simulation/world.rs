@@ -161,7 +161,7 @@ impl World {
         let queue = QueueKey::new(TYPES[any_type(rng)], &tenants);
         // Two frontends, or two kinds of worker: only equal ones may get each other's jobs.
         let terms = u64::from(rng.random_ratio(1, 4));
-        let new = NewPoll { queue: queue.clone(), params: terms, max_jobs, wait };
+        let new = NewPoll { queue: queue.clone(), params: terms, max_jobs, wait, connection: None };
         // The scheduler emits outputs for the poll before it returns the id.
         let next = PollId(self.polls.peek_id());
         self.waiting.insert(next, Waiting { queue, wait, since: self.now, got: 0 });
