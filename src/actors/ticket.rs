@@ -297,19 +297,33 @@ impl Ticket {
         Ok(())
     }
 
-    /// Counts it as held until its next attempt.
+    /// Counts it for its partition's broker until its next attempt. Commands pile up before a
+    /// stalled leader as they do without one, so there they also count as held.
     ///
     /// # Errors
     /// [`GatewayError::Overloaded`].
-    pub fn count_as_held(&mut self, admission: &Admission) -> Result<(), GatewayError> {
-        let (bytes, purpose) = (Self::bytes_of(self.command()), Purpose::of(self.command().kind));
-        if let Some(permits) = &mut self.0.permits {
+    pub fn hold_broker(
+        &mut self,
+        admission: &Admission,
+        view: &ClusterView,
+        is_stalled: bool,
+    ) -> Result<(), GatewayError> {
+        let ticket = &mut *self.0;
+        // One that has been held keeps its place.
+        let (Some(permits), None) = (&mut ticket.permits, &ticket.hold) else { return Ok(()) };
+        admission.admit_to_broker(permits, || {
+            let leader = view.partition(ticket.partition.0.into())?.leader;
+            leader.filter(|_| view.partitions.iter().any(|other| other.leader != leader))
+        })?;
+        if is_stalled {
+            let (bytes, purpose) =
+                (Self::bytes_of(&ticket.command), Purpose::of(ticket.command.kind));
             permits.count_as_held(admission.admit_hold(bytes, purpose)?);
         }
         Ok(())
     }
 
-    /// Whether it has been admitted by [`Self::count_as_held`].
+    /// Whether it was sent to a stalled leader.
     #[must_use]
     pub fn counts_as_held(&self) -> bool {
         self.0.permits.as_ref().is_some_and(|permits| permits.stalled.is_some())

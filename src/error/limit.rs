@@ -34,6 +34,8 @@ limits! {
     Reads "limits.reads", Gateway, Other "forwarded requests";
     PerSession "limits.in_flight_per_session", Each, Commands "commands";
     PerPartition "limits.in_flight_per_partition", Each, Commands "commands";
+    SessionBytes "limits.request_bytes/connection", Each, Other "bytes for one connection";
+    BrokerBytes "limits.request_bytes/broker", Each, Other "bytes for one broker";
     Connections "limits.connections", Each, Other "connections";
     JobStreams "limits.job_streams", Each, Other "job streams";
     Polls "limits.polls_per_job_type", Each, Other "polls";

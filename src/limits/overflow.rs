@@ -5,6 +5,7 @@
 //! connection at a time may therefore borrow, and send all its results.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -18,15 +19,14 @@ const WINDOW: usize = 1 << 20;
 /// A result is refused if its connection has been stuck for this long, which frees the window.
 const STUCK_MAX: Duration = Duration::from_secs(2);
 
-/// The connection of a job's result.
+/// The connection of a request.
 #[derive(Debug)]
 pub struct Sender {
-    /// Its id.
-    pub session: u64,
+    pub(crate) session: u64,
     /// Its commands.
     pub in_flight: Budget,
-    /// How long the result may wait.
-    pub timeout: Duration,
+    /// Its large requests and its large results, once it has sent any.
+    pub(crate) shares: [OnceLock<Budget>; 2],
 }
 
 /// The bytes that are borrowed, and those that wait.

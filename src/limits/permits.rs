@@ -5,8 +5,12 @@
 //! the command ends. Before it becomes a command, a request holds [`RequestBytes`] as soon as its
 //! size is known.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use crate::budget::{Budget, LimitUsage, Permit, Purpose};
 use crate::overflow::{Overflow, Sender};
@@ -15,6 +19,7 @@ use beegate_config::{Compatibility, Limits};
 use beegate_error::limit::{LIMITS, Scope};
 use beegate_error::{GatewayError, Limit};
 use beegate_metrics::{Local, PerThread};
+use beegate_model::BrokerId;
 use beegate_routing::concurrency::Entered;
 
 /// The budgets that every command needs, with the caches of one thread.
@@ -23,6 +28,7 @@ struct Budgets {
     in_flight: Budget,
     bytes: Budget,
     results: Budget,
+    session_bytes: Budget,
     state: Arc<State>,
 }
 
@@ -40,14 +46,36 @@ pub struct RequestBytes {
     budgets: Local<Budgets>,
     purpose: Purpose,
     held: AtomicUsize,
-    /// Set if it may borrow and wait.
-    sender: Option<Sender>,
+    sender: Option<Arc<Sender>>,
+    /// Set if it may borrow, and wait for this long.
+    timeout: Option<Duration>,
+    /// What it holds of its sender's share.
+    shared: AtomicUsize,
     borrowed: AtomicUsize,
 }
 
 impl RequestBytes {
     fn budget(&self) -> &Budget {
         if self.purpose == Purpose::JobResult { &self.budgets.results } else { &self.budgets.bytes }
+    }
+
+    /// The part of the budget for its connection, which may announce bodies and then stall.
+    fn share(&self) -> Option<&Budget> {
+        let share = &self.sender.as_ref()?.shares[usize::from(self.purpose == Purpose::JobResult)];
+        Some(share.get_or_init(|| self.budgets.session_bytes.another()))
+    }
+
+    fn claim(&self, more: usize, total: usize) -> Result<(), GatewayError> {
+        let budget = self.budget();
+        // A request that no share could take has only the budget to pass.
+        let needs_share = !budget.is_small(total) && total <= self.budgets.session_bytes.limit();
+        let Some(share) = needs_share.then(|| self.share()).flatten() else {
+            return budget.claim(more, total, self.purpose);
+        };
+        share.claim(more, total, self.purpose)?;
+        budget.claim(more, total, self.purpose).inspect_err(|_| share.release(more))?;
+        self.shared.fetch_add(more, Ordering::AcqRel);
+        Ok(())
     }
 
     /// Records that the body paused for `abuse.body_timeout`.
@@ -71,9 +99,9 @@ impl RequestBytes {
             return Ok(());
         }
         let (budget, overflow) = (self.budget(), &self.budgets.state.overflow);
-        if let Err(refusal) = budget.claim(more, total, self.purpose) {
+        if let Err(refusal) = self.claim(more, total) {
             let borrows = |sender: &&Sender| overflow.borrow(sender.session, more, budget.limit());
-            self.sender.as_ref().filter(borrows).ok_or(refusal)?;
+            self.timeout.and(self.sender.as_deref()).filter(borrows).ok_or(refusal)?;
             self.borrowed.fetch_add(more, Ordering::AcqRel);
         }
         self.held.fetch_add(more, Ordering::AcqRel);
@@ -90,20 +118,34 @@ impl RequestBytes {
         }
         // Boxed, so that other requests do not carry its state.
         Box::pin(self.wait_for(total)).await;
-        self.hold(total).inspect_err(|_| self.budget().count_refusal())
+        self.hold(total).inspect_err(|refusal| match refusal {
+            GatewayError::Overloaded { limit: Limit::SessionBytes, .. } => {
+                self.budgets.session_bytes.count_refusal()
+            }
+            _ => self.budget().count_refusal(),
+        })
     }
 
     async fn wait_for(&self, total: usize) {
         let (budget, overflow) = (self.budget(), &self.budgets.state.overflow);
-        let Some(sender) = &self.sender else { return };
+        let (Some(sender), Some(timeout)) = (&self.sender, self.timeout) else { return };
         let Some(_unread) = overflow.wait(sender.session, total, budget.limit()) else { return };
         let succeeds = || self.hold(total).is_ok();
+        let lacks_share = || self.share().is_some_and(|it| it.free(total, self.purpose) < total);
+        let in_turn = async {
+            while self.held() < total {
+                // It leaves the queue while only its own connection can make room.
+                budget.wait_until(|| succeeds() || lacks_share()).await;
+                let _waiter = budget.waiter();
+                budget.follow_releases(|| succeeds() || !lacks_share()).await;
+            }
+        };
         tokio::select! {
             biased;
-            () = budget.wait_until(succeeds) => {}
+            () = in_turn => {}
             // The borrower must not wait behind connections that wait for it.
             () = overflow.wait_until(sender, succeeds) => {}
-            () = tokio::time::sleep(sender.timeout) => {}
+            () = tokio::time::sleep(timeout) => {}
         }
     }
 }
@@ -112,6 +154,11 @@ impl Drop for RequestBytes {
     fn drop(&mut self) {
         let borrowed = *self.borrowed.get_mut();
         self.budgets.state.overflow.repay(borrowed);
+        if let shared @ 1.. = *self.shared.get_mut()
+            && let Some(share) = self.share()
+        {
+            share.release(shared);
+        }
         self.budget().release(self.held() - borrowed);
     }
 }
@@ -124,6 +171,7 @@ pub struct Permits {
     bytes: usize,
     session: Option<Permit>,
     partition: Option<(Permit, Option<Entered>)>,
+    broker: Option<Permit>,
     /// Set by [`Self::count_as_held`].
     pub stalled: Option<Box<HoldPermits>>,
 }
@@ -132,6 +180,7 @@ impl Permits {
     /// Replaces the permit of the previous attempt's partition.
     pub fn hold_partition(&mut self, held: Option<(Permit, Option<Entered>)>) {
         self.partition = held;
+        self.broker = None;
         self.stalled = None;
     }
 
@@ -183,6 +232,8 @@ fn size(limit: Limit, limits: &Limits) -> usize {
         Limit::Reads => limits.reads,
         Limit::PerSession => limits.in_flight_per_session,
         Limit::PerPartition => limits.in_flight_per_partition,
+        Limit::SessionBytes => limits.request_bytes.div_ceil(8) * 5,
+        Limit::BrokerBytes => limits.request_bytes.div_ceil(16) * 5,
         Limit::Connections => limits.connections,
         Limit::JobStreams => limits.job_streams,
         Limit::Polls => limits.polls_per_job_type,
@@ -198,6 +249,7 @@ pub struct Admission {
     pub responses: ResponseBytes,
     /// By limit.
     budgets: Vec<Budget>,
+    brokers: Mutex<BTreeMap<BrokerId, Budget>>,
     cached: PerThread<Budgets>,
     state: Arc<State>,
     adaptive: bool,
@@ -212,6 +264,7 @@ impl Admission {
         Self {
             responses: ResponseBytes::of(budgets[Limit::ResponseBytes as usize].clone()),
             budgets,
+            brokers: Mutex::default(),
             cached: PerThread::default(),
             state: Arc::default(),
             adaptive: limits.adaptive_concurrency && !compatibility.exact,
@@ -229,6 +282,7 @@ impl Admission {
             in_flight: self.budget(Limit::InFlight).with_cache(),
             bytes: self.budget(Limit::RequestBytes).with_cache(),
             results: self.budget(Limit::ResultBytes).with_cache(),
+            session_bytes: self.budget(Limit::SessionBytes).clone(),
             state: Arc::clone(&self.state),
         }))
     }
@@ -240,10 +294,23 @@ impl Admission {
         }
     }
 
-    /// Starts counting a request's bytes, at zero. With a `sender`, it may borrow and wait.
+    /// The budgets of a new session.
     #[must_use]
-    pub fn request(&self, purpose: Purpose, sender: Option<Sender>) -> RequestBytes {
-        RequestBytes { budgets: self.local(), purpose, held: 0.into(), sender, borrowed: 0.into() }
+    pub fn sender(&self, session: u64) -> Arc<Sender> {
+        let in_flight = self.budget(Limit::PerSession).another();
+        Arc::new(Sender { session, in_flight, shares: Default::default() })
+    }
+
+    /// Starts counting a request's bytes, at zero. With a `timeout`, it may borrow and wait.
+    #[must_use]
+    pub fn request(
+        &self,
+        purpose: Purpose,
+        sender: Option<Arc<Sender>>,
+        timeout: Option<Duration>,
+    ) -> RequestBytes {
+        let (held, shared, borrowed) = Default::default();
+        RequestBytes { budgets: self.local(), purpose, held, sender, timeout, shared, borrowed }
     }
 
     /// The number of requests whose body timed out.
@@ -267,8 +334,14 @@ impl Admission {
         let session = session.take(1, purpose)?;
         let budgets = self.local();
         budgets.in_flight.claim(1, 1, purpose)?;
-        let mut permits =
-            Permits { budgets, bytes: 0, session: Some(session), partition: None, stalled: None };
+        let mut permits = Permits {
+            budgets,
+            bytes: 0,
+            session: Some(session),
+            partition: None,
+            broker: None,
+            stalled: None,
+        };
         // A result counts only as a request, so that it never waits with half of its memory.
         if purpose != Purpose::JobResult {
             permits.budgets.bytes.claim(bytes, bytes, purpose)?;
@@ -284,7 +357,27 @@ impl Admission {
         let budgets = self.local();
         budgets.in_flight.claim_always(1);
         budgets.bytes.claim_always(bytes);
-        Permits { budgets, bytes, session: None, partition: None, stalled: None }
+        Permits { budgets, bytes, session: None, partition: None, broker: None, stalled: None }
+    }
+
+    /// Counts a large command for its `broker`, unless that has no others to leave room for.
+    ///
+    /// # Errors
+    /// [`GatewayError::Overloaded`].
+    pub fn admit_to_broker(
+        &self,
+        permits: &mut Permits,
+        broker: impl FnOnce() -> Option<BrokerId>,
+    ) -> Result<(), GatewayError> {
+        if !permits.budgets.bytes.is_small(permits.bytes)
+            && let Some(broker) = broker()
+        {
+            let mut brokers = self.brokers.lock();
+            let new = || self.budget(Limit::BrokerBytes).another();
+            let share = brokers.entry(broker).or_insert_with(new);
+            permits.broker = Some(share.take(permits.bytes.min(share.limit()), Purpose::Ordinary)?);
+        }
+        Ok(())
     }
 
     /// Lets an admitted command of this size wait for a leader.
@@ -363,8 +456,6 @@ impl Admission {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use tokio::time::{Instant, sleep};
 
     use super::*;
@@ -426,23 +517,23 @@ mod tests {
     fn results_have_their_own_budget_and_count_once() {
         let tight = admission(|l| l.request_bytes = 800);
         let session = tight.budget(Limit::PerSession).another();
-        let result = tight.request(Purpose::of(CommandKind::CompleteJob), None);
+        let result = tight.request(Purpose::of(CommandKind::CompleteJob), None, None);
         result.hold(700).unwrap();
         let _command = tight.admit(700, &session, Purpose::JobResult).unwrap();
         let _other = tight.admit(700, &session, ORDINARY).unwrap();
-        let fits = |bytes| tight.request(Purpose::JobResult, None).hold(bytes).is_ok();
+        let fits = |bytes| tight.request(Purpose::JobResult, None, None).hold(bytes).is_ok();
         assert_eq!((fits(50), fits(10)), (false, true));
     }
 
     #[test]
     fn a_request_holds_its_known_size_until_it_is_dropped() {
         let tight = admission(|l| l.request_bytes = 80);
-        let request = tight.request(ORDINARY, None);
+        let request = tight.request(ORDINARY, None, None);
         assert_eq!(request.hold(30), Ok(()));
         assert_eq!(request.hold(20), Ok(()), "it does not shrink");
         assert_eq!(tight.bytes(), 30);
         assert_eq!(request.hold(70), Ok(()));
-        let other = tight.request(ORDINARY, None);
+        let other = tight.request(ORDINARY, None, None);
         let refused = other.hold(2).expect_err("over the limit").to_string();
         assert!(refused.ends_with(
             "70 of 80 bytes in use, 2 more requested, 10 reserved for workers and small requests"
@@ -457,9 +548,8 @@ mod tests {
         let tight = admission(|l| l.request_bytes = 100);
         let result = async |session| {
             let timeout = Duration::from_secs(15);
-            let sender =
-                Sender { session, in_flight: tight.budget(Limit::PerSession).another(), timeout };
-            let bytes = tight.request(Purpose::JobResult, Some(sender));
+            let bytes =
+                tight.request(Purpose::JobResult, Some(tight.sender(session)), Some(timeout));
             let began = Instant::now();
             let is_admitted = bytes.reserve(80).await.is_ok();
             (is_admitted.then_some(bytes), began.elapsed().as_secs())
@@ -473,6 +563,27 @@ mod tests {
         };
         assert!(matches!(tokio::join!(result(2), repay).0, (Some(_), 3)));
         assert_eq!(tight.budget(Limit::ResultBytes).usage().refused, 2);
+    }
+
+    #[test]
+    fn one_connection_and_one_broker_leave_room_for_the_large_payloads_of_others() {
+        let admission = admission(|l| l.request_bytes = 64 << 20);
+        let senders = [1, 2].map(|session| admission.sender(session));
+        for purpose in [ORDINARY, Purpose::JobResult] {
+            let announce = |sender: &Arc<Sender>| {
+                let request = admission.request(purpose, Some(Arc::clone(sender)), None);
+                request.hold(1 << 20).is_ok().then_some(request)
+            };
+            let held =
+                senders.each_ref().map(|it| Vec::from_iter((0..).map_while(|_| announce(it))));
+            assert_eq!(held.map(|requests| requests.len()), [40, 16]);
+        }
+        let send = |broker| {
+            let mut permits = admission.admit(1 << 20, &senders[0].in_flight, ORDINARY)?;
+            admission.admit_to_broker(&mut permits, || Some(BrokerId(broker))).map(|()| permits)
+        };
+        let unanswered = Vec::from_iter((0..).map_while(|_| send(0).ok()));
+        assert_eq!((unanswered.len(), send(1).is_ok()), (20, true));
     }
 
     #[test]

@@ -266,15 +266,10 @@ impl Dispatcher {
             let error = unresponsive_leader(partition, &leader.breaker);
             return self.after(ticket, error, context);
         }
-        if let Err(error) = ticket.hold_partition(&leader.budget, &leader.throttle) {
-            return self.after(ticket, of_partition(error, partition), context);
-        }
-        // Commands pile up before such a leader as they do without one.
-        if is_stalled
-            && !is_poll
-            && ticket.place().is_none()
-            && let Err(error) = ticket.count_as_held(self.parts.shared.admission())
-        {
+        let admitted = ticket.hold_partition(&leader.budget, &leader.throttle).and_then(|()| {
+            ticket.hold_broker(self.parts.shared.admission(), &view, is_stalled && !is_poll)
+        });
+        if let Err(error) = admitted {
             return self.after(ticket, of_partition(error, partition), context);
         }
         ticket.held_by(Holder::LeaderConnection);

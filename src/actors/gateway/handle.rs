@@ -356,7 +356,7 @@ impl Gateway {
     /// because both the received and the encoded form are in memory.
     #[must_use]
     pub fn request_bytes(&self, purpose: Purpose) -> RequestBytes {
-        self.path.shared.admission().request(purpose, None)
+        self.path.shared.admission().request(purpose, None, None)
     }
 
     /// Counts a response against `limits.response_bytes`, unless that is far exceeded.

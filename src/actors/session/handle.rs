@@ -30,7 +30,6 @@ use beegate_error::{ErrorClass, GatewayError};
 use beegate_jobs::workers::{ClientRef, Mode, PollSize, Presence, WorkerRef};
 use beegate_limits::budget::Purpose;
 use beegate_limits::client::SessionInfo;
-use beegate_limits::overflow::Sender;
 use beegate_limits::permits::{Permits, RequestBytes};
 use beegate_limits::quota::{Source, Use};
 use beegate_limits::quotas::{Held, QuotaUse};
@@ -141,7 +140,7 @@ impl SessionHandle {
         let mut result = PendingResult::new(&self.path().shared, intended);
         loop {
             let responded = self.attempt(command.clone(), tenant).await;
-            let full = result.responded(&responded, &self.inner.state.in_flight);
+            let full = result.responded(&responded, &self.inner.state.sender.in_flight);
             let Some(budget) = full else { return responded };
             drop(responded);
             // Boxed, so that other commands do not carry its state.
@@ -229,12 +228,9 @@ impl SessionHandle {
     #[must_use]
     pub fn request_bytes(&self, purpose: Purpose) -> RequestBytes {
         let OpenSession { path, state, .. } = &*self.inner;
-        let sender = (purpose == Purpose::JobResult).then(|| Sender {
-            session: state.id,
-            in_flight: state.in_flight.clone(),
-            timeout: path.shared.config().cluster.request_timeout,
-        });
-        path.shared.admission().request(purpose, sender)
+        let timeout =
+            (purpose == Purpose::JobResult).then(|| path.shared.config().cluster.request_timeout);
+        path.shared.admission().request(purpose, Some(Arc::clone(&state.sender)), timeout)
     }
 
     /// Exempts from shedding all connections with this one's caller and address, while it is open.
@@ -402,7 +398,7 @@ impl SessionHandle {
         }
         let held = self.quota(QuotaUse::of(command.kind), tenant.into_iter())?;
         let (bytes, purpose) = (Ticket::bytes_of(command), Purpose::of(command.kind));
-        Ok((held, path.shared.admission().admit(bytes, &state.in_flight, purpose)?))
+        Ok((held, path.shared.admission().admit(bytes, &state.sender.in_flight, purpose)?))
     }
 
     fn submit(&self, command: Command, permits: Permits, caller: oneshot::Sender<Responded>) {

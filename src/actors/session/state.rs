@@ -11,9 +11,10 @@ use super::activity::Activity;
 use crate::runtime::cell::Observe;
 use crate::runtime::counter::Counted;
 use crate::shared::Shared;
-use beegate_error::{GatewayError, Limit};
+use beegate_error::GatewayError;
 use beegate_limits::budget::{Budget, Permit};
 use beegate_limits::client::SessionInfo;
+use beegate_limits::overflow::Sender;
 use beegate_limits::quotas::AccountCache;
 use beegate_model::Frontend;
 use beegate_request_log::Client;
@@ -28,7 +29,7 @@ pub(super) struct SessionState {
     /// The index of its data thread.
     pub thread: usize,
     pub activity: Arc<Activity>,
-    pub in_flight: Budget,
+    pub sender: Arc<Sender>,
     /// Counts the bytes of the jobs that its polls have not read.
     pub unread: OnceLock<Budget>,
     pub accounts: AccountCache,
@@ -74,7 +75,7 @@ impl SessionState {
             info,
             thread,
             activity: Activity::new(),
-            in_flight: shared.admission().budget(Limit::PerSession).another(),
+            sender: shared.admission().sender(id),
             unread: OnceLock::new(),
             accounts: AccountCache::default(),
             commands: AtomicU64::new(0),
@@ -135,8 +136,8 @@ impl Observe for SessionState {
             }),
             user_agent: self.client.user_agent().map(str::to_owned),
             caller: self.client.principal().map(str::to_owned),
-            in_flight: self.in_flight.used(),
-            in_flight_limit: self.in_flight.limit(),
+            in_flight: self.sender.in_flight.used(),
+            in_flight_limit: self.sender.in_flight.limit(),
             commands: self.commands.load(Relaxed),
             refused: self.refused.load(Relaxed),
             polls: polls.load(Relaxed),

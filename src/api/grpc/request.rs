@@ -211,7 +211,7 @@ mod tests {
         let mut limits = beegate_config::Config::defaults().limits;
         // An eighth is reserved for small requests.
         limits.request_bytes = budget_bytes + budget_bytes / 7;
-        let bytes = Admission::new(&limits, compatibility).request(Purpose::Priority, None);
+        let bytes = Admission::new(&limits, compatibility).request(Purpose::Priority, None, None);
         let rules = BodyRules { gzip, limit: 100_000, timeout: Duration::ZERO, compatibility };
         let mut reader = Reader::new(&bytes, rules);
         for piece in body.chunks(size) {
