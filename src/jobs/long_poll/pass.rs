@@ -257,6 +257,10 @@ impl LongPolls {
         let probe = self.settings.probe_interval;
         let unused = queue.polls == 0 && queue.requests == 0;
         if unused && (self.idle > MAX_IDLE_QUEUES || now >= queue.used_at + probe) {
+            if self.cursors.len() >= MAX_IDLE_QUEUES {
+                self.cursors.clear();
+            }
+            self.cursors.insert(key.hash, queue.cursor);
             self.queues.remove(key);
             self.idle -= 1;
             return;

@@ -18,7 +18,7 @@ const MAX_WIDTH: u32 = 64;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct QueueKey {
     /// Hash of the job type. It comes first, so that most comparisons need not read the name.
-    hash: u64,
+    pub(super) hash: u64,
     /// Before the tenants, so that all queues of a type are neighbours.
     pub(super) job_type: Arc<str>,
     pub(super) tenant_ids: Arc<[String]>,

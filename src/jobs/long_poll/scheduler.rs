@@ -35,6 +35,10 @@ pub struct LongPolls {
     pub(super) timers: BTreeSet<(Millis, PollId)>,
     pub(super) wakes: BTreeSet<(Millis, QueueKey)>,
     pub(super) idle: usize,
+    /// The cursors of evicted queues, by the hash of their job type.
+    pub(super) cursors: BTreeMap<u64, usize>,
+    /// Chooses the first partition of other new queues. With zero, that is the lowest.
+    pub seed: u64,
     pub(super) gate: Arc<Gate>,
     pub(super) memory: Memory,
     pub(super) next_id: u64,
@@ -59,6 +63,8 @@ impl LongPolls {
             timers: BTreeSet::new(),
             wakes: BTreeSet::new(),
             idle: 0,
+            cursors: BTreeMap::new(),
+            seed: 0,
             gate: Arc::default(),
             memory: Memory::new(memory),
             next_id: id,
@@ -198,7 +204,9 @@ impl LongPolls {
     ) -> Result<PollId, TooManyPolls> {
         let id = PollId(self.next());
         if !self.queues.contains_key(&new.queue) {
-            self.queues.insert(new.queue.clone(), Queue::default());
+            let random = (self.seed.wrapping_mul(id.0) >> 32) as usize;
+            let cursor = self.cursors.remove(&new.queue.hash).unwrap_or(random);
+            self.queues.insert(new.queue.clone(), Queue { cursor, ..Queue::default() });
             self.idle += 1;
         }
         let queue = self.queues.entry(new.queue.clone()).or_default();

@@ -497,3 +497,34 @@ fn an_empty_response_to_one_caller_does_not_starve_another() {
     let out = outputs(|out| polls.notified("t", &[], Millis(2), out));
     assert_eq!(respond_all_empty(&mut polls, out, 3), 2, "one request for each caller");
 }
+
+/// The only output, which must be a request.
+fn only_request(out: &[Output]) -> (ActivationId, u16) {
+    let [Output::Activate { activation, partition, .. }] = out else { panic!("{out:?}") };
+    (*activation, partition.0)
+}
+
+/// Responds with one job, which a poll takes.
+fn deliver_one(polls: &mut LongPolls, request: ActivationId, now: i64) -> Vec<Output> {
+    let job = PartitionResponse::Jobs { count: 1, truncated: false };
+    outputs(|out| {
+        let shares = polls.responded(request, job, Millis(now), out);
+        polls.taken(shares[0].poll, 1, 1, Millis(now), out);
+    })
+}
+
+#[test]
+fn partitions_take_turns_from_a_random_one_however_long_jobs_take() {
+    for (seed, expected) in [(0, [1, 2, 3, 1]), (5 << 32, [3, 1, 2, 3])] {
+        let mut polls = scheduler(3);
+        polls.seed = seed;
+        let asked = [0, 60_000, 120_000, 180_000].map(|now| {
+            polls.handle_timeout(Millis(now), &mut Vec::new());
+            assert_eq!(polls.queues(), 0);
+            let (request, partition) = only_request(&arrive(&mut polls, 1, Wait::Never, now).1);
+            deliver_one(&mut polls, request, now);
+            partition
+        });
+        assert_eq!(asked, expected);
+    }
+}

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use actix::{Actor, AsyncContext, Context, Handler, SpawnHandle, Supervised, WrapFuture};
 use parking_lot::Mutex;
+use rand::RngExt as _;
 
 use super::activated::{Activated, StreamPoller};
 use super::batch::{Batch, command, is_exhausted, poll_params, read, restricted};
@@ -152,7 +153,11 @@ impl JobActivation {
         let incarnation = parts.gauges.incarnations.fetch_add(1, Relaxed);
         let settings = settings(&parts.shared.config());
         let memory = parts.shared.admission().responses.clone();
-        let polls = LongPolls::with_ids_from(settings, incarnation << INCARNATION_SHIFT, memory);
+        let mut polls =
+            LongPolls::with_ids_from(settings, incarnation << INCARNATION_SHIFT, memory);
+        if !parts.shared.config().compatibility.exact {
+            polls.seed = beegate_runtime::random::rng().random();
+        }
         let mut actor = Self {
             polls,
             open: BTreeMap::new(),
