@@ -16,8 +16,9 @@
 //! - **Overload is not emptiness.** A partition that failed is retried after a backoff. The JVM
 //!   gateway fails the poll at once, so its client polls again and adds to the load. Here the poll
 //!   waits until its timeout, and fails only if a partition is still overloaded.
-//! - **Only what can be delivered.** A poll ends only after the responses to its requests, and never
-//!   asks for more than it can take. Other polls skip a slow partition while it has a request.
+//! - **Only what can be delivered.** A poll awaits the responses to its requests until they are
+//!   overdue, and never asks for more than it can take. Other polls skip a slow partition while it
+//!   has a request.
 //! - **Rules hold.** Every request passes the [`Gate`](crate::job_rules::Gate). Polls that it holds
 //!   back wait as if there were no jobs.
 //! - **Bounded memory.** Requests reserve [bytes](beegate_limits::response_bytes). Polls that find
@@ -28,6 +29,7 @@
 
 mod ids;
 mod memory;
+mod overdue;
 mod pass;
 mod poll;
 mod queue;

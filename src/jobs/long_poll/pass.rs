@@ -1,13 +1,13 @@
 //! A poll's passes over the partitions: advancing, ending and restarting them.
 
 use super::ids::{ActivationId, PollId};
-use super::poll::{FAN_OUT, Request};
+use super::poll::{FAN_OUT, Pace, Request};
 use super::queue::QueueKey;
 use super::scheduler::LongPolls;
 use super::selection::{Selection, select};
 use super::types::{Output, Wait};
 use crate::job_rules::Admission;
-use crate::job_timing::{JOB_SIZE_WAIT, MEMORY_WAIT_MIN};
+use crate::job_timing::{JOB_SIZE_WAIT, MEMORY_WAIT_MIN, STUCK_PARTITION_WAIT};
 use beegate_model::Millis;
 
 /// Maximum number of queues without polls that are retained for their partition state.
@@ -53,11 +53,7 @@ impl LongPolls {
         if attempt == Attempt::NothingToSend || poll.delivered > 0 {
             return self.end_pass(id, now, out);
         }
-        let wait = match poll.wait {
-            Wait::Never => MEMORY_WAIT_MIN,
-            Wait::For(wait) => wait.max(MEMORY_WAIT_MIN),
-        };
-        self.end_by(id, now + wait);
+        self.end_by(id, now + poll.wait.at_least(MEMORY_WAIT_MIN));
         self.memory.polls.insert(id, self.memory.bytes.total.waiter());
     }
 
@@ -116,8 +112,9 @@ impl LongPolls {
             memory.skipped.push((poll.queue.clone(), partition, memory.bytes.total.waiter()));
             return Attempt::Skipped;
         }
-        let wanted = if is_sample { 1 } else { i32::try_from(jobs.min(room)).unwrap_or(i32::MAX) };
-        let key = &poll.queue;
+        let is_stuck = self.paces.get(&partition) == Some(&Pace::Stuck);
+        let wanted = if is_sample || is_stuck { 1 } else { jobs.min(room) };
+        let (key, wanted) = (&poll.queue, i32::try_from(wanted).unwrap_or(i32::MAX));
         let permit = match self.gate.admit(&key.job_type, &key.tenant_ids, wanted, now) {
             Admission::Free => None,
             Admission::Permit(permit) => {
@@ -148,7 +145,7 @@ impl LongPolls {
         }
         let request = Request {
             queue: poll.queue.clone(),
-            poll: id,
+            poll: Some(id),
             params: poll.params,
             partition,
             max_jobs,
@@ -158,6 +155,9 @@ impl LongPolls {
             reservation: Some(reservation),
         };
         let activation = ActivationId(self.next());
+        if self.requests.is_empty() {
+            self.review_at = now + STUCK_PARTITION_WAIT;
+        }
         self.requests.insert(activation, request);
         out.push(Output::Activate { activation, poll: id, partition, max_jobs });
         Attempt::Sent

@@ -33,6 +33,8 @@ pub(super) struct Poll {
     /// Empty responses to requests sent before this time do not count for this poll.
     pub(super) since: Millis,
     pub(super) deadline: Option<Millis>,
+    /// From then on, it waits for no partition if it has jobs.
+    pub(super) ends_by: Millis,
     /// Whether it timed out during a request or a delivery.
     pub(super) expired: bool,
     /// Whether the partition that failed last in this pass was overloaded.
@@ -63,6 +65,12 @@ impl Poll {
         usize::try_from(self.remaining - self.requested).unwrap_or(0)
     }
 
+    /// Stops waiting for one of its requests.
+    pub(super) fn forget(&mut self, request: &Request) {
+        self.requests = self.requests.saturating_sub(1);
+        self.requested = self.requested.saturating_sub(request.max_jobs);
+    }
+
     /// Assigns jobs to its client.
     pub(super) fn assign(&mut self, count: usize) {
         self.delivering += 1;
@@ -70,11 +78,21 @@ impl Poll {
     }
 }
 
+/// What the latest request has shown about a partition that is not quick.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Pace {
+    /// It responded late.
+    Slow,
+    /// It did not respond.
+    Stuck,
+}
+
 /// An activation request in flight.
 #[derive(Debug)]
 pub(super) struct Request {
     pub(super) queue: QueueKey,
-    pub(super) poll: PollId,
+    /// `None` once its poll has stopped waiting for it.
+    pub(super) poll: Option<PollId>,
     pub(super) params: u64,
     pub(super) partition: PartitionId,
     /// Number of jobs requested.

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use super::ids::{ActivationId, PollId};
 use super::memory::{Leader, Memory};
-use super::poll::{Poll, Request};
+use super::poll::{Pace, Poll, Request};
 use super::queue::{Clock, EmptyResponse, PartitionState, Queue, QueueKey};
 use super::types::{NewPoll, Output, PartitionResponse, Settings, Share};
 use crate::job_rules::{Gate, Permit};
+use crate::job_timing::PARTITION_WAIT;
 use beegate_limits::response_bytes::{Readers, Reservation, ResponseBytes};
 use beegate_model::{Millis, PartitionId};
 
@@ -32,6 +33,11 @@ pub struct LongPolls {
     /// Boxed, because increasing ids leave the tree's nodes half empty.
     pub(super) polls: BTreeMap<PollId, Box<Poll>>,
     pub(super) requests: BTreeMap<ActivationId, Request>,
+    /// When to look for overdue requests.
+    pub(super) review_at: Millis,
+    pub(super) paces: BTreeMap<PartitionId, Pace>,
+    /// When a broker last responded or announced a job.
+    pub(super) last_heard: Millis,
     pub(super) timers: BTreeSet<(Millis, PollId)>,
     pub(super) wakes: BTreeSet<(Millis, QueueKey)>,
     pub(super) idle: usize,
@@ -60,6 +66,9 @@ impl LongPolls {
             queues: BTreeMap::new(),
             polls: BTreeMap::new(),
             requests: BTreeMap::new(),
+            review_at: Millis(0),
+            paces: BTreeMap::new(),
+            last_heard: Millis(0),
             timers: BTreeSet::new(),
             wakes: BTreeSet::new(),
             idle: 0,
@@ -73,6 +82,8 @@ impl LongPolls {
 
     /// Sets the leader of each partition, whose requests share a part of the memory.
     pub fn set_leaders(&mut self, leaders: BTreeMap<PartitionId, Leader>) {
+        let broker = |all: &BTreeMap<_, Leader>, id| all.get(&id).map(|leader| leader.broker);
+        self.paces.retain(|id, _| broker(&leaders, *id) == broker(&self.memory.leaders, *id));
         self.memory.leaders = leaders;
     }
 
@@ -149,7 +160,8 @@ impl LongPolls {
     pub fn next_deadline(&self) -> Option<Millis> {
         let timer = self.timers.first().map(|(at, _)| *at);
         let wake = self.wakes.first().map(|(at, _)| *at);
-        timer.into_iter().chain(wake).min()
+        let review = Some(self.review_at).filter(|_| !self.requests.is_empty());
+        timer.into_iter().chain(wake).chain(review).min()
     }
 
     /// Panics if a poll is waiting although a partition is eligible.
@@ -237,6 +249,7 @@ impl LongPolls {
             todo: Some(todo),
             since,
             deadline: None,
+            ends_by: now + new.wait.at_least(PARTITION_WAIT),
             expired: false,
             exhausted: false,
             empty_truncations: 0,
@@ -266,6 +279,7 @@ impl LongPolls {
     ) -> Vec<Share> {
         let Some(mut request) = self.requests.remove(&request) else { return Vec::new() };
         self.release(&request);
+        self.record_pace(&request, response, now);
         self.record_response(&request, response, now);
         // Unused tokens and bytes must be back before the next request.
         request.permit = None;
@@ -273,17 +287,16 @@ impl LongPolls {
         if !self.memory.skipped.is_empty() {
             self.resume_skipped(now, out);
         }
-        let alive = self.polls.contains_key(&request.poll);
-        let shares = match response {
-            PartitionResponse::Jobs { count, truncated } if count > 0 => {
+        let shares = match (response, request.poll) {
+            (PartitionResponse::Jobs { count: count @ 1.., truncated }, _) => {
                 self.assign(&request, count, truncated)
             }
-            PartitionResponse::Rejected if alive => {
-                self.remove(request.poll, now);
+            (PartitionResponse::Rejected, Some(id)) => {
+                self.remove(id, now);
                 Vec::new()
             }
-            _ if alive => {
-                self.continue_pass(&request, response, now, out);
+            (_, Some(id)) => {
+                self.continue_pass(id, &request, response, now, out);
                 Vec::new()
             }
             _ => Vec::new(),
@@ -298,15 +311,26 @@ impl LongPolls {
             let state = queue.state_mut(request.partition);
             state.in_flight = state.in_flight.saturating_sub(1);
         }
-        if let Some(poll) = self.polls.get_mut(&request.poll) {
-            poll.requests = poll.requests.saturating_sub(1);
-            poll.requested = poll.requested.saturating_sub(request.max_jobs);
+        if let Some(poll) = request.poll.and_then(|id| self.polls.get_mut(&id)) {
+            poll.forget(request);
+        }
+    }
+
+    fn record_pace(&mut self, request: &Request, response: PartitionResponse, now: Millis) {
+        let is_late = (now - request.at).0 >= PARTITION_WAIT.0 / 2;
+        if let PartitionResponse::Jobs { .. } = response {
+            self.last_heard = now;
+            self.paces.remove(&request.partition);
+            self.paces.extend(is_late.then_some((request.partition, Pace::Slow)));
+        } else if is_late && response == (PartitionResponse::Failed { exhausted: false }) {
+            self.paces.insert(request.partition, Pace::Stuck);
         }
     }
 
     /// Updates the partition's state from a response.
     fn record_response(&mut self, request: &Request, response: PartitionResponse, now: Millis) {
-        let repeated = self.polls.get(&request.poll).map_or(0, |poll| poll.empty_truncations);
+        let poll = request.poll.and_then(|id| self.polls.get(&id));
+        let repeated = poll.map_or(0, |poll| poll.empty_truncations);
         let Some(queue) = self.queues.get_mut(&request.queue) else { return };
         queue.requests = queue.requests.saturating_sub(1);
         let complete_at = request.permit.as_ref().map_or(Millis(i64::MAX), |it| it.complete_at);
@@ -345,12 +369,13 @@ impl LongPolls {
     /// Continues a poll after a response without jobs.
     fn continue_pass(
         &mut self,
+        id: PollId,
         request: &Request,
         response: PartitionResponse,
         now: Millis,
         out: &mut Vec<Output>,
     ) {
-        let Some(poll) = self.polls.get_mut(&request.poll) else { return };
+        let Some(poll) = self.polls.get_mut(&id) else { return };
         match response {
             PartitionResponse::Failed { exhausted } => poll.exhausted = exhausted,
             PartitionResponse::Jobs { truncated: true, .. }
@@ -361,20 +386,22 @@ impl LongPolls {
             }
             _ => {}
         }
-        self.step(request.poll, now, out);
+        self.step(id, now, out);
     }
 
     /// Gives activated jobs to their poll or, if that is gone, to the oldest waiting polls with the
     /// same parameters.
     fn assign(&mut self, request: &Request, count: usize, truncated: bool) -> Vec<Share> {
-        if let Some(poll) = self.polls.get_mut(&request.poll) {
+        if let Some(id) = request.poll
+            && let Some(poll) = self.polls.get_mut(&id)
+        {
             let has_more = truncated || count >= usize::try_from(request.max_jobs).unwrap_or(0);
             if has_more {
                 poll.repeat(request.partition, &self.ring);
             }
             let count = count.min(poll.capacity());
             poll.assign(count);
-            return vec![Share { poll: request.poll, count }];
+            return vec![Share { poll: id, count }];
         }
         let Some(queue) = self.queues.get_mut(&request.queue) else { return Vec::new() };
         let mut shares = Vec::new();
@@ -424,6 +451,7 @@ impl LongPolls {
         now: Millis,
         out: &mut Vec<Output>,
     ) {
+        self.last_heard = now;
         let first = QueueKey::new(job_type, &[]);
         let keys: Vec<QueueKey> = self
             .queues
@@ -484,6 +512,9 @@ impl LongPolls {
         while let Some((at, id)) = self.timers.first().copied().filter(|(at, _)| *at <= now) {
             self.timers.remove(&(at, id));
             self.timed_out(id, now, out);
+        }
+        if self.review_at <= now {
+            self.review_requests(now, out);
         }
         while self.wakes.first().is_some_and(|(at, _)| *at <= now) {
             for key in self.take_due_queues(now) {

@@ -328,7 +328,7 @@ fn a_timed_out_poll_waits_for_its_response() {
     let out = outputs(|out| polls.notified("t", &[], Millis(90), out));
     let [Output::Activate { activation, .. }] = out[..] else { panic!("{out:?}") };
     assert_eq!(outputs(|out| polls.handle_timeout(Millis(100), out)), []);
-    assert_eq!(polls.next_deadline(), None);
+    assert_eq!(outputs(|out| polls.handle_timeout(Millis(110), out)), []);
     let jobs = PartitionResponse::Jobs { count: 1, truncated: false };
     let shares = polls.responded(activation, jobs, Millis(120), &mut Vec::new());
     assert_eq!(shares, [Share { poll: id, count: 1 }]);
@@ -527,4 +527,52 @@ fn partitions_take_turns_from_a_random_one_however_long_jobs_take() {
         });
         assert_eq!(asked, expected);
     }
+}
+
+fn advance(polls: &mut LongPolls, now: i64) -> Vec<Output> {
+    outputs(|out| polls.handle_timeout(Millis(now), out))
+}
+
+#[test]
+fn a_poll_with_jobs_ends_at_its_timeout_although_a_partition_is_silent() {
+    let mut polls = scheduler(2);
+    let (id, out) = arrive(&mut polls, 32, Wait::For(Millis(10_000)), 0);
+    respond_all_empty(&mut polls, out, 0);
+    let out = outputs(|out| polls.notified("t", &[], Millis(7_000), out));
+    assert_eq!(deliver_one(&mut polls, only_request(&out[1..]).0, 7_010), []);
+    assert_eq!(advance(&mut polls, 9_000), []);
+    assert_eq!(advance(&mut polls, 10_000), [Output::Complete { poll: id }]);
+}
+
+#[test]
+fn a_stuck_partition_does_not_occupy_the_only_poll() {
+    let mut polls = scheduler(2);
+    let (first, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
+    let (stuck, _) = only_request(&out);
+    assert_eq!(advance(&mut polls, 6_000), [], "the whole cluster may be pausing");
+    assert_eq!(outputs(|out| polls.notified("t", &[PartitionId(2)], Millis(6_000), out)), []);
+    let (healthy, _) = only_request(&advance(&mut polls, 6_300));
+    assert_eq!(deliver_one(&mut polls, healthy, 6_310), [Output::Complete { poll: first }]);
+
+    let timeout = PartitionResponse::Failed { exhausted: false };
+    polls.responded(stuck, timeout, Millis(15_000), &mut Vec::new());
+    assert_eq!(only_request(&arrive(&mut polls, 1, Wait::For(NEVER), 16_000).1).1, 1);
+    assert_eq!(only_request(&advance(&mut polls, 16_300)).1, 2);
+}
+
+#[test]
+fn a_partition_that_has_responded_late_is_awaited() {
+    let mut polls = scheduler(2);
+    let (first, out) = arrive(&mut polls, 1, Wait::For(NEVER), 0);
+    polls.notified("other", &[], Millis(1_000), &mut Vec::new());
+    let others = advance(&mut polls, 5_000);
+    assert_eq!(respond_all_empty(&mut polls, others, 5_010), 1);
+    let end = deliver_one(&mut polls, only_request(&out).0, 8_000);
+    assert_eq!(end, [Output::Complete { poll: first }]);
+
+    let (second, out) = arrive(&mut polls, 1, Wait::For(NEVER), 8_000);
+    polls.notified("t", &[PartitionId(2)], Millis(9_000), &mut Vec::new());
+    assert_eq!(advance(&mut polls, 15_900), []);
+    let end = deliver_one(&mut polls, only_request(&out).0, 16_000);
+    assert_eq!(end, [Output::Complete { poll: second }]);
 }

@@ -28,6 +28,16 @@ pub enum Wait {
     For(Millis),
 }
 
+impl Wait {
+    /// Its duration, or `min` if that is longer.
+    pub(super) fn at_least(self, min: Millis) -> Millis {
+        match self {
+            Self::Never => min,
+            Self::For(wait) => wait.max(min),
+        }
+    }
+}
+
 /// A new poll.
 #[derive(Clone, Debug)]
 pub struct NewPoll {

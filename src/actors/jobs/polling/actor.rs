@@ -406,6 +406,7 @@ impl JobActivation {
                 self.distribute(jobs, &shares, &mut out);
             }
             Err(error @ GatewayError::Rejected { .. }) => {
+                self.polls.cancel(poll, now, &mut out);
                 self.polls.responded(activation, PartitionResponse::Rejected, now, &mut out);
                 if let Some(open) = self.open.remove(&poll) {
                     open.caller.fail(error);

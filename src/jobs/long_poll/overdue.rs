@@ -1,0 +1,46 @@
+//! When a poll stops waiting for a partition.
+//!
+//! Many workers have only one poll, and start its jobs only when it ends. But a poll that leaves
+//! early has jobs activated in vain. So it leaves a stuck partition, and waits for a slow one. The
+//! jobs of a response that nobody awaits go to a waiting poll, or back to the broker.
+
+use super::poll::{Pace, Request};
+use super::scheduler::LongPolls;
+use super::types::Output;
+use crate::job_timing::{PARTITION_WAIT, STUCK_PARTITION_WAIT};
+use beegate_model::Millis;
+
+impl LongPolls {
+    /// Lets polls continue without their overdue requests.
+    pub(super) fn review_requests(&mut self, now: Millis, out: &mut Vec<Output>) {
+        self.review_at = now + STUCK_PARTITION_WAIT;
+        let overdue = self.requests.iter().filter(|(_, request)| self.is_overdue(request, now));
+        for activation in overdue.map(|(id, _)| *id).collect::<Vec<_>>() {
+            let Some(request) = self.requests.get_mut(&activation) else { continue };
+            if now - request.at >= PARTITION_WAIT {
+                self.paces.entry(request.partition).or_insert(Pace::Stuck);
+            }
+            let Some(id) = request.poll.take() else { continue };
+            let Some(poll) = self.polls.get_mut(&id) else { continue };
+            poll.forget(request);
+            let queue = request.queue.clone();
+            self.step(id, now, out);
+            self.wake(&queue, now, out);
+        }
+    }
+
+    fn is_overdue(&self, request: &Request, now: Millis) -> bool {
+        let Some(poll) = request.poll.and_then(|id| self.polls.get(&id)) else { return false };
+        let (age, has_jobs) = (now - request.at, poll.delivered > 0);
+        // While the whole cluster is silent, asking elsewhere would only activate too many jobs.
+        let others_work = has_jobs || self.last_heard > request.at + STUCK_PARTITION_WAIT;
+        match self.paces.get(&request.partition) {
+            _ if age < STUCK_PARTITION_WAIT => false,
+            // The client's deadline is near, and would make it drop the jobs.
+            _ if has_jobs && now >= poll.ends_by => true,
+            Some(Pace::Stuck) => true,
+            Some(Pace::Slow) => false,
+            None => age >= PARTITION_WAIT && others_work,
+        }
+    }
+}
