@@ -3,7 +3,7 @@
 use uuid::Uuid;
 
 use super::state::{
-    Client, ClientId, Effect, JobStreams, Origin, Poll, PollLimits, Report, Stream, Waiting,
+    Client, ClientId, Effect, JobStreams, Origin, Poll, PollLimits, Proven, Report, Stream, Waiting,
 };
 use crate::job_timing::CLIENT_WAIT_MAX;
 use beegate_model::{Millis, StreamJobs};
@@ -106,7 +106,11 @@ impl<J> JobStreams<J> {
         client.buffered.jobs -= report.freed.jobs;
         client.buffered.bytes -= report.freed.bytes;
         client.in_progress -= report.ended;
-        if report.timed_out && !std::mem::replace(&mut client.has_timed_out, true) {
+        if let Some(proven) = client.proven.as_mut().filter(|_| !report.timed_out) {
+            proven.record(report.ended, Millis(stream.params.timeout_ms), now);
+        }
+        if report.timed_out && client.proven.replace(Proven::default()).is_none_or(|it| it.most > 1)
+        {
             self.cancel_poll(stream_id, out);
         }
         self.fill(stream_id, now, out);

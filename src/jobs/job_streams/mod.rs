@@ -120,7 +120,7 @@ impl<J> JobStreams<J> {
             buffered: Buffer::default(),
             in_progress: 0,
             library_polls,
-            has_timed_out: false,
+            proven: None,
         };
         stream.clients.insert(client_id, client);
         stream.update_registrations(id, &self.brokers, out);

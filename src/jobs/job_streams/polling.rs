@@ -25,7 +25,9 @@ impl<J> Stream<J> {
         match (self.coverage, self.own_polls) {
             (Coverage::None, Some(_)) => 0,
             // It may still be working on the jobs that a poll would fetch again.
-            (Coverage::None, None) if client.has_timed_out => configured.min(1),
+            (Coverage::None, None) if let Some(proven) = client.proven => {
+                configured.min(proven.most.max(1))
+            }
             (Coverage::None, None) => configured,
             // These polls replace the pushes: beside a stream, a worker's own are up to a minute apart.
             (_, Some(PollSize::FreeCapacity(jobs))) => jobs,

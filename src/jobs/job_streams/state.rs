@@ -209,7 +209,27 @@ pub(super) struct Client {
     pub(super) buffered: Buffer,
     pub(super) in_progress: usize,
     pub(super) library_polls: bool,
-    pub(super) has_timed_out: bool,
+    /// Set once one of its jobs has timed out.
+    pub(super) proven: Option<Proven>,
+}
+
+/// How many jobs a client has ended within half a job timeout, since its last job timed out. Even a
+/// worker with one thread finishes that many in time.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Proven {
+    pub(super) most: usize,
+    count: usize,
+    counted_until: Millis,
+}
+
+impl Proven {
+    pub(super) fn record(&mut self, ended: usize, job_timeout: Millis, now: Millis) {
+        if now >= self.counted_until {
+            (self.count, self.counted_until) = (0, now + Millis(job_timeout.0 / 2));
+        }
+        self.count += ended;
+        self.most = self.most.max(self.count);
+    }
 }
 
 impl Client {

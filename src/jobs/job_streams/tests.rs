@@ -501,6 +501,22 @@ fn after_a_timeout_a_client_gets_one_job_at_a_time() {
 }
 
 #[test]
+fn its_limit_grows_again_to_what_it_finishes_in_half_a_timeout() {
+    for (job_millis, expected) in [(100, 32), (10_000, 3), (40_000, 1)] {
+        let mut rig = Rig::new();
+        let client = rig.join(true);
+        for number in 0..40 {
+            rig.push(1);
+            rig.wait(Millis(job_millis));
+            let report = Report { ended: 1, timed_out: number == 0, ..Report::default() };
+            rig.streams.reported(client, report, rig.now, &mut rig.out);
+        }
+        let stream = &rig.streams.streams[&id(1)];
+        assert_eq!(stream.poll_limit(&stream.clients[&client], limits(POLLED_JOBS)), expected);
+    }
+}
+
+#[test]
 fn more_pollers_are_remembered_than_are_listed() {
     let pollers = Pollers::default();
     for number in 0..10_000 {
