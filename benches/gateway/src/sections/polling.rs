@@ -20,7 +20,7 @@ use crate::plain_gateway::PlainGateway;
 use crate::run::{Run, median, rounded};
 
 pub const HEADER: &str = "\
-| partitions, brokers | load of a job type | figure | lower bound | beegate | plain gateway (model) |
+| partitions, brokers | load | figure | lower bound | beegate | plain gateway (model) |
 |---|---|---|---:|---:|---:|";
 
 /// Partitions and brokers.
@@ -31,6 +31,10 @@ const LOADS: [Load; 4] = [
     Load { name: "1 poller, 1 job a second", pollers: 1, jobs_per_second: 1 },
     Load { name: "1 poller, 20 jobs a second", pollers: 1, jobs_per_second: 20 },
 ];
+/// The mix: each job type has one poller at each gateway.
+const MIX_TYPES: usize = 30;
+const MIX_GATEWAYS: u32 = 3;
+const MIX_JOBS_PER_SECOND: usize = 20;
 const SECONDS: usize = 40;
 /// The Java client's defaults. The wait is also the gateway's probe interval.
 const MAX_JOBS: usize = 32;
@@ -55,7 +59,7 @@ enum Front {
 #[derive(Clone)]
 struct Queue {
     cluster: Arc<Cluster>,
-    front: Front,
+    fronts: Vec<Front>,
     job_type: String,
     wait: Duration,
 }
@@ -73,7 +77,16 @@ pub fn rows(run: &Run) -> Result<Vec<String>> {
         let settings = ["threads.data=16"];
         let log = logs.path().join("gateway.log");
         let gateway = Gateway::start(&run.binary, Backend::Cluster(&contacts), &settings, log)?;
-        let mut lines = runtime.block_on(compare(run, &cluster, brokers, &gateway))?;
+        let start = |number| {
+            let log = logs.path().join(format!("mix-{number}.log"));
+            Gateway::start(&run.binary, Backend::Cluster(&contacts), &[], log)
+        };
+        let fleet = (0..MIX_GATEWAYS).map(start).collect::<Result<Vec<_>>>()?;
+        let mut lines = runtime.block_on(compare_mix(run, &cluster, &fleet))?;
+        for member in fleet {
+            member.stop()?;
+        }
+        lines.extend(runtime.block_on(compare(run, &cluster, brokers, &gateway))?);
         runtime.block_on(drain_backlog(run, &cluster, &gateway))?;
         let peak = usage::peak(gateway.pid())? / f64::from(1 << 20);
         lines.push(format!("1,000 pollers, backlog | peak memory, MiB | | {peak:.0} |"));
@@ -100,7 +113,7 @@ async fn compare(
     for load in LOADS {
         let start = |front, side: &str| {
             let (job_type, wait) = (format!("{side}: {}", load.name), run.seconds(WAIT_SECONDS));
-            let queue = Queue { cluster: Arc::clone(cluster), front, job_type, wait };
+            let queue = Queue { cluster: Arc::clone(cluster), fronts: vec![front], job_type, wait };
             let jobs = run.count(load.jobs_per_second * SECONDS);
             tokio::spawn(queue.measure(load.pollers, jobs, run.seconds(SECONDS as f64)))
         };
@@ -124,6 +137,57 @@ async fn compare(
     Ok(lines)
 }
 
+/// Runs the mix with and without jobs, before beegate and before the model.
+async fn compare_mix(run: &Run, cluster: &Arc<Cluster>, fleet: &[Gateway]) -> Result<Vec<String>> {
+    let mut fronts = Vec::new();
+    for gateway in fleet {
+        fronts.push(connect(gateway).await?);
+    }
+    let ours = || fronts.clone();
+    let plain = || fleet.iter().map(|_| Front::Plain(PlainGateway::start())).collect();
+    let (our_idle, plain_idle, our_busy, plain_busy) = tokio::try_join!(
+        mix(run, cluster, "beegate", ours, 0),
+        mix(run, cluster, "plain", plain, 0),
+        mix(run, cluster, "beegate", ours, MIX_JOBS_PER_SECOND),
+        mix(run, cluster, "plain", plain, MIX_JOBS_PER_SECOND),
+    )?;
+    let line =
+        |name: &str, ours, plain| format!("{name} | | {} | {}", rounded(ours), rounded(plain));
+    let busy = format!("the mix, {MIX_JOBS_PER_SECOND} jobs a second | activations per job");
+    Ok(vec![
+        line("the mix, idle | activations a second", our_idle.0, plain_idle.0),
+        line(&busy, our_busy.0, plain_busy.0),
+        line("| round trips until pick-up", median(&our_busy.1), median(&plain_busy.1)),
+    ])
+}
+
+/// Like [`Queue::measure`] for all types of the mix. The nth has 1/n of the jobs of the first.
+async fn mix(
+    run: &Run,
+    cluster: &Arc<Cluster>,
+    side: &str,
+    fronts: impl Fn() -> Vec<Front>,
+    jobs_per_second: usize,
+) -> Result<(f64, Vec<f64>)> {
+    let weights: f64 = (1..=MIX_TYPES).map(|rank| 1.0 / rank as f64).sum();
+    let (wait, time) = (run.seconds(WAIT_SECONDS), run.seconds(SECONDS as f64));
+    let mut running = JoinSet::new();
+    for rank in 1..=MIX_TYPES {
+        let jobs = ((jobs_per_second * SECONDS) as f64 / weights / rank as f64).round() as usize;
+        let job_type = format!("{side}: type {rank} of {jobs_per_second} a second");
+        let queue = Queue { cluster: Arc::clone(cluster), fronts: fronts(), job_type, wait };
+        running.spawn(queue.measure(MIX_GATEWAYS, run.count(jobs), time));
+        sleep(wait / MIX_GATEWAYS / MIX_TYPES as u32).await;
+    }
+    let (mut activations, mut all_trips) = (0.0, Vec::new());
+    for measured in running.join_all().await {
+        let (each, trips) = measured?;
+        activations += each * trips.len().max(1) as f64;
+        all_trips.extend(trips);
+    }
+    Ok((activations / all_trips.len().max(1) as f64, all_trips))
+}
+
 /// Lets 1,000 pollers on 100 connections take a full batch each.
 async fn drain_backlog(run: &Run, cluster: &Arc<Cluster>, gateway: &Gateway) -> Result<()> {
     let (job_type, wait) = ("backlog", run.seconds(WAIT_SECONDS));
@@ -133,10 +197,10 @@ async fn drain_backlog(run: &Run, cluster: &Arc<Cluster>, gateway: &Gateway) -> 
     }
     let ((report, mut pick_ups), mut pollers) = (mpsc::unbounded_channel(), JoinSet::new());
     for _ in 0..run.count(100) {
-        let front = connect(gateway).await?;
-        let queue = Queue { cluster: Arc::clone(cluster), front, job_type: job_type.into(), wait };
+        let fronts = vec![connect(gateway).await?];
+        let queue = Queue { cluster: Arc::clone(cluster), fronts, job_type: job_type.into(), wait };
         for _ in 0..10 {
-            pollers.spawn(queue.clone().work(report.clone()));
+            pollers.spawn(queue.clone().work(0, report.clone()));
         }
     }
     for left in (1..=jobs).rev() {
@@ -150,8 +214,8 @@ impl Queue {
     /// The activations per job, or per second if there is none, and each job's round trips.
     async fn measure(self, pollers: u32, jobs: usize, time: Duration) -> Result<(f64, Vec<f64>)> {
         let ((report, mut pick_ups), mut running) = (mpsc::unbounded_channel(), JoinSet::new());
-        for _ in 0..pollers {
-            running.spawn(self.clone().work(report.clone()));
+        for poller in 0..pollers as usize {
+            running.spawn(self.clone().work(poller % self.fronts.len(), report.clone()));
             sleep(self.wait / pollers).await;
         }
         let (began, before) = (Instant::now(), self.cluster.activations(&self.job_type));
@@ -175,23 +239,26 @@ impl Queue {
 
     /// Creates and announces a job on a pseudo-random partition.
     fn create(&self, number: usize) -> Result<i64> {
-        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(number);
+        let load = self.job_type.split_once(':').map(|(_side, load)| load);
+        let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one((load, number));
         let partition = 1 + (hash % u64::from(self.cluster.partitions)) as u16;
         let key = self.cluster.create(&self.job_type, partition);
-        match &self.front {
-            Front::Beegate { internal_port, .. } => {
-                self.cluster.announce(&self.job_type, partition, *internal_port)?
+        for front in &self.fronts {
+            match front {
+                Front::Beegate { internal_port, .. } => {
+                    self.cluster.announce(&self.job_type, partition, *internal_port)?
+                }
+                Front::Plain(gateway) => gateway.notifications.notify_one(),
             }
-            Front::Plain(gateway) => gateway.notifications.notify_one(),
         }
         Ok(key)
     }
 
     /// Polls until nobody listens. Like a real worker, it polls again if the gateway sheds load.
-    async fn work(self, report: PickUps) -> Result<()> {
+    async fn work(self, front: usize, report: PickUps) -> Result<()> {
         let is_overload = |status: &tonic::Status| status.code() == tonic::Code::ResourceExhausted;
         loop {
-            match self.poll().await {
+            match self.poll(&self.fronts[front]).await {
                 Ok(keys) => {
                     keys.into_iter().try_for_each(|key| report.send(Ok((key, Instant::now()))))?
                 }
@@ -201,8 +268,8 @@ impl Queue {
         }
     }
 
-    async fn poll(&self) -> Result<Vec<i64>> {
-        let channel = match &self.front {
+    async fn poll(&self, front: &Front) -> Result<Vec<i64>> {
+        let channel = match front {
             Front::Beegate { channel, .. } => channel.clone(),
             Front::Plain(gateway) => {
                 return Ok(gateway.poll(&self.cluster, &self.job_type, MAX_JOBS, self.wait).await);
