@@ -109,9 +109,9 @@ impl ResponseBytes {
     }
 }
 
-/// A response that is already in memory may exceed the budget by half, because dropping it is costly.
+/// Responses that are already in memory may take twice the budget, because dropping them is costly.
 fn takes_unreserved(total: &Budget) -> bool {
-    total.used().saturating_sub(total.limit()) < total.limit() / 2
+    total.used() / 2 < total.limit()
 }
 
 /// The memory for the response to an activation request.

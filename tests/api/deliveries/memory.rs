@@ -157,7 +157,7 @@ async fn results_wait_for_room() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_large_response_is_dropped_only_while_others_exceed_the_budget_by_half() {
+async fn a_large_response_is_dropped_only_while_others_take_twice_the_budget() {
     let fixture = tight().await;
     fixture.deploy(&empty_process("empty")).await.expect("deploys");
     let variables = |bytes| json!({ "text": "x".repeat(bytes) });
@@ -166,7 +166,7 @@ async fn a_large_response_is_dropped_only_while_others_exceed_the_budget_by_half
         let request = pb::CreateProcessInstanceWithResultRequest { request, ..Default::default() };
         fixture.client().await.create_process_instance_with_result(request).await.map(drop)
     };
-    let others = fixture.gateway.response_bytes(JOB_BYTES / 2 * 3).expect("fits");
+    let others = fixture.gateway.response_bytes(2 * JOB_BYTES).expect("fits");
     over_grpc(100).await.expect("a small response passes");
     let text = "the command was executed, but its response exceeds limits.response_bytes";
     assert_eq!(refused(over_grpc(JOB_BYTES).await), (Code::Aborted, text.to_owned()));

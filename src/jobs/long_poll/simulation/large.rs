@@ -51,7 +51,7 @@ impl Cluster {
         let mut polls = LongPolls::with_ids_from(settings, 0, memory.clone());
         let (now, mut out) = (Millis(1_000_000), Vec::new());
         polls.set_partitions((1..=PARTITIONS).map(PartitionId).collect(), now, &mut out);
-        let leader = |partition| {
+        let leader = |partition: u16| {
             let broker = BrokerId((partition % BROKERS).into());
             (PartitionId(partition), Leader { broker, reserved: memory.total.another() })
         };
@@ -231,7 +231,9 @@ fn a_thousand_polls_get_jobs_of_a_backlog_within_the_budget_and_without_returns(
         let polls: Vec<_> = (0..1_000).map(|n| cluster.poll(n % types, LONG, true)).collect();
         let served = polls.into_iter().filter(|poll| cluster.finish(*poll).1 > 0).count();
         assert_eq!((served, cluster.returned), (1_000, 0), "{job_bytes}, {types}");
-        assert!(cluster.peak <= BUDGET + BATCH_BYTES, "{job_bytes}, {types}: {}", cluster.peak);
+        // The first job of each type has no reservation.
+        let most = BUDGET + BATCH_BYTES + types * job_bytes;
+        assert!(cluster.peak <= most, "{job_bytes}, {types}: {}", cluster.peak);
     }
 }
 
@@ -244,11 +246,7 @@ fn jobs_that_are_much_larger_than_before_go_back_instead_of_exceeding_the_budget
     cluster.job_bytes = 100_000;
     let polls: Vec<_> = (0..200).map(|_| cluster.poll(0, LONG, true)).collect();
     assert!(polls.into_iter().all(|poll| cluster.finish(poll).1 > 0));
-    assert!(
-        cluster.returned > 0 && cluster.peak <= BUDGET / 2 * 3 + BATCH_BYTES,
-        "{}",
-        cluster.peak
-    );
+    assert!(cluster.returned > 0 && cluster.peak <= 2 * BUDGET + BATCH_BYTES, "{}", cluster.peak);
 }
 
 #[test]
@@ -317,13 +315,16 @@ fn a_silent_broker_reserves_only_its_share() {
         let first = cluster.poll(job_type, LONG, true);
         cluster.finish(first);
     }
+    // Only the partitions of one broker and one other remain.
+    let ring = (1..=PARTITIONS).filter(|id| id % BROKERS == 0 || *id == 1).map(PartitionId);
+    cluster.polls.set_partitions(ring.collect(), cluster.now, &mut cluster.out);
     cluster.is_silent = |partition| partition.0 % BROKERS == 0;
-    for number in 0..3_000 {
-        cluster.poll(number % 50, LONG, true);
-        cluster.round_trip();
+    for _ in 0..3 {
+        (0..50).for_each(|job_type| _ = cluster.poll(job_type, LONG, true));
+        cluster.run(30);
     }
-    cluster.run(100);
-    assert!(cluster.memory.total.used() < BUDGET / 4 * 3, "{}", cluster.memory.total.used());
+    let reserved = cluster.memory.total.used();
+    assert!((BUDGET / 4..BUDGET / 4 * 3).contains(&reserved), "{reserved}");
     let poll = cluster.poll(0, LONG, true);
     assert!(matches!(cluster.finish(poll), (1, 1..)));
 }
