@@ -21,16 +21,16 @@ const INTERVAL: Duration = Duration::from_millis(50);
 
 /// The connection to the supervisor.
 pub(super) struct Member {
-    hand_overs: mpsc::UnboundedReceiver<(PartitionId, BrokerId)>,
+    orders: mpsc::UnboundedReceiver<Order>,
 }
 
 impl Member {
     /// From here on, the process ends with its supervisor.
     pub(super) fn attach() -> io::Result<Self> {
         os::resume_when_orphaned()?;
-        let (sender, hand_overs) = mpsc::unbounded_channel();
+        let (sender, orders) = mpsc::unbounded_channel();
         std::thread::spawn(move || read_orders(&sender));
-        Ok(Self { hand_overs })
+        Ok(Self { orders })
     }
 
     /// Reports until the runtime ends: about the broker if there is one, or else about the gateway.
@@ -45,13 +45,11 @@ impl Member {
         actix_rt::spawn(async move {
             let mut reported = Report::default();
             loop {
+                while let Ok(order) = self.orders.try_recv() {
+                    follow(order, &gateway, broker.as_deref(), &mut report).await;
+                }
                 match &broker {
-                    Some(node) => {
-                        while let Ok((partition, to)) = self.hand_overs.try_recv() {
-                            node.hand_over(partition, to).unwrap_or_else(warn);
-                        }
-                        observe_broker(node, &mut report);
-                    }
+                    Some(node) => observe_broker(node, &mut report),
                     None => observe_gateway(&gateway, &mut report),
                 }
                 if report != reported {
@@ -64,16 +62,27 @@ impl Member {
     }
 }
 
+async fn follow(order: Order, gateway: &Gateway, node: Option<&Node>, report: &mut Report) {
+    match (order, node) {
+        (Order::HandOver { partition, broker }, Some(node)) => {
+            node.hand_over(PartitionId(partition), BrokerId(broker.into())).unwrap_or_else(warn);
+        }
+        (Order::Panic(kind), _) => {
+            let known = gateway.inject_panics(&kind).await.err();
+            report.known_kinds = known.map(|kinds| kinds.into_iter().map(str::to_owned).collect());
+            report.panic_orders += 1;
+        }
+        (order, _) => warn(format!("unexpected order: {order:?}")),
+    }
+}
+
 /// Standard input ends only if the supervisor has died, because it stops its members by signals.
-fn read_orders(hand_overs: &mpsc::UnboundedSender<(PartitionId, BrokerId)>) {
+fn read_orders(orders: &mpsc::UnboundedSender<Order>) {
     let mut temporary = None;
     for line in io::stdin().lines().map_while(Result::ok) {
         match serde_json::from_str(&line) {
             Ok(Order::CleanUp(folder)) => temporary = Some(folder),
-            Ok(Order::HandOver { partition, broker }) => {
-                let hand_over = (PartitionId(partition), BrokerId(broker.into()));
-                hand_overs.send(hand_over).unwrap_or_else(warn);
-            }
+            Ok(order) => orders.send(order).unwrap_or_else(warn),
             Err(error) => warn(format!("unknown order: {error}")),
         }
     }

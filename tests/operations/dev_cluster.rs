@@ -1,6 +1,8 @@
 //! `beegate dev --brokers N --gateways N` and `beegate fault`.
 
 use std::collections::BTreeSet;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 
 use harness::{eventually, ports};
 use serde_json::{Value, json};
@@ -150,4 +152,52 @@ fn a_fault_without_a_cluster_says_how_to_start_one() {
     let (code, _, err) = run(beegate().args(["fault", "status", "--address", &address]));
     assert_eq!(code, 2);
     assert_has(&err, "beegate dev --brokers 3");
+}
+
+/// A REST client that has had a response, and keeps its connection open.
+fn connected_client(rest: &Value) -> TcpStream {
+    let address = rest.as_str().expect("a URL").trim_start_matches("http://");
+    let mut client = TcpStream::connect(address).expect("connects");
+    client.write_all(b"GET /v2/topology HTTP/1.1\r\nHost: localhost\r\n\r\n").expect("sent");
+    client.read_exact(&mut [0; 12]).expect("a response");
+    client
+}
+
+/// The kinds of a gateway's actors that have panicked this often.
+async fn kinds(gateway: &Value, panics: u64) -> BTreeSet<String> {
+    let url = format!("{}/actors", gateway["admin"].as_str().expect("a URL"));
+    let body = harness::web::get(url).await.expect("responds").text().await.expect("a body");
+    let actors: Vec<Value> = serde_json::from_str(&body).expect("a list");
+    let actors = actors.iter().filter(|actor| actor["restarts"]["panic"] == panics);
+    actors.map(|actor| actor["kind"].as_str().expect("a kind").to_owned()).collect()
+}
+
+#[tokio::test]
+async fn each_kind_of_actor_can_be_crashed_in_one_gateway() {
+    let models = Folder::new();
+    models.write("pay.bpmn", &service("pay"));
+    let dev = Dev::start(&["--gateways=2", "--watch", models.path()]);
+    let gateways = &fault(&dev, "status")["gateways"];
+    let all = kinds(&gateways[0], 0).await;
+    assert!(all.contains("leader-connection") && all.contains("topology"), "{all:?}");
+    for kind in &all {
+        fault(&dev, &format!("panic {kind}"));
+        assert!(kinds(&gateways[0], 1).await.contains(kind), "{kind}");
+    }
+    dev.instance("pay", "{}");
+    dev.ok("jobs pay --complete {}");
+
+    let (code, _, err) = try_fault(&dev, "panic session --gateway 1");
+    assert_eq!(code, 2);
+    assert_has(&err, "gateway 1 has no `session` actor at the moment, only: dispatcher, ");
+    let mut client = connected_client(&gateways[1]["rest"]);
+    fault(&dev, "panic session --gateway 1");
+    client.read_to_end(&mut Vec::new()).expect("the gateway closes the connection");
+    let mut crashed = kinds(&gateways[1], 1).await;
+    crashed.remove("session");
+    assert_eq!(Vec::from_iter(crashed), ["crashed-sessions"]);
+
+    let has_ended = || try_fault(&dev, "panic dispatcher").2.contains("gateway 0 is not running");
+    eventually("the supervisor gives up", has_ended).await;
+    dev.process.err.until("failed 5 times within 60 s");
 }

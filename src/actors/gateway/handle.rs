@@ -1,5 +1,6 @@
 //! The handle to a running gateway.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
@@ -181,6 +182,14 @@ impl Gateway {
     #[must_use]
     pub fn terminate_session(&self, id: u64) -> bool {
         self.common.sessions.send(id, Message::Terminate)
+    }
+
+    /// Makes all actors of a kind panic, and waits until they have. No port may offer this.
+    ///
+    /// # Errors
+    /// There is none. The error has the kinds that exist.
+    pub async fn inject_panics(&self, kind: &str) -> Result<(), BTreeSet<&'static str>> {
+        self.path.shared.registry().inject_panics(kind).await
     }
 
     /// Makes a session's actor panic, for tests with real connections.

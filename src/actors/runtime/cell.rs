@@ -5,12 +5,14 @@
 //! from an [`Observe`] that reads shared counters or a published struct.
 
 use std::any::{Any, TypeId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use futures::task::AtomicWaker;
 use parking_lot::RwLock;
 use serde::Serialize;
 use serde_json::Value;
@@ -20,6 +22,9 @@ use beegate_runtime::clock::Clock;
 
 /// An actor is stalled if it has had work for this long without running.
 pub const STALL_TIME: Millis = Millis(5_000);
+
+/// The kind of the entry that counts the panics of sessions, whose own cells end with them.
+const CRASHED_SESSIONS: &str = "crashed-sessions";
 
 /// Exposes an actor's specific state. Must not block.
 pub trait Observe: Send + Sync {
@@ -67,6 +72,10 @@ pub struct ActorCell {
     polling: AtomicBool,
     /// Whether it is stopping on purpose.
     exiting: AtomicBool,
+    /// Whether it is to panic at its next poll.
+    must_panic: AtomicBool,
+    /// Wakes its task for that.
+    pub(super) waker: AtomicWaker,
     started: AtomicI64,
     last_poll: AtomicI64,
     /// When pending work was first observed; older than `last_poll` if none has been since.
@@ -102,6 +111,8 @@ impl ActorCell {
             state: AtomicU8::new(ActorState::Starting as u8),
             polling: AtomicBool::new(false),
             exiting: AtomicBool::new(false),
+            must_panic: AtomicBool::new(false),
+            waker: AtomicWaker::new(),
             started: AtomicI64::new(now),
             last_poll: AtomicI64::new(now),
             seen_waiting: AtomicI64::new(0),
@@ -225,6 +236,18 @@ impl ActorCell {
         self.exiting.load(Relaxed)
     }
 
+    /// Panics if [`Registry::inject_panics`] has asked for it.
+    pub(super) fn panic_if_injected(&self) {
+        if self.must_panic.load(Relaxed) {
+            self.must_panic.store(false, Relaxed);
+            panic!("injected by `beegate fault panic`");
+        }
+    }
+
+    fn has_ended(&self) -> bool {
+        matches!(self.state(), ActorState::Stopped | ActorState::Failed)
+    }
+
     pub(crate) fn poll_begins(&self) {
         self.last_poll.store(self.clock.now().0, Relaxed);
         self.polling.store(true, Relaxed);
@@ -328,6 +351,39 @@ impl Registry {
     pub fn remove(&self, cell: &ActorCell) {
         let mut cells = self.cells.write();
         cells.remove(cell.name());
+    }
+
+    /// Keeps the panic of a session visible after its connection has closed.
+    pub(crate) fn count_crashed_session(&self, session: &ActorCell) {
+        let Some(message) = session.last_panic.load_full() else { return };
+        let new = || ActorCell::new(self.clock, CRASHED_SESSIONS, BTreeMap::new(), Arc::new(()));
+        let mut cells = self.cells.write();
+        let total = cells.entry(CRASHED_SESSIONS.to_owned()).or_insert_with(|| Arc::new(new()));
+        total.started.store(self.clock.now().0, Relaxed);
+        total.set_state(ActorState::Stopped);
+        total.panicked(String::clone(&message));
+    }
+
+    /// Makes all actors of a kind panic, and waits until they have.
+    ///
+    /// # Errors
+    /// There is none. The error has the kinds that exist.
+    pub async fn inject_panics(&self, kind: &str) -> Result<(), BTreeSet<&'static str>> {
+        let live = self.cells().into_iter().filter(|cell| !cell.has_ended());
+        let (victims, others): (Vec<_>, Vec<_>) = live.partition(|cell| cell.kind == kind);
+        if victims.is_empty() {
+            return Err(others.iter().map(|cell| cell.kind).collect());
+        }
+        let crashes = victims.iter().map(async |cell| {
+            let before = cell.panics.load(Relaxed);
+            cell.must_panic.store(true, Relaxed);
+            cell.waker.wake();
+            while cell.panics.load(Relaxed) == before && !cell.has_ended() {
+                tokio::time::sleep(Duration::from_millis(5)).await;
+            }
+        });
+        futures::future::join_all(crashes).await;
+        Ok(())
     }
 
     /// All actors' cells, by name.

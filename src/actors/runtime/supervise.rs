@@ -32,7 +32,7 @@ use beegate_runtime::random;
 /// What happens after a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Policy {
-    /// The actor stops and its mailbox closes.
+    /// The actor stops and its mailbox closes. This is for sessions.
     Never,
     /// It is always restarted, with exponential backoff.
     Always(Backoff),
@@ -176,6 +176,8 @@ struct Supervisor<A: Actor<Context = Context<A>>> {
     cell: Arc<ActorCell>,
     supervision: Supervision,
     backoff_timer: Option<Pin<Box<Sleep>>>,
+    /// Whether the cell can wake this task. Registering at every poll would slow each message down.
+    has_registered: bool,
     /// Times of the latest failures, oldest first.
     failures: VecDeque<Instant>,
 }
@@ -195,12 +197,22 @@ where
         supervision: Supervision,
     ) -> Self {
         cell.started();
-        Self { context, cell, supervision, backoff_timer: None, failures: VecDeque::new() }
+        Self {
+            context,
+            cell,
+            supervision,
+            backoff_timer: None,
+            has_registered: false,
+            failures: VecDeque::new(),
+        }
     }
 
     /// Handles a failure. Returns `Ready` if the actor stops.
     fn failed(&mut self, now: Instant) -> Poll<()> {
-        let Some(backoff) = self.pause_policy() else { return self.end(ActorState::Failed) };
+        let Some(backoff) = self.pause_policy() else {
+            self.supervision.registry.count_crashed_session(&self.cell);
+            return self.end(ActorState::Failed);
+        };
         self.note_failure(now);
         if let Policy::Escalate { failures, within, .. } = self.supervision.policy {
             let recent = self.failures.iter().filter(|&&at| now - at <= within).count();
@@ -270,10 +282,18 @@ where
             if let Some(backoff_timer) = &mut this.backoff_timer {
                 ready!(backoff_timer.as_mut().poll(task));
                 this.backoff_timer = None;
+                this.has_registered = false;
                 this.cell.started();
             }
-            let context = &mut this.context;
-            match caught(&this.cell, || Pin::new(context).poll(task)) {
+            if !this.has_registered {
+                this.cell.waker.register(task.waker());
+                this.has_registered = true;
+            }
+            let step = || {
+                this.cell.panic_if_injected();
+                Pin::new(&mut this.context).poll(task)
+            };
+            match caught(&this.cell, step) {
                 Ok(Poll::Pending) => return Poll::Pending,
                 Ok(Poll::Ready(())) if this.cell.exits() => return this.end(ActorState::Stopped),
                 Ok(Poll::Ready(())) => this.cell.failed(),

@@ -38,7 +38,7 @@ pub(crate) fn run(arguments: &FaultArguments, loader: &Loader) -> ExitCode {
             None => control_address(&loader.load().map_err(CallError::Configuration)?.config)
                 .to_string(),
         };
-        let response = request(&address, arguments.fault).await.map_err(|error| {
+        let response = request(&address, &arguments.fault).await.map_err(|error| {
             CallError::Failed(format!(
                 "no cluster of `beegate dev` responds at {address}: {error}\n\
                  start one with `beegate dev --brokers 3 --gateways 2`, or pass its --port-offset"
@@ -50,9 +50,9 @@ pub(crate) fn run(arguments: &FaultArguments, loader: &Loader) -> ExitCode {
     })
 }
 
-async fn request(address: &str, fault: Fault) -> std::io::Result<Result<Status, String>> {
+async fn request(address: &str, fault: &Fault) -> std::io::Result<Result<Status, String>> {
     let mut connection = TcpStream::connect(address).await?;
-    connection.write_all((json_line(&fault) + "\n").as_bytes()).await?;
+    connection.write_all((json_line(fault) + "\n").as_bytes()).await?;
     let (mut reader, mut line) = (BufReader::new(connection.take(RESPONSE_BYTES)), String::new());
     tokio::time::timeout(TIMEOUT, reader.read_line(&mut line)).await??;
     Ok(serde_json::from_str(&line)?)

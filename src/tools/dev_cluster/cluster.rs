@@ -94,6 +94,9 @@ impl<'a> Cluster<'a> {
             Fault::Move { partition, broker } => {
                 self.move_leaders(&[(partition, Name { role: Role::Broker, id: broker })]).await
             }
+            Fault::Panic { kind, gateway } => {
+                self.panic(Name { role: Role::Gateway, id: gateway }, kind).await
+            }
             Fault::Status => Ok(()),
         }
     }
@@ -176,6 +179,25 @@ impl<'a> Cluster<'a> {
             self.wait_for("all members to know the new leaders", Self::agrees).await?;
         }
         Ok(())
+    }
+
+    async fn panic(&mut self, name: Name, kind: String) -> Result {
+        let gateway = self.running(name)?;
+        let before = gateway.report().panic_orders;
+        gateway.order(&Order::Panic(kind.clone()))?;
+        // Too many panics of an essential actor end the process.
+        let is_done = |it: &Member| {
+            it.name == name && (it.report().panic_orders > before || it.state() == State::Down)
+        };
+        self.wait_for("the actors to panic", |cluster| cluster.members.iter().any(is_done)).await?;
+        let report = self.member(name)?.report();
+        match &report.known_kinds {
+            Some(kinds) if report.panic_orders > before => Err(ClusterError::Refused(format!(
+                "{name} has no `{kind}` actor at the moment, only: {}",
+                kinds.join(", ")
+            ))),
+            _ => Ok(()),
+        }
     }
 
     async fn move_leaders(&mut self, moves: &[(u16, Name)]) -> Result {

@@ -20,7 +20,7 @@ pub(crate) fn control_address(config: &Config) -> SocketAddr {
 }
 
 /// A request of `beegate fault`.
-#[derive(Clone, Copy, Debug, Deserialize, Serialize, Subcommand)]
+#[derive(Clone, Debug, Deserialize, Serialize, Subcommand)]
 pub(crate) enum Fault {
     /// Ends a process at once, like a crash.
     Kill(Name),
@@ -42,6 +42,14 @@ pub(crate) enum Fault {
         partition: u16,
         /// The broker, from 0.
         broker: u16,
+    },
+    /// Crashes all actors of one kind in a gateway, so that their supervisors take over.
+    Panic {
+        /// A kind in `/actors`, such as session, dispatcher, topology or leader-connection.
+        kind: String,
+        /// The gateway, from 0.
+        #[arg(long, value_name = "N", default_value_t = 0)]
+        gateway: u16,
     },
     /// Lists the processes, and changes nothing.
     Status,
@@ -118,6 +126,8 @@ impl Status {
 pub enum Order {
     /// A temporary folder, which the member removes if the supervisor dies.
     CleanUp(PathBuf),
+    /// Makes the actors of this kind panic.
+    Panic(String),
     /// Hands a partition over to another broker.
     HandOver {
         /// The partition.
@@ -140,4 +150,8 @@ pub struct Report {
     pub peers: BTreeSet<String>,
     /// The Camunda version of the brokers.
     pub version: String,
+    /// How many [`Order::Panic`] it has handled.
+    pub panic_orders: u64,
+    /// The kinds of actors that it had, if the last such order named none of them.
+    pub known_kinds: Option<Vec<String>>,
 }
