@@ -67,12 +67,11 @@ fn actor(actor: &ActorSnapshot) -> Option<Finding> {
         return Some(Finding::new(Kind::ActorStuck, "", summary, format!("{name} does not run.")));
     }
     let panic = actor.last_panic.clone().filter(|_| actor.age_ms < PANIC_MS)?;
-    Some(Finding::new(
-        Kind::ActorRestarted,
-        name,
-        format!("{name} failed and was restarted"),
-        panic,
-    ))
+    let summary = match actor.state {
+        ActorState::Stopped => "A session failed and its connection was closed".to_owned(),
+        _ => format!("{name} failed and was restarted"),
+    };
+    Some(Finding::new(Kind::ActorRestarted, name, summary, panic))
 }
 
 fn unreachable(MemberOutcome { member_id, error, .. }: &MemberOutcome) -> Option<Finding> {
