@@ -1,11 +1,13 @@
 //! The root of the configuration tree and its defaults.
 
+use std::net::SocketAddr;
+
 use serde::{Deserialize, Serialize};
 
 use crate::sections::abuse::Abuse;
 use crate::sections::admin::Admin;
 use crate::sections::authentication::{Authentication, AuthenticationMode};
-use crate::sections::broker::{Broker, BrokerCallers};
+use crate::sections::broker::{Broker, BrokerCallers, DevCluster};
 use crate::sections::cluster::Cluster;
 use crate::sections::compatibility::Compatibility;
 use crate::sections::documents::Documents;
@@ -82,6 +84,27 @@ impl Config {
     #[must_use]
     pub fn embedded_broker(&self) -> bool {
         self.broker.enabled && self.cluster.initial_contact_points.is_empty()
+    }
+
+    /// Whether `[broker]` describes this gateway's brokers, in this process or in those of `dev`.
+    #[must_use]
+    pub fn has_own_brokers(&self) -> bool {
+        self.embedded_broker() || self.broker.dev_cluster.is_some()
+    }
+
+    /// Whether there are no searches, because the data is spread over several embedded brokers.
+    #[must_use]
+    pub fn has_several_brokers(&self) -> bool {
+        self.has_own_brokers() && self.broker.cluster_size > 1
+    }
+
+    /// Lets a gateway in a cluster of embedded brokers treat tenants as with a single one.
+    pub(crate) fn resolve_dev_cluster(&mut self, control: Option<SocketAddr>) {
+        let has_secrets = !self.broker.secrets.is_empty();
+        self.broker.dev_cluster = control.map(|control| DevCluster { control, has_secrets });
+        if (control.is_some() || self.has_several_brokers()) && !self.compatibility.exact {
+            self.multi_tenancy.open = self.multi_tenancy.enabled;
+        }
     }
 
     /// Whether the embedded broker runs and enforces its authorizations.

@@ -141,6 +141,7 @@ impl Config {
         // These fields are derived at startup, and have no key.
         config.authentication.secured_by.clone_from(&self.authentication.secured_by);
         config.broker.callers.clone_from(&self.broker.callers);
+        config.broker.dev_cluster = self.broker.dev_cluster;
         config.multi_tenancy.open = self.multi_tenancy.open;
         config.rest.reads_embedded = self.rest.reads_embedded;
         config.tracing.is_traces_endpoint = self.tracing.is_traces_endpoint;

@@ -1,5 +1,7 @@
 //! `[broker]`: the embedded broker.
 
+use std::net::SocketAddr;
+
 use serde::{Deserialize, Serialize};
 
 use super::authentication::User;
@@ -35,6 +37,9 @@ pub struct Broker {
     /// Copied from other sections when the configuration is loaded.
     #[serde(skip)]
     pub callers: BrokerCallers,
+    /// Set in the gateways of `beegate dev --brokers N`, whose brokers are other processes.
+    #[serde(skip)]
+    pub dev_cluster: Option<DevCluster>,
     pub camunda_version: CamundaVersion,
     pub input_mappings: MappingMode,
     pub output_mappings: MappingMode,
@@ -57,6 +62,16 @@ pub struct BrokerCallers {
     pub initial_users: Vec<User>,
     /// `rest.id_pattern`, which the names of new users must match.
     pub id_pattern: Option<IdPattern>,
+}
+
+/// What a gateway of `beegate dev --brokers N` tells the commands, so that they can do without
+/// searches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+pub struct DevCluster {
+    /// Where `dev` lists its processes.
+    pub control: SocketAddr,
+    /// Whether the brokers have any secret.
+    pub has_secrets: bool,
 }
 
 /// How the variable mappings of an element are evaluated.
@@ -85,6 +100,6 @@ impl Broker {
     /// Whether the broker records events for searches, exporters and subscribers.
     #[must_use]
     pub fn records_events(&self) -> bool {
-        self.has_search() || !self.export_to.is_empty()
+        self.finished_instances > 0 || !self.export_to.is_empty()
     }
 }

@@ -40,6 +40,8 @@ pub struct Preset {
     pub ignores_default_file: bool,
     /// Whether only the command line can name a file or server that is written to.
     pub is_ephemeral: bool,
+    /// The control address of the `beegate dev` that has started this gateway for its cluster.
+    pub dev_control: Option<std::net::SocketAddr>,
 }
 
 /// The layers before they are merged.
@@ -91,6 +93,7 @@ impl Layers {
         let mut config = merge.config().expect("every override was checked when it was applied");
         merge.resolve_authentication(&mut config)?;
         config.resolve_broker_callers();
+        config.resolve_dev_cluster(self.preset.dev_control);
         config.tracing.is_traces_endpoint = merge.has_traces_endpoint();
         // Only a release that the user chose is strict, not the default of `beegate dev`.
         config.rest.reject_unknown_fields |= config.embedded_broker()

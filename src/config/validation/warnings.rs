@@ -41,7 +41,7 @@ impl Config {
             );
         }
         let in_memory = match self.documents.store {
-            DocumentStore::Auto => self.rest.reads_from.is_empty() && !self.embedded_broker(),
+            DocumentStore::Auto => self.rest.reads_from.is_empty() && !self.has_own_brokers(),
             store => store == DocumentStore::InMemory,
         };
         if in_memory && self.rest.enabled && !fleet.cluster_id.is_empty() {

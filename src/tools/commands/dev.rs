@@ -60,6 +60,10 @@ pub struct DevArguments {
     #[arg(long, value_name = "KEY=VALUE", hide = true)]
     pub(crate) member: Vec<String>,
 
+    /// The control address of the supervisor, which it gives to its gateways.
+    #[arg(long, value_name = "ADDRESS", hide = true, requires = "member")]
+    control: Option<SocketAddr>,
+
     /// Deploys the models in this file or folder, and again whenever they change. Can be repeated.
     #[arg(long, value_name = "FILE|FOLDER")]
     pub watch: Vec<PathBuf>,
@@ -172,6 +176,7 @@ impl DevArguments {
             fixed,
             ignores_default_file: self.ephemeral,
             is_ephemeral: self.ephemeral,
+            dev_control: self.control,
         }
     }
 
