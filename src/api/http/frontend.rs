@@ -169,5 +169,5 @@ impl Frontend {
 /// The data directory of the embedded broker, if there is one.
 fn data_directory(config: &Config) -> Option<&std::path::Path> {
     let data = &config.broker.data;
-    (config.embedded_broker() && !data.is_empty()).then(|| data.as_ref())
+    (config.has_own_brokers() && !data.is_empty()).then(|| data.as_ref())
 }

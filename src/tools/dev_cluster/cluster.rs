@@ -1,6 +1,7 @@
 //! The members together: their start, the faults, and what each of those waits for.
 
 use std::io;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
@@ -40,10 +41,16 @@ pub(super) struct Cluster<'a> {
     /// The data directory, unless the user has named one.
     temporary: Option<TempDir>,
     fleet_secret: String,
+    control: SocketAddr,
 }
 
 impl<'a> Cluster<'a> {
-    pub(super) fn new(loaded: &'a Loaded, brokers: u16, gateways: u16) -> Result<Self> {
+    pub(super) fn new(
+        loaded: &'a Loaded,
+        brokers: u16,
+        gateways: u16,
+        control: SocketAddr,
+    ) -> Result<Self> {
         let names = |role, count| (0..count).map(move |id| Name { role, id });
         let member = |name| {
             let ports = settings::ports(&loaded.config, name).map_err(ClusterError::Refused)?;
@@ -57,6 +64,7 @@ impl<'a> Cluster<'a> {
             members: members.map(member).collect::<Result<_>>()?,
             temporary: is_temporary.then(|| TempDir::with_prefix("beegate-dev-")).transpose()?,
             fleet_secret: uuid::Uuid::new_v4().to_string(),
+            control,
         })
     }
 
@@ -155,6 +163,7 @@ impl<'a> Cluster<'a> {
         command.args(std::env::args_os().skip(1)).arg("--member=port_offset=0");
         command.args(settings.iter().map(|(key, value)| format!("--member={key}={value}")));
         if name.role == Role::Gateway {
+            command.arg(format!("--control={}", self.control));
             // Not an argument, which other users could read.
             command.env("BEEGATE_FLEET_SECRET", &self.fleet_secret);
         }

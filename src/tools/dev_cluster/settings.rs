@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::messages::{Name, Role};
 use crate::commands::dev::Urls;
-use beegate_config::{AuthenticationMode, Config, DocumentStore, Loaded};
+use beegate_config::{AuthenticationMode, Config, Loaded};
 
 /// The distance between the ports of two members. It is that of `--port-offset`, with which commands
 /// therefore reach the other gateways.
@@ -115,9 +115,10 @@ pub(super) fn gateway(loaded: &Loaded, data: &Path, name: Name, brokers: &[Urls]
     }
     if let [Urls { rest: Some(rest), .. }] = brokers {
         settings.push(("rest.reads_from", rest.clone()));
-    } else if config.documents.store == DocumentStore::Auto {
-        settings.push(("documents.store", "file".to_owned()));
-        settings.push(("documents.directory", data.join("documents").display().to_string()));
+    } else {
+        settings.push(("broker.cluster_size", brokers.len().to_string()));
+        // For the documents.
+        settings.push(("broker.data", data.display().to_string()));
     }
     settings
 }

@@ -41,7 +41,7 @@ async fn supervise(arguments: &DevArguments, loaded: &Loaded) -> Result<(), Clus
         ClusterError::Refused(format!("cannot listen on {address}: {error}; {advice}"))
     })?;
     let (brokers, gateways) = (arguments.brokers.unwrap_or(1), arguments.gateways.unwrap_or(1));
-    let mut cluster = Cluster::new(loaded, brokers, gateways)?;
+    let mut cluster = Cluster::new(loaded, brokers, gateways, listener.local_addr()?)?;
     if let Some(warning) = loaded.config.open_to_the_network() {
         warn(format!("warning: {warning}"));
     }

@@ -151,8 +151,8 @@ impl Call<'_> {
     /// Checks that `storeId` names this store. The JVM gateway responds with 500 to a read from an
     /// unknown store.
     fn check_store(&self, wanted: Option<&str>, action: DocumentAction) -> Result<(), Failure> {
-        let Some(name) = self.store.name() else { return Err(StoreError::None.into()) };
-        match wanted.filter(|wanted| !wanted.is_empty() && *wanted != name) {
+        self.store.name().ok_or(StoreError::None)?;
+        match wanted.filter(|wanted| !wanted.is_empty() && !self.store.has_id(wanted)) {
             None => Ok(()),
             Some(_) if self.frontend.emulate_8_6 && action == DocumentAction::Read => {
                 let detail = "Failed to get document content";

@@ -76,6 +76,12 @@ impl Store {
         self.name
     }
 
+    /// Whether a `storeId` means this store. References to the documents in a data directory may have
+    /// either id.
+    pub(super) fn has_id(&self, id: &str) -> bool {
+        self.name == Some(id) || (id == "file" && matches!(self.kind, Kind::Files(_)))
+    }
+
     /// Largest document, in bytes.
     pub(super) fn document_max(&self) -> u64 {
         self.document_max
