@@ -8,6 +8,7 @@
 //! | `incomplete` | the first start did not finish; the directory is created again |
 //! | `purging-N` | broker N was purging; it completes the purge |
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -16,12 +17,17 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rusqlite::Connection;
 
+use crate::metadata::Collection;
 use crate::partition::Leadership;
+use crate::partition::entry::{CLOCK, Entry};
 use crate::partition::store::{Store, StoreError, failed};
+use crate::time::{ClockChange, Time};
 use beegate_config as config;
 use beegate_model::{PartitionId, event};
 use beegate_runtime::os;
 
+/// The name of the search database.
+pub const SEARCH: &str = "search.db";
 const INCOMPLETE: &str = "incomplete";
 /// The file that is locked while the directory is inspected or created.
 const LOCK: &str = "directory.lock";
@@ -42,7 +48,7 @@ fn data_files(path: &Path) -> io::Result<Vec<PathBuf>> {
         let name = entry.file_name().to_string_lossy().replace(|c: char| c.is_ascii_digit(), "");
         let name =
             ["-wal", "-shm", "-journal"].iter().fold(&*name, |it, end| it.trim_end_matches(end));
-        if ["partition-.db", "search.db", "exporter-.json"].contains(&name) {
+        if ["partition-.db", SEARCH, "exporter-.json"].contains(&name) {
             files.push(entry.path());
         }
     }
@@ -67,7 +73,7 @@ impl DataDirectory {
     /// stays incomplete until [`Self::complete`].
     ///
     /// # Errors
-    /// It cannot be read or created.
+    /// It cannot be read or created, or its content needs a single broker.
     pub fn open(config: &config::Broker) -> Result<Option<Self>, StoreError> {
         if config.data.is_empty() {
             return Ok(None);
@@ -79,6 +85,9 @@ impl DataDirectory {
         let lock = lock(&path.join(LOCK))?;
         let is_empty =
             path.join(INCOMPLETE).exists() || data_files(&path).map_err(io_error)?.is_empty();
+        if !is_empty && config.cluster_size > 1 {
+            check_shareable(&path, config)?;
+        }
         let data = Self {
             path: path.clone(),
             purging: path.join(format!("purging-{}", config.node_id)),
@@ -175,6 +184,39 @@ impl DataDirectory {
         }
         data_files(&self.path)?.into_iter().try_for_each(fs::remove_file)
     }
+}
+
+/// Refuses entries that every engine needs. Only the leader of partition 1 would read them.
+fn check_shareable(path: &Path, config: &config::Broker) -> Result<(), StoreError> {
+    // Recovery reports a missing log.
+    let log = Leadership::new(config).store(PartitionId(1)).filter(|log| log.exists());
+    let Some(log) = log else { return Ok(()) };
+    let had_single_broker = path.join(SEARCH).exists();
+    let reset = Some(Time::system().after(ClockChange::Reset));
+    let obstacle = |entry: &Entry| match entry.table.as_str() {
+        table if table == Collection::Variables.table() => Some("delete its cluster variables"),
+        table if table == Collection::Listeners.table() => Some("delete its global task listeners"),
+        CLOCK if had_single_broker && entry.fields != reset => {
+            Some("reset its clock with DELETE /actuator/clock")
+        }
+        _ => None,
+    };
+    let steps = match Store::peek_entries(&log) {
+        Ok(Some(entries)) => entries.iter().filter_map(obstacle).collect(),
+        Ok(None) => BTreeSet::from_iter(had_single_broker.then_some("let it convert its format")),
+        // The broker that leads the partition has passed this check.
+        Err(StoreError::InUse(_)) => BTreeSet::new(),
+        Err(error) => return Err(error),
+    };
+    if steps.is_empty() {
+        return Ok(());
+    }
+    let problem = format!(
+        "has content that several brokers cannot share, and is left unchanged. Give them another \
+         folder with --data, or first open this one with a single broker and {}",
+        Vec::from_iter(steps).join(", and ")
+    );
+    Err(StoreError::Foreign { path: path.to_owned(), problem })
 }
 
 /// Locks a file until the connection is dropped. SQLite's locks wait with a timeout, and also work

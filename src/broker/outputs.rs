@@ -58,6 +58,8 @@ pub struct Sinks {
     pub incident_subscribers: Subscribers,
     /// The search index, if enabled.
     pub search: Option<Arc<Search>>,
+    /// Whether the logs must keep all events for a search database that this broker does not open.
+    pub has_closed_search: bool,
     /// The limits on what waits for one consumer.
     pub limits: Limits,
 }
@@ -78,6 +80,9 @@ impl RecordSink for Sinks {
     }
 
     fn checkpoint(&self, partition: PartitionId, position: u64) -> BoxFuture<'static, bool> {
+        if self.has_closed_search {
+            return Box::pin(std::future::pending());
+        }
         let mut consumers = self.exporters.checkpoint(partition, position);
         consumers.extend(self.search.iter().map(|search| search.checkpoint(partition, position)));
         Box::pin(async { try_join_all(consumers).await.is_ok() })

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::data::DataDirectory;
+use crate::data::{DataDirectory, SEARCH};
 use crate::export::Exporters;
 use crate::limits::Limits;
 use crate::metadata::Metadata;
@@ -20,9 +20,6 @@ use crate::search::{self, Database, Retention, Search};
 use beegate_config as config;
 use beegate_model::{PartitionId, event};
 use beegate_runtime::clock::Clock;
-
-/// The name of the search database in the data directory.
-const SEARCH: &str = "search.db";
 
 /// The recovered state of a broker.
 pub struct Recovery<P> {

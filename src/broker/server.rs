@@ -14,7 +14,7 @@ use super::cluster::{Failover, Node, configuration, member, siblings};
 use super::commands::management::{Kind, Management};
 use super::commands::{CommandApi, Context, batches, history};
 use super::controls::{self, Controls};
-use super::data::DataDirectory;
+use super::data::{DataDirectory, SEARCH};
 use super::error::BrokerError;
 use super::export::{Exporters, ExportingMode, Subscribers};
 use super::jobs::Jobs;
@@ -140,11 +140,18 @@ impl Components {
             limits,
         );
         let (subscribers, limits) = (Subscribers::default(), *limits);
+        let has_closed_search =
+            config.cluster_size > 1 && path.is_some_and(|path| path.join(SEARCH).exists());
+        if has_closed_search && config.node_id == 0 {
+            let cause = "the logs keep all events until a single broker adds them to search.db";
+            event!(Warn, "snapshots_paused", cause = quoted(cause));
+        }
         let sinks = Arc::new(Sinks {
             exporters,
             subscribers,
             incident_subscribers: Subscribers::default(),
             search: search.clone(),
+            has_closed_search,
             limits,
         });
         let context = Arc::new(Context {

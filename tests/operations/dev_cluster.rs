@@ -7,7 +7,7 @@ use std::net::TcpStream;
 use harness::{eventually, ports};
 use serde_json::{Value, json};
 
-use crate::dev_process::{Dev, Folder, Running, assert_has, service};
+use crate::dev_process::{Dev, Folder, Running, assert_has, failing, script, service};
 use crate::process::{beegate, run};
 
 fn try_fault(dev: &Dev, words: &str) -> (i32, String, String) {
@@ -200,4 +200,104 @@ async fn each_kind_of_actor_can_be_crashed_in_one_gateway() {
     let has_ended = || try_fault(&dev, "panic dispatcher").2.contains("gateway 0 is not running");
     eventually("the supervisor gives up", has_ended).await;
     dev.process.err.until("failed 5 times within 60 s");
+}
+
+/// Sends a request that must succeed, and returns the body of its response.
+async fn send(request: reqwest::RequestBuilder) -> String {
+    let response = request.send().await.expect("responds");
+    let (status, body) = (response.status(), response.text().await.expect("a body"));
+    assert!(status.is_success(), "{status}: {body}");
+    body
+}
+
+fn rest(dev: &Dev, method: &str, path: &str) -> reqwest::RequestBuilder {
+    let url = format!("{}/v2/{path}", dev.address("rest"));
+    harness::web::client().request(method.parse().expect("a method"), url)
+}
+
+async fn send_json(dev: &Dev, method: &str, path: &str, body: Value) {
+    let request = rest(dev, method, path).header("content-type", "application/json");
+    send(request.body(body.to_string())).await;
+}
+
+async fn stop(mut dev: Dev) {
+    drop(dev.process.child.stdin.take());
+    assert_eq!(dev.process.ended().await, Some(0));
+}
+
+#[tokio::test]
+async fn a_folder_that_several_brokers_cannot_share_is_refused_unchanged() {
+    let folder = Folder::new();
+    let data = format!("--data={}", folder.path());
+    let files = || {
+        let paths = std::fs::read_dir(folder.path()).expect("a folder");
+        let paths = paths.map(|entry| entry.expect("an entry").path());
+        BTreeSet::from_iter(paths.map(|path| (std::fs::read(&path).expect("a file"), path)))
+    };
+    let refuses = async |step: &str| {
+        let before = files();
+        let mut dev = Running::start(beegate().args(["dev", "--ephemeral", "--brokers=2", &data]));
+        assert_eq!(dev.ended().await, Some(1));
+        assert_has(&dev.err.rest(), step);
+        assert!(files() == before, "the folder has changed");
+    };
+    let mut dev = Dev::start(&[&data]);
+    send_json(&dev, "POST", "cluster-variables/global", json!({"name": "n", "value": 5})).await;
+    let listener = json!({"id": "audit", "type": "audit", "eventTypes": ["creating"]});
+    send_json(&dev, "POST", "global-task-listeners", listener).await;
+    dev.process.child.kill().expect("killed");
+    dev.process.ended().await;
+    refuses("delete its cluster variables, and delete its global task listeners").await;
+
+    let dev = Dev::start(&[&data]);
+    send(rest(&dev, "DELETE", "cluster-variables/global/n")).await;
+    send(rest(&dev, "DELETE", "global-task-listeners/audit")).await;
+    let clock = |dev: &Dev| format!("{}/actuator/clock", dev.address("monitoring"));
+    let add = harness::web::client().post(clock(&dev) + "/add").body(r#"{"offsetMilli": 5000}"#);
+    send(add.header("content-type", "application/json")).await;
+    stop(dev).await;
+    refuses("single broker and reset its clock").await;
+
+    let dev = Dev::start(&[&data]);
+    send(harness::web::client().delete(clock(&dev))).await;
+    stop(dev).await;
+    stop(Dev::start(&["--brokers=2", &data])).await;
+}
+
+#[tokio::test]
+async fn history_documents_and_tenants_are_the_same_with_one_broker_and_with_several() {
+    let (models, folder) = (Folder::new(), Folder::new());
+    let data = format!("--data={}", folder.path());
+    let single = [&data, "--partitions=1", "--set=multi_tenancy.enabled=true"];
+    let run = format!("run --tenant sales {}", models.write("sum.bpmn", &script("sum", "1")));
+    let dev = Dev::start(&single);
+    dev.ok(&run);
+    let form = "--x\r\nContent-Disposition: form-data; name=\"file\"; filename=\"f\"\r\n\r\ntext\r\n--x--\r\n";
+    let upload = rest(&dev, "POST", "documents?documentId=d").body(form);
+    let reference = send(upload.header("content-type", "multipart/form-data; boundary=x")).await;
+    let reference: Value = serde_json::from_str(&reference).expect("JSON");
+    let has_document = async |dev: &Dev| {
+        let hash = reference["contentHash"].as_str().expect("a hash");
+        for store in [reference["storeId"].as_str().expect("an id"), "file"] {
+            let path = format!("documents/d?storeId={store}&contentHash={hash}");
+            assert_eq!(send(rest(dev, "GET", &path)).await, "text");
+        }
+    };
+    stop(dev).await;
+
+    let dev = Dev::start(&[&single[..], &["--brokers=2"]].concat());
+    has_document(&dev).await;
+    dev.ok(&run);
+    dev.ok(&format!("deploy --tenant sales {}", models.write("pay.bpmn", &service("pay"))));
+    let path = format!("element-instances/{}/variables", dev.instance("pay --tenant sales", "{}"));
+    // More than the 32 MiB at which a snapshot is due.
+    for number in 0..36 {
+        let text = format!("{number}{}", "x".repeat(1 << 20));
+        send_json(&dev, "PUT", &path, json!({"variables": {"text": text}})).await;
+    }
+    stop(dev).await;
+
+    let dev = Dev::start(&single);
+    has_document(&dev).await;
+    assert_eq!(dev.json("instances list --process sum").as_array().expect("a list").len(), 2);
 }

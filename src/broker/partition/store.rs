@@ -16,7 +16,7 @@ use std::time::Duration;
 use crc32fast::hash as crc32;
 use rusqlite::config::DbConfig;
 use rusqlite::types::Type;
-use rusqlite::{Connection, ErrorCode, Row, TransactionBehavior, params};
+use rusqlite::{Connection, ErrorCode, OpenFlags, Row, TransactionBehavior, params};
 
 use super::entry::{CLOCK, Entry};
 use beegate_engine::CodecError;
@@ -220,6 +220,23 @@ impl Store {
             stopped_properly = !has_wal
         );
         Ok((store, stored))
+    }
+
+    /// Reads only the entries of a file, and leaves it as it is. Format 1 has none.
+    ///
+    /// # Errors
+    /// See [`StoreError`]. It does not wait for a file that is in use.
+    pub fn peek_entries(path: &Path) -> Result<Option<Vec<Entry>>, StoreError> {
+        let has_wal = path.with_extension("db-wal").exists();
+        let peek = || {
+            let database = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+            database.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, has_wal)?;
+            database.busy_timeout(Duration::ZERO)?;
+            database.pragma_update(None, "locking_mode", "EXCLUSIVE")?;
+            let format: u32 = database.query_row("PRAGMA user_version", [], |row| row.get(0))?;
+            (format > 1).then(|| read_entries(&database)).transpose()
+        };
+        peek().map_err(|error| failed(path, error))
     }
 
     /// The file.
@@ -493,15 +510,18 @@ fn read(database: &Connection, format: u32) -> rusqlite::Result<StoredState> {
     if format > 1 {
         let compacted = database.query_row("SELECT compacted FROM about", [], |row| row.get(0));
         stored.compacted = i64::unsigned_abs(compacted?);
-        let mut select =
-            database.prepare("SELECT fields, checksum, collection, id FROM entries")?;
-        let entries = select.query_map([], |row| {
-            let fields = serde_json::from_slice(verified(row)?).map_err(|error| {
-                rusqlite::Error::FromSqlConversionFailure(0, Type::Text, error.into())
-            })?;
-            Ok(Entry { table: row.get(2)?, id: row.get(3)?, fields: Some(fields) })
-        })?;
-        stored.entries = entries.collect::<rusqlite::Result<_>>()?;
+        stored.entries = read_entries(database)?;
     }
     Ok(stored)
+}
+
+fn read_entries(database: &Connection) -> rusqlite::Result<Vec<Entry>> {
+    let mut select = database.prepare("SELECT fields, checksum, collection, id FROM entries")?;
+    let entries = select.query_map([], |row| {
+        let fields = serde_json::from_slice(verified(row)?).map_err(|error| {
+            rusqlite::Error::FromSqlConversionFailure(0, Type::Text, error.into())
+        })?;
+        Ok(Entry { table: row.get(2)?, id: row.get(3)?, fields: Some(fields) })
+    })?;
+    entries.collect()
 }

@@ -201,6 +201,7 @@ async fn partitions_pause_long_before_the_backlog_is_full() {
         subscribers: Default::default(),
         incident_subscribers: Default::default(),
         search: Some(Arc::new(search)),
+        has_closed_search: false,
         limits: Limits { search_lag: 20, ..Limits::default() },
     };
     let reading = turns.read().await;
