@@ -75,6 +75,11 @@ impl RecordSink for Sinks {
         }
     }
 
+    /// The live streams got these records from the previous leader.
+    fn catch_up(&self, partition: PartitionId, records: &[Record]) {
+        self.exporters.publish(partition, records);
+    }
+
     fn needs_details(&self) -> bool {
         !self.exporters.is_empty() || !self.subscribers.is_empty()
     }

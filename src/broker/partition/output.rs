@@ -29,6 +29,9 @@ pub trait RecordSink: Send + Sync {
     /// Consumes new records.
     fn publish(&self, partition: PartitionId, records: Vec<Record>);
 
+    /// Consumes the records of a log that this broker has taken over from another.
+    fn catch_up(&self, partition: PartitionId, records: &[Record]);
+
     /// Whether somebody reads the records and fields that searches do not need.
     fn needs_details(&self) -> bool;
 

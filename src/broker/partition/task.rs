@@ -298,7 +298,8 @@ impl<P: Processor> PartitionTask<P> {
         let start = |recovered: Recovered<P>| recovered.start(now, log_bytes);
         let recovered = Recovered::read(self.id, engine, &self.env.leadership);
         match recovered.and_then(|recovered| recovered.map(start).transpose()) {
-            Ok(Some(leader)) => {
+            Ok(Some(mut leader)) => {
+                self.env.sink.catch_up(self.id, &leader.processor.records());
                 event!(Info, "partition_led", partition = self.id, term = leader.term);
                 self.shared.term.store(leader.term, Ordering::Relaxed);
                 self.leader = Some(leader);
