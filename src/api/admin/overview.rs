@@ -26,7 +26,10 @@ impl Overview {
         let mode = if config.embedded_broker() { "embedded-broker" } else { "cluster" };
         let rest = &config.rest;
         // A port that the system chose is not known here.
-        let has_page = rest.enabled && rest.port != 0 && !config.compatibility.exact;
+        let has_page = rest.enabled
+            && rest.port != 0
+            && !config.compatibility.exact
+            && !config.has_several_brokers();
         let page = json!({
             "tls": rest.tls.enabled,
             "port": rest.port,
@@ -62,6 +65,7 @@ impl Overview {
             "gateway_version": gateway_version(&view, self.emulate_8_6),
             "mode": self.mode,
             "dev": self.is_dev,
+            "dev_cluster": gateway.config().broker.dev_cluster,
             "cluster": self.cluster,
             "processes_page": self.processes_page,
             "member": member,

@@ -278,7 +278,7 @@ impl Call<'_> {
                 }
                 Ok(response.finish())
             }
-            Action::Forward { .. } => Err(forward::not_configured()),
+            Action::Forward { .. } => Err(forward::not_configured(&self.gateway().config())),
             Action::Refuse(detail) => Err(Problem::bad_request(detail)),
         }
     }

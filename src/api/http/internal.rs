@@ -157,7 +157,8 @@ impl Api<'_> {
         body: Bytes,
     ) -> Result<HttpResponse, Problem> {
         let Self { request, frontend, caller } = *self;
-        let forwarder = frontend.forwarder.as_ref().ok_or_else(forward::not_configured)?;
+        let missing = || forward::not_configured(&frontend.gateway.config());
+        let forwarder = frontend.forwarder.as_ref().ok_or_else(missing)?;
         let open = session(request, caller, physical_tenant)?.enter()?;
         let peer = request.conn_data::<Connection>().and_then(|connection| connection.client.peer);
         let body = RequestBody::Buffered(body);

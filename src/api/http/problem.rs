@@ -7,6 +7,7 @@ use actix_web::HttpResponse;
 use actix_web::http::{StatusCode, header};
 
 use super::json::{Object, Unreadable, plain_object};
+use beegate_config::DevCluster;
 use beegate_error::{ErrorClass, GatewayError};
 use beegate_model::RejectionType;
 use beegate_wire::DecodeError;
@@ -24,6 +25,7 @@ pub(crate) struct Problem {
     in_8_6: Option<(StatusCode, &'static str, Option<String>)>,
     /// Whether the request is forwarded instead, because the cluster may understand it.
     pub(super) is_left_to_cluster: bool,
+    dev_cluster: Option<Box<DevCluster>>,
 }
 
 /// The title of errors that the JVM's web framework detects by itself.
@@ -43,6 +45,7 @@ impl Problem {
             retry_after: None,
             in_8_6: None,
             is_left_to_cluster: false,
+            dev_cluster: None,
         }
     }
 
@@ -79,6 +82,7 @@ impl Problem {
             retry_after: None,
             in_8_6: None,
             is_left_to_cluster: false,
+            dev_cluster: None,
         }
     }
 
@@ -99,6 +103,11 @@ impl Problem {
         Self { is_left_to_cluster: true, ..self }
     }
 
+    /// Adds what the commands need to do without a search.
+    pub(super) fn in_dev_cluster(self, cluster: Option<DevCluster>) -> Self {
+        Self { dev_cluster: cluster.map(Box::new), ..self }
+    }
+
     /// Writes the problem as fields of a larger response.
     pub(super) fn summary(&self, o: &mut Object<'_>) {
         o.string("detail", &self.detail);
@@ -117,6 +126,9 @@ impl Problem {
                 o.string("detail", &self.detail);
             }
             o.string("instance", path);
+            if let Some(cluster) = &self.dev_cluster {
+                o.raw("dev_cluster", &serde_json::json!(cluster).to_string());
+            }
         })
     }
 
@@ -170,6 +182,7 @@ impl From<GatewayError> for Problem {
             retry_after: error.retry_after().map(seconds),
             in_8_6: Some(in_8_6),
             is_left_to_cluster: false,
+            dev_cluster: None,
         }
     }
 }

@@ -121,10 +121,16 @@ impl Drop for Pending {
 }
 
 /// The error for a search or lookup when there is no upstream.
-pub(super) fn not_configured() -> Problem {
-    let detail = "This needs the cluster's secondary storage, but `rest.reads_from` is empty: set it \
-                  to the addresses of the cluster's REST API, or run `beegate dev` with a single broker";
+pub(super) fn not_configured(config: &Config) -> Problem {
+    let detail = if config.has_several_brokers() {
+        "Several embedded brokers have no secondary storage to search: run `beegate dev` without \
+         --brokers, with the same --data folder if you use one"
+    } else {
+        "This needs the cluster's secondary storage, but `rest.reads_from` is empty: set it to the \
+         addresses of the cluster's REST API"
+    };
     Problem::new(StatusCode::FORBIDDEN, "FORBIDDEN", detail)
+        .in_dev_cluster(config.broker.dev_cluster)
 }
 
 impl Forwarder {
