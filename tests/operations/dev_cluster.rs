@@ -7,7 +7,7 @@ use std::net::TcpStream;
 use harness::{eventually, ports};
 use serde_json::{Value, json};
 
-use crate::dev_process::{Dev, Folder, Running, assert_has, failing, script, service};
+use crate::dev_process::{Dev, Folder, Running, assert_has, failing, model, script, service};
 use crate::process::{beegate, run};
 
 fn try_fault(dev: &Dev, words: &str) -> (i32, String, String) {
@@ -300,4 +300,73 @@ async fn history_documents_and_tenants_are_the_same_with_one_broker_and_with_sev
     let dev = Dev::start(&single);
     has_document(&dev).await;
     assert_eq!(dev.json("instances list --process sum").as_array().expect("a list").len(), 2);
+}
+
+#[tokio::test]
+async fn incidents_instances_and_variables_are_visible_without_searches() {
+    let models = Folder::new();
+    let ports = [
+        "grpc.port",
+        "rest.port",
+        "monitoring.port",
+        "admin.port",
+        "broker.command_port",
+        "broker.internal_port",
+    ];
+    // `--ephemeral` would print no incidents.
+    let ports = ports.map(|key| format!("--set={key}=0"));
+    let dev = Dev::of(
+        beegate()
+            .current_dir(models.path())
+            .args(["dev", "--json", "--brokers=2", "--partitions=1"])
+            .args(ports),
+    );
+    let advice = dev.fails("instances list", 2);
+    assert!(advice.contains("without --brokers") && !advice.contains("reads_from"), "{advice}");
+    let sum = format!("run {}", models.write("sum.bpmn", &script("sum", "1 + 2")));
+    assert_eq!(dev.json(&sum)["variables"], json!({"result": 3}));
+
+    let call = model("caller", "callActivity", r#"<zeebe:calledElement processId="first"/>"#);
+    let files = [models.write("caller.bpmn", &call), models.write("first.bpmn", &failing("first"))];
+    assert_has(&dev.fails(&format!("run {}", files.join(" ")), 1), "has an incident");
+    assert_has(&dev.process.err.until(": incident "), " first: ");
+
+    let admin = format!("events --address {}", dev.address("admin"));
+    let events = Running::start(&mut dev.command(&admin));
+    eventually("`events` has subscribed", || {
+        dev.instance("sum", "{}");
+        events.out.has_more()
+    })
+    .await;
+    let pay = models.write("pay.bpmn", &service("pay"));
+    let mut run =
+        Running::start(&mut dev.command(&format!(r#"run {pay} --variables {{"to":"Ann"}}"#)));
+    run.out.until("waits for a worker");
+    fault(&dev, "kill broker 0");
+    assert_has(&dev.ok(r#"jobs pay --complete {"paid":true}"#), r#"{"to":"Ann"}"#);
+    assert_eq!(run.ended().await, Some(0));
+    assert_has(&run.out.rest(), r#"{"paid":true,"to":"Ann"}"#);
+    events.out.until("pay: the instance is completed");
+
+    // The new leader has replayed the first incident, and does not print it again.
+    dev.fails(&format!("run {}", models.write("second.bpmn", &failing("second"))), 1);
+    assert_has(&dev.process.err.until(": incident "), " second: ");
+}
+
+#[test]
+fn text_stays_masked_if_several_brokers_have_a_secret() {
+    let models = Folder::new();
+    models.write("pay.bpmn", &service("pay"));
+    let dev =
+        Dev::start(&["--brokers=2", "--set=broker.secrets=A=sample", "--watch", models.path()]);
+    dev.instance("pay", r#"{"to":"Ann"}"#);
+    assert_has(&dev.ok("jobs pay"), r#"{"to":"******"}"#);
+}
+
+#[test]
+fn run_deploys_nothing_if_it_cannot_follow_the_instance() {
+    let (dev, models) = (Dev::start(&["--set=broker.finished_instances=0"]), Folder::new());
+    let run = format!("run {}", models.write("pay.bpmn", &service("pay")));
+    assert_has(&dev.fails(&run, 2), "use `deploy` and `start --wait`");
+    dev.fails("start pay", 2);
 }

@@ -202,7 +202,7 @@ impl Task {
     #[must_use]
     pub fn run(&self, loader: &Loader) -> Option<ExitCode> {
         Some(match self {
-            Self::Run(args) => args.gateway.run(loader, args, run::run),
+            Self::Run(args) => args.gateway.run(loader, (args, loader), run::run),
             Self::Check(args) if !args.files.is_empty() => check::models(args, loader),
             Self::Deploy(args) => args.gateway.run(loader, args, deploy::run),
             Self::Start(args) => args.gateway.run(loader, args, start::run),
@@ -221,7 +221,7 @@ impl Task {
             Self::Jobs(args) => args.gateway.run(loader, args, jobs::run),
             Self::Publish(args) => args.gateway.run(loader, args, publish::run),
             Self::Resolve(args) => args.gateway.run(loader, args, resolve::run),
-            Self::Events(args) => args.admin.run(loader, args, events::run),
+            Self::Events(args) => args.admin.run(loader, (args, loader), events::run),
             Self::Doctor(args) => args.admin.run(loader, args, doctor::run),
             Self::Status(args) => args.gateway.run(loader, args, status::run),
             Self::Workers(args) => args.admin.run(loader, args, workers::run),

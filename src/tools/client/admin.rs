@@ -36,6 +36,12 @@ impl AdminOptions {
             command(arguments, &AdminClient::new(self, &Sources::read(loader)?)?).await
         })
     }
+
+    /// A client of another admin port, with the same token and TLS settings.
+    pub(crate) fn client_at(&self, url: &str, loader: &Loader) -> Result<AdminClient, CallError> {
+        let options = Self { address: Some(url.to_owned()), ..self.clone() };
+        AdminClient::new(&options, &Sources::read(loader)?)
+    }
 }
 
 impl AdminClient {

@@ -3,11 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::Once;
 
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use http::{Request, StatusCode};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::gateway::Client;
 use crate::error::CallError;
 use crate::output::warn;
+use beegate_config::DevCluster;
 use beegate_operations::{Rest as _, if_served};
 use beegate_rest_model::Key;
 use beegate_rest_model::items::{Instance, Items};
@@ -29,7 +33,27 @@ pub(crate) fn open_tasks() -> Value {
     json!({"$in": ["CREATING", "CREATED", "ASSIGNING", "UPDATING", "COMPLETING", "CANCELING"]})
 }
 
+/// The problem document of a gateway that has no searches.
+#[derive(Deserialize)]
+pub(crate) struct NoSearches {
+    pub(crate) detail: String,
+    pub(crate) dev_cluster: Option<DevCluster>,
+}
+
 impl Client {
+    /// Tries a search, to learn whether the gateway states that it has none.
+    pub(crate) async fn lacks_searches(&self) -> Result<Option<NoSearches>, CallError> {
+        let url = format!("{}/v2/process-definitions/search", self.rest_url().await?);
+        let mut request = Request::post(url).header(CONTENT_TYPE, "application/json");
+        if let Some(authorization) = self.authorization().await? {
+            request = request.header(AUTHORIZATION, authorization);
+        }
+        let response = self.http().await?.send(request, r#"{"page":{"limit":1}}"#).await?;
+        let problem = serde_json::from_slice::<NoSearches>(response.body()).ok();
+        let is_refused = response.status() == StatusCode::FORBIDDEN;
+        Ok(problem.filter(|it| is_refused && it.detail.contains("secondary storage")))
+    }
+
     /// The filter on `processInstanceKey` for an instance and those that it has called, at any depth.
     pub(crate) async fn with_called(&self, key: Option<Key>) -> Result<Value, CallError> {
         let Some(key) = key else { return Ok(Value::Null) };

@@ -22,5 +22,5 @@ pub(crate) use environment::connection_variables;
 pub(crate) use gateway::Client;
 pub(crate) use grpc::{Metadata, Transport};
 pub(crate) use http::HttpClient;
-pub(crate) use lookups::{not_ended, open_tasks};
+pub(crate) use lookups::{NoSearches, not_ended, open_tasks};
 pub(crate) use options::{AdminOptions, GatewayOptions, TenantOption};

@@ -1,25 +1,23 @@
 //! `beegate events`: streams an embedded broker's events.
 
 use std::io::{self, Write as _};
+use std::net::SocketAddr;
 use std::process::ExitCode;
-use std::time::Duration;
 
 use clap::Args;
-use http::StatusCode;
-use http_body_util::BodyExt as _;
-use hyper::body::Incoming;
+use futures::TryStreamExt as _;
+use http::Method;
 use serde_json::Value;
 
+use super::event_stream;
 use crate::client::{AdminClient, AdminOptions};
-use crate::error::{CallError, root_cause};
+use crate::error::CallError;
 use crate::output::{escaped, printable};
+use beegate_config::{DevCluster, Loader};
 use beegate_model::{PartitionId, ValueType};
+use beegate_operations::if_served;
+use beegate_rest_model::Object;
 
-const PATH: &str = "/broker/events";
-/// The server sends an empty line at least every ten seconds.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The longest record, in bytes.
-const RECORD_MAX: usize = 64 << 20;
 /// The value types that every partition records for a deployment.
 const DEFINITIONS: [&str; 6] =
     ["PROCESS", "DECISION", "DECISION_REQUIREMENTS", "FORM", "RESOURCE", "RESOURCE_DELETION"];
@@ -53,45 +51,38 @@ fn value_type(given: &str) -> Result<String, &'static str> {
 
 /// Prints events until standard output is closed.
 pub(crate) async fn run(
-    arguments: &EventsArguments,
+    (arguments, loader): (&EventsArguments, &Loader),
     client: &AdminClient,
 ) -> Result<ExitCode, CallError> {
-    let address = client.address();
-    let ended = |cause: &str| CallError::Failed(format!("the events of {address} ended: {cause}"));
-    let mut body = open(client).await?;
-    let mut buffer = Vec::new();
-    loop {
-        let frame = tokio::time::timeout(IDLE_TIMEOUT, body.frame()).await;
-        let frame = frame.map_err(|_| ended(&format!("nothing received for {IDLE_TIMEOUT:?}")))?;
-        let frame = frame.ok_or_else(|| ended("the gateway closed the stream"))?;
-        let frame = frame.map_err(|error| ended(&root_cause(&error)))?;
-        buffer.extend_from_slice(frame.data_ref().map_or(&[], |data| &data[..]));
-        while let Some(end) = buffer.iter().position(|byte| *byte == b'\n') {
-            let line: Vec<u8> = buffer.drain(..=end).collect();
-            let output = render(arguments, client.json, line.trim_ascii());
-            let output = output.map_err(|error| ended(&format!("an invalid event: {error}")))?;
-            if output.is_some_and(|output| writeln!(io::stdout(), "{output}").is_err()) {
-                // The reader has closed the pipe.
-                return Ok(ExitCode::SUCCESS);
-            }
-        }
-        if buffer.len() > RECORD_MAX {
-            return Err(ended("an event is too large"));
+    let mut events = match event_stream::of_broker(client).await? {
+        Some(events) => events,
+        None => event_stream::of_cluster(control(client).await?, &arguments.admin, loader).await?,
+    };
+    while let Some(line) = events.try_next().await? {
+        let output = render(arguments, client.json, line.trim_ascii()).map_err(invalid)?;
+        if output.is_some_and(|output| writeln!(io::stdout(), "{output}").is_err()) {
+            // The reader has closed the pipe.
+            break;
         }
     }
+    Ok(ExitCode::SUCCESS)
 }
 
-/// Opens the event stream.
-async fn open(client: &AdminClient) -> Result<Incoming, CallError> {
-    let (address, response) = (client.address(), client.stream(PATH).await?);
-    match response.status() {
-        StatusCode::OK => Ok(response.into_body()),
-        StatusCode::NOT_FOUND => Err(CallError::Failed(format!(
-            "{address} has no events: it is not an admin port (9601 by default), or has no embedded \
-             broker that retains records"
-        ))),
-        status => Err(CallError::Failed(format!("{address} returned {status}"))),
-    }
+/// The control address of the `dev` that has started a gateway without events of its own.
+async fn control(client: &AdminClient) -> Result<SocketAddr, CallError> {
+    let gateway = if_served(client.request::<Object>(Method::GET, "/gateway", None).await)?;
+    let cluster = gateway.and_then(|gateway| gateway.member::<DevCluster>("dev_cluster"));
+    cluster.map(|cluster| cluster.control).ok_or_else(|| {
+        CallError::Failed(format!(
+            "{} has no events: it is not an admin port (9601 by default), or has no embedded \
+             broker that retains records",
+            client.address()
+        ))
+    })
+}
+
+pub(super) fn invalid(error: impl std::fmt::Display) -> CallError {
+    CallError::Failed(format!("an invalid event: {error}"))
 }
 
 /// The output for a line of the stream, if any.
@@ -100,9 +91,6 @@ fn render(
     json: bool,
     line: &[u8],
 ) -> serde_json::Result<Option<String>> {
-    if line.is_empty() {
-        return Ok(None);
-    }
     let record: Value = serde_json::from_slice(line)?;
     Ok(if is_distributed_copy(&record) || !matches_filters(arguments, &record) {
         None
@@ -132,12 +120,12 @@ fn is_distributed_copy(record: &Value) -> bool {
         && partition.is_some_and(|id| id != u64::from(PartitionId::DEPLOYMENT.0))
 }
 
-fn string<'a>(value: &'a Value, name: &str) -> &'a str {
+pub(super) fn string<'a>(value: &'a Value, name: &str) -> &'a str {
     value[name].as_str().unwrap_or_default()
 }
 
 /// The value type, key and value of what a record is about. An exported batch has one job.
-fn subject(record: &Value) -> (&str, &Value, &Value) {
+pub(super) fn subject(record: &Value) -> (&str, &Value, &Value) {
     let value = &record["value"];
     match string(record, "valueType") {
         "JOB_BATCH" => ("JOB", &value["jobKeys"][0], &value["jobs"][0]),
@@ -162,7 +150,7 @@ fn matches_filters(arguments: &EventsArguments, record: &Value) -> bool {
 
 /// A readable description of the record, if it is of interest. A type without words of its own is
 /// only if it `is_requested`.
-fn describe(record: &Value, is_requested: bool) -> Option<String> {
+pub(super) fn describe(record: &Value, is_requested: bool) -> Option<String> {
     if let Some(count) = record.get("lost") {
         return Some(format!("(too slow: {count} events are missing here)"));
     }

@@ -38,16 +38,21 @@ pub(crate) fn run(arguments: &FaultArguments, loader: &Loader) -> ExitCode {
             None => control_address(&loader.load().map_err(CallError::Configuration)?.config)
                 .to_string(),
         };
-        let response = request(&address, &arguments.fault).await.map_err(|error| {
-            CallError::Failed(format!(
-                "no cluster of `beegate dev` responds at {address}: {error}\n\
-                 start one with `beegate dev --brokers 3 --gateways 2`, or pass its --port-offset"
-            ))
-        })?;
-        let status = response.map_err(CallError::Failed)?;
+        let status = apply(&address, &arguments.fault).await?;
         print_result(arguments.json, &status, status.tables().trim_start());
         Ok(ExitCode::SUCCESS)
     })
+}
+
+/// Has the supervisor at this address cause a fault, and returns its processes.
+pub(super) async fn apply(address: &str, fault: &Fault) -> Result<Status, CallError> {
+    let response = request(address, fault).await.map_err(|error| {
+        CallError::Failed(format!(
+            "no cluster of `beegate dev` responds at {address}: {error}\n\
+             start one with `beegate dev --brokers 3 --gateways 2`, or pass its --port-offset"
+        ))
+    })?;
+    response.map_err(CallError::Failed)
 }
 
 async fn request(address: &str, fault: &Fault) -> std::io::Result<Result<Status, String>> {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::client::Client;
+use crate::client::{Client, NoSearches};
 use crate::error::{CallError, optional};
 use crate::output::warn;
 use beegate_model::Release;
@@ -28,6 +28,12 @@ pub(super) async fn hide(jobs: &mut [ActivatedJob], client: &Client) {
     let brokers = topology.await.into_iter().flat_map(|topology| topology.brokers);
     let newest = brokers.map(|broker| Release::of(&broker.version)).max();
     if newest.is_some_and(|release| release < Release::V8_10) {
+        return;
+    }
+    // If this fails, the search below reports why.
+    if let Ok(Some(NoSearches { dev_cluster: Some(cluster), .. })) = client.lacks_searches().await
+        && !cluster.has_secrets
+    {
         return;
     }
     let (deadline, mut can_search) = (Instant::now() + EXPORT_DELAY, true);

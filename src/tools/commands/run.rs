@@ -1,7 +1,7 @@
 //! `beegate run`: deploys models, starts an instance and follows it.
 //!
 //! It polls the embedded broker's tree of the instance, or else the searches, which every cluster from
-//! 8.8 on has.
+//! 8.8 on has. Several embedded brokers have neither, so there it reads their events.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -10,20 +10,23 @@ use std::time::{Duration, Instant};
 use clap::{Arg, Args};
 use tonic::Code;
 
+use super::event_stream::{self, Events};
+use super::run_events::Followed;
 use super::{deploy, describe, variables};
-use crate::client::{Client, GatewayOptions, TenantOption};
+use crate::client::{AdminOptions, Client, GatewayOptions, NoSearches, TenantOption};
 use crate::error::CallError;
 use crate::output::tree::Progress;
-use crate::output::{json_line, print, printable, warn};
+use crate::output::{json_line, print, print_json, printable, warn};
 use crate::project::models::{self, Model};
+use beegate_config::Loader;
 use beegate_operations::tree::Searcher;
 use beegate_operations::{Rest as _, if_served};
 use beegate_proto::gateway::deployment::Metadata;
 use beegate_proto::gateway::{
     CreateProcessInstanceRequest, DeployResourceResponse, ProcessMetadata,
 };
-use beegate_rest_model::Key;
 use beegate_rest_model::items::State;
+use beegate_rest_model::{Key, Object};
 use beegate_runtime::clock::wall;
 
 /// The pause between two polls.
@@ -73,9 +76,24 @@ enum Outcome {
     TimedOut(Duration),
 }
 
-pub(crate) async fn run(arguments: &RunArguments, client: &Client) -> Result<ExitCode, CallError> {
+pub(crate) async fn run(
+    (arguments, loader): (&RunArguments, &Loader),
+    client: &Client,
+) -> Result<ExitCode, CallError> {
     let (variables, tenant_id) = (variables::read(&arguments.variables)?, arguments.tenant.id());
     let models = models::load(&arguments.files)?;
+    let admin = AdminOptions::default();
+    let events = match client.lacks_searches().await? {
+        Some(NoSearches { dev_cluster: Some(cluster), .. }) => {
+            Some(event_stream::of_cluster(cluster.control, &admin, loader).await?)
+        }
+        Some(NoSearches { detail, .. }) => {
+            return Err(CallError::Failed(format!(
+                "`run` cannot follow an instance here; use `deploy` and `start --wait`\n{detail}"
+            )));
+        }
+        None => None,
+    };
     let deployment = deploy::deploy(client, &models, &tenant_id).await?;
     if !client.json {
         deploy::report(client, &deployment);
@@ -87,28 +105,26 @@ pub(crate) async fn run(arguments: &RunArguments, client: &Client) -> Result<Exi
         tenant_id,
         ..CreateProcessInstanceRequest::default()
     };
-    start_and_follow(client, creation, arguments.gateway.timeout).await
+    start_and_follow(client, creation, events, arguments.gateway.timeout).await
 }
 
 /// Starts an instance, and prints its progress until it ends, has an incident or exceeds the limit.
 pub(crate) async fn start_and_follow(
     client: &Client,
     creation: CreateProcessInstanceRequest,
+    events: Option<Events<'_>>,
     limit: Option<Duration>,
 ) -> Result<ExitCode, CallError> {
     let key = Key(start(client, creation).await?);
     if !client.json {
         print(format!("instance {key} is started"));
     }
+    let outcome = match events {
+        Some(events) => follow_events(client, key, events, limit).await,
+        None => follow_searches(client, key, limit).await,
+    };
     let lost = |error| CallError::Failed(format!("cannot follow instance {key}: {error}"));
-    let outcome = follow(client, key, limit).await.map_err(lost)?;
-    if client.json {
-        describe::run(key, client).await.map_err(lost)?;
-    } else if matches!(outcome, Outcome::Completed) {
-        let variables = client.variables(key).await.map_err(lost)?;
-        print(format!("instance {key} is completed\n{}", json_line(&variables)));
-    }
-    match outcome {
+    match outcome.map_err(lost)? {
         Outcome::Completed => return Ok(ExitCode::SUCCESS),
         Outcome::Canceled => warn(format!("instance {key} is canceled")),
         Outcome::Incident => warn(format!("instance {key} has an incident; see `beegate resolve`")),
@@ -119,6 +135,46 @@ pub(crate) async fn start_and_follow(
         }
     }
     Ok(ExitCode::FAILURE)
+}
+
+async fn follow_searches(
+    client: &Client,
+    key: Key,
+    limit: Option<Duration>,
+) -> Result<Outcome, CallError> {
+    let outcome = follow(client, key, limit).await?;
+    if client.json {
+        describe::run(key, client).await?;
+    } else if matches!(outcome, Outcome::Completed) {
+        print_completed(key, &client.variables(key).await?);
+    }
+    Ok(outcome)
+}
+
+async fn follow_events(
+    client: &Client,
+    key: Key,
+    events: Events<'_>,
+    limit: Option<Duration>,
+) -> Result<Outcome, CallError> {
+    let (mut instance, limit) = (Followed::new(key), limit.unwrap_or(Duration::MAX));
+    let read = tokio::time::timeout(limit, instance.read(events, !client.json)).await;
+    let outcome = match (read.ok().transpose()?, instance.state) {
+        (None, _) => Outcome::TimedOut(limit),
+        (_, State::Completed) => Outcome::Completed,
+        (_, State::Terminated) => Outcome::Canceled,
+        _ => Outcome::Incident,
+    };
+    if client.json {
+        print_json(&instance);
+    } else if matches!(outcome, Outcome::Completed) {
+        print_completed(key, &instance.variables);
+    }
+    Ok(outcome)
+}
+
+fn print_completed(key: Key, variables: &Object) {
+    print(format!("instance {key} is completed\n{}", json_line(variables)));
 }
 
 /// The process to start.

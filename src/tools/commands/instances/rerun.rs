@@ -49,5 +49,5 @@ pub(crate) async fn run(
         tenant_id: instance.tenant_id,
         ..CreateProcessInstanceRequest::default()
     };
-    run::start_and_follow(client, creation, arguments.gateway.timeout).await
+    run::start_and_follow(client, creation, None, arguments.gateway.timeout).await
 }
