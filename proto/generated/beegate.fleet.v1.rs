@@ -77,6 +77,9 @@ pub struct Load {
     /// Commands in flight.
     #[prost(uint32, tag = "4")]
     pub in_flight: u32,
+    /// Open REST connections of clients.
+    #[prost(uint32, tag = "5")]
+    pub rest_connections: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PartitionMapping {

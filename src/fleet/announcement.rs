@@ -1,8 +1,9 @@
 //! The announcement that a gateway publishes as a gossip member property.
 //!
 //! The value is base64 of a version byte followed, in version 1, by the fields of [`Announcement`]
-//! in bincode 2's standard encoding. Trailing bytes are ignored, so fields may be appended. In a
-//! fleet with a secret the [seal](super::seal) comes last.
+//! in bincode 2's standard encoding. The number of REST connections follows in four little-endian
+//! bytes, unless it is 0. In a fleet with a secret the [seal](super::seal) comes last. Readers ignore
+//! appended fields that they do not know, and tell them from seals by being shorter than one.
 //!
 //! Any gossip member can set the property, so it is read in two steps. [`Envelope::open`] checks
 //! its size and version without bincode, and [`Envelope::decode`] runs bincode only after the MAC
@@ -10,10 +11,13 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use bincode::de::Decoder;
+use bincode::enc::Encoder;
+use bincode::error::{DecodeError, EncodeError};
 use bincode::{Decode, Encode};
 use serde::Serialize;
 
-use super::seal::{SealError, Secret};
+use super::seal::{SEAL, SealError, Secret};
 use beegate_model::Millis;
 
 /// Name of the property. Only beegate uses it; brokers pass it on.
@@ -43,7 +47,7 @@ impl Limit {
 }
 
 /// A gateway's load.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Load {
     /// Open gRPC client connections.
     pub connections: u32,
@@ -53,7 +57,25 @@ pub struct Load {
     pub polls: u32,
     /// Commands in flight.
     pub in_flight: u32,
+    /// Open REST client connections; 0 if its release does not announce them.
+    pub rest_connections: u32,
 }
+
+/// Only the fields that every release has.
+impl Encode for Load {
+    fn encode<E: Encoder>(&self, encoder: &mut E) -> Result<(), EncodeError> {
+        (self.connections, self.streams, self.polls, self.in_flight).encode(encoder)
+    }
+}
+
+impl<Context> Decode<Context> for Load {
+    fn decode<D: Decoder<Context = Context>>(decoder: &mut D) -> Result<Self, DecodeError> {
+        let (connections, streams, polls, in_flight) = Decode::decode(decoder)?;
+        Ok(Self { connections, streams, polls, in_flight, rest_connections: 0 })
+    }
+}
+
+bincode::impl_borrow_decode!(Load);
 
 /// A gateway's description of itself. The field order is part of the wire format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -123,6 +145,9 @@ impl Announcement {
         let mut bytes = vec![VERSION];
         let body = bincode::encode_to_vec(self, bincode::config::standard());
         bytes.extend(body.map_err(|error| AnnouncementError::Malformed(error.to_string()))?);
+        if self.load.rest_connections > 0 {
+            bytes.extend(self.load.rest_connections.to_le_bytes());
+        }
         secret.seal(context.as_bytes(), &mut bytes, now);
         match bytes.len() {
             len if len > BYTES_MAX => Err(AnnouncementError::TooLong(len)),
@@ -204,8 +229,14 @@ impl Envelope {
         // The limit bounds what a declared length can make bincode allocate.
         let config = bincode::config::standard().with_limit::<BYTES_MAX>();
         let body = self.bytes.get(1..).unwrap_or_default();
-        let (announcement, _): (Announcement, usize) = bincode::decode_from_slice(body, config)
-            .map_err(|error| Rejection::Invalid(AnnouncementError::Malformed(error.to_string())))?;
+        let (mut announcement, length): (Announcement, usize) =
+            bincode::decode_from_slice(body, config).map_err(|error| {
+                Rejection::Invalid(AnnouncementError::Malformed(error.to_string()))
+            })?;
+        let appended = body.get(length..).unwrap_or_default();
+        if let Some(count) = appended.first_chunk().filter(|_| appended.len() % SEAL >= 4) {
+            announcement.load.rest_connections = u32::from_le_bytes(*count);
+        }
         announcement.check().map_err(Rejection::Invalid)?;
         Ok((announcement, authenticated))
     }
@@ -258,7 +289,13 @@ mod tests {
             started: 1_700_000_000_000,
             sequence: 3,
             draining: false,
-            load: Load { connections: 300, streams: 7, polls: 20, in_flight: 1 },
+            load: Load {
+                connections: 300,
+                streams: 7,
+                polls: 20,
+                in_flight: 1,
+                rest_connections: 0,
+            },
         }
     }
 
@@ -312,6 +349,22 @@ mod tests {
     }
 
     #[test]
+    fn rest_connections_are_appended_and_no_seal_is_taken_for_them() {
+        let released =
+            STANDARD.decode(announcement().to_property().expect("plain")).expect("base64");
+        let one = Secret::new("0123456789abcdef", false);
+        for secret in [Secret::none(), one.clone(), one.replacing("fedcba9876543210")] {
+            for count in [0, 7] {
+                let mut sent = announcement();
+                sent.load.rest_connections = count;
+                let value = sent.to_sealed_property(&secret, "g", Millis(1)).expect("fits");
+                assert!(STANDARD.decode(&value).expect("base64").starts_with(&released));
+                assert_eq!(from_property(&value), Ok(sent));
+            }
+        }
+    }
+
+    #[test]
     fn trailing_fields_are_ignored() {
         let value = announcement().to_property().expect("plain");
         let mut bytes = STANDARD.decode(value).expect("base64");
@@ -360,6 +413,7 @@ mod tests {
                 streams: u32::MAX,
                 polls: u32::MAX,
                 in_flight: u32::MAX,
+                rest_connections: u32::MAX,
             },
         };
         let secret = Secret::new("0123456789abcdef", false);
@@ -420,6 +474,7 @@ mod tests {
             member in "[!-~]{1,128}",
             rack in "[!-~]{0,64}",
             port in 1_u16..,
+            rest_connections: u32,
             numbers: (i64, u32, bool, u32, u32, u32, u32),
         ) {
             let (started, sequence, draining, connections, streams, polls, in_flight) = numbers;
@@ -433,7 +488,7 @@ mod tests {
                 started,
                 sequence,
                 draining,
-                load: Load { connections, streams, polls, in_flight },
+                load: Load { connections, streams, polls, in_flight, rest_connections },
             };
             let value = one.to_property().expect("plain");
             prop_assert_eq!(from_property(&value), Ok(one));

@@ -56,12 +56,13 @@ fn is_due(silence: Millis, interval: Millis, last: &Announcement, current: &Anno
         || (silence >= interval && is_notable(last.load, current.load))
 }
 
-/// Whether the change could affect other gateways' decisions. `in_flight` fluctuates constantly and
-/// is only informational, so its threshold is higher.
+/// Whether the change could matter to other gateways or to operators. `in_flight` fluctuates
+/// constantly, so its threshold is higher.
 fn is_notable(last: Load, now: Load) -> bool {
     let tenth = |last: u32, now: u32| last.abs_diff(now) > 0 && last.abs_diff(now) >= last / 10;
     let twice = |last: u32, now: u32| last.abs_diff(now) > 64 && last.abs_diff(now) > last / 2;
     tenth(last.connections, now.connections)
+        || tenth(last.rest_connections, now.rest_connections)
         || tenth(last.streams, now.streams)
         || tenth(last.polls, now.polls)
         || twice(last.in_flight, now.in_flight)

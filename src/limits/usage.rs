@@ -12,6 +12,8 @@ pub struct Usage {
     pub connections: Arc<AtomicU64>,
     /// gRPC connections that were sent GOAWAY.
     pub leaving: Arc<AtomicU64>,
+    /// REST connections.
+    pub rest_connections: Arc<AtomicU64>,
     /// Open ActivateJobs calls.
     pub polls: PerThread<Arc<AtomicU64>>,
     /// Job streams.

@@ -69,7 +69,11 @@ fn a_single_gateway_maps_every_partition_to_itself() {
             });
             for to in [rest, admin] {
                 let response = get(to, "/cluster/gateways?client=me&rack=b").await;
-                assert_eq!((response.status, response.json()), (200, expected.clone()));
+                let mut fleet = response.json();
+                // Whether these requests are counted depends on when the load was sampled.
+                let load = fleet["gateways"][0]["load"].as_object_mut().expect("an object");
+                assert!(load.remove("rest_connections").is_some());
+                assert_eq!((response.status, fleet), (200, expected.clone()));
                 let plain = get(to, "/cluster/gateways?format=plain").await;
                 assert_eq!(plain.body, "127.0.0.1:1001\n");
                 let accept =

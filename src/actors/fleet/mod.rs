@@ -219,6 +219,7 @@ impl FleetParts {
                 streams: total(usage.streams.load(Relaxed)),
                 polls: total(usage.polls.sum(|polls| polls)),
                 in_flight: total(self.shared.admission().in_flight() as u64),
+                rest_connections: total(usage.rest_connections.load(Relaxed)),
             },
         })
     }

@@ -39,8 +39,8 @@ pub(super) struct SessionState {
     pub pins_caller: AtomicBool,
     pub published: Published,
     _permit: Permit,
-    /// Counts a gRPC connection towards this gateway's load in the fleet.
-    _connection: Option<Counted>,
+    /// Counts the connection towards this gateway's load in the fleet.
+    _connection: Counted,
 }
 
 /// Figures that only the actor writes.
@@ -68,7 +68,10 @@ impl SessionState {
         thread: usize,
     ) -> Result<Arc<Self>, GatewayError> {
         let _permit = shared.admission().admit_session()?;
-        let is_grpc = info.frontend == Frontend::Grpc;
+        let connections = match info.frontend {
+            Frontend::Grpc => &shared.usage().connections,
+            Frontend::Rest => &shared.usage().rest_connections,
+        };
         Ok(Arc::new(Self {
             id,
             client: Client::new(id, info.peer, info.principal.clone()),
@@ -83,7 +86,7 @@ impl SessionState {
             pins_caller: AtomicBool::new(false),
             published: Published::default(),
             _permit,
-            _connection: is_grpc.then(|| Counted::count(&shared.usage().connections)),
+            _connection: Counted::count(connections),
         }))
     }
 }

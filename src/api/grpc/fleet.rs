@@ -149,6 +149,7 @@ fn gateway(one: GatewayEntry) -> pb::Gateway {
             streams: one.load.streams,
             polls: one.load.polls,
             in_flight: one.load.in_flight,
+            rest_connections: one.load.rest_connections,
         }),
     }
 }
