@@ -44,6 +44,7 @@ struct Gateway {
     version: String,
     draining: bool,
     connections: u32,
+    rest_connections: u32,
     streams: u32,
     polls: u32,
     in_flight: u32,
@@ -123,6 +124,7 @@ impl Gateway {
             version: gateway.version,
             draining: gateway.draining,
             connections: load.connections,
+            rest_connections: load.rest_connections,
             streams: load.streams,
             polls: load.polls,
             in_flight: load.in_flight,
@@ -137,7 +139,7 @@ impl Gateway {
             "grpc": self.grpc,
             "rest": self.rest,
             "version": self.version,
-            "connections": self.connections,
+            "connections": format!("{} gRPC, {} REST", self.connections, self.rest_connections),
             "streams": self.streams,
             "polls": self.polls,
             "in flight": self.in_flight,
@@ -158,7 +160,7 @@ mod tests {
             grpc: format!("{id}:26500"),
             version: "0.1.0".to_owned(),
             draining,
-            load: Some(pb::Load { connections: 12, ..pb::Load::default() }),
+            load: Some(pb::Load { connections: 12, rest_connections: 3, ..pb::Load::default() }),
             ..pb::Gateway::default()
         };
         let mapped = |partition, broker, gateway: &str| pb::PartitionMapping {
@@ -180,9 +182,9 @@ mod tests {
         insta::assert_snapshot!(fleet.tables(), @r"
         fleet  2 gateways, as seen by one:26500
 
-        gateway  state    rack  grpc       rest  version  connections  streams  polls  in flight  partitions
-        one      serves   a     one:26500  -     0.1.0    12           0        0      0          1, 2
-        two      leaving  -     two:26500  -     0.1.0    12           0        0      0          -
+        gateway  state    rack  grpc       rest  version  connections      streams  polls  in flight  partitions
+        one      serves   a     one:26500  -     0.1.0    12 gRPC, 3 REST  0        0      0          1, 2
+        two      leaving  -     two:26500  -     0.1.0    12 gRPC, 3 REST  0        0      0          -
 
         partition  leader  gateway
         1          0       one
