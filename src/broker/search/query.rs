@@ -234,7 +234,10 @@ impl SearchRequest {
                 .extend([("t.afterNonGlobal".to_owned(), false), ("t.priority".to_owned(), true)]);
         }
         columns.push((format!("t.\"{}\"", table.key), false));
-        let page = self.page.take().unwrap_or_default();
+        let mut page = self.page.take().unwrap_or_default();
+        // Clients in Go send an empty string for a cursor that they do not have.
+        page.after.take_if(|cursor| cursor.is_empty());
+        page.before.take_if(|cursor| cursor.is_empty());
         let given = [page.from.is_some(), page.after.is_some(), page.before.is_some()];
         if given.into_iter().filter(|given| *given).count() > 1 {
             return Err("a page accepts only one of `from`, `after` and `before`".to_owned());
