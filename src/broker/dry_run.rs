@@ -1,10 +1,12 @@
 //! Validation of a deployment or an expression without a broker.
 
+use roxmltree::Node;
+
 use beegate_config::CamundaVersion;
 use beegate_engine::{
     Access, CommandInput, Engine, EngineConfig, Input, Output, RequestId, Response,
 };
-use beegate_model::{CommandKind, Key, Millis, PartitionId};
+use beegate_model::{CommandKind, Key, Millis, PartitionId, Release};
 use beegate_wire::record::{Binary, DeploymentRecord, DeploymentResource, Record};
 
 /// Deploys resources, each a name and its content, to a temporary engine.
@@ -53,4 +55,49 @@ pub fn deploy(
 #[must_use]
 pub fn feel_error(text: &str) -> Option<String> {
     beegate_feel::Expression::parse_camunda(text).err().map(|error| error.to_string())
+}
+
+/// The line and the warning of each call in a model to a function that the release lacks.
+#[must_use]
+pub fn unknown_functions(xml: &str, release: Option<Release>) -> Vec<(u32, String)> {
+    let Ok(document) = beegate_xml::parse(xml) else { return Vec::new() };
+    let defined = Vec::from_iter(document.descendants().filter_map(function_name));
+    let parts = document.root_element().children();
+    let parts = parts.filter(|part| part.attribute("isExecutable") != Some("false"));
+    let mut found = Vec::new();
+    for node in parts.flat_map(|part| part.descendants()).filter(Node::is_element) {
+        for text in expressions(node) {
+            let calls = beegate_feel::unknown_calls(text, release, &defined).into_iter();
+            found.extend(calls.map(|call| (document.text_pos_at(node.range().start).row, call)));
+        }
+    }
+    found.dedup();
+    found
+}
+
+/// The name under which an element may offer a function to other expressions.
+fn function_name<'a>(node: Node<'a, '_>) -> Option<&'a str> {
+    match node.tag_name().name() {
+        "businessKnowledgeModel" | "decisionService" | "formalParameter" | "variable" => {
+            node.attribute("name")
+        }
+        _ => node
+            .attribute("target")
+            .filter(|_| node.attribute("source").is_some_and(|it| it.contains("function"))),
+    }
+}
+
+/// The FEEL in an element that a broker evaluates.
+fn expressions<'a>(node: Node<'a, '_>) -> Vec<&'a str> {
+    let parent = node.parent_element().map_or("", |parent| parent.tag_name().name());
+    match (parent, node.tag_name().name()) {
+        // Headers and properties are for connectors, which have functions of their own.
+        (_, "header" | "property" | "documentation" | "description") => Vec::new(),
+        ("textAnnotation" | "annotationEntry", _) => Vec::new(),
+        (_, "text") => Vec::from_iter(node.text()),
+        _ => {
+            let values = node.attributes().map(|attribute| attribute.value()).chain(node.text());
+            values.filter_map(|value| value.trim_start().strip_prefix('=')).collect()
+        }
+    }
 }

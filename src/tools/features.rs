@@ -12,11 +12,18 @@ pub(crate) const DRY_RUN: Option<DryRun> = Some(beegate_broker::dry_run);
 pub(crate) const DRY_RUN: Option<DryRun> = None;
 
 #[cfg(feature = "broker")]
-pub(crate) use beegate_broker::dry_run::feel_error;
+pub(crate) use beegate_broker::dry_run::{feel_error, unknown_functions};
 /// A build without the broker checks no models.
 #[cfg(not(feature = "broker"))]
 pub(crate) const fn feel_error(_: &str) -> Option<String> {
     None
+}
+#[cfg(not(feature = "broker"))]
+pub(crate) const fn unknown_functions(
+    _: &str,
+    _: Option<beegate_model::Release>,
+) -> Vec<(u32, String)> {
+    Vec::new()
 }
 
 /// The end of an error that suggests the candidate which `name` probably misspells; else empty.

@@ -9,6 +9,7 @@
 
 mod agent;
 mod builtins;
+mod calls;
 mod error;
 mod eval;
 mod expression;
@@ -19,6 +20,7 @@ mod secrets;
 mod timer;
 mod watched;
 
+pub use calls::unknown_calls;
 pub use error::FeelError;
 pub use expression::{Expression, UnaryTests};
 pub use model::budget::Budget;

@@ -9,11 +9,12 @@ use serde_json::json;
 
 use super::dev::CAMUNDA_VERSIONS;
 use crate::error::BAD_CONFIGURATION;
-use crate::features::{DRY_RUN, feel_error, needs_broker};
+use crate::features::{DRY_RUN, feel_error, needs_broker, unknown_functions};
 use crate::output::hints::file_hint;
 use crate::output::{print, print_json, printable, warn};
 use crate::project::models::{self, Model};
 use beegate_config::{CamundaVersion, Loaded, Loader};
+use beegate_model::Release;
 use beegate_operations::outline::{ConnectorExpression, Outline};
 use beegate_runtime::clock::Clock;
 use beegate_tls as tls;
@@ -79,7 +80,11 @@ pub(crate) fn models(arguments: &CheckArguments, loader: &Loader) -> ExitCode {
     let rejection = rejection.map(|reason| models::locate(&reason, &models));
     let errors = models.iter().flat_map(|model| connector_errors(&model.file(), &model.outline()));
     let rejection = rejection.or_else(|| errors.reduce(|all, next| all + "\n" + &next));
-    let ok = rejection.is_none() && !(arguments.strict && models.iter().any(Model::is_plain));
+    let calls = |model: &Model| unknown_calls(&model.file(), &model.outline(), version.release());
+    let warnings: Vec<String> = models.iter().flat_map(calls).collect();
+    warnings.iter().for_each(|warning| warn(format!("warning: {warning}")));
+    let has_warnings = !warnings.is_empty() || models.iter().any(Model::is_plain);
+    let ok = rejection.is_none() && !(arguments.strict && has_warnings);
     let files: Vec<String> = models.iter().map(Model::file).collect();
     match (&rejection, &files[..]) {
         _ if arguments.json => print_json(&json!({"ok": ok, "files": files, "error": rejection})),
@@ -104,6 +109,17 @@ pub(super) fn connector_errors(file: &str, outline: &Outline) -> Vec<String> {
         Some(printable(&format!("{file}:{line}: the connector's {name} is invalid: {error}")))
     };
     outline.connector_expressions.iter().filter_map(error).collect()
+}
+
+/// A line for each call of a FEEL function that the release lacks.
+pub(super) fn unknown_calls(
+    file: &str,
+    outline: &Outline,
+    release: Option<Release>,
+) -> Vec<String> {
+    let located =
+        |(line, call)| printable(&format!("{file}:{line}: {call}, so the call yields null"));
+    unknown_functions(&outline.text, release).into_iter().map(located).collect()
 }
 
 /// The release to check against. Models can be checked even if the configuration is invalid.

@@ -360,3 +360,34 @@ fn a_loop_that_collects_its_updated_items_can_be_recorded() {
     folder.write("p.json", &recorded);
     assert_eq!(report(folder.path(), &[]).0, 0);
 }
+
+#[test]
+fn check_and_test_warn_of_a_function_that_the_release_lacks() {
+    let folder = Folder::new();
+    let check = |file: &str, release| {
+        run(beegate().args(["check", "--strict", "--camunda", release, file]))
+    };
+    for (expression, release, unknown) in [
+        ("upper case(a)", "8.10", None),
+        ("{f: function(g) g(1), r: f(function(x) x)}.r", "8.10", None),
+        ("to json(a)", "8.10", None),
+        ("to json(a)", "8.6", Some("'to json'")),
+        ("upper case(a, b)", "8.10", Some("'upper case' and 2 parameters")),
+        ("{total: total(a)}", "8.10", Some("'total'")),
+        ("if true then 1 else uppercase(a)", "8.10", Some("'uppercase'")),
+    ] {
+        let (code, _, err) = check(&folder.write("p.bpmn", &script("p", expression)), release);
+        assert_eq!(code, i32::from(unknown.is_some()), "{expression}: {err}");
+        unknown.inspect(|name| assert_has(&err, &["p.bpmn:5: No function found", name]));
+    }
+    let typo = json!({"variableName": "result", "satisfiesExpression": "absolute(result) != 2"});
+    folder.write("p.test.json", &case("c", &[create("p"), assertion("VARIABLE", typo)]));
+    let (code, report) = report(folder.path(), &["--strict"]);
+    assert_eq!(code, 1);
+    assert_has(&report["projectWarnings"].to_string(), &["'uppercase'"]);
+    assert_has(&cases(&report)[0]["warnings"].to_string(), &["'absolute'"]);
+
+    let [_, (name, decision)] = crate::dev_process::loan();
+    let decision = decision.replacen("<text>&lt;", "<text>&lt; limit() +", 1);
+    assert_has(&check(&folder.write(name, &decision), "8.10").2, &["risk.dmn:", "'limit'"]);
+}

@@ -159,7 +159,7 @@ impl Evaluator<'_> {
     }
 }
 
-fn not_found(call: &Call) -> String {
+pub(crate) fn not_found(call: &Call) -> String {
     let (name, count) = (&call.name, call.arguments.len());
     match call.names.as_slice() {
         [] => format!("No function found with name '{name}' and {count} parameters"),

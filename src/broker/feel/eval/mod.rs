@@ -1,6 +1,6 @@
 //! Evaluation of the syntax tree.
 
 pub(crate) mod evaluator;
-mod invocation;
+pub(crate) mod invocation;
 mod iteration;
 mod operators;

@@ -14,6 +14,7 @@ use crate::client::Client;
 use crate::error::CallError;
 use crate::output::warn;
 use beegate_config::Loader;
+use beegate_model::Release;
 use beegate_operations::Rest as _;
 use beegate_rest_model::explanation::Decision;
 use beegate_rest_model::items::Evaluation;
@@ -104,6 +105,12 @@ impl Broker {
             .map_err(|_| CallError::Failed("tests need the broker's REST port".to_owned()))?;
         let client = Client::without_credentials(&addresses.grpc, &addresses.rest, TIMEOUT)?;
         Ok(Self { client, addresses, _process: process })
+    }
+
+    /// The Camunda release that it announces.
+    pub(super) async fn release(&self) -> Result<Option<Release>, CallError> {
+        let topology: Value = self.client.get("topology").await?;
+        Ok(topology["brokers"][0]["version"].as_str().map(Release::of))
     }
 
     /// An evaluation with its inputs and rules.

@@ -62,9 +62,9 @@ impl<'a> Suite<'a> {
         Ok(Outcome { file, name, seconds: started.elapsed().as_secs_f64(), failure, warnings })
     }
 
-    /// Warns of the models that `beegate check` refuses, and of those that conflict.
+    /// Warns of the models that `beegate check --strict` refuses, and of those that conflict.
     pub(super) async fn check_models(&mut self) -> Result<BTreeSet<String>, CallError> {
-        let mut warnings = BTreeSet::new();
+        let (mut warnings, release) = (BTreeSet::new(), self.broker.release().await?);
         for file in self.project.models.iter().filter(|file| !file.is_excluded) {
             let path = file.model.path.as_path();
             if !self.sent.contains(path) {
@@ -76,6 +76,7 @@ impl<'a> Suite<'a> {
             }
             warnings.extend(self.rejected.contains(path).then(|| rejection(file)));
             warnings.extend(check::connector_errors(&file.model.file(), &file.outline));
+            warnings.extend(check::unknown_calls(&file.model.file(), &file.outline, release));
             warnings.extend(self.project.conflicts(file));
         }
         Ok(warnings)

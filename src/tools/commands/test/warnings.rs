@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::broker::Broker;
 use super::failure::{Failure, listed};
@@ -15,7 +15,7 @@ use super::project::ModelFile;
 use super::{assertions, cases, select};
 use crate::error::CallError;
 use crate::features::did_you_mean;
-use beegate_model::{Behaviour, Release};
+use beegate_model::Behaviour;
 use beegate_operations::Rest as _;
 use beegate_rest_model::explanation::{Flow, Warning};
 use beegate_rest_model::items::{Element, Evaluation, Incident, Instance, Item, Job};
@@ -136,7 +136,7 @@ pub(super) async fn of_gateways(broker: &Broker) -> Result<BTreeSet<String>, Cal
     let mut warnings = BTreeSet::new();
     for Choice { element_instance_key: key, mut flows } in broker.client.all(json!({})).await? {
         flows.retain(|flow| flow.condition.is_some() && !is(flow, "false"));
-        if flows.len() > 1 && takes_null_as_false(broker).await? {
+        if flows.len() > 1 && !Behaviour::BooleanConditions.applies(broker.release().await?) {
             flows.retain(|flow| is(flow, "true") || flow.failure.is_some());
         }
         if !matches!(&flows[..], [first, .., last] if is(first, "true") || is(last, "true")) {
@@ -156,12 +156,6 @@ pub(super) async fn of_gateways(broker: &Broker) -> Result<BTreeSet<String>, Cal
         ));
     }
     Ok(warnings)
-}
-
-async fn takes_null_as_false(broker: &Broker) -> Result<bool, CallError> {
-    let topology: Value = broker.client.get("topology").await?;
-    let release = topology["brokers"][0]["version"].as_str().map(Release::of);
-    Ok(!Behaviour::BooleanConditions.applies(release))
 }
 
 /// Names a member that the expression of an assertion has just read in vain.
@@ -219,7 +213,7 @@ fn is_empty(assertion: &Assertion) -> bool {
     }
 }
 
-/// Names another variable that an expression reads, and that is therefore always null.
+/// Names an unknown variable or function in an expression, which is therefore always null.
 async fn unknown_variable(
     broker: &Broker,
     name: &str,
@@ -230,7 +224,11 @@ async fn unknown_variable(
         Err(CallError::Status { .. }) => return Ok(None),
         evaluated => evaluated?.warnings,
     };
-    let unknown = warnings.into_iter().map(text).find(|text| text.starts_with("No variable found"));
+    let texts = Vec::from_iter(warnings.into_iter().map(text));
+    if let Some(text) = texts.iter().find(|text| text.starts_with("No function found")) {
+        return Ok(Some(format!("{text}, so the call yields null")));
+    }
+    let unknown = texts.iter().find(|text| text.starts_with("No variable found"));
     Ok(unknown.map(|text| format!("the expression sees only `{name}`: {text}")))
 }
 
