@@ -34,6 +34,10 @@ window.fetch = async (path, options) => {
 """
 CLIPPED = """return [...document.querySelectorAll('#map-brokers :is(b, small, button, .wire)')]
     .filter((one) => one.scrollWidth > one.clientWidth + 1).map((one) => one.innerText)"""
+HIDDEN = """const grid = document.getElementById('map-grid');
+window.scrollTo({ top: 0, behavior: 'instant' });
+return [grid.parentElement.scrollWidth - grid.parentElement.clientWidth,
+    grid.getBoundingClientRect().bottom - innerHeight]"""
 
 
 def shows(page: Page, id: str, pattern: str) -> None:
@@ -60,6 +64,8 @@ def healthy(page: Page) -> None:
     shows(page, "map-fleet", r"gateway-1\s+serving")
     shows(page, "map-clients", r"shop\s+REST · 2 sessions")
     shows(page, "map-clients", "<img")
+    shows(page, "map-load", "0 gRPC, 3 REST connections")
+    shows(page, "who", "gateway-0 ")
     bottom = page.browser.run("return document.getElementById('live-map').getBoundingClientRect().bottom")
     check(bottom < 900, "the map is on the first screen", bottom)
     check(page.browser.run("return document.getElementById('security').hidden"), "without a warning above it")
@@ -78,6 +84,21 @@ def actors(page: Page) -> None:
     legible(page, "healthy")
 
 
+def panics(page: Page, cluster: Cluster) -> None:
+    for kind in ("topology", "session"):
+        cluster.fault(f"panic {kind}")
+    shows(page, "map-crashes", r"\d sessions? closed, 1 topology restart")
+
+
+def fits(page: Page) -> None:
+    shows(page, "problem-line", " · ")
+    for width in (700, 1366):
+        page.browser.size(width, 700)
+        check(max(hidden := page.browser.run(HIDDEN)) <= 0, f"the whole map fits {width} by 700 pixels", hidden)
+        legible(page, f"faults-{width}")
+    page.browser.size(1280, 900)
+
+
 def faults(page: Page, cluster: Cluster) -> None:
     cluster.fault("kill broker 1")
     lane(page, 1, "bad (unreachable|missing) Broker 1 leads nothing")
@@ -88,7 +109,7 @@ def faults(page: Page, cluster: Cluster) -> None:
     lane(page, 2, "bad")
     cluster.fault("kill gateway 1")
     eventually("a dead gateway does not serve", lambda: "serving" not in page.text("map-fleet"), TIMEOUT)
-    legible(page, "faults")
+    fits(page)
     for member in ("broker 2", "gateway 1"):
         cluster.fault(f"start {member}")
     lane(page, 2, "(busy|warn)")
@@ -115,6 +136,7 @@ def main() -> None:
         browser.open(cluster.admin)
         healthy(page)
         actors(page)
+        panics(page, cluster)
         faults(page, cluster)
         large(page)
         page.quiet("at the end")

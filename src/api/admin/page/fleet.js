@@ -11,6 +11,9 @@ export function status(member) {
   return state('good', member.own ? 'this gateway' : 'serving');
 }
 
+/** @type {(load: { connections: number, rest_connections: number }) => string} */
+export const connections = (load) => `${count(load.connections)} gRPC, ${count(load.rest_connections)} REST`;
+
 function note({ cluster_id: id, members, internal_load_balancing: internal, ignored }) {
   if (!id) return 'This gateway is in no fleet (fleet.cluster_id is empty).';
   const left = Object.entries(ignored)
@@ -43,7 +46,7 @@ function fleet(view) {
         code(member.grpc),
         code(member.rest || NONE),
         member.version,
-        num(count(member.load.connections)),
+        connections(member.load),
         num(count(member.load.streams)),
         num(count(member.load.polls)),
         num(count(member.load.in_flight)),

@@ -2,7 +2,7 @@
 
 import { health, restarted } from './cluster.js';
 import { $, fill, make, text, tone } from './dom.js';
-import { status, urls } from './fleet.js';
+import { connections, status, urls } from './fleet.js';
 import { count, span, sum } from './format.js';
 import { get, show } from './gateway.js';
 import { brokerLanes, clientLanes, counted, perSecond } from './map-lanes.js';
@@ -10,12 +10,15 @@ import { brokerLanes, clientLanes, counted, perSecond } from './map-lanes.js';
 /**
  * @import { Lane } from './map-lanes.js'
  * @typedef {{ kind: string, labels: Record<string, string>, state: string, stalled: boolean, depth: number,
- *   messages_in: number, idle_ms: number, restarts: { panic: number, error: number }, last_panic: string | null }} Actor
- * @typedef {{ member_id: string, own: boolean, load: { connections: number } }} Member
+ *   messages_in: number, idle_ms: number, restarts: { panic: number, error: number }, last_panic: string | null,
+ *   age_ms: number }} Actor
+ * @typedef {{ member_id: string, own: boolean, load: { connections: number, rest_connections: number } }} Member
  */
 
 /** With more brokers, each gets a single line, and those in trouble come first. */
 const ROOMY_LANES = 6;
+/** A restart takes milliseconds, so the actor stays marked for this long. */
+const RESTART_MARK_MS = 15_000;
 const ARROWS = { ArrowLeft: -1, ArrowUp: -1, ArrowRight: 1, ArrowDown: 1 };
 
 /** @type {Map<string, Actor[]>} The actors behind each button: one for each thread. */
@@ -73,8 +76,27 @@ function drawLanes(id, lanes) {
   if (chips.length > 0 && chips.every((chip) => chip.tabIndex < 0)) chips[0].tabIndex = 0;
 }
 
-/** @type {(key: string) => string} */
-const actorTone = (key) => (actors.has(key) ? health(actors.get(key)).tone : '');
+/** @param {string} key */
+function actorTone(key) {
+  const group = actors.get(key);
+  if (!group) return '';
+  const { tone: state } = health(group);
+  return state === 'good' && group.some((one) => one.last_panic && one.age_ms < RESTART_MARK_MS) ? 'warn' : state;
+}
+
+/**
+ * Says what the supervisors did, also for the kinds that have no button.
+ * @param {Actor[]} all
+ */
+function drawCrashes(all) {
+  const crashed = all.filter((one) => one.restarts.panic > 0);
+  const parts = [...Map.groupBy(crashed, (one) => one.kind)].map(([kind, group]) => {
+    const panics = sum(group, (one) => one.restarts.panic);
+    if (kind === 'crashed-sessions') return `${counted(panics, 'session')} closed`;
+    return group.some((one) => one.state === 'failed') ? `${kind} given up` : counted(panics, `${kind} restart`);
+  });
+  text($('map-crashes'), parts.length > 0 ? `After panics: ${parts.join(', ')}` : '');
+}
 
 /** Connects the sessions and the leader connections with the dispatcher. */
 function drawCurves() {
@@ -97,7 +119,9 @@ function drawCurves() {
 
 /** @param {Member[]} members */
 function drawFleet(members) {
-  text($('map-own'), members.find((one) => one.own)?.member_id ?? '');
+  const own = members.find((one) => one.own);
+  text($('map-own'), own?.member_id ?? '');
+  text($('map-load'), own ? `${connections(own.load)} connections` : '');
   const others = members.filter((one) => !one.own).map((one) => ({ ...one, key: one.member_id }));
   const newGateway = () => make('li', { class: 'node' }, make('a'), make('span'), make('small'));
   keyed($('map-fleet'), others, newGateway, (element, member) => {
@@ -105,7 +129,7 @@ function drawFleet(members) {
     text(name, member.key);
     if (urls.has(member.key)) name.href = urls.get(member.key);
     tone(state, shown.tone, shown.text);
-    text(load, counted(member.load.connections, 'gRPC connection'));
+    text(load, `${connections(member.load)} connections`);
     element.dataset.tone = shown.tone;
   });
 }
@@ -166,6 +190,7 @@ function draw(cluster, partitions, clients, fleet, all) {
   drawLanes('map-clients', clientLanes(clients.sessions));
   drawLanes('map-brokers', brokers);
   drawFleet(fleet.members);
+  drawCrashes(all);
   for (const button of buttonsIn('map-hub')) button.dataset.tone = actorTone(button.dataset.key);
   const listed = clients.sessions.length;
   text($('map-sessions'), listed < clients.total ? `Busiest ${listed} of ${count(clients.total)}` : 'Sessions');

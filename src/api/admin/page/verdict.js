@@ -1,4 +1,4 @@
-// Shows the list of /problems at the top of the page.
+// Shows the list of /problems below the map, and their summaries in one line above it.
 
 import { $, fill, make, text, tone } from './dom.js';
 import { show } from './gateway.js';
@@ -18,6 +18,7 @@ const toneOf = ({ severity }) => (severity === 'critical' ? 'bad' : 'warn');
 function draw({ problems }) {
   const worst = problems.length > 0 ? toneOf(problems[0]) : 'good';
   tone($('verdict'), worst, problems.length === 1 ? '1 problem' : `${problems.length || 'No'} problems`);
+  tone($('problem-line'), worst, problems.map((one) => one.summary).join(' · ') || 'No problems found');
   $('problems').dataset.severity = worst;
   $('no-problems').hidden = problems.length > 0;
   const list = $('problem-list');
