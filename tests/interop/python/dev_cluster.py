@@ -22,13 +22,16 @@ class Cluster:
 
 
 def publish(rest: str, agent: str, stop: threading.Event) -> None:
-    """Publishes messages to all partitions, on one connection."""
+    """Publishes messages to all partitions, on one connection. It reconnects if its session crashes."""
     headers = {"Content-Type": "application/json", "User-Agent": agent}
     with closing(http.client.HTTPConnection(rest.removeprefix("http://"))) as connection:
         while not stop.wait(0.05):
             message = {"name": "tick", "correlationKey": str(uuid.uuid4())}
-            connection.request("POST", "/v2/messages/publication", json.dumps(message), headers)
-            connection.getresponse().read()
+            try:
+                connection.request("POST", "/v2/messages/publication", json.dumps(message), headers)
+                connection.getresponse().read()
+            except ConnectionError:
+                connection.close()
 
 
 @contextmanager

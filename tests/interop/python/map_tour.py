@@ -32,7 +32,7 @@ window.fetch = async (path, options) => {
   return change ? Response.json(change(await response.json())) : response;
 };
 """
-CLIPPED = """return [...document.querySelectorAll('#map-brokers :is(b, small, button, .wire)')]
+CLIPPED = """return [...document.querySelectorAll('#map-brokers :is(b, small, button, .wire), #map-fleet li > *')]
     .filter((one) => one.scrollWidth > one.clientWidth + 1).map((one) => one.innerText)"""
 HIDDEN = """const grid = document.getElementById('map-grid');
 window.scrollTo({ top: 0, behavior: 'instant' });
