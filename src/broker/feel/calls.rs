@@ -20,7 +20,7 @@ pub fn unknown_calls(text: &str, release: Option<Release>, defined: &[&str]) -> 
             Expr::Context(entries) => {
                 // `{total: total(x)}` defines no function.
                 let calls_itself =
-                    |name, value: &Expr| matches!(value, Expr::Call(it) if it.name == name);
+                    |name: &str, value: &Expr| matches!(value, Expr::Call(it) if it.name == name);
                 let names =
                     entries.iter().filter(|(name, value)| !calls_itself(name.as_str(), value));
                 defined.extend(names.map(|(name, _)| name.as_str()));

@@ -388,6 +388,6 @@ fn check_and_test_warn_of_a_function_that_the_release_lacks() {
     assert_has(&cases(&report)[0]["warnings"].to_string(), &["'absolute'"]);
 
     let [_, (name, decision)] = crate::dev_process::loan();
-    let decision = decision.replacen("<text>&lt;", "<text>&lt; limit() +", 1);
+    let decision = decision.replacen("&gt; 1000", "&gt; limit()", 1);
     assert_has(&check(&folder.write(name, &decision), "8.10").2, &["risk.dmn:", "'limit'"]);
 }
