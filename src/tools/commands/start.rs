@@ -137,9 +137,13 @@ async fn await_result(
     let call = gateway.create_process_instance_with_result(request);
     let result = match client.call_within(timeout.saturating_add(GRACE), call).await {
         Err(CallError::Rejected { code: Code::DeadlineExceeded, .. }) => {
+            let advice = match client.lacks_searches().await {
+                Ok(None) => format!("; `beegate instances list --process {process}` shows it"),
+                Ok(Some(_)) | Err(_) => String::new(),
+            };
             return Err(CallError::Failed(format!(
                 "the instance did not complete within {timeout:?} (--timeout) and is still \
-                 running; `beegate instances list --process {process}` shows it"
+                 running{advice}"
             )));
         }
         other => other?,

@@ -83,6 +83,7 @@ async fn fire(key: Key, client: &Client) -> Result<ExitCode, CallError> {
 }
 
 fn embedded<T>(result: Result<T, CallError>) -> Result<T, CallError> {
-    let problem = "only the embedded broker lists and fires timers; see `beegate clock pin`";
+    let problem = "only the embedded broker lists and fires timers, and not with --brokers; \
+                   see `beegate clock pin`";
     if_served(result)?.ok_or_else(|| CallError::Failed(problem.to_owned()))
 }
