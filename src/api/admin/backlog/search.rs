@@ -104,6 +104,9 @@ impl Search {
         if config.workers.backlog.interval.is_zero() {
             return Err("workers.backlog.interval is 0");
         }
+        if config.rest.reads_from.is_empty() && config.has_several_brokers() {
+            return Err("several embedded brokers have no job search");
+        }
         if config.rest.reads_from.is_empty() {
             return Err("there is no job search, because rest.reads_from is empty");
         }

@@ -115,7 +115,8 @@ kinds! {
     ActorStuck "actor_stuck", Critical after 5 s:
         "Check whether the machine is out of CPU. If it is not, save the log and restart the gateway.";
     ActorRestarted "actor_restarted", Warning after 0 s:
-        "This is a bug in beegate. Report it with the file of `beegate doctor --report`.";
+        "Unless `beegate fault` caused it, this is a bug in beegate. Report it with the \
+         file of `beegate doctor --report`.";
 }
 
 impl Kind {
