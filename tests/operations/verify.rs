@@ -142,12 +142,19 @@ fn assert_deleted(gateway: &Process, verified: &Verified) {
 }
 
 async fn assert_nothing_is_left(gateway: &Process) {
-    for what in
-        ["process-instances", "process-definitions", "decision-definitions", "cluster-variables"]
-    {
-        let mut retry = Retry::default();
-        while let Some(left) = search(gateway, what).await.first() {
-            retry.pause(&format!("{what} has {left}")).await;
+    assert_eq!(search(gateway, "cluster-variables").await, [] as [Value; 0]);
+    assert_eq!(search(gateway, "batch-operations").await, [] as [Value; 0], "history stays");
+    for instance in search(gateway, "process-instances").await {
+        assert_ne!(instance["state"], "ACTIVE", "{instance}");
+    }
+    for (what, key, path) in [
+        ("process-definitions", "processDefinitionKey", "process-instances"),
+        ("decision-definitions", "decisionDefinitionKey", "decision-definitions/evaluation"),
+    ] {
+        for definition in search(gateway, what).await {
+            let request = web::client().post(format!("{}/v2/{path}", gateway.rest));
+            let response = request.json(&json!({ key: definition[key] })).send().await;
+            assert_eq!(response.expect("a response").status(), 404, "{definition}");
         }
     }
 }

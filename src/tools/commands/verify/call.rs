@@ -139,7 +139,8 @@ pub(super) fn is_in_doubt(error: &CallError) -> bool {
                 Aborted | Cancelled | DeadlineExceeded | Internal | Unavailable | Unknown
             )
         }
-        _ => status_of(error).is_none_or(|status| matches!(status, 500 | 502 | 504)),
+        // Proxies also respond with 503 after they have passed the request on.
+        _ => status_of(error).is_none_or(|status| status >= 500 || status == 408),
     }
 }
 
@@ -170,7 +171,7 @@ mod tests {
                 detail: "".into(),
             })
         };
-        assert!(rest(502) && rest(504) && !rest(403) && !rest(503));
+        assert!(rest(502) && rest(504) && rest(503) && !rest(403));
         assert!(is_in_doubt(&CallError::Failed("connection reset".to_owned())));
     }
 }

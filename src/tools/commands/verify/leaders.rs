@@ -6,12 +6,11 @@ use super::call::{self, Api};
 use super::gateway::Gateway;
 use super::read_only::predates;
 use super::report::{Outcome, pass, warn};
+use super::table::CANCEL;
 use crate::output::listed;
 use beegate_model::{Key, PartitionId, Release};
 use beegate_proto::gateway::TopologyResponse;
 
-/// Brokers exempt it from backpressure, and look for the instance before they check permissions.
-const COMMAND: &str = "CancelProcessInstance";
 const CONCURRENT_CALLS: usize = 32;
 
 /// A key that nothing has: a partition counts its keys from 1.
@@ -24,6 +23,7 @@ pub(super) fn apis(topology: &TopologyResponse, rest: bool) -> &'static [Api] {
     if rest && !predates(topology, Release::V8_6) { &[Api::Grpc, Api::Rest] } else { &[Api::Grpc] }
 }
 
+/// Brokers exempt a cancellation from backpressure, and look for its instance before permissions.
 pub(super) async fn check(gateway: &Gateway, topology: &TopologyResponse, apis: &[Api]) -> Outcome {
     let count = u16::try_from(topology.partitions_count).unwrap_or_default();
     let mut accepted = false;
@@ -31,7 +31,7 @@ pub(super) async fn check(gateway: &Gateway, topology: &TopologyResponse, apis: 
         let probe = async |partition| {
             (
                 partition,
-                call::send(gateway, api, COMMAND, &call::keyed(&unused_key(partition))).await,
+                call::send(gateway, api, CANCEL, &call::keyed(&unused_key(partition))).await,
             )
         };
         let mut results = stream::iter(1..=count).map(probe).buffered(CONCURRENT_CALLS);

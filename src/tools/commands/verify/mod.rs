@@ -118,21 +118,20 @@ async fn run_processes(
         fail(cause, "run the command again")
     })?;
     let id = &format!("beegate-verify-{:08x}", uuid::Uuid::new_v4().as_fields().0);
-    let cleanup = &Cleanup::new(!predates(topology, Release::V8_9));
+    let cleanup = &Cleanup::default();
     let (rest, reads) = (report.has_passed("rest"), report.has_passed("reads"));
     let whole = arguments.only.is_none();
     if whole {
-        let mut run = Run::new(gateway, topology, arguments, id);
+        let mut run = Run { gateway, topology, arguments, id, cleanup, instances: Vec::new() };
         run.check(report, &mut interruption).await;
         report.skip_remaining(&process::CHECKS);
         if reads
-            && run.is_deployed()
+            && report.has_passed("deployment")
             && let Some(outcome) = interruption.or(search::finds(gateway, id, arguments.wait)).await
         {
             report.record("search", outcome);
         }
         report.skip_remaining(&["search"]);
-        run.leave_to(cleanup);
     }
     if rest && (!whole || report.has_passed("completion")) && cleanup.run(gateway, id).await.is_ok()
     {

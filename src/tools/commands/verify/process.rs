@@ -4,20 +4,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use serde_json::{Value, json};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::arguments::VerifyArguments;
-use super::call::RETRY_DELAY;
-use super::cleanup::{CANCEL, Cleanup, DELETE};
+use super::call::{self, Api, RETRY_DELAY};
+use super::cleanup::{Cleanup, await_end};
 use super::gateway::{Gateway, grpc_failure};
 use super::interruption::Interruption;
 use super::report::{Finding, Outcome, Report, fail, pass, skip};
+use super::table::pattern::text;
+use crate::error::CallError;
 use crate::output::listed;
 use beegate_model::Key;
-use beegate_proto::gateway::deployment::Metadata;
 use beegate_proto::gateway::{self as pb, ActivatedJob, TopologyResponse};
 use beegate_runtime::clock::whole_millis;
 
@@ -27,6 +29,7 @@ pub(super) const CHECKS: [&str; 6] =
 
 const MODEL: &str = include_str!("process.bpmn");
 const WORKER: &str = "beegate verify";
+const GATEWAY_BUG: &str = "report it as a bug of the gateway";
 /// The element, worker and variables of a pushed job.
 const PUSHED: [&str; 3] = ["pushed", WORKER, r#"{"fetched":1}"#];
 /// Other clients' instances shift the gateway's round robin, so one per partition may not suffice.
@@ -37,32 +40,19 @@ const PUSH_WINDOW: Duration = Duration::from_secs(1);
 /// Job keys by process instance key.
 type Jobs = BTreeMap<i64, i64>;
 
-/// One run of the process, and everything that it has created.
+/// One run of the process.
 pub(super) struct Run<'a> {
-    gateway: &'a Gateway,
-    topology: &'a TopologyResponse,
-    arguments: &'a VerifyArguments,
+    pub(super) gateway: &'a Gateway,
+    pub(super) topology: &'a TopologyResponse,
+    pub(super) arguments: &'a VerifyArguments,
     /// The process id, unique to this run. It is also the message name and the job types' prefix.
-    id: &'a str,
-    definition: Option<i64>,
-    /// The keys of running instances. An instance's index is its correlation key.
-    instances: Vec<i64>,
+    pub(super) id: &'a str,
+    pub(super) cleanup: &'a Cleanup,
+    /// The keys of the instances. An instance's index is its correlation key.
+    pub(super) instances: Vec<i64>,
 }
 
-impl<'a> Run<'a> {
-    pub(super) fn new(
-        gateway: &'a Gateway,
-        topology: &'a TopologyResponse,
-        arguments: &'a VerifyArguments,
-        id: &'a str,
-    ) -> Self {
-        Self { gateway, topology, arguments, id, definition: None, instances: Vec::new() }
-    }
-
-    pub(super) fn is_deployed(&self) -> bool {
-        self.definition.is_some()
-    }
-
+impl Run<'_> {
     /// Runs the checks until one fails or the run is interrupted.
     pub(super) async fn check(&mut self, report: &mut Report, interruption: &mut Interruption) {
         // Opened first, because brokers push only to streams that are already registered.
@@ -77,7 +67,7 @@ impl<'a> Run<'a> {
 
     /// Takes the instances from their first job to their end.
     async fn advance(
-        &mut self,
+        &self,
         report: &mut Report,
         pushes: &mut mpsc::Receiver<Result<ActivatedJob, Status>>,
     ) {
@@ -106,27 +96,28 @@ impl<'a> Run<'a> {
         }
     }
 
-    async fn deploy(&mut self) -> Outcome {
-        let content = MODEL.replace("PROCESS_ID", self.id).into_bytes().into();
-        let request = pb::DeployResourceRequest {
-            resources: vec![pb::Resource { name: format!("{}.bpmn", self.id), content }],
-            tenant_id: self.arguments.tenant.id(),
-        };
-        let response = self.gateway.call(self.gateway.grpc().deploy_resource(request)).await;
-        let response = response.map_err(|status| grpc_failure("DeployResource", &status))?;
-        self.definition = response.deployments.iter().find_map(|one| match &one.metadata {
-            Some(Metadata::Process(process)) => Some(process.process_definition_key),
-            _ => None,
-        });
-        let missing =
-            || fail("the response names no process", format!("delete {} by hand", self.id));
-        self.definition
-            .ok_or_else(missing)
-            .map(|key| pass(format!("process {}, key {key}", self.id)))
+    async fn try_send(&self, name: &str, request: Value) -> Result<Value, CallError> {
+        let request = request.as_object().expect("a request is an object");
+        let result = call::send(self.gateway, Api::Grpc, name, request).await;
+        self.cleanup.note(name, request, &result);
+        result
+    }
+
+    async fn send(&self, name: &str, request: Value) -> Result<Value, Finding> {
+        self.try_send(name, request).await.map_err(|error| call::failure(name, &error))
+    }
+
+    async fn deploy(&self) -> Outcome {
+        let content = MODEL.replace("PROCESS_ID", self.id);
+        let resource = json!({"name": format!("{}.bpmn", self.id), "content": content});
+        let request = json!({"resources": [resource], "tenantId": self.arguments.tenant.id()});
+        let response = self.send("DeployResource", request).await?;
+        let key = key(&response["deployments"][0]["process"], "processDefinitionKey")?;
+        Ok(pass(format!("process {}, key {key}", self.id)))
     }
 
     async fn create(&mut self, interruption: &mut Interruption) -> Outcome {
-        let deadline = Instant::now() + self.arguments.wait;
+        let mut deadline = Instant::now() + self.arguments.wait;
         let mut missing: BTreeSet<i32> = (1..=self.topology.partitions_count).collect();
         let max = missing.len() * INSTANCES_PER_PARTITION;
         let mut error = None;
@@ -134,28 +125,26 @@ impl<'a> Run<'a> {
             if interruption.has_occurred().await {
                 return Ok(skip("interrupted"));
             }
-            let request = pb::CreateProcessInstanceRequest {
-                process_definition_key: self.definition.unwrap_or_default(),
-                variables: format!(
-                    r#"{{"correlationKey":"{}","fetched":1}}"#,
-                    self.instances.len()
-                ),
-                tenant_id: self.arguments.tenant.id(),
-                ..Default::default()
-            };
-            match self.gateway.call(self.gateway.grpc().create_process_instance(request)).await {
+            let request = json!({
+                "bpmnProcessId": self.id,
+                "version": 1,
+                "variables": {"correlationKey": self.instances.len().to_string(), "fetched": 1},
+                "tenantId": self.arguments.tenant.id(),
+            });
+            match self.try_send("CreateProcessInstance", request).await {
                 Ok(created) => {
-                    missing.remove(&partition(created.process_instance_key));
-                    self.instances.push(created.process_instance_key);
+                    let instance = key(&created, "processInstanceKey")?;
+                    if missing.remove(&partition(instance)) {
+                        deadline = Instant::now() + self.arguments.wait;
+                    }
+                    self.instances.push(instance);
                 }
                 // The deployment reaches the other partitions asynchronously.
-                Err(status)
-                    if matches!(status.code(), Code::NotFound | Code::ResourceExhausted) =>
-                {
-                    error = Some(status);
+                Err(early) if early.is_not_found() => {
+                    error = Some(format!("; last error: {early}"));
                     sleep(RETRY_DELAY).await;
                 }
-                Err(status) => return Err(grpc_failure("CreateProcessInstance", &status)),
+                Err(error) => return Err(call::failure("CreateProcessInstance", &error)),
             }
         }
         if missing.is_empty() {
@@ -163,7 +152,6 @@ impl<'a> Run<'a> {
             return Ok(pass(format!("{count} instances on all {partitions} partitions")));
         }
         let missing = listed(&Vec::from_iter(missing));
-        let error = error.map(|status| format!("; last error: {}", status.message()));
         Err(fail(
             format!("no instance was created on partition {missing}{}", error.unwrap_or_default()),
             "check that the gateway reaches these partitions' leaders on port 26501, and that the \
@@ -187,16 +175,14 @@ impl<'a> Run<'a> {
 
     async fn publish(&self) -> Result<(), Finding> {
         for index in 0..self.instances.len() {
-            let request = pb::PublishMessageRequest {
-                name: self.id.to_owned(),
-                correlation_key: index.to_string(),
+            let request = json!({
+                "name": self.id,
+                "correlationKey": index.to_string(),
                 // The subscription may not be open yet.
-                time_to_live: whole_millis(self.arguments.wait),
-                tenant_id: self.arguments.tenant.id(),
-                ..Default::default()
-            };
-            let response = self.gateway.call(self.gateway.grpc().publish_message(request)).await;
-            response.map_err(|status| grpc_failure("PublishMessage", &status))?;
+                "timeToLive": whole_millis(self.arguments.wait),
+                "tenantId": self.arguments.tenant.id(),
+            });
+            self.send("PublishMessage", request).await?;
         }
         Ok(())
     }
@@ -217,7 +203,7 @@ impl<'a> Run<'a> {
                     let found = [&*job.element_id, &*job.worker, &*job.variables];
                     if found != PUSHED {
                         let cause = format!("a pushed job has {found:?}, expected {PUSHED:?}");
-                        error = Some(fail(cause, "report it as a bug of the gateway"));
+                        error = Some(fail(cause, GATEWAY_BUG));
                     }
                 }
                 Ok(Some(Err(status))) => error = Some(grpc_failure("StreamActivatedJobs", &status)),
@@ -239,51 +225,17 @@ impl<'a> Run<'a> {
         sleep(RETRY_DELAY).await;
         let jobs = self.activate("push").await?;
         for &job_key in jobs.values() {
-            let request = pb::FailJobRequest { job_key, retries: 3, ..Default::default() };
-            let response = self.gateway.call(self.gateway.grpc().fail_job(request)).await;
-            response.map_err(|status| grpc_failure("FailJob", &status))?;
+            self.send("FailJob", json!({"jobKey": job_key, "retries": 3})).await?;
         }
         Ok(jobs)
     }
 
-    /// Completes the last jobs. An instance that has ended can no longer be cancelled.
-    async fn finish(&mut self, jobs: &Jobs) -> Outcome {
+    async fn finish(&self, jobs: &Jobs) -> Outcome {
         self.complete(jobs).await?;
-        let count = self.instances.len();
-        match self.cancel_all().await? {
-            0 => Ok(pass(format!("all {count} instances ended"))),
-            running => Err(fail(
-                format!("{running} instances were still running after their last job"),
-                "look for global listeners or incidents on the process",
-            )),
+        for key in &self.instances {
+            await_end(self.gateway, &key.to_string(), Instant::now() + self.arguments.wait).await?;
         }
-    }
-
-    /// Hands over the process and the instances that still run.
-    pub(super) fn leave_to(self, cleanup: &Cleanup) {
-        let instances = self.instances.into_iter().map(|key| (CANCEL, key));
-        for (call, key) in self.definition.map(|key| (DELETE, key)).into_iter().chain(instances) {
-            cleanup.add(call, key.to_string());
-        }
-    }
-
-    /// Returns how many instances were still running.
-    async fn cancel_all(&mut self) -> Result<usize, Finding> {
-        let (mut cancelled, mut failure) = (0, None);
-        for process_instance_key in self.instances.clone() {
-            let request =
-                pb::CancelProcessInstanceRequest { process_instance_key, ..Default::default() };
-            match self.gateway.call(self.gateway.grpc().cancel_process_instance(request)).await {
-                Ok(_) => cancelled += 1,
-                Err(status) if status.code() == Code::NotFound => {}
-                Err(status) => {
-                    failure = Some(grpc_failure("CancelProcessInstance", &status));
-                    continue;
-                }
-            }
-            self.instances.retain(|key| *key != process_instance_key);
-        }
-        failure.map_or(Ok(cancelled), Err)
+        Ok(pass(format!("all {} instances ended", self.instances.len())))
     }
 
     /// Opens the job stream in a task, which ends when the returned set is dropped. The JVM gateway
@@ -316,31 +268,22 @@ impl<'a> Run<'a> {
 
     /// Polls once, without waiting, for the jobs of one of the two tasks.
     async fn activate(&self, task: &str) -> Result<Jobs, Finding> {
-        let request = pb::ActivateJobsRequest {
-            r#type: format!("{}-{task}", self.id),
-            worker: WORKER.to_owned(),
-            timeout: self.job_timeout(),
-            max_jobs_to_activate: i32::try_from(self.instances.len()).unwrap_or(i32::MAX),
-            request_timeout: -1,
-            tenant_ids: self.tenants(),
-            ..Default::default()
-        };
-        let poll = async {
-            let mut responses = self.gateway.grpc().activate_jobs(request).await?.into_inner();
-            let mut jobs = Jobs::new();
-            while let Some(response) = responses.message().await? {
-                jobs.extend(response.jobs.iter().map(|job| (job.process_instance_key, job.key)));
-            }
-            Ok(tonic::Response::new(jobs))
-        };
-        self.gateway.call(poll).await.map_err(|status| grpc_failure("ActivateJobs", &status))
+        let request = json!({
+            "type": format!("{}-{task}", self.id),
+            "worker": WORKER,
+            "timeout": self.job_timeout(),
+            "maxJobsToActivate": self.instances.len(),
+            "requestTimeout": -1,
+            "tenantIds": self.tenants(),
+        });
+        let response = self.send("ActivateJobs", request).await?;
+        let jobs = response["jobs"].as_array().into_iter().flatten();
+        jobs.map(|job| Ok((key(job, "processInstanceKey")?, key(job, "key")?))).collect()
     }
 
     async fn complete(&self, jobs: &Jobs) -> Result<(), Finding> {
         for &job_key in jobs.values() {
-            let request = pb::CompleteJobRequest { job_key, ..Default::default() };
-            let response = self.gateway.call(self.gateway.grpc().complete_job(request)).await;
-            response.map_err(|status| grpc_failure("CompleteJob", &status))?;
+            self.send("CompleteJob", json!({"jobKey": job_key})).await?;
         }
         Ok(())
     }
@@ -370,6 +313,10 @@ impl<'a> Run<'a> {
     fn tenants(&self) -> Vec<String> {
         self.arguments.tenant.named().into_iter().collect()
     }
+}
+
+fn key(response: &Value, name: &str) -> Result<i64, Finding> {
+    text(&response[name]).parse().map_err(|_| fail(format!("a response lacks {name}"), GATEWAY_BUG))
 }
 
 fn partition(key: i64) -> i32 {

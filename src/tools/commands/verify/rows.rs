@@ -5,12 +5,12 @@ use std::cell::{Cell, RefCell};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::call::{self, Api, RETRY_DELAY, is_denial, is_in_doubt, is_rejection};
+use super::call::{self, Api, RETRY_DELAY, is_denial, is_rejection};
 use super::cleanup::Cleanup;
 use super::compare::{Envelope, Exchange, Transcript};
 use super::gateway::{Gateway, status_of};
 use super::report::{Finding, fail, skip};
-use super::table::pattern::{Fields, Scope, text, visit};
+use super::table::pattern::{Fields, Scope};
 use super::table::{Call, Row, TABLE};
 use crate::error::CallError;
 
@@ -153,22 +153,8 @@ impl Runner<'_> {
         row: &Row,
         request: &Fields,
     ) -> (Result<Value, CallError>, Option<Envelope>) {
-        let (mut result, envelope) = call::exchange(gateway, self.api, &row.call, request).await;
-        let undo = &TABLE.calls[&row.call].undo;
-        match &mut result {
-            Ok(response) => {
-                if let Some(key) = request.get("key") {
-                    self.cleanup.done(&row.call, &text(key));
-                }
-                visit(response, &mut |name, key| {
-                    if let Some(undo) = undo.get(name) {
-                        self.cleanup.add(undo, text(key));
-                    }
-                });
-            }
-            Err(error) if !undo.is_empty() && is_in_doubt(error) => self.cleanup.doubt(&row.call),
-            Err(_) => {}
-        }
+        let (result, envelope) = call::exchange(gateway, self.api, &row.call, request).await;
+        self.cleanup.note(&row.call, request, &result);
         (result, envelope)
     }
 }

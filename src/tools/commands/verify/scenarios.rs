@@ -106,7 +106,9 @@ impl Scenarios<'_> {
         let result = runner.run(&scenario.rows, "").await;
         let cleaned = self.cleanup.run(gateway, &id).await;
         self.interrupted.set(self.interrupted.get() || cleaned.is_err());
-        (cleaned.and(result), runner.transcript.take())
+        // The check `cleanup` reports what is left, so a failed row comes first.
+        let has_failed = result.as_ref().is_err_and(|finding| finding.status == Verdict::Fail);
+        (if has_failed { result } else { cleaned.and(result) }, runner.transcript.take())
     }
 
     fn scope(&self, api: Api, id: &str) -> Scope {

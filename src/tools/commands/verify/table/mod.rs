@@ -14,6 +14,8 @@ pub(super) static TABLE: LazyLock<Table> = LazyLock::new(|| {
     toml::from_str(text).expect("the table is valid")
 });
 
+pub(super) const CANCEL: &str = "CancelProcessInstance";
+
 /// The variables that hold a model.
 pub(super) const MODELS: [(&str, &str); 5] = [
     ("process", include_str!("models/process.bpmn")),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::pattern::{Scope, visit};
-use super::{Row, TABLE};
+use super::{MODELS, Row, TABLE};
 
 fn official(api: &str) -> Value {
     let path = format!("{}/../../tests/api/fields/{api}.json", env!("CARGO_MANIFEST_DIR"));
@@ -74,4 +74,12 @@ fn a_wrong_value_is_named_by_its_path() {
     assert_eq!(check(json!({"key": "?job"}), json!({"key": -1})), r#".key is -1, expected "?job""#);
     let more = check(json!({"variables": {}}), json!({"variables": {"a": 1}}));
     assert_eq!(more, r#".variables is {"a":1}, expected {}"#);
+}
+
+/// Cleanup knows only the instances whose keys were in a response.
+#[test]
+fn no_model_calls_another_process() {
+    for (name, model) in MODELS.into_iter().chain([("main", include_str!("../process.bpmn"))]) {
+        assert!(!model.contains("callActivity"), "{name}");
+    }
 }
