@@ -121,7 +121,26 @@ async fn run_processes(
     let cleanup = &Cleanup::default();
     let (rest, reads) = (report.has_passed("rest"), report.has_passed("reads"));
     let whole = arguments.only.is_none();
-    if whole {
+    // A gateway may serve an older API than its brokers.
+    let served = Release::of(&topology.gateway_version);
+    let releases = Release::ALL.iter().filter(|it| **it <= served && !predates(topology, **it));
+    let searches = reads.then(|| "searches".to_owned());
+    let is_unrestricted = read_only::is_unrestricted(gateway, topology).await;
+    let mut scenarios = Scenarios {
+        arguments,
+        gateway,
+        compared,
+        denied,
+        apis: leaders::apis(topology, rest),
+        conditions: releases.map(Release::to_string).chain(searches).collect(),
+        may_delete: arguments.may_delete || is_unrestricted,
+        may_cancel: is_unrestricted,
+        id,
+        cleanup,
+        interrupted: Cell::new(false),
+    };
+    scenarios.try_cancellation(report).await;
+    if whole && scenarios.may_cancel {
         let mut run = Run { gateway, topology, arguments, id, cleanup, instances: Vec::new() };
         run.check(report, &mut interruption).await;
         report.skip_remaining(&process::CHECKS);
@@ -135,22 +154,6 @@ async fn run_processes(
     }
     if rest && (!whole || report.has_passed("completion")) && cleanup.run(gateway, id).await.is_ok()
     {
-        // A gateway may serve an older API than its brokers.
-        let served = Release::of(&topology.gateway_version);
-        let releases = Release::ALL.iter().filter(|it| **it <= served && !predates(topology, **it));
-        let searches = reads.then(|| "searches".to_owned());
-        let scenarios = Scenarios {
-            arguments,
-            gateway,
-            compared,
-            denied,
-            apis: leaders::apis(topology, rest),
-            conditions: releases.map(Release::to_string).chain(searches).collect(),
-            may_delete: arguments.may_delete || read_only::is_unrestricted(gateway, topology).await,
-            id,
-            cleanup,
-            interrupted: Cell::new(false),
-        };
         scenarios.check(report, &mut interruption).await;
     }
     let interrupted = interruption.has_occurred().await;

@@ -93,7 +93,7 @@ impl Report {
     pub(super) fn skip_remaining(&mut self, names: &[&'static str]) {
         for name in names {
             if self.checks.iter().all(|check| check.name != *name) {
-                self.record(name, Ok(skip("depends on a check that failed")));
+                self.record(name, Ok(skip("depends on a check that did not pass")));
             }
         }
     }

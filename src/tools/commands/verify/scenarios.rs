@@ -31,6 +31,7 @@ pub(super) struct Scenarios<'a> {
     /// The table's conditions that hold for the cluster.
     pub(super) conditions: Vec<String>,
     pub(super) may_delete: bool,
+    pub(super) may_cancel: bool,
     pub(super) id: &'a str,
     pub(super) cleanup: &'a Cleanup,
     /// Set by a signal, and by a failed cleanup, after which nothing more is created.
@@ -38,6 +39,15 @@ pub(super) struct Scenarios<'a> {
 }
 
 impl Scenarios<'_> {
+    /// Finds out whether the caller may cancel instances, unless that is known or not needed.
+    pub(super) async fn try_cancellation(&mut self, report: &mut Report) {
+        if !self.may_cancel && self.arguments.scenarios().any(Scenario::starts_instances) {
+            let (result, _) = self.run(&TABLE.cancellation, self.gateway, Api::Grpc, "a").await;
+            let outcome = result.map(|()| pass("the caller may cancel instances"));
+            self.may_cancel = report.record(&TABLE.cancellation.name, outcome);
+        }
+    }
+
     pub(super) async fn check(&self, report: &mut Report, interruption: &mut Interruption) {
         report.left_out = &TABLE.left_out;
         let mut all = pin!(async {
@@ -60,6 +70,9 @@ impl Scenarios<'_> {
             return Ok(skip(format!(
                 "cleanup needs {permission}: pass --may-delete if the caller has that"
             )));
+        }
+        if scenario.starts_instances() && !self.may_cancel {
+            return Ok(skip("depends on the check `cancellation`"));
         }
         let (mut counts, mut incomplete) = (Vec::new(), None);
         for &api in self.apis {
@@ -115,7 +128,8 @@ impl Scenarios<'_> {
         let tenant = self.arguments.tenant.named().unwrap_or(DEFAULT_TENANT.to_owned());
         let models = MODELS.map(|(name, model)| (name, model.replace("$id", id)));
         let values = [("id", id.to_owned()), ("tenant", tenant), ("unused", unused_key(1))];
-        let variables = values.into_iter().chain(models);
+        let pause = format!("PT{}S", self.gateway.wait.as_secs().div_ceil(3));
+        let variables = values.into_iter().chain(models).chain([("pause", pause)]);
         Scope {
             variables: variables.map(|(name, value)| (name.to_owned(), value)).collect(),
             conditions: self.conditions.iter().cloned().chain([api.name().to_owned()]).collect(),

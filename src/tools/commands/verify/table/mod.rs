@@ -17,9 +17,10 @@ pub(super) static TABLE: LazyLock<Table> = LazyLock::new(|| {
 pub(super) const CANCEL: &str = "CancelProcessInstance";
 
 /// The variables that hold a model.
-pub(super) const MODELS: [(&str, &str); 5] = [
+pub(super) const MODELS: [(&str, &str); 6] = [
     ("process", include_str!("models/process.bpmn")),
     ("tasks", include_str!("models/tasks.bpmn")),
+    ("timer", include_str!("models/timer.bpmn")),
     ("tools", include_str!("models/tools.bpmn")),
     ("conditional", include_str!("models/conditional.bpmn")),
     ("decision", include_str!("models/decision.dmn")),
@@ -30,6 +31,7 @@ pub(super) struct Table {
     /// The names that a field of REST has in gRPC messages.
     pub(super) grpc_names: BTreeMap<String, Vec<String>>,
     pub(super) calls: BTreeMap<String, Call>,
+    pub(super) cancellation: Scenario,
     pub(super) scenarios: Vec<Scenario>,
     pub(super) left_out: Vec<LeftOut>,
 }
@@ -73,6 +75,12 @@ pub(super) struct Scenario {
     /// The permission that its cleanup needs, beyond those for processes.
     pub(super) deletes: Option<String>,
     pub(super) rows: Vec<Row>,
+}
+
+impl Scenario {
+    pub(super) fn starts_instances(&self) -> bool {
+        self.rows.iter().any(|row| TABLE.calls[&row.call].undo.values().any(|undo| undo == CANCEL))
+    }
 }
 
 /// One request and its response. Its fields replace those of its call.
