@@ -213,6 +213,8 @@ async fn two_gateways_are_compared() {
     let twin = Process::start(&[&settings, &reads, "cluster.member_id=twin"]).await;
     compare(&twin, "").exits(0).has("user-tasks", "pass", "the same at both gateways", "");
     assert_nothing_is_left(&own).await;
+    let tasks = search(&own, "user-tasks").await;
+    assert_eq!(Vec::from_iter(tasks.iter().map(|task| &task["assignee"])), ["beegate-verify"; 4]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
