@@ -126,6 +126,11 @@ pub(super) fn differences(
     let mut found = Vec::new();
     for (row, ours) in ours {
         let Some(theirs) = theirs.get(row) else { continue };
+        // Before 8.9, Camunda sends no body here, against its own specification.
+        let statuses = [ours, theirs].map(|exchange| exchange.response["http"]["status"].as_u64());
+        if row.ends_with("(DeleteResource)") && statuses == [Some(200), Some(204)] {
+            continue;
+        }
         for field in differing("", Some(&ours.response), &theirs.response) {
             found.push(Difference {
                 check,
@@ -141,12 +146,13 @@ pub(super) fn differences(
 }
 
 /// Two differences are documented: beegate adds the fields of other releases, and writes null for
-/// an absent string.
+/// an absent string. From 8.9 on, Camunda writes null for a field that it does not set.
 fn differing(path: &str, ours: Option<&Value>, theirs: &Value) -> Vec<String> {
     let is_user_data = path.ends_with("/variables") || path.ends_with("/customHeaders");
     match (ours, theirs) {
         (Some(Value::Object(ours)), Value::Object(theirs)) if !is_user_data => theirs
             .iter()
+            .filter(|(_, theirs)| !theirs.is_null())
             .flat_map(|(name, theirs)| differing(&format!("{path}/{name}"), ours.get(name), theirs))
             .collect(),
         (Some(Value::Array(ours)), Value::Array(theirs)) if ours.len() == theirs.len() => theirs
@@ -179,6 +185,30 @@ mod tests {
     }
 
     #[test]
+    fn a_null_counts_only_at_the_gateway_under_test_or_in_variables() {
+        let set = json!({"ruleId": "high", "variables": {"a": 1}});
+        let unset = json!({"ruleId": null, "variables": {"a": null}});
+        assert_eq!(fields(set.clone(), unset.clone()), ["/body/variables"]);
+        assert_eq!(fields(unset, set), ["/body/ruleId", "/body/variables"]);
+        assert_eq!(fields(json!({"action": ""}), json!({"action": null})), [""; 0]);
+    }
+
+    #[test]
+    fn only_a_deletion_at_the_compared_gateway_may_lack_its_body() {
+        let differs = |call: &str, statuses: [u16; 2]| {
+            let [ours, theirs] = statuses.map(|status| {
+                let response = json!({"http": {"status": status}});
+                let exchange = Exchange { request: Value::Null, response };
+                Transcript::from([(format!("REST row 2 ({call})"), exchange)])
+            });
+            !differences("resources", &ours, &theirs).is_empty()
+        };
+        assert!(!differs("DeleteResource", [200, 204]));
+        assert!(differs("DeleteResource", [204, 200]) && differs("DeleteResource", [404, 204]));
+        assert!(differs("CompleteJob", [200, 204]));
+    }
+
+    #[test]
     fn an_added_variable_or_header_counts() {
         let job = |data| json!({"customHeaders": data, "variables": data});
         let found = fields(job(json!({"x": "1"})), job(json!({})));
@@ -204,7 +234,7 @@ mod tests {
     fn values_types_lengths_and_missing_fields_count() {
         let ours =
             json!({"a": [{"retries": 3}], "b": 2_251_799_813_685_249_i64, "c": [1, 1], "e": "-1"});
-        let theirs = json!({"a": [{"retries": 2}], "b": "2251799813685249", "c": [1], "d": null,
+        let theirs = json!({"a": [{"retries": 2}], "b": "2251799813685249", "c": [1], "d": 0,
             "e": "2251799813685249"});
         assert_eq!(
             fields(ours, theirs),

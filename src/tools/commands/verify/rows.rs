@@ -84,6 +84,9 @@ impl Runner<'_> {
                 return Err(skip("interrupted"));
             }
             let (result, envelope) = self.send(self.gateway, row, request).await;
+            if row.any_response {
+                break (result.map(|_| Value::Null), envelope);
+            }
             let is_early = match &result {
                 Ok(response) => items(call, response).is_some_and(<[_]>::is_empty),
                 Err(error) => {
@@ -125,6 +128,7 @@ impl Runner<'_> {
                 return Err(wrong(error.to_string()));
             }
             (Err(error), ..) => return Err(call::failure(label, &error)),
+            (Ok(_), ..) if row.any_response => return Ok(()),
             (Ok(_), Some(rejection), _) => {
                 return Err(wrong(format!("accepted, expected {rejection:?}")));
             }

@@ -93,6 +93,8 @@ pub(super) struct Row {
     pub(super) expect: Fields,
     /// Whether the call's list must be empty.
     pub(super) empty: bool,
+    /// Whether the call only has to succeed, because its response depends on timing.
+    pub(super) any_response: bool,
     /// The expected rejection, whose response has a `message`.
     pub(super) fails: Option<Rejection>,
     pub(super) skip: Option<Skip>,
