@@ -12,6 +12,9 @@ use crate::recent_jobs::RecentJobs;
 /// A worker may pause for this long between two polls before its job type counts as unserved.
 const POLL_GAP_MS: i64 = 10_000;
 
+/// The user agent of `beegate verify`, and the start of its process ids and job types.
+pub const VERIFY: &str = "beegate-verify";
+
 /// How many entries one gateway lists.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Limits {
@@ -46,6 +49,12 @@ pub struct JobTypeName {
 }
 
 impl JobTypeName {
+    /// Whether it belongs to a run of `beegate verify`, which abandons its jobs on purpose.
+    #[must_use]
+    pub fn is_of_verify(&self) -> bool {
+        self.job_type.starts_with(VERIFY)
+    }
+
     /// Whether people complete these jobs in a task list, which does not activate them.
     #[must_use]
     pub fn is_user_task(&self) -> bool {

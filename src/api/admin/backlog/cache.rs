@@ -191,6 +191,7 @@ impl Backlog {
                 physical_tenant: scope.physical_tenant.clone(),
             }));
         }
+        names.retain(|name| !name.is_of_verify());
         names
     }
 }

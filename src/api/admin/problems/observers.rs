@@ -8,6 +8,7 @@ use log::{Level, Record};
 use beegate_actors::gateway::{Cause, Failures};
 use beegate_model::Millis;
 use beegate_request_log::{Blame, Entry, Status};
+use beegate_rest_model::workers::VERIFY;
 
 const SLOW: Duration = Duration::from_millis(500);
 const DEADLINE_EXCEEDED: Status = Status::Grpc(tonic::Code::DeadlineExceeded as u8);
@@ -52,6 +53,8 @@ fn cause(entry: &Entry) -> Option<Cause> {
         // Clients rely on these to send a message once, and to wait until something exists.
         (ALREADY_EXISTS | Status::Http(409), _) => None,
         (Status::Http(404), _) if note.operation.verb == "GET" => None,
+        // `beegate verify` provokes rejections.
+        _ if entry.user_agent().is_some_and(|agent| agent.starts_with(VERIFY)) => None,
         _ => Some(Cause::Rejected),
     }
 }

@@ -361,7 +361,10 @@ fn every_kind_is_staged_and_documented() {
 
 #[test]
 fn healthy_workloads_and_restarts_are_no_problem() {
-    let workloads: [(&str, i64, Scenario); 14] = [
+    let workloads: [(&str, i64, Scenario); 15] = [
+        ("a run of verify", 300, |stage| {
+            stage.calls(Status::Grpc(5), |call| call.agent = Some("beegate-verify tonic".into()));
+        }),
         ("single incidents", 60, |stage| stage.incidents(2, "CONDITION_ERROR", Millis(0))),
         ("old incidents", 60, |stage| stage.incidents(9, "CONDITION_ERROR", Millis(61_000))),
         ("an election", 10, |stage| stage.view().partitions[0].leader = None),

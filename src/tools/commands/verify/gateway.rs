@@ -18,6 +18,7 @@ use beegate_auth::core::credentials::bearer_token;
 use beegate_auth::core::jwt::Claims;
 use beegate_operations::{Failure as _, Rest};
 use beegate_proto::gateway::gateway_client::GatewayClient;
+use beegate_rest_model::workers::VERIFY;
 
 const CREDENTIALS: &str = "pass valid credentials with --user, --token-file or --client-id; a token \
                            needs an issuer and an audience that the gateway accepts";
@@ -84,6 +85,7 @@ impl Gateway {
 
     pub(super) fn transport(&self) -> Transport {
         let mut metadata = Metadata::new(self.authorization.clone());
+        metadata.0.insert(USER_AGENT, HeaderValue::from_static(VERIFY));
         if let Some(tenant) = &self.physical_tenant {
             metadata.0.insert("camunda-physical-tenant", tenant.clone());
         }
@@ -104,7 +106,7 @@ impl Gateway {
         Request::builder()
             .method(method)
             .uri(format!("{}{path}", self.rest_base))
-            .header(USER_AGENT, "beegate-verify")
+            .header(USER_AGENT, VERIFY)
             .header(ACCEPT, "application/json, application/problem+json, */*")
     }
 

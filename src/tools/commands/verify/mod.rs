@@ -33,6 +33,7 @@ use crate::error::{CALL_FAILED, CallError};
 pub use arguments::VerifyArguments;
 use beegate_model::Release;
 use beegate_proto::gateway::{TopologyRequest, TopologyResponse};
+use beegate_rest_model::workers::VERIFY;
 use cleanup::Cleanup;
 use gateway::{Gateway, grpc_failure};
 use interruption::Interruption;
@@ -117,7 +118,7 @@ async fn run_processes(
         let cause = format!("cannot handle signals, so cleanup is not assured: {error}");
         fail(cause, "run the command again")
     })?;
-    let id = &format!("beegate-verify-{:08x}", uuid::Uuid::new_v4().as_fields().0);
+    let id = &format!("{VERIFY}-{:08x}", uuid::Uuid::new_v4().as_fields().0);
     let cleanup = &Cleanup::default();
     let (rest, reads) = (report.has_passed("rest"), report.has_passed("reads"));
     let whole = arguments.only.is_none();
