@@ -213,6 +213,13 @@ async fn two_gateways_are_compared() {
     let twin = Process::start(&[&settings, &reads, "cluster.member_id=twin"]).await;
     compare(&twin, "").exits(0).has("user-tasks", "pass", "the same at both gateways", "");
     assert_nothing_is_left(&own).await;
+    for gateway in [&gateway, &twin, &own] {
+        for (url, path) in [(&gateway.admin, "/workers"), (&gateway.monitoring, "/metrics")] {
+            let body = gateway.get(url, path).await;
+            let is_left = |line: &&str| line.contains("beegate-verify-");
+            assert_eq!(body.lines().find(is_left), None);
+        }
+    }
     let tasks = search(&own, "user-tasks").await;
     assert_eq!(Vec::from_iter(tasks.iter().map(|task| &task["assignee"])), ["beegate-verify"; 4]);
 }

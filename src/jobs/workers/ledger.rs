@@ -293,6 +293,7 @@ impl Ledger {
     }
 
     fn trim(&mut self, cutoff: Millis, now: Millis) {
+        self.types.0.retain(|_, row| !row.value.name.is_of_verify());
         let mut truncated = self.types.trim(cutoff, LIMITS.job_types);
         self.workers.0.retain(|_, row| self.types.0.contains_key(&row.value.worker.type_id));
         truncated |= self.workers.trim(cutoff, LIMITS.workers);
