@@ -8,6 +8,11 @@ pub struct Problems {
     pub problems: Vec<Problem>,
     /// The gateways whose problems are included.
     pub gateways: Vec<String>,
+    /// The number of this gateway's problems that are left out, because their kind has too many.
+    #[serde(default)]
+    pub omitted: usize,
+    /// Why this gateway is not set up to count open jobs, if it is not.
+    pub without_job_counts: Option<String>,
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]

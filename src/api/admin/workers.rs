@@ -125,9 +125,8 @@ pub(super) async fn problems(request: &HttpRequest, diagnosis: &Diagnosis) -> Ht
         Ok(Query(parameters)) => parameters,
         Err(error) => return bad_request(request, &error),
     };
-    let mut body = diagnosis.problems(parameters.scope == Scope::Fleet).await;
-    body.problems.retain(|problem| problem.job_type.iter().all(|name| parameters.selects(name)));
-    json_response(&body)
+    let whole_fleet = parameters.scope == Scope::Fleet;
+    json_response(&diagnosis.problems(whole_fleet, |name| parameters.selects(name)).await)
 }
 
 /// Handles `/workers/{name}`; `None` for any other path.

@@ -59,9 +59,15 @@ pub(crate) async fn run(
     let path = format!("/problems?{}", arguments.selection.query());
     let body = client.request::<Problems>(Method::GET, &path, None).await?;
     let mut paragraphs: Vec<_> = body.problems.iter().map(paragraph).collect();
-    let problems = match body.problems.len() {
-        0 => "No problems".to_owned(),
-        count => counted(count, "problem"),
+    if let Some(reason) = body.without_job_counts.as_deref().map(printable) {
+        paragraphs.push(format!(
+            "Without job counts, beegate cannot see a dead worker's backlog: {reason}."
+        ));
+    }
+    let problems = match (body.problems.len(), body.omitted) {
+        (0, _) => "No problems".to_owned(),
+        (listed, 0) => counted(listed, "problem"),
+        (listed, omitted) => format!("Listed {listed} of {} problems", listed + omitted),
     };
     paragraphs.push(format!("{problems} on {}.", counted(body.gateways.len(), "gateway")));
     print_result(client.json, &body, paragraphs.join("\n\n"));

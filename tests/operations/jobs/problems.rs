@@ -41,7 +41,9 @@ async fn member(broker: &Arc<Broker>, name: &str) -> Process {
 async fn a_gateway_that_started_later_reports_failing_jobs_and_the_problems_of_others() {
     let broker = Broker::start();
     let first = member(&broker, "first").await;
-    assert_eq!(doctor(&first, &[]), (0, "No problems on 1 gateway.\n".to_owned()));
+    let (code, output) = doctor(&first, &[]);
+    assert!(code == 0 && output.ends_with("\n\nNo problems on 1 gateway.\n"), "{output}");
+    assert!(output.contains("cannot see a dead worker's backlog"), "{output}");
     first.deploy("pay").await;
     for key in take(&mut first.client().await, "pay", 3).await {
         let failure =
@@ -222,4 +224,17 @@ async fn errors_that_no_element_catches_are_reported() {
         assert_eq!(send("POST", url, json!({"errorCode": "declined"})).await.0, 204);
     }
     reports(&gateway, "incidents_raised", "UNHANDLED_ERROR_EVENT").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_job_type_is_selected_before_the_list_is_truncated() {
+    let gateway = Process::embedded("").await;
+    for number in 10..35 {
+        change(&gateway, "POST", &format!("type-{number}/pause"), json!({})).await;
+    }
+    let (_, all) = doctor(&gateway, &[]);
+    assert!(all.contains("5 more of this kind") && all.contains("\nListed "), "{all}");
+    assert!(!all.contains("type-34") && !all.contains("Without job counts"), "{all}");
+    let (_, one) = doctor(&gateway, &["type-34"]);
+    assert!(one.contains("Paused: type-34") && !one.contains("Listed"), "{one}");
 }

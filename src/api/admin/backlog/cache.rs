@@ -168,6 +168,11 @@ impl Backlog {
         whole.map(|(scope, surveys)| (scope.physical_tenant.clone(), succeeded(surveys))).collect()
     }
 
+    /// Why this configuration counts no jobs, if it does not.
+    pub(crate) fn obstacle(&self) -> Option<&'static str> {
+        self.search.as_ref().err().copied()
+    }
+
     /// Why the last count of all types failed, if it did.
     pub(crate) fn failure(&self) -> Option<String> {
         let cache = self.cache.lock();

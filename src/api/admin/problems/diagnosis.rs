@@ -10,7 +10,7 @@ use super::facts::{Cluster, Facts, list};
 use super::kinds::{Definition, Kind};
 use super::observers;
 use super::probe::Probe;
-use super::tracker::{Tracker, is_same, merge};
+use super::tracker::{Tracker, is_same, merge, truncated};
 use crate::admin::backlog::Backlog;
 use crate::admin::history::History;
 use crate::admin::leaders;
@@ -97,16 +97,24 @@ impl Diagnosis {
         }
     }
 
-    /// The current problems of the fleet, or of this gateway.
-    pub(in crate::admin) async fn problems(&self, whole_fleet: bool) -> Problems {
-        let (mut problems, mut members) = self.run(true).await;
+    /// The current problems of the fleet, or of this gateway, except those of other job types.
+    pub(in crate::admin) async fn problems(
+        &self,
+        whole_fleet: bool,
+        selects: impl Fn(&str) -> bool,
+    ) -> Problems {
+        let (mut all, mut members) = self.run(true).await;
+        all.retain(|problem| problem.job_type.as_deref().is_none_or(&selects));
+        let mut problems = truncated(&all);
+        let omitted = all.len() - problems.len();
         members.retain(|member| member.own || (whole_fleet && member.problems.is_some()));
         let gateways = members.iter().map(|member| member.member_id.clone()).collect();
         for other in members.into_iter().filter_map(|member| member.problems).flatten() {
             merge(&mut problems, other);
         }
         problems.sort_by_key(|problem| problem.severity);
-        Problems { problems, gateways }
+        let obstacle = self.backlog.obstacle().filter(|_| !self.components.is_dev);
+        Problems { problems, gateways, omitted, without_job_counts: obstacle.map(str::to_owned) }
     }
 
     async fn run(&self, counts_jobs: bool) -> (Vec<Problem>, Vec<MemberOutcome>) {
@@ -117,9 +125,10 @@ impl Diagnosis {
         );
         let facts = self.facts(report, members);
         let problems = self.tracker.lock().update(&facts);
-        let earlier = self.gateway.workers().problems().swap(Arc::new(problems.clone()));
+        let published = Arc::new(truncated(&problems));
+        let earlier = self.gateway.workers().problems().swap(Arc::clone(&published));
         if !self.components.is_dev {
-            log_changes(&earlier, &problems);
+            log_changes(&earlier, &published);
         }
         (problems, facts.gateways)
     }
@@ -157,6 +166,7 @@ impl Diagnosis {
             actors: gateway.actors_of(|kind| kind != "session"),
             rest_api_error: self.rest_api.error.lock().clone().or(api_error),
             provider_error: self.identity_provider.error.lock().clone().or(key_error),
+            without_job_counts: backlog.obstacle().filter(|_| !components.is_dev),
             backlog_error: backlog.failure(),
             reload_error: components.config.as_ref().and_then(reload_error),
             broker_error: components.broker.as_ref().and_then(|fault| fault()),

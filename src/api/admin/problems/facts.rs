@@ -38,6 +38,8 @@ pub(super) struct Facts {
     pub(super) actors: Vec<ActorSnapshot>,
     pub(super) rest_api_error: Option<String>,
     pub(super) provider_error: Option<String>,
+    /// Why the gateway is not set up to count jobs.
+    pub(super) without_job_counts: Option<&'static str>,
     pub(super) backlog_error: Option<String>,
     pub(super) reload_error: Option<String>,
     pub(super) broker_error: Option<String>,

@@ -51,15 +51,20 @@ pub(super) fn find(facts: &Facts, marks: &mut Marks, found: &mut Vec<Finding>) {
 
 /// Whether the type's workers, or a gateway that may serve them, are refused.
 /// That is a problem of its own.
-fn is_locked_out(JobType { report, .. }: &JobType, facts: &Facts, found: &[Finding]) -> bool {
+fn is_locked_out(job_type: &JobType, facts: &Facts, found: &[Finding]) -> bool {
     let mut causes = facts.failures.iter().map(|failure| failure.cause);
-    let clients = report.workers.iter().flat_map(|worker| &worker.clients);
-    let callers: BTreeSet<_> = clients.filter_map(|report| report.client.caller.as_ref()).collect();
+    let callers = callers(job_type);
     causes.any(|cause| matches!(cause, Cause::RestApi | Cause::IdentityProvider))
         || !facts.fleet.unauthenticated.is_empty()
         || found
             .iter()
             .any(|other| other.kind == Kind::CallerRefused && callers.contains(&other.subject))
+}
+
+/// The authenticated names of the type's workers.
+fn callers(JobType { report, .. }: &JobType) -> BTreeSet<&String> {
+    let clients = report.workers.iter().flat_map(|worker| &worker.clients);
+    clients.filter_map(|report| report.client.caller.as_ref()).collect()
 }
 
 /// The type's name completes `summary`.
@@ -156,18 +161,24 @@ fn no_worker(job_type: &JobType, facts: &Facts) -> Option<Finding> {
     let open = backlog.current().filter(|open| *open > 0 && backlog.counted_ms_ago < Some(idle_ms));
     let (jobs, waited_ms) = match open {
         Some(open) => (format!("Open jobs: {open}"), oldest_ms(job_type)),
-        // A worker that is busy with its jobs does not ask.
-        None if !report.without_worker || report.jobs.in_progress > 0 => return None,
+        // A worker that is busy with its jobs does not ask. Only a count could show more.
+        None if report.jobs.in_progress > 0 && facts.without_job_counts.is_none() => return None,
+        None if !report.without_worker => return None,
         None => ("Brokers have announced jobs".to_owned(), report.announced_ms_ago),
     };
     let last = report.workers.iter().min_by_key(|worker| worker.last_seen_ms_ago);
-    let last = last.map(|worker| format!(" The last one was {}.", describe(worker)));
+    let last = last.map(|worker| {
+        format!(" The last one was {}, which holds {}.", describe(worker), worker.jobs.in_progress)
+    });
     let mut evidence =
         format!("{jobs}. No worker asks this fleet for them.{}", last.unwrap_or_default());
     let served = facts.job_types.iter().filter(|other| !other.report.is_unserved());
     let names = served.map(|other| other.report.name.job_type.as_str());
     let typo = similar(&report.name.job_type, names);
     evidence.extend(typo.map(|name| format!(" Workers ask for the similar type '{name}'.")));
+    let uncounted =
+        |reason| format!(" beegate cannot see the backlog, so no alert fires: {reason}.");
+    evidence.extend(facts.without_job_counts.map(uncounted));
     let age = Millis(waited_ms.unwrap_or(0).min(idle_ms));
     Some(Finding { age, ..finding(Kind::NoWorker, "No worker for", job_type, evidence) })
 }
@@ -177,9 +188,15 @@ fn stalled(job_type: &JobType) -> Option<Finding> {
     let is_stalled = job_type.state == State::Stalled && job_type.rules.is_empty();
     let (waiting, holders) = (waiting(job_type).filter(|_| is_stalled)?, holders(job_type));
     let (jobs, tenants) = (job_type.report.jobs, tenants(job_type));
-    let evidence = format!(
+    let mut evidence = format!(
         "Waiting jobs: {waiting}. None was finished in the last minute; {holders}.{tenants}"
     );
+    let callers = list(callers(job_type));
+    if !callers.is_empty() && jobs.in_progress == 0 {
+        evidence += &format!(
+            " Without the permission UPDATE_PROCESS_INSTANCE, {callers} would get no jobs and no error."
+        );
+    }
     let age = Millis(oldest_ms(job_type).unwrap_or(0));
     let finding = finding(Kind::JobsStalled, "Stalled:", job_type, evidence);
     // Jobs also wait behind long ones, and for the end of a back-off.
@@ -228,11 +245,9 @@ fn overtaken(
         oldest_ms / 1_000,
         tenants(job_type)
     );
-    (at - mark.at >= STANDSTILL).then(|| {
-        finding(Kind::BacklogOvertaken, "New jobs overtake the backlog of", job_type, evidence)
-            // Jobs also wait for the end of a back-off.
-            .harmful_if(report.jobs.failed + BACKLOG_MIN <= waiting)
-    })
+    let summary = "New jobs overtake the backlog of";
+    (at - mark.at >= STANDSTILL)
+        .then(|| finding(Kind::BacklogOvertaken, summary, job_type, evidence))
 }
 
 /// A pause with an end cannot be forgotten.

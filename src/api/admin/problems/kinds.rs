@@ -87,9 +87,9 @@ kinds! {
     NoWorker "no_worker", Warning after 20 s:
         "Start a worker, or compare its job type with the one in the process.";
     JobsStalled "jobs_stalled", Warning after 30 s:
-        "Check the workers, their tenants, and the systems that they call.";
-    BacklogOvertaken "backlog_overtaken", Warning after 0 s:
-        "Add workers, let them poll instead of stream, and check that they cover all tenants.";
+        "Check the workers, their permissions and tenants, the systems that they call, and the exporter.";
+    BacklogOvertaken "backlog_overtaken", Notice after 0 s:
+        "Check that the exporter keeps up. If it does, add workers, let them poll, and check their tenants.";
     Paused "paused", Notice after 0 s:
         "End it with `beegate job-types resume`, or remove it from the configuration if it is there.";
     BacklogNotCounted "backlog_not_counted", Notice after 20 s:

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::facts::{Cluster, Facts};
 use super::kinds::Kind;
 use super::observers;
-use super::tracker::Tracker;
+use super::tracker::{Tracker, truncated};
 use crate::admin::history::Calls;
 use beegate_actors::gateway::{Cause, Failures, LeaderStatus, MemberOutcome};
 use beegate_error::GatewayError;
@@ -243,7 +243,7 @@ impl Gateway {
                 .tracker
                 .update(&Facts { failures: self.failures.recent(self.now), ..stage.facts });
         }
-        problems
+        truncated(&problems)
     }
 }
 
@@ -316,6 +316,12 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
         stage.facts.job_types[1].report.name.job_type = "Pay".into();
     }),
     ("jobs_stalled", "Waiting jobs: 5", |stage| stage.backlog(State::Stalled, 5)),
+    ("jobs_stalled", "UPDATE_PROCESS_INSTANCE, shop would", |stage| {
+        let client = json!({"mode": "polling", "protocol": "rest", "caller": "shop", "tenants": [],
+            "gateway": "a", "open_calls": 1, "last_seen_ms_ago": 0});
+        stage.worker().clients.push(serde_json::from_value(client).unwrap());
+        stage.backlog(State::Stalled, 5);
+    }),
     ("backlog_overtaken", "500 jobs wait", |stage| stage.backlog(State::Busy, 500)),
     ("paused", "maintenance", |stage| stage.rule(State::Paused, "pause", None)),
     ("backlog_not_counted", "401", |stage| stage.facts.backlog_error = Some("401".into())),
@@ -416,10 +422,7 @@ fn a_cause_replaces_its_symptom_without_a_gap_and_workers_get_time_to_return() {
 #[test]
 fn without_harm_there_is_only_a_notice() {
     let situations: [(&str, i64, Scenario); 13] = [
-        ("backlog_overtaken", 900, |stage| {
-            stage.backlog(State::Busy, 500);
-            stage.facts.job_types[0].report.jobs.failed = 500;
-        }),
+        ("backlog_overtaken", 900, |stage| stage.backlog(State::Busy, 500)),
         ("brokers_missing", 10, |stage| {
             stage.view().members.push(MemberView {
                 id: MemberId("0".into()),
@@ -492,4 +495,17 @@ fn a_flood_of_names_is_bounded() {
     });
     assert!(problems.len() == 20 && problems.iter().all(|problem| problem.summary.len() < 300));
     assert!(problems[19].evidence.ends_with("80 more of this kind are not listed."));
+}
+
+#[test]
+fn without_job_counts_a_silent_worker_is_a_notice_that_names_the_setting() {
+    let problems = Gateway::new().after(900, |stage| {
+        stage.backlog(State::NoWorker, 5);
+        stage.facts.without_job_counts = Some("set [workers.backlog]");
+        let job_type = &mut stage.facts.job_types[0];
+        job_type.backlog = Default::default();
+        (job_type.report.without_worker, job_type.report.jobs.in_progress) = (true, 1);
+    });
+    assert_eq!((kinds(&problems), problems[0].severity), (vec!["no_worker"], Severity::Notice));
+    assert!(problems[0].evidence.ends_with("no alert fires: set [workers.backlog]."));
 }

@@ -39,7 +39,7 @@ impl Tracker {
         Self { tracked: BTreeMap::new(), hidden_at, marks: jobs::Marks::new() }
     }
 
-    /// Applies the rules, and returns the current problems.
+    /// Applies the rules, and returns the current problems, ordered by kind and severity.
     pub(super) fn update(&mut self, facts: &Facts) -> Vec<Problem> {
         // Of two findings with the same kind and subject, the earlier one counts.
         let mut found = Vec::new();
@@ -52,15 +52,7 @@ impl Tracker {
         let mut reported: Vec<_> =
             self.tracked.values().filter(|entry| entry.is_reported).collect();
         reported.sort_by_key(|entry| (entry.finding.kind, entry.finding.severity));
-        let mut problems = Vec::new();
-        for alike in reported.chunk_by(|a, b| a.finding.kind == b.finding.kind) {
-            problems.extend(alike.iter().take(PER_KIND_MAX).map(|entry| entry.problem(facts)));
-            if let Some(last) = problems.last_mut().filter(|_| alike.len() > PER_KIND_MAX) {
-                last.evidence +=
-                    &format!(" {} more of this kind are not listed.", alike.len() - PER_KIND_MAX);
-            }
-        }
-        problems
+        reported.iter().map(|entry| entry.problem(facts)).collect()
     }
 
     fn track(&mut self, found: Vec<Finding>, facts: &Facts) {
@@ -111,6 +103,19 @@ impl Tracked {
             gateways: facts.gateways.iter().take(1).map(|own| own.member_id.clone()).collect(),
         }
     }
+}
+
+/// The first problems of each kind. The last of them says how many more there are.
+pub(super) fn truncated(problems: &[Problem]) -> Vec<Problem> {
+    let mut listed = Vec::new();
+    for alike in problems.chunk_by(|a, b| a.kind == b.kind) {
+        listed.extend(alike.iter().take(PER_KIND_MAX).cloned());
+        let more = alike.len().saturating_sub(PER_KIND_MAX);
+        if let Some(last) = listed.last_mut().filter(|_| more > 0) {
+            last.evidence += &format!(" {more} more of this kind are not listed.");
+        }
+    }
+    listed
 }
 
 pub(super) fn is_same(a: &Problem, b: &Problem) -> bool {
