@@ -238,3 +238,19 @@ async fn a_job_type_is_selected_before_the_list_is_truncated() {
     let (_, one) = doctor(&gateway, &["type-34"]);
     assert!(one.contains("Paused: type-34") && !one.contains("Listed"), "{one}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn incidents_that_are_still_pending_are_reported() {
+    let url = mock::serve(|request| {
+        let finds_pending = request.url.path() == "/v2/incidents/search"
+            && request.body_json::<Value>().unwrap()["filter"]["state"].is_null();
+        let incident = json!({"processDefinitionId": "order", "elementId": "check", "state": "PENDING",
+            "errorType": "CONDITION_ERROR", "creationTime": jiff::Timestamp::now().to_string()});
+        let items = vec![incident; if finds_pending { 3 } else { 0 }];
+        Response::new(200)
+            .set_body_json(json!({"page": {"totalItems": items.len()}, "items": items}))
+    });
+    let reads = format!("rest.reads_from={url}");
+    let gateway = Process::start(&[&reads, "workers.backlog.anonymous=true"]).await;
+    reports(&gateway, "incidents_raised", "CONDITION_ERROR").await;
+}

@@ -187,14 +187,13 @@ impl Connection<'_> {
         Err(format!("the job search returned status {}{hint}", status.as_u16()))
     }
 
-    /// The newest open incidents.
+    /// The newest incidents in any state. With Elasticsearch, a new one is PENDING for up to 60 s.
     pub(super) async fn incidents(&self) -> Result<Vec<Incident>, String> {
         #[derive(Deserialize)]
         struct Incidents {
             items: Vec<Incident>,
         }
         let query = json!({
-            "filter": { "state": "ACTIVE" },
             "sort": [{ "field": "creationTime", "order": "DESC" }],
             "page": { "limit": PAGE_SIZE },
         });
