@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use parking_lot::Mutex;
 
@@ -92,6 +93,9 @@ struct Tally {
     private: Option<String>,
     /// The first and last failure of the latest series.
     series: Option<(Millis, Millis)>,
+    /// Whether the caller has not succeeded since it sent an expired token.
+    awaits_renewal: bool,
+    renewed_at: Option<Millis>,
 }
 
 /// The attempt that best explains an error.
@@ -106,6 +110,8 @@ pub fn root_cause(error: &GatewayError) -> &GatewayError {
 pub struct Failures {
     tallies: Mutex<BTreeMap<Cause, BTreeMap<String, Tally>>>,
     accepted: Mutex<BTreeSet<String>>,
+    /// Spares successful calls the lock while no tally awaits a renewal.
+    awaits_renewal: AtomicBool,
 }
 
 impl Failures {
@@ -158,6 +164,36 @@ impl Failures {
         };
         self.record(cause, subject, error, now);
         true
+    }
+
+    /// Notes that the caller's last [refusal](Cause::Refused) was for an expired token.
+    pub fn await_renewal(&self, caller: &str) {
+        if let Some(tally) = self.tallies.lock().entry(Cause::Refused).or_default().get_mut(caller)
+        {
+            tally.awaits_renewal = true;
+            self.awaits_renewal.store(true, Relaxed);
+        }
+    }
+
+    /// Notes a successful call. It does not wait for the lock, because the next call will do too.
+    pub fn record_success(&self, caller: &str, now: impl FnOnce() -> Millis) {
+        if self.awaits_renewal.load(Relaxed)
+            && let Some(mut tallies) = self.tallies.try_lock()
+            && let Some(tally) = tallies.entry(Cause::Refused).or_default().get_mut(caller)
+            && std::mem::take(&mut tally.awaits_renewal)
+        {
+            tally.renewed_at = Some(now());
+        }
+    }
+
+    /// The callers that have just succeeded after their token had expired.
+    pub fn renewed(&self, now: Millis) -> Vec<String> {
+        let mut tallies = self.tallies.lock();
+        let refused = tallies.entry(Cause::Refused).or_default();
+        self.awaits_renewal.store(refused.values().any(|tally| tally.awaits_renewal), Relaxed);
+        let since = Some(now - Cause::Refused.pause_max());
+        let renewed = refused.iter().filter(|(_, tally)| tally.renewed_at >= since);
+        renewed.map(|(caller, _)| caller.clone()).collect()
     }
 
     /// Remembers that a caller's credentials were accepted.

@@ -31,6 +31,9 @@ struct Point {
     p99_ms: Option<f64>,
     #[serde(skip)]
     calls: Calls,
+    /// The calls since the start.
+    #[serde(skip)]
+    requests: u64,
 }
 
 /// The calls that ended in some period.
@@ -73,6 +76,7 @@ impl Totals {
             refused_per_second: rate(self.refused, earlier.refused),
             p50_ms: latency.estimate_ms(0.5),
             p99_ms: latency.estimate_ms(0.99),
+            requests: self.requests,
             calls: Calls {
                 total: self.requests - earlier.requests,
                 failed: self.errors - earlier.errors,
@@ -116,6 +120,11 @@ impl History {
         self.0.lock().iter().rev().take(3).fold(Calls::default(), |sum, Point { calls, .. }| {
             Calls { total: sum.total + calls.total, failed: sum.failed + calls.failed }
         })
+    }
+
+    /// The number of calls that had ended 60 to 65 s ago.
+    pub(super) fn calls_a_minute_ago(&self) -> u64 {
+        self.0.lock().iter().nth_back(12).map_or(0, |point| point.requests)
     }
 
     pub(super) fn snapshot(&self, now: Millis) -> Value {

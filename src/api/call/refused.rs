@@ -27,4 +27,7 @@ pub(super) fn record(gateway: &Gateway, refusal: Refusal, header: &[u8], peer: O
     let from = address.map(|address| format!(", from {address}")).unwrap_or_default();
     note(|note| note.blame = Blame::Counted);
     failures.record(cause, name, &format_args!("{refusal}{from}"), now);
+    if is_expired {
+        failures.await_renewal(name);
+    }
 }

@@ -154,6 +154,8 @@ impl Diagnosis {
             contact_errors: gateway.unreachable_contact_points(),
             failures: gateway.failures().recent(now),
             calls: self.history.recent_calls(),
+            calls_in_minute: gateway.request_log().totals().0 - self.history.calls_a_minute_ago(),
+            renewed: gateway.failures().renewed(now),
             limits: gateway.limits(),
             job_types: reports
                 .into_iter()

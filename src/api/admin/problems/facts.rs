@@ -26,6 +26,10 @@ pub(super) struct Facts {
     pub(super) failures: Vec<Failure>,
     /// The calls of the last 15 s.
     pub(super) calls: Calls,
+    /// The calls of a period that covers that of `failures`.
+    pub(super) calls_in_minute: u64,
+    /// The callers that have just succeeded after their token had expired.
+    pub(super) renewed: Vec<String>,
     pub(super) limits: Vec<LimitUsage>,
     pub(super) job_types: Vec<JobType>,
     /// The job types in `workers.may_wait`.

@@ -9,6 +9,7 @@ use beegate_actors::gateway::Cause;
 use beegate_model::Millis;
 use beegate_model::text::similar;
 use beegate_rest_model::admin::{JobType, State};
+use beegate_rest_model::problems::Severity;
 use beegate_rest_model::workers::{JobTypeName, WorkerReport};
 
 /// Fewer waiting jobs than this are no backlog.
@@ -54,11 +55,11 @@ pub(super) fn find(facts: &Facts, marks: &mut Marks, found: &mut Vec<Finding>) {
 fn is_locked_out(job_type: &JobType, facts: &Facts, found: &[Finding]) -> bool {
     let mut causes = facts.failures.iter().map(|failure| failure.cause);
     let callers = callers(job_type);
+    let mut refused = found.iter().filter(|other| other.kind == Kind::CallerRefused);
     causes.any(|cause| matches!(cause, Cause::RestApi | Cause::IdentityProvider))
         || !facts.fleet.unauthenticated.is_empty()
-        || found
-            .iter()
-            .any(|other| other.kind == Kind::CallerRefused && callers.contains(&other.subject))
+        || refused
+            .any(|other| other.severity != Severity::Notice && callers.contains(&other.subject))
 }
 
 /// The authenticated names of the type's workers.

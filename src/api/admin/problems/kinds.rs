@@ -70,8 +70,8 @@ kinds! {
         "Watch the failed calls on the admin page, under Requests.";
     TooLarge "requests_too_large", Warning after 0 s:
         "Send smaller variables, or raise the maximum message size here and on the brokers.";
-    CallsRejected "calls_rejected", Notice after 0 s:
-        "Correct the client, or deploy what it asks for.";
+    CallsRejected "calls_rejected", Warning after 0 s:
+        "Correct the client, or deploy what it asks for. /authentication shows whether it needs credentials.";
     CallsAbandoned "calls_abandoned", Warning after 30 s:
         "Look for a slow broker in /partitions, and check the timeouts of the client and its proxy.";
     CallsSlow "calls_slow", Notice after 30 s:

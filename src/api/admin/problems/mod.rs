@@ -17,6 +17,7 @@ mod jobs;
 mod kinds;
 mod observers;
 mod probe;
+mod shares;
 #[cfg(test)]
 mod tests;
 mod tracker;

@@ -17,6 +17,9 @@ const ALREADY_EXISTS: Status = Status::Grpc(tonic::Code::AlreadyExists as u8);
 /// Counts a call if it was slow or has failed. Every call passes here, so the time is read late.
 pub(super) fn call(failures: &Failures, entry: &Entry, now: impl Fn() -> Millis) {
     let Entry { note, total, status, .. } = entry;
+    if let Some(caller) = note.principal.as_deref().filter(|_| status.is_success()) {
+        failures.record_success(caller, &now);
+    }
     if *total >= SLOW && !entry.waits() && status.is_success() {
         let place = match note.dispatch.broker.zip(note.dispatch.broker_time) {
             Some((broker, time)) if time > *total / 2 => format!("broker {broker}"),
@@ -72,6 +75,9 @@ impl fmt::Display for Example<'_> {
         let caller = note.principal.as_deref().map(|caller| ("caller", caller));
         for (name, value) in [about, tenant, caller].into_iter().flatten() {
             write!(f, ", {name} '{value}'")?;
+        }
+        if let Some(partition) = note.dispatch.partition {
+            write!(f, ", partition {partition}")?;
         }
         let address = forwarded_for.or(client.peer.map(|peer| peer.ip()));
         address.map_or(Ok(()), |address| write!(f, ", from {address}"))

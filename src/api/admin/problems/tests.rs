@@ -89,6 +89,7 @@ fn healthy(now: Millis) -> Facts {
             incidents: Vec::new(),
         }],
         calls: Calls { total: 200, failed: 3 },
+        calls_in_minute: 800,
         job_types: vec![serde_json::from_value(job_type).unwrap()],
         gateways: vec![member("a"), member("b")],
         certificates: vec![("grpc", -80 * DAY..8 * DAY)],
@@ -113,6 +114,15 @@ impl Stage<'_> {
 
     fn refuse(&self, cause: Cause, subject: &str) {
         self.failures.record(cause, subject, &"the reason", self.facts.now);
+    }
+
+    /// The caller `shop` sends an expired token, and then a caller succeeds.
+    fn expire(&self, succeeding: &str) {
+        self.refuse(Cause::Refused, "shop");
+        self.failures.await_renewal("shop");
+        self.calls(Status::Grpc(0), |call| {
+            (call.note.principal, call.total) = (Some(succeeding.into()), Duration::ZERO);
+        });
     }
 
     fn fail(&mut self, error: GatewayError) {
@@ -239,9 +249,9 @@ impl Gateway {
             self.now = self.now + Millis(5_000);
             let mut stage = Stage { facts: healthy(self.now), failures: &self.failures };
             scenario(&mut stage);
-            problems = self
-                .tracker
-                .update(&Facts { failures: self.failures.recent(self.now), ..stage.facts });
+            let (failures, renewed) =
+                (self.failures.recent(self.now), self.failures.renewed(self.now));
+            problems = self.tracker.update(&Facts { failures, renewed, ..stage.facts });
         }
         truncated(&problems)
     }
@@ -271,6 +281,10 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     }),
     ("identity_provider_down", "503", |stage| stage.facts.provider_error = Some("503".into())),
     ("caller_refused", "shop is refused", |stage| stage.refuse(Cause::Refused, "shop")),
+    ("caller_refused", "shop is refused", |stage| stage.expire("another")),
+    ("caller_refused", "% of all calls", |stage| {
+        (0..50).for_each(|_| stage.expire("shop"));
+    }),
     ("http1_on_grpc_port", "HTTP/1.1", |stage| stage.refuse(Cause::Http1, "")),
     ("tls_handshakes_failing", "the reason", |stage| stage.refuse(Cause::Handshake, "")),
     ("gateway_limit", "limits.in_flight", |stage| {
@@ -291,7 +305,10 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
         stage.fail(GatewayError::Internal("broken".into()))
     }),
     ("requests_too_large", "413", |stage| stage.calls(Status::Http(413), |_| {})),
-    ("calls_rejected", "NOT_FOUND", |stage| stage.calls(Status::Grpc(5), |_| {})),
+    ("calls_rejected", "NOT_FOUND", |stage| {
+        stage.calls(Status::Grpc(5), |_| {});
+        stage.facts.calls_in_minute = 150;
+    }),
     ("calls_abandoned", "after 3000 ms", |stage| stage.calls(Status::Cancelled, |_| {})),
     ("calls_slow", "broker 2", |stage| {
         stage.calls(Status::Grpc(0), |call| {
@@ -421,7 +438,20 @@ fn a_cause_replaces_its_symptom_without_a_gap_and_workers_get_time_to_return() {
 
 #[test]
 fn without_harm_there_is_only_a_notice() {
-    let situations: [(&str, i64, Scenario); 13] = [
+    let situations: [(&str, i64, Scenario); 17] = [
+        ("caller_refused", 900, |stage| stage.expire("shop")),
+        ("calls_rejected", 905, |stage| {
+            stage.calls(Status::Http(401), |_| {});
+            stage.facts.calls_in_minute = 240;
+        }),
+        ("calls_rejected", 900, |stage| {
+            stage.calls(Status::Grpc(12), |_| {});
+            stage.facts.calls_in_minute = 120;
+        }),
+        ("backpressure", 900, |stage| {
+            stage.exhaust("write limit");
+            stage.facts.calls_in_minute = 3_000;
+        }),
         ("backlog_overtaken", 900, |stage| stage.backlog(State::Busy, 500)),
         ("brokers_missing", 10, |stage| {
             stage.view().members.push(MemberView {
@@ -508,4 +538,15 @@ fn without_job_counts_a_silent_worker_is_a_notice_that_names_the_setting() {
     });
     assert_eq!((kinds(&problems), problems[0].severity), (vec!["no_worker"], Severity::Notice));
     assert!(problems[0].evidence.ends_with("no alert fires: set [workers.backlog]."));
+}
+
+#[test]
+fn the_rejections_of_all_methods_add_up() {
+    let problems = Gateway::new().after(60, |stage| {
+        for method in ["CompleteJob", "FailJob", "PublishMessage"] {
+            stage.calls(Status::Grpc(16), |call| call.note.operation.name = method);
+        }
+        stage.facts.calls_in_minute = 400;
+    });
+    assert_eq!(Vec::from_iter(problems.iter().map(|it| it.severity)), [Severity::Warning; 3]);
 }

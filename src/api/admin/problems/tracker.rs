@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Facts, Finding};
 use super::kinds::{Definition, Kind, RESTART};
-use super::{calls, cluster, gateways, incidents, jobs};
+use super::{calls, cluster, gateways, incidents, jobs, shares};
 use beegate_actors::gateway::Cause;
 use beegate_model::Millis;
 use beegate_request_log::iso_time;
@@ -46,6 +46,7 @@ impl Tracker {
         cluster::find(facts, &mut found);
         gateways::find(facts, &mut found);
         calls::find(facts, &mut found);
+        found = found.into_iter().map(|finding| shares::weigh(finding, facts)).collect();
         jobs::find(facts, &mut self.marks, &mut found);
         incidents::find(facts, &mut found);
         self.track(found, facts);
