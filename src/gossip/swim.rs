@@ -36,7 +36,7 @@ pub struct Swim {
     next_gossip: Millis,
     next_probe: Millis,
     next_sync: Millis,
-    conflict: Option<Address>,
+    next_conflict_report: Millis,
     outputs: VecDeque<Output>,
 }
 
@@ -80,7 +80,7 @@ impl Swim {
             next_gossip: now + config.gossip_interval,
             next_probe: now,
             next_sync: now + config.probe_interval,
-            conflict: None,
+            next_conflict_report: now,
             outputs: VecDeque::new(),
             config,
         }
@@ -241,7 +241,7 @@ impl Swim {
 
     fn apply_update(&mut self, now: Millis, update: Member, source: Source) {
         if update.id == self.own.id {
-            self.apply_update_about_self(update);
+            self.apply_update_about_self(now, update);
             return;
         }
         self.members.apply(now, update, source);
@@ -249,10 +249,11 @@ impl Swim {
 
     /// JVM members ignore updates about themselves and refute only when probed. We immediately
     /// refute a rumour that we have failed, or one about an earlier process with our id.
-    fn apply_update_about_self(&mut self, rumour: Member) {
+    fn apply_update_about_self(&mut self, now: Millis, rumour: Member) {
         if rumour.address != self.own.address {
-            if self.conflict.as_ref() != Some(&rumour.address) {
-                self.conflict = Some(rumour.address.clone());
+            // Each synchronisation reports it again, which tells a twin from a predecessor.
+            if now >= self.next_conflict_report {
+                self.next_conflict_report = now + Millis(self.config.sync_interval.0 / 2);
                 self.members.events.push_back(Event::IdentityConflict(rumour));
             }
             return;

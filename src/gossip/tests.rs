@@ -277,13 +277,16 @@ fn rumours_about_us_are_refuted_once() {
 }
 
 #[test]
-fn second_process_with_our_id_is_reported_once_and_not_refuted() {
+fn second_process_with_our_id_is_reported_at_intervals_and_not_refuted() {
     let mut fixture = Fixture::with_members(&["0"]);
     let own = fixture.swim.own().clone();
     let twin = Member { address: address(77), incarnation: i64::MAX, ..own.clone() };
     let first = fixture.events(Input::Gossip(vec![twin.clone()]));
     assert_eq!(first, [Event::IdentityConflict(twin.clone())]);
-    assert_eq!(fixture.events(Input::Gossip(vec![twin])), []);
+    assert_eq!(fixture.events(Input::Gossip(vec![twin.clone()])), []);
+    fixture.now = fixture.now + SwimConfig::default().sync_interval;
+    let later = fixture.events(Input::Gossip(vec![twin.clone()]));
+    assert!(later.contains(&Event::IdentityConflict(twin)));
     assert_eq!(fixture.swim.own(), &own);
 }
 

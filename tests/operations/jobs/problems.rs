@@ -254,3 +254,11 @@ async fn incidents_that_are_still_pending_are_reported() {
     let gateway = Process::start(&[&reads, "workers.backlog.anonymous=true"]).await;
     reports(&gateway, "incidents_raised", "CONDITION_ERROR").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_gateways_with_one_member_id_are_reported() {
+    let settings = ["cluster.member_id=twin", "cluster.membership.sync_interval=2s"];
+    let first = Process::start(&settings).await;
+    let _second = Process::with_broker(first.broker(), &settings).await;
+    reports(&first, "errors_logged", "set cluster.member_id").await;
+}
