@@ -36,15 +36,22 @@ type Scenario = fn(&mut Stage<'_>);
 const DAY: i64 = 86_400;
 
 /// A successful call.
-static CALL: LazyLock<Entry> = LazyLock::new(|| {
+static CALL: LazyLock<Entry> = LazyLock::new(|| call_of(None));
+
+fn call_of(user_agent: Option<&[u8]>) -> Entry {
     let log = RequestLog::new(&beegate_config::Config::defaults(), Clock::system());
     let (sender, entries) = mpsc::channel();
     log.observe(move |entry| sender.send(entry.clone()).unwrap());
     let operation = Operation { name: "CompleteJob", ..Operation::default() };
-    log.begin(&Client::new(1, None, None), Frontend::Grpc, operation, Headers::default())
-        .end(Status::Grpc(0));
+    log.begin(
+        &Client::new(1, None, None),
+        Frontend::Grpc,
+        operation,
+        Headers { user_agent, ..Headers::default() },
+    )
+    .end(Status::Grpc(0));
     entries.recv().unwrap()
-});
+}
 
 fn healthy(now: Millis) -> Facts {
     let (id, partition) = (BrokerId(0), PartitionId(1));
@@ -386,7 +393,8 @@ fn every_kind_is_staged_and_documented() {
 fn healthy_workloads_and_restarts_are_no_problem() {
     let workloads: [(&str, i64, Scenario); 15] = [
         ("a run of verify", 300, |stage| {
-            stage.calls(Status::Grpc(5), |call| call.agent = Some("beegate-verify tonic".into()));
+            let call = call_of(Some(b"beegate-verify tonic"));
+            stage.calls(Status::Grpc(5), |other| other.client = call.client);
         }),
         ("single incidents", 60, |stage| stage.incidents(2, "CONDITION_ERROR", Millis(0))),
         ("old incidents", 60, |stage| stage.incidents(9, "CONDITION_ERROR", Millis(61_000))),
