@@ -1,21 +1,26 @@
 //! `beegate verify` covers every command and field, and notices when a broker gets a wrong one.
+//! Lost and late responses do no harm.
 
 mod relay;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use beegate::broker::{self, BrokerHandle};
 use beegate::config::Keys;
 use beegate::model::{CommandKind, Release};
 use harness::process::{beegate, run};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::setup::{Frontends, StopOnDrop};
 use relay::{Change, Fault, State};
 
 const CALLS: &str = include_str!("../../src/tools/commands/verify/table/calls.toml");
 const SCENARIOS: &str = include_str!("../../src/tools/commands/verify/table/scenarios.toml");
+
+/// In place of a scenario's name: the process on every partition, and then all scenarios.
+const WHOLE_RUN: &str = "";
 
 /// A gateway with tenants, whose commands pass a relay.
 struct Relayed {
@@ -44,20 +49,24 @@ impl Relayed {
         Self { frontends: Frontends::open(&config, &gateway), state, _stop: shutdown.into() }
     }
 
-    /// Runs one scenario. Returns the report, and the fields that the relay has seen.
-    async fn verify(&self, scenario: &str, fault: Option<Fault>) -> (Value, BTreeSet<String>) {
+    /// Runs one scenario. Returns the report, and what the relay has seen.
+    async fn verify(&self, scenario: &str, fault: Option<Fault>) -> (Value, State) {
         // Many faults show as a job that never comes.
         let (wait, timeout) = if fault.is_some() { ("1s", "10s") } else { ("60s", "60s") };
         self.state.lock().unwrap().fault = fault;
         let Frontends { grpc, rest, .. } = &self.frontends;
+        let selection = match scenario {
+            WHOLE_RUN => "--run-process".to_owned(),
+            _ => format!("--only {scenario}"),
+        };
         let line = format!(
-            "verify --json --only {scenario} --tenant sales --wait {wait} --timeout {timeout} \
+            "verify --json {selection} --tenant sales --wait {wait} --timeout {timeout} \
              --address {grpc} --rest-address {rest}"
         );
         let verify = move || run(beegate().args(line.split(' ')));
         let (_, out, err) = tokio::task::spawn_blocking(verify).await.unwrap();
         let report = out.parse().unwrap_or_else(|_| panic!("not JSON: {out}{err}"));
-        (report, std::mem::take(&mut *self.state.lock().unwrap()).seen)
+        (report, std::mem::take(&mut *self.state.lock().unwrap()))
     }
 
     /// The fields that the table sends, each with its scenarios.
@@ -65,7 +74,7 @@ impl Relayed {
         let mut fields = BTreeMap::<_, Vec<_>>::new();
         for scenario in SCENARIOS.lines().filter_map(|line| line.strip_prefix("name = ")) {
             let scenario = scenario.trim_matches('"');
-            let (report, seen) = self.verify(scenario, None).await;
+            let (report, State { seen, .. }) = self.verify(scenario, None).await;
             let mut checks = report["checks"].as_array().expect("checks").iter();
             assert!(
                 checks.any(|it| it["name"] == scenario && it["status"] == "pass"),
@@ -79,9 +88,43 @@ impl Relayed {
         fields
     }
 
+    async fn post(&self, path: &str, body: Value) -> reqwest::Response {
+        let url = format!("http://{}/v2/{path}", self.frontends.rest);
+        harness::web::client().post(url).json(&body).send().await.unwrap()
+    }
+
+    /// Waits until the gateway has a connection to the broker again.
+    async fn await_broker(&self) {
+        let (path, mut retry) =
+            (format!("jobs/{}/completion", 1_i64 << 51), harness::Retry::default());
+        while self.post(&path, json!({})).await.status() != 404 {
+            retry.pause("the broker is not reached").await;
+        }
+    }
+
+    /// Asserts that the running instances are reported and still have their process, and cancels
+    /// them. Returns their number.
+    async fn take_leftovers(&self, report: &Value) -> usize {
+        let found =
+            self.post("process-instances/search", json!({"filter": {"state": "ACTIVE"}})).await;
+        let found: Value = found.json().await.unwrap();
+        let running = found["items"].as_array().unwrap();
+        for instance in running {
+            assert!(report.to_string().contains("first cancel all instances"), "{report:#}");
+            let creation = json!({"processDefinitionKey": instance["processDefinitionKey"],
+                "tenantId": "sales", "startInstructions": [{"elementId": "unknown"}]});
+            let refusal = self.post("process-instances", creation).await;
+            assert_eq!(refusal.status(), 400, "the process of {instance} is deleted");
+            let key = instance["processInstanceKey"].as_str().unwrap();
+            let path = format!("process-instances/{key}/cancellation");
+            assert_eq!(self.post(&path, json!({})).await.status(), 204);
+        }
+        running.len()
+    }
+
     async fn notices(&self, fault: &Fault, scenarios: &[&str]) -> bool {
         for scenario in scenarios {
-            let (report, seen) = self.verify(scenario, Some(fault.clone())).await;
+            let (report, State { seen, .. }) = self.verify(scenario, Some(fault.clone())).await;
             if report["ok"] == false && seen.contains(&fault.0) {
                 return true;
             }
@@ -130,4 +173,42 @@ async fn at_least_95_percent_of_dropped_or_altered_fields_are_noticed() {
     let total = 2 * fields.len();
     println!("noticed {} of {total} faults; missed {missed:?}", total - missed.len());
     assert!(missed.len() * 20 <= total);
+}
+
+/// These runs have every call that starts an instance. `VERIFY_SCENARIOS` names others.
+#[tokio::test(flavor = "multi_thread")]
+async fn no_lost_response_leaves_an_instance_without_its_process() {
+    let names = std::env::var("VERIFY_SCENARIOS").unwrap_or("instances,expressions".to_owned());
+    let lose_each = async |(scenario, commands): (&str, usize)| {
+        let (broker, mut leftovers) = (start_broker(), 0);
+        let gateway = Relayed::start(&broker).await;
+        for lost in 1..=commands {
+            gateway.state.lock().unwrap().commands = 0;
+            gateway.state.lock().unwrap().lost = Some(lost);
+            let (report, state) = gateway.verify(scenario, None).await;
+            gateway.await_broker().await;
+            leftovers += gateway.take_leftovers(&report).await;
+            if state.commands < lost {
+                assert_eq!(report["ok"], true, "{report:#}");
+                println!("{scenario}: {} responses lost, {leftovers} instances left", lost - 1);
+                break;
+            }
+        }
+        broker.stop();
+        leftovers
+    };
+    // The first eight commands of a whole run take its own process to the end.
+    let runs = names.split(',').map(|name| (name, usize::MAX)).chain([(WHOLE_RUN, 8)]);
+    let leftovers = futures::future::join_all(runs.map(lose_each)).await;
+    assert_eq!(leftovers.last(), Some(&1), "only the instance whose key was lost stays");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broker_that_needs_a_second_for_each_poll_fails_no_row() {
+    let broker = start_broker();
+    let gateway = Relayed::start(&broker).await;
+    gateway.state.lock().unwrap().poll_delay = Duration::from_secs(1);
+    let (report, _) = gateway.verify("jobs", None).await;
+    assert_eq!(report["ok"], true, "{report:#}");
+    broker.stop();
 }

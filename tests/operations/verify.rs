@@ -1,5 +1,7 @@
 //! `beegate verify` against healthy, secured and misconfigured gateways.
 
+mod leftovers;
+
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Stdio};
 use std::time::{SystemTime, UNIX_EPOCH};

@@ -1,7 +1,9 @@
-//! A relay between a gateway and its broker, which drops or alters one field of one command.
+//! A relay between a gateway and its broker, which drops or alters one field of one command, or loses
+//! or delays a response.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use beegate::model::{CommandKind, ValueType};
 use beegate::wire::Address;
@@ -27,6 +29,13 @@ pub struct State {
     pub fault: Option<Fault>,
     /// The paths of the fields that had a value.
     pub seen: BTreeSet<String>,
+    /// The number of commands so far.
+    pub commands: usize,
+    /// The number of the command in place of whose response the connection is closed.
+    pub lost: Option<usize>,
+    /// How long the response to a poll takes.
+    pub poll_delay: Duration,
+    next_delay: Duration,
 }
 
 /// What records have in place of an absent value, apart from -1, 0, false and empty ones.
@@ -65,7 +74,18 @@ async fn relay(
     broker.set_nodelay(true)?;
     let (mut requests, mut to_gateway) = gateway.into_split();
     let (mut replies, mut to_broker) = broker.into_split();
-    tokio::spawn(async move { tokio::io::copy(&mut replies, &mut to_gateway).await });
+    let shared = Arc::clone(&state);
+    tokio::spawn(async move {
+        let mut reply = BytesMut::new();
+        while replies.read_buf(&mut reply).await? > 0 {
+            let Some(delay) = shared.lock().unwrap().delay_of_response() else { break };
+            if !delay.is_zero() {
+                tokio::time::sleep(delay).await;
+            }
+            to_gateway.write_all_buf(&mut reply).await?;
+        }
+        std::io::Result::Ok(())
+    });
     let mut handshake = [0; Handshake::LEN];
     requests.read_exact(&mut handshake).await?;
     to_broker.write_all(&handshake).await?;
@@ -88,12 +108,22 @@ async fn relay(
 }
 
 impl State {
+    /// `None` if the response is lost.
+    fn delay_of_response(&mut self) -> Option<Duration> {
+        let is_lost = self.lost.take_if(|lost| *lost <= self.commands).is_some();
+        (!is_lost).then(|| std::mem::take(&mut self.next_delay))
+    }
+
     fn command(&mut self, payload: &Bytes) -> Bytes {
         let mut request = ExecuteCommandRequest::decode(payload).unwrap();
         let kind = CommandKind::ALL.iter().find(|kind| {
             kind.value_type() == ValueType::from_wire(request.value_type)
                 && kind.intent() == request.intent
         });
+        self.commands += 1;
+        if kind == Some(&CommandKind::ActivateJobs) {
+            self.next_delay = self.poll_delay;
+        }
         let kind = format!("{:?}", kind.expect("a declared command"));
         // Where header and record have the same key, brokers read only one: both change together.
         let key = request.key;
