@@ -226,9 +226,9 @@ impl Task {
             Self::Status(args) => args.gateway.run(loader, args, status::run),
             Self::Workers(args) => args.admin.run(loader, args, workers::run),
             Self::JobTypes(args) => args.admin().run(loader, args, job_types::run),
-            Self::Verify(args) => {
-                args.gateway.run(loader, (), async |(), client| Ok(verify::run(args, client).await))
-            }
+            Self::Verify(args) => args
+                .gateway()
+                .run(loader, (), async |(), client| Ok(verify::run(args, client).await)),
             #[cfg(feature = "broker")]
             Self::Test(args) => crate::commands::test::run(args, loader),
             #[cfg(not(feature = "broker"))]

@@ -51,10 +51,19 @@ pub struct VerifyArguments {
     pub(super) physical_tenant: Option<String>,
 
     #[command(flatten)]
-    pub(crate) gateway: GatewayOptions,
+    gateway: GatewayOptions,
 }
 
 impl VerifyArguments {
+    /// A poll visits every partition, and a task's command waits for a poll and a completion. So with
+    /// slow brokers, the usual timeout is too short.
+    pub(crate) fn gateway(&self) -> GatewayOptions {
+        let mut options = self.gateway.clone();
+        options.timeout =
+            options.timeout.or(self.runs_processes().then_some(Duration::from_secs(30)));
+        options
+    }
+
     pub(super) const fn runs_processes(&self) -> bool {
         self.run_process
             || self.compare.is_some()
