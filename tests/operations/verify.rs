@@ -527,3 +527,12 @@ async fn bearer_tokens_come_from_a_file_or_the_client_credentials_grant() {
     let verified = verify(&format!("--address {grpc} --rest-address {rest} --user demo"), "any");
     verified.exits(1).has("topology", "fail", "Unavailable", "rest.reads_from");
 }
+
+#[test]
+fn what_several_embedded_brokers_lack_is_skipped() {
+    let dev = crate::dev_process::Dev::start(&["--brokers=3"]);
+    Verified(0, dev.json("verify --run-process --wait 60s"))
+        .has("reads", "skip", "no search", "")
+        .has("variables", "skip", "no cluster variables", "")
+        .has("user-tasks", "pass", "", "");
+}

@@ -217,6 +217,9 @@ pub(super) async fn reads(gateway: &Gateway, topology: &TopologyResponse) -> Out
         Some(403..=405) if predates(topology, ORCHESTRATION) => {
             return Ok(skip("brokers before 8.8 have no search API"));
         }
+        Some(403) if failure.detail.contains("Several embedded brokers") => {
+            return Ok(skip("several embedded brokers have no search"));
+        }
         Some(401) => {
             let cure = "the gateway accepts the credentials but the cluster does not: use \
                         authentication.mode = \"cluster\", or the same users or issuer on both";
