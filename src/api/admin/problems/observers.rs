@@ -100,6 +100,7 @@ pub(super) fn log_line(failures: &Failures, record: &Record<'_>, now: Millis) {
         ("tls_refused", "alert" | "protocol" | "client-certificate")
         | ("connection_ended", "tls_on_plaintext_port") => (Cause::Handshake, ""),
         ("connection_ended", limit) if limit.starts_with("limits.") => (Cause::Limit, limit),
+        ("fleet_name_taken_twice", _) => (Cause::LoggedError, event),
         // Warnings that mean a lost job or connection.
         ("job_too_large_for_a_message" | "file_limit_reached", _) => (Cause::LoggedError, event),
         ("spans_sent_again" | "job_stream_without_brokers" | "job_stream_backlog_blocked", _) => {

@@ -327,6 +327,9 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     ("address_unreachable", "a:1", |stage| stage.facts.unprobed_address = Some("a:1".into())),
     ("cpu_starved", "CPU", |stage| stage.refuse(Cause::Starved, "")),
     ("errors_logged", "cause=disk", |stage| stage.log(Level::Error, "event=new cause=disk")),
+    ("errors_logged", "taken_twice", |stage| {
+        stage.log(Level::Warn, "event=fleet_name_taken_twice")
+    }),
     ("jobs_failing", "'billing'", |stage| stage.worker().last_minute.incidents = 300),
     ("incidents_raised", "check: CONDITION", |stage| {
         stage.incidents(3, "CONDITION_ERROR", Millis(0))
