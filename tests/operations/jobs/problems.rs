@@ -262,3 +262,37 @@ async fn two_gateways_with_one_member_id_are_reported() {
     let _second = Process::with_broker(first.broker(), &settings).await;
     reports(&first, "errors_logged", "set cluster.member_id").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_caller_that_renews_its_token_after_each_refusal_is_only_a_notice() {
+    static STATUS: AtomicU16 = AtomicU16::new(200);
+    let signer = harness::tokens::Signer::rsa("k1", harness::tokens::RSA_1, "RS256");
+    let [expired, fresh] = [1_000_000_000, 4_000_000_000_u64]
+        .map(|expiry| format!("Bearer {}", signer.token(&json!({"sub": "shop", "exp": expiry}))));
+    let valid = fresh.clone();
+    let url = mock::serve(move |request| match request.headers.get("authorization") {
+        Some(header) if *header == valid => {
+            Response::new(200).set_body_json(json!({ "username": "shop" }))
+        }
+        _ => Response::new(STATUS.load(Relaxed)),
+    });
+    let gateway = Process::start(&[&format!("rest.reads_from={url}")]).await;
+    STATUS.store(401, Relaxed);
+    until(&gateway, "/authentication", |body| body["credentials_required"] == true).await;
+    let (client, mut retry) = (harness::web::client(), harness::Retry::default());
+    loop {
+        for (header, status) in [(&expired, 401), (&fresh, 200)] {
+            let request = client.get(format!("{}/v2/topology", gateway.rest));
+            assert_eq!(
+                request.header("authorization", header).send().await.unwrap().status(),
+                status
+            );
+        }
+        let body = get(&gateway, "/problems").await;
+        if let Some(problem) = find(&body, "caller_refused") {
+            break assert_eq!(problem["severity"], "notice", "{problem}");
+        }
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        retry.pause(&body.to_string()).await;
+    }
+}
