@@ -140,7 +140,7 @@ fn assert_deleted(gateway: &Process, verified: &Verified) {
         detail.split([' ', ',']).find(|word| word.starts_with("beegate-verify-")).expect("an id");
     let (_, _, err) =
         run(beegate().args(["start", id, "--timeout", "60s", "--address", address(&gateway.grpc)]));
-    assert!(err.contains(&format!("no process with the id {id} is deployed")), "{err}");
+    assert!(err.contains(&format!("process ID '{id}', but none found")), "{err}");
 }
 
 async fn assert_nothing_is_left(gateway: &Process) {
@@ -149,13 +149,15 @@ async fn assert_nothing_is_left(gateway: &Process) {
     for instance in search(gateway, "process-instances").await {
         assert_ne!(instance["state"], "ACTIVE", "{instance}");
     }
-    for (what, key, path) in [
-        ("process-definitions", "processDefinitionKey", "process-instances"),
-        ("decision-definitions", "decisionDefinitionKey", "decision-definitions/evaluation"),
+    for (what, key) in [
+        ("process-definitions", "processDefinitionKey"),
+        ("decision-definitions", "decisionRequirementsKey"),
     ] {
         for definition in search(gateway, what).await {
-            let request = web::client().post(format!("{}/v2/{path}", gateway.rest));
-            let response = request.json(&json!({ key: definition[key] })).send().await;
+            let key = definition[key].as_str().expect("a key");
+            let request =
+                web::client().post(format!("{}/v2/resources/{key}/deletion", gateway.rest));
+            let response = request.json(&json!({})).send().await;
             assert_eq!(response.expect("a response").status(), 404, "{definition}");
         }
     }

@@ -82,8 +82,12 @@ impl Cluster {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_missing_permission_leaves_an_instance() {
-    let run_without = async |missing: (&str, &str)| {
-        let cluster = Cluster::start(Some(missing)).await;
+    // A start blocks the thread, so only the runs are concurrent.
+    let mut clusters = Vec::new();
+    for missing in PERMISSIONS {
+        clusters.push((missing, Cluster::start(Some(missing)).await));
+    }
+    let run_without = async |(missing, cluster): ((&str, &str), Cluster)| {
         let verified = cluster.verify("--run-process").await;
         match missing.1 {
             "CANCEL_PROCESS_INSTANCE" => {
@@ -98,7 +102,7 @@ async fn no_missing_permission_leaves_an_instance() {
         let undeletable = usize::from(missing.1 == "DELETE_PROCESS");
         assert_eq!(cluster.leftovers().await, (0, undeletable), "{missing:?}: {:#}", verified.1);
     };
-    futures::future::join_all(PERMISSIONS.map(run_without)).await;
+    futures::future::join_all(clusters.into_iter().map(run_without)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
