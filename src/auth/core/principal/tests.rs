@@ -179,11 +179,19 @@ fn the_id_of_a_client_comes_from_its_token() {
 fn the_pods_of_a_service_are_one_subject_unless_their_rights_may_differ() {
     let defaults = PrincipalClaims::new(&beegate_config::Config::defaults().authentication);
     let subject = |principal: &PrincipalClaims, pod: &str, role: &str| {
-        let token = json!({"sub": "orders", "clientHost": pod, "uti": pod, "roles": [role]});
+        let token = json!({"sub": "orders", "uti": pod, "roles": [role]});
         principal.subject(&Claims::trusted(token)).expect("accepted")
     };
     assert_eq!(subject(&defaults, "a", "worker"), subject(&defaults, "b", "worker"));
     assert_ne!(subject(&defaults, "a", "worker"), subject(&defaults, "a", "guest"));
     let complete = PrincipalClaims { omitted: Vec::new(), ..defaults };
-    assert_eq!(subject(&complete, "a", "worker").token["clientHost"], "a");
+    assert_eq!(subject(&complete, "a", "worker").token["uti"], "a");
+}
+
+#[test]
+fn mapping_rules_get_the_address_of_a_client() {
+    let defaults = PrincipalClaims::new(&beegate_config::Config::defaults().authentication);
+    let token = json!({"sub": "orders", "clientAddress": "10.0.0.7", "clientHost": "orders-0"});
+    let subject = defaults.subject(&Claims::trusted(token.clone())).expect("accepted");
+    assert_eq!(Value::Object(subject.token), token);
 }
