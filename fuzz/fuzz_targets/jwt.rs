@@ -27,6 +27,7 @@ static RULES: LazyLock<Rules> = LazyLock::new(|| Rules {
         ..PrincipalClaims::default()
     },
     skew: Millis(60_000),
+    nbf_skew: Millis(60_000),
 });
 
 fuzz_target!(|text: &str| {

@@ -152,6 +152,7 @@ impl Tokens {
                 tenants_claim: claim.then(|| settings.tenants_claim.clone()),
                 principal: PrincipalClaims::new(settings),
                 skew: millis(settings.clock_skew),
+                nbf_skew: millis(settings.nbf_skew),
             },
             keys,
             cache,

@@ -17,8 +17,10 @@ pub struct Rules {
     pub tenants_claim: Option<ClaimPath>,
     /// The claims that identify the caller to brokers.
     pub principal: PrincipalClaims,
-    /// The tolerated clock skew.
+    /// How long a token is accepted after its `exp`.
     pub skew: Millis,
+    /// How long a token is accepted before its `nbf`.
+    pub nbf_skew: Millis,
 }
 
 /// An accepted token.
@@ -43,7 +45,7 @@ impl Rules {
     pub fn check(&self, claims: &Claims, wall: Millis) -> Result<Verified, Refusal> {
         let expires = claims.expiry(self.skew, wall)?.ok_or(Refusal::Claims("exp is missing"))?;
         let not_before = claims.time("nbf", "nbf is not a timestamp")?;
-        if not_before.is_some_and(|nbf| nbf > wall + self.skew) {
+        if not_before.is_some_and(|nbf| nbf > wall + self.nbf_skew) {
             return Err(Refusal::Claims("nbf is in the future"));
         }
         let audiences = claims.strings("aud").ok_or(Refusal::Claims("aud is missing"))?;

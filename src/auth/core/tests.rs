@@ -184,10 +184,10 @@ fn audience_issuer_and_times_are_checked() {
     assert_eq!(with("nbf", json!(now + 1)), Err(Refusal::Claims("nbf is in the future")));
     assert!(with("iss", Value::Null).is_ok(), "without a rule the issuer does not matter");
 
-    let skewed = Rules { skew: Millis(5 * SECOND), ..rules() };
+    let skewed = Rules { skew: Millis(5 * SECOND), nbf_skew: Millis(9 * SECOND), ..rules() };
     let mut late = claims();
     late["exp"] = json!(now - 4);
-    late["nbf"] = json!(now + 5);
+    late["nbf"] = json!(now + 9);
     let verified = verify(&rsa().token(&late), &key(&rsa()), &skewed).expect("within the skew");
     assert_eq!(verified.expires, NOW + Millis(SECOND));
 

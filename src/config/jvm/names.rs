@@ -90,6 +90,7 @@ pub(crate) const KEYS: &[(&str, &str)] = &[
         "authentication.prefer_username_claim",
     ),
     ("camundasecurityauthenticationoidcgroupsclaim", "authentication.groups_claim"),
+    ("camundasecurityauthenticationoidcclockskew", "authentication.clock_skew"),
     ("serveraddress", "rest.host"),
     ("serverport", "rest.port"),
     ("serverservletcontextpath", "rest.base_path"),

@@ -48,6 +48,8 @@ pub struct Authentication {
     #[serde(with = "value::duration")]
     pub clock_skew: Duration,
     #[serde(with = "value::duration")]
+    pub nbf_skew: Duration,
+    #[serde(with = "value::duration")]
     pub timeout: Duration,
     pub ca_file: String,
     pub token_cache: usize,

@@ -100,10 +100,12 @@ impl Layers {
             && Behaviour::UnknownFieldsRejected.applies(config.broker.camunda_version.release())
             && merge.sources.get("broker.camunda_version") != Some(&Source::Preset)
             && !merge.sources.contains_key("rest.reject_unknown_fields");
-        if merge.sources.contains_key("limits.polled_jobs")
-            && !merge.sources.contains_key("limits.library_polled_jobs")
-        {
+        let is_set = |key: &str| merge.sources.contains_key(key);
+        if is_set("limits.polled_jobs") && !is_set("limits.library_polled_jobs") {
             config.limits.library_polled_jobs = config.limits.polled_jobs;
+        }
+        if is_set("authentication.clock_skew") && !is_set("authentication.nbf_skew") {
+            config.authentication.nbf_skew = config.authentication.clock_skew;
         }
         merge.check_profiles(&config)?;
         merge.check_extensions(&config)?;

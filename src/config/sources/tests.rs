@@ -315,3 +315,16 @@ fn an_explicit_limit_on_polled_jobs_applies_to_libraries_too() {
         assert_eq!(loaded.config.limits.library_polled_jobs, expected, "{keys}");
     }
 }
+
+#[test]
+fn an_explicit_clock_skew_applies_to_both_ends_of_a_token() {
+    for (layers, expected) in [
+        (file(""), (0, 60)),
+        (file("[authentication]\nclock_skew = '0s'"), (0, 0)),
+        (file("[authentication]\nclock_skew = '5s'\nnbf_skew = '9s'"), (5, 9)),
+        (environment(&[("CAMUNDA_SECURITY_AUTHENTICATION_OIDC_CLOCKSKEW", "PT2M")]), (120, 120)),
+    ] {
+        let settings = layers.load().expect("valid").config.authentication;
+        assert_eq!((settings.clock_skew.as_secs(), settings.nbf_skew.as_secs()), expected);
+    }
+}

@@ -61,6 +61,8 @@ fn forged_tokens_are_refused_on_both_frontends() {
         |fixture, provider| async move {
             let mut valid = claims("good");
             valid["iss"] = json!(format!("{}/realm", provider.url));
+            // The provider's clock is ahead.
+            valid["nbf"] = json!(now() + 60);
             let valid = signer().token(&valid);
             for (what, token, detail) in forged(&provider) {
                 let refused = fixture.topology(&token).await.expect_err(what);
