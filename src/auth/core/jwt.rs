@@ -20,7 +20,14 @@ const TOKEN_MAX: usize = 16 * 1024;
 struct Header {
     alg: String,
     kid: Option<String>,
+    typ: Option<String>,
     crit: Option<Value>,
+}
+
+/// Whether a type names a purpose other than access, such as `logout+jwt` (RFC 8725 §3.11).
+fn has_other_purpose(typ: &str) -> bool {
+    let is = |known: &str| typ.eq_ignore_ascii_case(known);
+    typ.contains('+') && !is("at+jwt") && !is("application/at+jwt")
 }
 
 /// A well-formed token that is not verified yet.
@@ -51,6 +58,9 @@ impl<'a> Token<'a> {
         let claims = json(claims.as_bytes(), "claims")?;
         if header.crit.is_some() {
             return Err(Refusal::Malformed("header requires an extension"));
+        }
+        if header.typ.as_deref().is_some_and(has_other_purpose) {
+            return Err(Refusal::Malformed("typ is not that of an access token"));
         }
         let algorithm = Algorithm::named(&header.alg).ok_or(Refusal::Algorithm)?;
         let signature = BASE64_URL_SAFE_NO_PAD.decode(signature);

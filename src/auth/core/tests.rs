@@ -157,6 +157,21 @@ fn malformed_tokens_are_refused() {
     }
 }
 
+#[test]
+fn a_token_for_another_purpose_is_refused() {
+    let outcome = |typ: &str| {
+        let token = token(&json!({"alg": "RS256", "typ": typ}), &claims(), |it| rsa().sign(it));
+        verify(&token, &key(&rsa()), &rules()).map(drop)
+    };
+    for typ in ["JWT", "JOSE", "at+jwt", "at+JWT", "application/at+jwt"] {
+        assert_eq!(outcome(typ), Ok(()), "{typ}");
+    }
+    let refusal = Refusal::Malformed("typ is not that of an access token");
+    for typ in ["logout+jwt", "application/Logout+JWT", "secevent+jwt", "dc+sd-jwt"] {
+        assert_eq!(outcome(typ), Err(refusal), "{typ}");
+    }
+}
+
 proptest! {
     #[test]
     fn parsing_never_panics(text in ".{0,200}", header in ".{0,60}", claims in ".{0,60}") {
