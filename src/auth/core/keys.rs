@@ -18,7 +18,7 @@ const OUTAGE: Millis = Millis(7 * 24 * 3600 * 1000);
 /// How long an id that the provider did not have is treated as unknown without a fetch.
 const ABSENCE: Millis = Millis(60_000);
 /// Maximum number of such ids.
-const ABSENT_MAX: usize = 256;
+pub(super) const ABSENT_MAX: usize = 256;
 /// Maximum length of such an id, in bytes.
 const ABSENT_LENGTH_MAX: usize = 256;
 const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_secs(10) };

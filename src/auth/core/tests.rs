@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::Refusal;
 use super::jwks::{self, JwksError, Key};
 use super::jwt::Token;
-use super::keys::{KeyCache, Lookup};
+use super::keys::{ABSENT_MAX, KeyCache, Lookup};
 use super::rules::{Rules, Verified};
 use beegate_model::Millis;
 
@@ -334,6 +334,24 @@ fn a_repeated_unknown_key_costs_one_fetch_a_minute() {
         }
     }
     assert_eq!(fetches, 3);
+}
+
+#[test]
+fn a_full_table_of_absent_keys_drops_only_its_expired_entries() {
+    // The cooldown keeps fetches, which also prune the table, away until the last lookups.
+    let mut cache = KeyCache::new(Millis(HOUR), Millis(70 * SECOND));
+    assert!(cache.begin(Millis(0)));
+    cache.fetched(Some(vec![key(&rsa())]), Millis(0));
+    let mut miss = |id: &str, second: i64| {
+        assert!(matches!(cache.lookup(Some(id), true, Millis(second * SECOND)), Lookup::Unknown));
+    };
+    (1..ABSENT_MAX).for_each(|id| miss(&id.to_string(), 0));
+    miss("last that fits", 30);
+    miss("too many", 30);
+    miss("after the expiry", 60);
+    assert_eq!(found(&mut cache, "last that fits", 70 * SECOND), "unknown");
+    assert_eq!(found(&mut cache, "after the expiry", 70 * SECOND), "unknown");
+    assert_eq!(found(&mut cache, "too many", 70 * SECOND), "fetch");
 }
 
 #[test]
