@@ -136,25 +136,11 @@ impl Authenticator {
     }
 
     /// Authenticates a call by its `authorization` header or its connection's client certificate.
-    /// `physical_tenant` is `None` for the default one.
+    /// `last` is the connection's previous token. `physical_tenant` is `None` for the default one.
     ///
     /// # Errors
     /// The reason for refusing the call.
     pub async fn authenticate(
-        &self,
-        authorization: Option<&[u8]>,
-        certificate: Option<&Principal>,
-        peer: Option<IpAddr>,
-        physical_tenant: Option<&Arc<str>>,
-    ) -> Result<Access, Refusal> {
-        self.authenticate_after(None, authorization, certificate, peer, physical_tenant).await
-    }
-
-    /// Like [`Self::authenticate`], but quicker if the connection's `last` token is used again.
-    ///
-    /// # Errors
-    /// The reason for refusing the call.
-    pub async fn authenticate_after(
         &self,
         last: Option<&LastToken>,
         authorization: Option<&[u8]>,

@@ -49,10 +49,8 @@ impl Guard {
     ) -> Result<Arc<Caller>, Refusal> {
         let (certificate, peer) = (client.certificate.as_ref(), client.peer.map(|peer| peer.ip()));
         let group = physical_tenant.map(Gateway::group);
-        let access = self
-            .authenticator
-            .authenticate_after(last, authorization, certificate, peer, group)
-            .await;
+        let access =
+            self.authenticator.authenticate(last, authorization, certificate, peer, group).await;
         let access = access.inspect_err(|refusal| {
             refused::record(&self.gateway, *refusal, authorization.unwrap_or_default(), peer);
             let frontend = match self.frontend {

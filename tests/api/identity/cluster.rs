@@ -309,7 +309,10 @@ fn a_token_keeps_its_claims_and_counts_for_one_physical_tenant() {
         let header = format!("Bearer {}", signer().token(&claims));
         api.cluster(|cluster| cluster.add(&header, current_user(None, &["t1"])));
         let authenticate = async |tenant: Option<&Arc<str>>| {
-            fixture.authenticator.authenticate(Some(header.as_bytes()), None, None, tenant).await
+            fixture
+                .authenticator
+                .authenticate(None, Some(header.as_bytes()), None, None, tenant)
+                .await
         };
         let Ok(Access::Cluster(identity, _)) = authenticate(None).await else { panic!("refused") };
         assert_eq!(identity.subject.client_id.as_deref(), Some("worker"));
@@ -387,7 +390,7 @@ fn the_clusters_groups_claim_decides_on_groups_and_their_api() {
                 cluster.add(&header, json!({"groups": resolved}));
             });
             let access =
-                fixture.authenticator.authenticate(Some(header.as_bytes()), None, None, None);
+                fixture.authenticator.authenticate(None, Some(header.as_bytes()), None, None, None);
             let Ok(Access::Cluster(identity, _)) = access.await else { panic!("refused") };
             assert_eq!(json!(identity.subject.groups), sent);
             let group = json!({"groupId": "g", "name": "n"});
@@ -458,7 +461,8 @@ fn without_a_mode_a_secured_cluster_is_never_open() {
         api.state.lock().unwrap().slow = true;
     };
     with_fixture(false, stalled, |fixture, api| async move {
-        let mut early = std::pin::pin!(fixture.authenticator.authenticate(None, None, None, None));
+        let mut early =
+            std::pin::pin!(fixture.authenticator.authenticate(None, None, None, None, None));
         assert!(futures::poll!(&mut early).is_pending(), "calls wait for the first probe");
         api.state.lock().unwrap().slow = false;
         assert_eq!(early.await.err(), Some(Refusal::NoAuthorization));
