@@ -1,6 +1,5 @@
 //! Whose credentials a refused call claims to have.
 
-use crate::core::Refusal;
 use crate::core::credentials::{Credentials, bearer_token};
 use crate::core::jwt::Claims;
 use beegate_model::Millis;
@@ -27,6 +26,6 @@ impl Claimant {
         let claims = Claims::verified_elsewhere(bearer_token(header).unwrap_or(header)).ok()?;
         let names =
             NAMES.iter().filter_map(|name| claims.string(name)).map(str::to_owned).collect();
-        Some(Self { names, is_expired: claims.expiry(Millis(0), wall) == Err(Refusal::Expired) })
+        Some(Self { names, is_expired: matches!(claims.expiry(), Ok(Some(at)) if at <= wall) })
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::subject::SharedSubject;
 use beegate_model::Millis;
+use beegate_runtime::clock;
 use beegate_tls::TlsError;
 
 /// An error that prevents authentication from starting.
@@ -40,6 +41,14 @@ pub struct Identity {
     pub tenants: Option<Arc<[String]>>,
     /// When the credentials expire, in wall-clock time; `None` if they have no expiry.
     pub expires: Option<Millis>,
+}
+
+impl Identity {
+    /// Whether its token has expired. A cluster tolerates that for a while.
+    #[must_use]
+    pub fn has_expired(&self) -> bool {
+        self.expires.is_some_and(|at| at <= clock::wall())
+    }
 }
 
 /// Appends the tenants of `more` that `some` does not contain.

@@ -46,11 +46,16 @@ impl Guard {
         last: Option<&LastToken>,
         client: &Client,
         physical_tenant: Option<&Gateway>,
+        takes_jobs: bool,
     ) -> Result<Arc<Caller>, Refusal> {
         let (certificate, peer) = (client.certificate.as_ref(), client.peer.map(|peer| peer.ip()));
         let group = physical_tenant.map(Gateway::group);
-        let access =
-            self.authenticator.authenticate(last, authorization, certificate, peer, group).await;
+        let access = self.authenticator.authenticate(last, authorization, certificate, peer, group);
+        let access = match access.await {
+            // Its poll or stream would end at once. After a refusal, a client renews its token.
+            Ok(Access::Cluster(it, _)) if takes_jobs && it.has_expired() => Err(Refusal::Expired),
+            other => other,
+        };
         let access = access.inspect_err(|refusal| {
             refused::record(&self.gateway, *refusal, authorization.unwrap_or_default(), peer);
             let frontend = match self.frontend {

@@ -246,6 +246,7 @@ impl Connection {
                 Some(&self.last_token),
                 scope.session.client(),
                 tenant.as_ref(),
+                call.rpc.is_some_and(|rpc| matches!(rpc.action, Action::Poll | Action::Stream)),
             );
             let caller = caller.await.map_err(|refusal| match refusal.is_unavailable() {
                 true => Status::unavailable(refusal.grpc_message()),

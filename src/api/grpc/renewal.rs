@@ -98,7 +98,9 @@ impl Renewal {
         loop {
             self.tokens.changed().await.ok()?;
             let header = self.tokens.borrow_and_update().clone();
-            match self.guard.caller(Some(&header), None, self.session.client(), tenant).await {
+            let caller =
+                self.guard.caller(Some(&header), None, self.session.client(), tenant, true);
+            match caller.await {
                 Ok(caller) => return Some(caller),
                 Err(refusal) => {
                     event!(Debug, "stream_not_renewed", cause = escaped(refusal.grpc_message()))

@@ -155,10 +155,16 @@ async fn guarded(
     };
     let value = request.headers().get(AUTHORIZATION).map(HeaderValue::as_bytes);
     let last = request.conn_data::<Connection>().map(|connection| &connection.last_token);
-    let caller = match is_public(&route) && !frontend.emulate_8_6 {
-        true => Ok(Arc::clone(&frontend.anonymous)),
-        false => {
-            guard.caller(value, last, client(request, frontend), physical_tenant.as_ref()).await
+    let action = if let Route::Local(Some(it)) = &route { Some(&it.endpoint.action) } else { None };
+    let caller = match action {
+        // These need no credentials from 8.8 on.
+        Some(Action::Status | Action::License) if !frontend.emulate_8_6 => {
+            Ok(Arc::clone(&frontend.anonymous))
+        }
+        _ => {
+            let (client, tenant) = (client(request, frontend), physical_tenant.as_ref());
+            let takes_jobs = matches!(action, Some(Action::ActivateJobs));
+            guard.caller(value, last, client, tenant, takes_jobs).await
         }
     };
     let mut response = match caller {
@@ -176,12 +182,6 @@ async fn guarded(
         unauthenticated::secure(&mut response);
     }
     response
-}
-
-/// Whether a served endpoint needs no credentials: status and license, as from 8.8 on.
-fn is_public(route: &Route<'_>) -> bool {
-    let Route::Local(Some(found)) = route else { return false };
-    matches!(found.endpoint.action, Action::Status | Action::License)
 }
 
 async fn route<'a>(request: &'a HttpRequest, frontend: &'a Frontend) -> Result<Route<'a>, Problem> {

@@ -37,9 +37,9 @@ use beegate_runtime::clock::{self, Clock, whole_millis};
 const RUNNING_MAX: usize = 16;
 /// Checks that wait for one of those slots.
 const QUEUED_MAX: usize = 1024;
-/// How long a refusal is cached. Short, because a new user reaches the cluster's secondary storage
-/// only after a delay.
-const REFUSAL_TTL: Millis = Millis(1_000);
+/// How long a verdict is cached that may soon change: a refusal, because a new user reaches the
+/// cluster's secondary storage after a delay, and the acceptance of a token that has expired.
+const BRIEF_TTL: Millis = Millis(1_000);
 /// The pause after a check of accepted credentials that got no verdict.
 const RETRY: Millis = Millis(5_000);
 /// How long a call waits for a verdict if its token stays accepted without one.
@@ -311,11 +311,11 @@ impl Cluster {
         while let Some((digest, request)) = self.next_check(lane) {
             let started = self.clock.now();
             let result = self.check(&request).await;
-            let ttl = match &result {
-                Ok(Accepted { identity, .. }) => {
-                    identity.expires.map_or(self.ttl, |at| self.ttl.min(at - clock::wall()))
-                }
-                Err(_) => self.ttl.min(REFUSAL_TTL),
+            let wall = clock::wall();
+            let ttl = match result.as_ref().map(|accepted| accepted.identity.expires) {
+                Ok(None) => self.ttl,
+                Ok(Some(expires)) if wall < expires => self.ttl.min(expires - wall),
+                Ok(Some(_)) | Err(_) => self.ttl.min(BRIEF_TTL),
             };
             let mut state = self.state.lock();
             let last = state.accepted.remove(&digest);
@@ -377,8 +377,8 @@ impl Cluster {
         // The cluster has just verified this token, so its claims can be trusted.
         let claims = bearer_token(&request.authorization).map(Claims::verified_elsewhere);
         let claims = claims.transpose()?;
-        let expires = claims.as_ref().map(|claims| claims.expiry(self.skew, clock::wall()));
-        let expires = expires.transpose()?.flatten();
+        let expiry = claims.as_ref().map(Claims::expiry).transpose()?.flatten();
+        let expires = expiry.map(|at| at + self.skew);
         let subject = match request.is_verified {
             true => Subject::default(),
             false => user.subject(claims.as_ref(), &self.principal, groups)?,

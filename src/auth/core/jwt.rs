@@ -152,15 +152,12 @@ impl Claims {
         claims
     }
 
-    /// The expiry plus `skew`, if the token has one. `wall` is the wall-clock time.
+    /// The expiry, if the token has one.
     ///
     /// # Errors
-    /// [`Refusal::Expired`], or [`Refusal::Claims`] if `exp` is not a number.
-    pub fn expiry(&self, skew: Millis, wall: Millis) -> Result<Option<Millis>, Refusal> {
-        match self.time("exp", "exp is not a timestamp")?.map(|exp| exp + skew) {
-            Some(expires) if expires <= wall => Err(Refusal::Expired),
-            expires => Ok(expires),
-        }
+    /// [`Refusal::Claims`] if `exp` is not a number.
+    pub fn expiry(&self) -> Result<Option<Millis>, Refusal> {
+        self.time("exp", "exp is not a timestamp")
     }
 
     /// A timestamp, truncated to whole seconds.

@@ -43,7 +43,10 @@ impl Rules {
     /// [`Refusal::Expired`] and [`Refusal::Claims`]. A token without `exp` is refused, because it
     /// would be valid forever.
     pub fn check(&self, claims: &Claims, wall: Millis) -> Result<Verified, Refusal> {
-        let expires = claims.expiry(self.skew, wall)?.ok_or(Refusal::Claims("exp is missing"))?;
+        let expires = claims.expiry()?.ok_or(Refusal::Claims("exp is missing"))? + self.skew;
+        if expires <= wall {
+            return Err(Refusal::Expired);
+        }
         let not_before = claims.time("nbf", "nbf is not a timestamp")?;
         if not_before.is_some_and(|nbf| nbf > wall + self.nbf_skew) {
             return Err(Refusal::Claims("nbf is in the future"));

@@ -210,6 +210,36 @@ fn known_token(api: &Provider, expiry: u64) -> String {
 }
 
 #[test]
+fn an_expired_token_that_the_cluster_tolerates_sends_commands_but_gets_no_jobs() {
+    with_fixture(false, cluster, |fixture, api| async move {
+        let header = known_token(&api, now() - 20);
+        assert_eq!(fixture.outcome(Some(&header)).await, ACCEPTED);
+        let poll = json!({"type": "t", "timeout": 1000, "maxJobsToActivate": 1});
+        for (path, body, status) in [
+            ("/v2/messages/publication", json!({"name": "m", "correlationKey": "k"}), 200),
+            ("/v2/jobs/activation", poll, 401),
+        ] {
+            let request = Request::new("POST", path).json(&body.to_string());
+            let response = request.header("Authorization", &header).send(fixture.rest).await;
+            assert_eq!(response.status, status, "{response:?}");
+        }
+        let authorize = |mut call: Call<()>| {
+            call.metadata_mut().insert("authorization", header.parse().expect("a header"));
+            Ok(call)
+        };
+        let mut client = GatewayClient::with_interceptor(fixture.channel.clone(), authorize);
+        let poll = client.activate_jobs(pb::ActivateJobsRequest::default()).await;
+        assert_eq!(poll.expect_err("refused").code(), Code::Unauthenticated);
+        let stream = client.stream_activated_jobs(pb::StreamActivatedJobsRequest::default()).await;
+        assert_eq!(stream.expect_err("refused").code(), Code::Unauthenticated);
+
+        // The cluster's tolerance ends long before `cluster_cache` does.
+        api.cluster(|cluster| cluster.users.clear());
+        fixture.await_outcome(Some(&header), REFUSED).await;
+    });
+}
+
+#[test]
 fn an_accepted_token_outlasts_an_outage_until_it_expires_or_is_refused() {
     with_fixture(false, short_cache, |fixture, api| async move {
         let [brief, token, new] = [8, 3600, 7200].map(|left| known_token(&api, now() + left));
