@@ -19,6 +19,7 @@ mod authenticator;
 mod claimant;
 mod client;
 mod cluster;
+mod expiry;
 mod identity;
 mod passwords;
 mod provider;

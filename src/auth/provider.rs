@@ -179,13 +179,15 @@ pub(super) struct TenantsRequest {
     pub(super) reply: oneshot::Sender<Result<Arc<[String]>, FetchError>>,
 }
 
-/// Starts the thread. It exits when the sender is dropped.
+/// Starts the thread, which also runs `upkeep`. It exits when the sender is dropped.
 pub(super) fn start(
     provider: Provider,
     keys: Arc<Keys>,
+    upkeep: impl Future<Output = ()> + Send + 'static,
 ) -> io::Result<mpsc::Sender<TenantsRequest>> {
     let (sender, requests) = mpsc::channel(WAITING_MAX);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.spawn(upkeep);
     std::thread::Builder::new()
         .name("authentication".to_owned())
         .spawn(move || runtime.block_on(run(Arc::new(provider), keys, requests)))?;

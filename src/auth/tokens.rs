@@ -25,6 +25,8 @@ use super::core::mapping::Mapping;
 use super::core::principal::PrincipalClaims;
 use super::core::rules::{Rules, Verified};
 use super::core::tenants::{Freshness, Tenants};
+use super::core::verdicts::Digest;
+use super::expiry::{self, SWEEP_INTERVAL};
 use super::identity::{Identity, StartError, union};
 use super::provider::{self, KeySource, Keys, Provider, TenantsRequest};
 use super::subject::SharedSubject;
@@ -54,8 +56,6 @@ pub(super) struct Tokens {
     clock: Clock,
     warned: AtomicI64,
 }
-
-type Digest = [u8; digest::SHA256_OUTPUT_LEN];
 
 /// The cache of verified tokens.
 struct Cache {
@@ -144,7 +144,7 @@ impl Tokens {
         let key_cache =
             KeyCache::new(millis(settings.keys_refresh), millis(settings.keys_cooldown));
         let keys = Arc::new(Keys::new(key_cache, clock, move || clear(&shared)));
-        let requests = provider::start(provider, Arc::clone(&keys))?;
+        let requests = provider::start(provider, Arc::clone(&keys), sweep(Arc::clone(&cache)))?;
         Ok(Self {
             rules: Rules {
                 audiences: settings.audience.clone(),
@@ -217,6 +217,14 @@ fn clear(cache: &Cache) {
     tokens.clear();
 }
 
+async fn sweep(cache: Arc<Cache>) {
+    loop {
+        tokio::time::sleep(SWEEP_INTERVAL).await;
+        let wall = clock::wall();
+        let _removed = expiry::remove(&mut cache.tokens.lock(), |token| token.expires <= wall);
+    }
+}
+
 fn key_source(config: &Config, oidc: bool) -> Result<KeySource, StartError> {
     let settings = &config.authentication;
     let backend = settings.issuer_backend_url.expose();
@@ -248,11 +256,7 @@ impl Tokens {
         digest.copy_from_slice(digest::digest(&digest::SHA256, token.as_bytes()).as_ref());
         let cached = self.cache.tokens.lock().get(&digest).cloned();
         if let Some(cached) = cached {
-            if clock::wall() < cached.expires {
-                return Ok(cached);
-            }
-            self.cache.tokens.lock().remove(&digest);
-            return Err(Refusal::Expired);
+            return if clock::wall() < cached.expires { Ok(cached) } else { Err(Refusal::Expired) };
         }
         let parsed = Token::parse(token)?;
         let keys = self.keys(parsed.key_id.as_deref()).await?;
@@ -366,5 +370,40 @@ impl Tokens {
         if now - before >= WARNING_INTERVAL && claim(before).is_ok() {
             event!(Warn, "tenants_not_learned", cause = quoted(error));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use beegate_model::Subject;
+    use harness::eventually;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_expired_token_is_dropped_without_another_call() {
+        let provider = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut config = Config::defaults();
+        config.authentication.jwks_url =
+            format!("http://{}", provider.local_addr().unwrap()).into();
+        let tokens = Tokens::start(&config, Arc::default()).unwrap();
+        let (lasting, brief) = ([1; 32], [2; 32]);
+        for (digest, lifetime) in [(lasting, Millis(3_600_000)), (brief, Millis(1))] {
+            let cached = Cached {
+                generation: 0,
+                expires: clock::wall() + lifetime,
+                name: None,
+                subject: Subject::user("demo").into(),
+                claimed: Arc::default(),
+                tenants: Mutex::default(),
+                fetching: tokio::sync::Mutex::default(),
+            };
+            tokens.cache.tokens.lock().insert(digest, Arc::new(cached));
+        }
+        let is_cached = |digest: Digest| tokens.cache.tokens.lock().peek(&digest).is_some();
+        eventually("it is dropped", || !is_cached(brief)).await;
+        assert!(is_cached(lasting));
     }
 }

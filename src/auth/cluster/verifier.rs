@@ -7,7 +7,7 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -27,7 +27,9 @@ use crate::core::credentials::{Credentials, bearer_token};
 use crate::core::fair_queue::FairQueue;
 use crate::core::jwt::Claims;
 use crate::core::principal::PrincipalClaims;
+use crate::core::verdicts::Digest;
 use crate::core::{Refusal, caller_header};
+use crate::expiry::{self, SWEEP_INTERVAL};
 use crate::identity::{Identity, StartError};
 use beegate_config::Config;
 use beegate_model::{DEFAULT_TENANT, Millis, Subject};
@@ -44,8 +46,6 @@ const BRIEF_TTL: Millis = Millis(1_000);
 const RETRY: Millis = Millis(5_000);
 /// How long a call waits for a verdict if its token stays accepted without one.
 const RECHECK_WAIT: Duration = Duration::from_secs(1);
-
-type Digest = [u8; 32];
 
 /// Credentials to verify. It has no `Debug`, so that they cannot be logged by accident.
 pub(super) struct Request {
@@ -174,9 +174,20 @@ impl Cluster {
             clock: Clock::system(),
             _stop: stop,
         });
+        runtime.spawn(Self::sweep(Arc::downgrade(&cluster)));
         let thread = std::thread::Builder::new().name("authentication".to_owned());
         thread.spawn(move || runtime.block_on(stopped))?;
         Ok(cluster)
+    }
+
+    async fn sweep(this: Weak<Self>) {
+        loop {
+            tokio::time::sleep(SWEEP_INTERVAL).await;
+            let Some(this) = this.upgrade() else { return };
+            let _removed = expiry::remove(&mut this.state.lock().accepted, |decision| {
+                decision.result.as_ref().is_ok_and(|accepted| accepted.identity.has_expired())
+            });
+        }
     }
 
     /// The result of the latest probe; `None` until the first one has finished.
@@ -432,6 +443,26 @@ mod tests {
             );
             write!(stream, "{head}\r\n\r\n{body}").unwrap();
         }
+    }
+
+    #[tokio::test]
+    async fn an_expired_token_is_dropped_without_another_call() {
+        let api = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut config = Config::defaults();
+        config.rest.reads_from = vec![format!("http://{}", api.local_addr().unwrap())];
+        let cluster = Cluster::start(&config).unwrap();
+        let (password, lasting, brief) = ([0; 32], [1; 32], [2; 32]);
+        for (digest, lifetime) in [(password, None), (lasting, Some(3_600_000)), (brief, Some(1))] {
+            let expires = lifetime.map(|millis| clock::wall() + Millis(millis));
+            let subject = Subject::user("demo").into();
+            let identity = Identity { name: None, subject, tenants: None, expires };
+            let result = Ok(Accepted { identity, current_user: Bytes::new(), tenant_checks: None });
+            let decision = Decision { result, stale_at: Millis(0), is_kept: false };
+            cluster.state.lock().accepted.insert(digest, decision);
+        }
+        let is_cached = |digest: Digest| cluster.state.lock().accepted.peek(&digest).is_some();
+        eventually("it is dropped", || !is_cached(brief)).await;
+        assert!(is_cached(password) && is_cached(lasting));
     }
 
     #[tokio::test]

@@ -8,7 +8,7 @@ use hashlink::LruCache;
 
 use beegate_model::Millis;
 
-/// A keyed digest of a user and password.
+/// A digest of credentials.
 pub type Digest = [u8; 32];
 
 /// How long a wrong password is cached.
