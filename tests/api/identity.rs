@@ -122,7 +122,7 @@ impl Fixture {
 }
 
 #[test]
-fn only_the_health_service_is_open() {
+fn only_health_checks_and_unknown_methods_need_no_credentials() {
     let reflection = |config: &mut Config, provider: &Provider| {
         provider.identity(config);
         config.grpc.reflection = true;
@@ -130,11 +130,14 @@ fn only_the_health_service_is_open() {
     with_fixture(false, reflection, |fixture, provider| async move {
         let mut health = HealthClient::new(fixture.channel.clone());
         health.check(HealthCheckRequest::default()).await.expect("serving");
-        for path in [
-            "/gateway_protocol.Gateway/Topology",
-            "/gateway_protocol.Gateway/CompleteJob",
-            "/gateway_protocol.Gateway/Nope",
-            "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
+        for (path, code) in [
+            ("/gateway_protocol.Gateway/Topology", Code::Unauthenticated),
+            ("/gateway_protocol.Gateway/CompleteJob", Code::Unauthenticated),
+            ("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", Code::Unauthenticated),
+            ("/beegate.fleet.v1.Fleet/Gateways", Code::Unauthenticated),
+            ("/gateway_protocol.Gateway/Nope", Code::Unimplemented),
+            ("/AWS.ALB/healthcheck", Code::Unimplemented),
+            ("/", Code::Unimplemented),
         ] {
             let mut client = tonic::client::Grpc::new(fixture.channel.clone());
             client.ready().await.expect("connected");
@@ -143,7 +146,7 @@ fn only_the_health_service_is_open() {
             let path = tonic::codegen::http::uri::PathAndQuery::from_static(path);
             let failed = client.unary(Call::new(pb::TopologyRequest {}), path, codec).await;
             let failed = failed.map(|_| ()).expect_err("refused");
-            assert_eq!(failed.code(), Code::Unauthenticated, "{failed}");
+            assert_eq!(failed.code(), code, "{failed}");
             assert!(failed.details().is_empty());
         }
         assert_eq!(provider.requests(FOR_TOKEN), 0);

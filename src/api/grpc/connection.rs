@@ -239,7 +239,7 @@ impl Connection {
             (scope.session, scope.gateway) = (scope.session.via(tenant), tenant.clone());
         }
         if let Some(guard) = &self.common.guard
-            && !self.common.services.is_open_for(call.request.uri.path())
+            && (call.rpc.is_some() || self.common.services.protects(call.request.uri.path()))
         {
             let caller = guard.caller(
                 call.head.authorization,

@@ -61,9 +61,12 @@ pub struct Services {
 }
 
 impl Services {
-    /// Whether this path may be called without credentials.
-    pub fn is_open_for(&self, path: &str) -> bool {
-        path.starts_with(HEALTH) || self.xds.as_ref().is_some_and(|xds| xds.is_open_for(path))
+    /// Whether the service of this path needs credentials. An unknown one does not: AWS's load
+    /// balancer calls one as its health check, and expects UNIMPLEMENTED.
+    pub fn protects(&self, path: &str) -> bool {
+        (self.fleet.is_some() && path.starts_with(FLEET))
+            || (self.reflection.is_some() && Reflection::serves(path))
+            || self.xds.as_ref().is_some_and(|xds| xds.protects(path))
     }
 
     /// Routes a call to the service for its path, and waits until the response starts.

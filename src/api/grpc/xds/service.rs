@@ -91,10 +91,10 @@ impl Xds {
         Server::new(self).max_decoding_message_size(REQUEST_MAX)
     }
 
-    /// Whether this path may be called without credentials.
+    /// Whether this path is one of xDS and needs credentials.
     #[must_use]
-    pub fn is_open_for(&self, path: &str) -> bool {
-        self.0.anonymous && path.starts_with(PATH)
+    pub fn protects(&self, path: &str) -> bool {
+        !self.0.anonymous && path.starts_with(PATH)
     }
 
     fn full(&self) -> Status {
