@@ -156,6 +156,10 @@ impl Loaded {
     /// One message per rule that `new` or the resulting configuration violates.
     pub fn adopt(&self, new: &Loaded) -> Result<Adopted, Vec<String>> {
         new.config.validate()?;
+        // A file that is empty or half written must not open the admin port.
+        if new.config.admin.token.is_empty() && !self.config.admin.token.is_empty() {
+            return Err(vec!["`admin.token` is missing; only a restart can remove it".to_owned()]);
+        }
         let (old_values, new_values) = (values(&self.config), values(&new.config));
         let mut adopted =
             Adopted { loaded: self.clone(), changed: Vec::new(), waiting: Vec::new() };
@@ -258,6 +262,15 @@ mod tests {
         let default = Config::defaults().limits.in_flight;
         assert_eq!(adopted.loaded.config.limits.in_flight, default);
         assert_eq!(adopted.loaded.sources["limits.in_flight"], Source::Default);
+    }
+
+    #[test]
+    fn the_admin_token_cannot_be_removed() {
+        let old = loaded("admin.token = '0123456789abcdef'");
+        for text in ["", "[admin]", "admin.token = ''"] {
+            let errors = old.adopt(&loaded(text)).expect_err("refused");
+            assert_eq!(errors, ["`admin.token` is missing; only a restart can remove it"]);
+        }
     }
 
     #[test]
