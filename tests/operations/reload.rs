@@ -1,6 +1,6 @@
 //! Reloading the configuration at runtime.
 
-use harness::Retry;
+use harness::{Retry, soon};
 use serde_json::json;
 
 use crate::process::Process;
@@ -84,6 +84,35 @@ async fn the_admin_token_and_the_limit_per_address_change_without_a_restart() {
         becomes(&admin, other, 401).await;
         becomes(&admin, token, 200).await;
         becomes(&topology, token, status).await;
+    }
+}
+
+#[tokio::test]
+async fn a_new_admin_token_ends_open_streams_and_another_change_does_not() {
+    let gateway = Process::embedded("").await;
+    let token = "the-first-admin-token";
+    let open = async |path: &str| {
+        let request = harness::web::client().get(format!("{}{path}", gateway.admin));
+        request.bearer_auth(token).send().await.unwrap().error_for_status().unwrap()
+    };
+    let reload = |token: &str, lines: &str| {
+        gateway.rewrite_with_token(token, lines);
+        gateway.signal("HUP");
+    };
+    let (mut tap, events) = (open("/requests/tap").await, open("/broker/events").await);
+
+    reload(token, "[limits]\nin_flight = 77");
+    let mut retry = Retry::default();
+    let limit = "beegate_limit{limit=\"limits.in_flight\"} 77\n";
+    while !gateway.get(&gateway.monitoring, "/metrics").await.contains(limit) {
+        retry.pause("the new limit").await;
+    }
+    gateway.get(&gateway.rest, "/v2/topology").await;
+    soon(async { while tap.chunk().await.unwrap().expect("still open") == "\n" {} }).await;
+
+    reload("the-second-admin-token", "");
+    for stream in [tap, events] {
+        soon(stream.text()).await.expect("it ends");
     }
 }
 

@@ -6,10 +6,12 @@
 use actix_web::http::{Method, StatusCode, header};
 use actix_web::{HttpRequest, HttpResponse};
 use ring::hmac;
+use tokio::sync::watch;
 
 use super::responses::problem;
 use super::tap;
 use crate::cross_origin::CrossOrigin;
+use beegate_actors::gateway::Reloadable;
 use beegate_config as config;
 use beegate_model::event;
 
@@ -30,6 +32,8 @@ pub(super) struct Access {
     /// The HMAC of the token, for a constant-time comparison.
     token: Option<(hmac::Key, hmac::Tag)>,
     cross_origin: CrossOrigin,
+    /// Closes when a reload replaces these rules.
+    in_force: watch::Sender<()>,
 }
 
 impl Access {
@@ -42,7 +46,7 @@ impl Access {
             (key, tag)
         });
         let cross_origin = CrossOrigin::new(token.is_some(), &[]);
-        Self { token, cross_origin }
+        Self { token, cross_origin, in_force: watch::Sender::new(()) }
     }
 
     /// The error response for a request that is not allowed. The page's files are public, since the
@@ -85,6 +89,16 @@ impl Access {
         });
         // Compares the MACs in constant time.
         token.is_some_and(|token| hmac::verify(key, token, tag.as_ref()).is_ok())
+    }
+}
+
+/// Resolves once a reload has set a token that the request does not have.
+pub(super) async fn revoked(access: Reloadable<Access>, request: HttpRequest) {
+    let subscribe =
+        |rules: &Access| rules.is_authorized(&request).then(|| rules.in_force.subscribe());
+    loop {
+        let Some(mut in_force) = subscribe(&access.load()) else { return };
+        let _closed = in_force.changed().await;
     }
 }
 

@@ -102,6 +102,7 @@ pub fn serve_admin_with(
     let fleet = Fleet::new(config, &gateway);
     let admin = Data::new(Admin {
         gateway: gateway.clone(),
+        access: gateway.reloadable(config, |config| access::Access::new(&config.admin)),
         lifecycle,
         drain,
         observations,
@@ -111,10 +112,8 @@ pub fn serve_admin_with(
         fleet,
         diagnosis,
     });
-    let access = Data::new(gateway.reloadable(config, |config| access::Access::new(&config.admin)));
     let application = Arc::new(move |app: &mut web::ServiceConfig| {
-        app.app_data(admin.clone()).app_data(access.clone());
-        app.default_service(web::to(guarded));
+        app.app_data(admin.clone()).default_service(web::to(guarded));
     });
     let address = (config.admin.host.as_str(), config.admin.port);
     let tls = HttpTls::load("admin", "admin.tls", &config.admin.tls, &registry)?;
@@ -167,6 +166,7 @@ impl std::fmt::Debug for Observation {
 #[derive(Debug)]
 struct Admin {
     gateway: Gateway,
+    access: Reloadable<access::Access>,
     lifecycle: Lifecycle,
     drain: beegate_config::Drain,
     observations: Vec<Observation>,
@@ -213,13 +213,8 @@ const INDEX: &[(&str, &str)] = &[
 ];
 
 /// Applies access control, then handles the request.
-async fn guarded(
-    request: HttpRequest,
-    payload: web::Payload,
-    admin: Data<Admin>,
-    access: Data<Reloadable<access::Access>>,
-) -> HttpResponse {
-    let refusal = access.load().refusal(&request, page::is_requested(&request));
+async fn guarded(request: HttpRequest, payload: web::Payload, admin: Data<Admin>) -> HttpResponse {
+    let refusal = admin.access.load().refusal(&request, page::is_requested(&request));
     let mut response = match refusal {
         Some(refusal) => refusal,
         None => handle(request, payload, admin).await,
@@ -268,10 +263,11 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
     if let Some(page) = page::handle(&request) {
         return page;
     }
+    let revoked = access::revoked(Arc::clone(&admin.access), request.clone());
     if let Some(other) = observations.iter().find(|other| other.path == path) {
         return match &other.body {
             Body::State(state) => json(&with_aliases(path, state())),
-            Body::Lines(open) => tap::live(open()),
+            Body::Lines(open) => tap::live(open(), tap::JSON_LINES, revoked),
         };
     }
     match path {
@@ -283,7 +279,7 @@ async fn handle(request: HttpRequest, payload: web::Payload, admin: Data<Admin>)
             let entries: Vec<_> = INDEX.iter().map(entry).chain(more).collect();
             json(&with_aliases("/", json!(entries)))
         }
-        tap::PATH => tap::tap(&request, gateway, *tap_payloads),
+        tap::PATH => tap::tap(&request, gateway, *tap_payloads, revoked),
         "/actors" => json(&with_aliases(path, json!(actors::all(gateway, request.query_string())))),
         "/gateway" => json(&overview.snapshot(gateway)),
         "/history" => json(&history.snapshot(gateway.now())),

@@ -7,12 +7,12 @@ use actix_web::http::{StatusCode, header};
 use actix_web::web::Query;
 use actix_web::{HttpRequest, HttpResponse};
 use bytes::Bytes;
-use futures::stream::{self, BoxStream, StreamExt as _};
+use futures::stream::{self, Stream, StreamExt as _};
 
 use super::responses::problem;
 use beegate_actors::gateway::Gateway;
 use beegate_model::event;
-use beegate_request_log::{Event, Filter, TapReceiver};
+use beegate_request_log::{Event, Filter};
 
 /// The path of the tap.
 pub(super) const PATH: &str = "/requests/tap";
@@ -21,23 +21,36 @@ pub const EVENTS: &str = "/broker/events";
 /// Maximum time between writes, so that a disconnected reader is detected.
 const HEARTBEAT: Duration = Duration::from_secs(10);
 
-/// Streams lines as they arrive, with empty lines as heartbeats.
-pub(super) fn live(lines: BoxStream<'static, String>) -> HttpResponse {
-    let body = stream::unfold(lines, |mut lines| async {
+/// The media type of a stream, and the text that its readers ignore.
+#[derive(Clone, Copy)]
+pub(super) struct Format(&'static str, &'static str);
+
+pub(super) const JSON_LINES: Format = Format("application/x-ndjson", "\n");
+const SERVER_EVENTS: Format = Format("text/event-stream", ": \n\n");
+
+/// Streams lines as they arrive, with heartbeats, until the reader's access is `revoked`.
+pub(super) fn live(
+    lines: impl Stream<Item = String> + 'static,
+    Format(media_type, heartbeat): Format,
+    revoked: impl Future + 'static,
+) -> HttpResponse {
+    let body = stream::unfold(Box::pin(lines), move |mut lines| async move {
         let line = match tokio::time::timeout(HEARTBEAT, lines.next()).await {
             Ok(line) => line?,
-            Err(_elapsed) => "\n".to_owned(),
+            Err(_elapsed) => heartbeat.to_owned(),
         };
         Some((Ok::<_, Infallible>(Bytes::from(line)), lines))
     });
-    HttpResponse::Ok()
-        .content_type("application/x-ndjson")
-        .insert_header((header::CACHE_CONTROL, "no-store"))
-        .streaming(body)
+    HttpResponse::Ok().content_type(media_type).streaming(body.take_until(revoked))
 }
 
 /// Opens a tap. Payloads are available only if `allow_payloads` is set.
-pub(super) fn tap(request: &HttpRequest, gateway: &Gateway, allow_payloads: bool) -> HttpResponse {
+pub(super) fn tap(
+    request: &HttpRequest,
+    gateway: &Gateway,
+    allow_payloads: bool,
+    revoked: impl Future + 'static,
+) -> HttpResponse {
     let path = request.path();
     let bad = |detail| problem(path, StatusCode::BAD_REQUEST, "Bad Request", detail);
     let query = match Query::<Vec<(String, String)>>::from_query(request.query_string()) {
@@ -62,25 +75,14 @@ pub(super) fn tap(request: &HttpRequest, gateway: &Gateway, allow_payloads: bool
     event!(Info, "tap_opened", asked_by = peer, payloads);
     let accepts = request.headers().get(header::ACCEPT).and_then(|value| value.to_str().ok());
     let as_events = accepts.is_some_and(|accepts| accepts.contains("text/event-stream"));
-    let media_type = if as_events { "text/event-stream" } else { "application/x-ndjson" };
-    HttpResponse::Ok()
-        .content_type(media_type)
-        .insert_header((header::CACHE_CONTROL, "no-store"))
-        .streaming(stream::unfold(tapped, move |mut tapped| async move {
-            let line = line(&mut tapped, as_events).await;
-            Some((Ok::<_, Infallible>(line), tapped))
-        }))
-}
-
-async fn line(tapped: &mut TapReceiver, as_events: bool) -> Bytes {
-    let event = tokio::time::timeout(HEARTBEAT, tapped.next()).await;
-    let text = match (event, as_events) {
-        (Ok(Event::Call(call)), false) => format!("{call}\n"),
-        (Ok(Event::Call(call)), true) => format!("data: {call}\n\n"),
-        (Ok(Event::Lost(count)), false) => format!("{{\"lost\":{count}}}\n"),
-        (Ok(Event::Lost(count)), true) => format!("event: lost\ndata: {{\"lost\":{count}}}\n\n"),
-        (Err(_elapsed), false) => "\n".to_owned(),
-        (Err(_elapsed), true) => ": \n\n".to_owned(),
-    };
-    text.into()
+    let lines = stream::unfold(tapped, move |mut tapped| async move {
+        let line = match (tapped.next().await, as_events) {
+            (Event::Call(call), false) => format!("{call}\n"),
+            (Event::Call(call), true) => format!("data: {call}\n\n"),
+            (Event::Lost(count), false) => format!("{{\"lost\":{count}}}\n"),
+            (Event::Lost(count), true) => format!("event: lost\ndata: {{\"lost\":{count}}}\n\n"),
+        };
+        Some((line, tapped))
+    });
+    live(lines, if as_events { SERVER_EVENTS } else { JSON_LINES }, revoked)
 }
