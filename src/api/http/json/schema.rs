@@ -41,6 +41,8 @@ pub(in crate::http) enum Rule {
     Max(i64),
     OneOf(&'static [&'static str]),
     Format(&'static str),
+    /// The name of its schema in `components.json`.
+    Schema(&'static str),
     /// A Rust expression. Only numbers and booleans are shown.
     DefaultsTo(&'static str),
 }
@@ -85,6 +87,7 @@ pub(in crate::http) fn add(
             Rule::Max(most) => schema["maximum"] = most.into(),
             Rule::OneOf(constants) => schema["enum"] = constants.into(),
             Rule::Format(format) => schema["format"] = format.into(),
+            Rule::Schema(name) => schema = json!({"$ref": format!("#/components/schemas/{name}")}),
             Rule::DefaultsTo(expression) => {
                 if let Ok(literal) = expression.parse() {
                     schema["default"] = literal;

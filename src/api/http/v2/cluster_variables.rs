@@ -22,8 +22,7 @@ request! {
     struct WriteRequest<'a> {
         name: String = "name", Required;
         value: RawJson<'a> = "value", Required;
-        /// An object of up to 100 strings or numbers.
-        metadata: RawJson<'a> = METADATA;
+        metadata: RawJson<'a> = METADATA, Schema("VariableMetadata");
         kind: String = VARIABLE_KIND, OneOf(&KINDS);
     }
 }
