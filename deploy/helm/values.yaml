@@ -26,7 +26,7 @@ zeebeGateway:
   # The JVM gateway requests 800Mi.
   resources:
     requests: {cpu: 200m, memory: 64Mi}
-    limits: {cpu: "2", memory: 256Mi}
+    limits: {cpu: "2", memory: 1Gi}
 
   # Ready within a second, so probe often; the chart's 30 s are for a JVM.
   startupProbe:

@@ -89,7 +89,7 @@ spec:
             failureThreshold: 6
           resources:
             requests: {cpu: 200m, memory: 64Mi}
-            limits: {memory: 256Mi}
+            limits: {memory: 1Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

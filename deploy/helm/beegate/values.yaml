@@ -141,9 +141,10 @@ verify:
   # For example --run-process, or --tls.
   extraArgs: []
 
+# The limit covers the default budgets when they are full (docs/reference/limits.md#memory).
 resources:
   requests: {cpu: 200m, memory: 64Mi}
-  limits: {memory: 256Mi}
+  limits: {memory: 1Gi}
 
 # Longer than drain.delay and drain.timeout together, or calls are cut off.
 terminationGracePeriodSeconds: 60

@@ -179,9 +179,8 @@ def rights(pod, container):
     wanted = ["65532", 0, 0, "1", "ro"]
     report(not pod.ours or list(seen.values()) == wanted, summary, f"wanted: {wanted}")
     limit = pod.container.get("resources", {}).get("limits", {}).get("memory", "")
-    if limit.endswith("Mi"):
-        used = int(status["VmHWM"].split()[0]) // 1024
-        report(used < int(limit[:-2]) // 2, f"{used} MiB of memory are used of {limit}")
+    used = int(status["VmHWM"].split()[0]) // 1024
+    report(limit == "1Gi" and used < 128, f"{used} MiB of memory are used of {limit}")
 
 
 def hooks(pod: pods.Pod, container: Container) -> None:
