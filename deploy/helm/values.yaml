@@ -11,17 +11,17 @@
 # the variables that enable TLS. Add BEEGATE_* variables to your own list. The chart has no
 # terminationGracePeriodSeconds, and Kubernetes kills after 30 s: BEEGATE_DRAIN_DELAY (5s) and
 # BEEGATE_DRAIN_TIMEOUT (20s) together must stay below that.
-global:
-  identity:
-    auth:
-      # The chart's default. It puts the gateways in mode identity, so every call needs a token.
-      enabled: true
-
 zeebeGateway:
   image:
     registry: registry.example.com
     repository: beegate
     tag: latest
+    # A digest in your values is that of Camunda's image.
+    digest: ""
+
+  # Backup scripts call /actuator/exporting and others on port 9600, where the JVM gateway serves them
+  # without credentials. Remove this line if nothing of yours does.
+  command: [/usr/local/bin/beegate, --set, monitoring.management=true]
 
   # The JVM gateway requests 800Mi.
   resources:
@@ -43,4 +43,6 @@ zeebeGateway:
 
   podDisruptionBudget:
     enabled: true
-    minAvailable: 1
+    # A minimum would keep the node of a single replica from being drained.
+    minAvailable: 0
+    maxUnavailable: 1

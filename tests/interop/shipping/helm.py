@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+import tomllib
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
@@ -95,6 +96,21 @@ def check(report: Report, decode: Callable[[str], list[dict] | None]) -> None:
         done = helm("template", values, "beegate")
         report(done.returncode != 0 and message in done.stderr, f"it rejects {json.dumps(values)}", done.stderr)
     check_worker(report)
+
+
+def check_replacement(report: Report, binary: Path, folder: Path) -> None:
+    """Checks our values for Camunda's charts 11 and 12, by a chart that only prints them."""
+    (folder / "templates").mkdir(parents=True)
+    (folder / "Chart.yaml").write_text("{apiVersion: v2, name: values, version: 1.0.0}")
+    (folder / "templates/values.yaml").write_text("{{ toJson .Values }}")
+    line = ["helm", "template", str(folder), "--values", str(CHART.with_name("values.yaml"))]
+    rendered = subprocess.check_output(line, text=True)
+    values = json.loads(rendered[rendered.index("{") :])
+    report(list(values) == ["zeebeGateway"], "our values for Camunda's chart change only its gateway", str(values))
+    program, *arguments = values["zeebeGateway"]["command"]
+    config = tomllib.loads(subprocess.check_output([binary, *arguments, "--print-config"], text=True, env={}))
+    is_in_image = f'ENTRYPOINT ["{program}"]' in (ROOT / "Dockerfile").read_text()
+    report(is_in_image and config["monitoring"]["management"], "their command serves backup scripts")
 
 
 def check_worker(report: Report) -> None:

@@ -140,6 +140,7 @@ def chart(binary: Path, folder: Path) -> None:
     folder.mkdir()
     helm.compose(report, binary, folder)
     helm.check(report, decoded)
+    helm.check_replacement(report, binary, folder / "replacement")
     image_tag = "beegate:" + run([binary, "--version"])[1].split()[1]
     report(f'image: "{image_tag}"' in helm.render({}), "the chart's default image has the binary's version")
     objects = decoded(helm.render({}))
