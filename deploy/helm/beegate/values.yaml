@@ -53,15 +53,9 @@ fleet:
   # keeps it across upgrades. Tools that only render templates, such as Argo CD, cannot: name one.
   existingSecret: ""
 
-# The content of config.toml. The values above override it.
-config: |
-  [rest]
-  # The limit of Camunda's chart.
-  max_body_size = "10MB"
-
-  [drain]
-  # The time that endpoints need to remove a terminating pod.
-  delay = "5s"
+# The content of config.toml. The values above override it. Unless it sets them, `rest.max_body_size`
+# is 10MB, as in Camunda's chart, and `rest.base_path` is camunda.contextPath.
+config: ""
 
 # More variables and volumes, for example for secrets and certificates.
 extraEnv: []
@@ -138,6 +132,8 @@ verify:
   # A Secret with the variables of a Camunda client: CAMUNDA_BASIC_AUTH_USERNAME and
   # CAMUNDA_BASIC_AUTH_PASSWORD, or CAMUNDA_CLIENT_ID, CAMUNDA_CLIENT_SECRET and CAMUNDA_OAUTH_URL.
   existingSecret: ""
+  # Also compare the responses with those of Camunda's own gateway.
+  compare: false
   # For example --run-process, or --tls.
   extraArgs: []
 

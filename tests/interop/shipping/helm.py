@@ -38,6 +38,10 @@ DERIVED = [
     ({"camunda": {"release": "zeebe-prod"}}, "CLUSTER_INITIAL_CONTACT_POINTS", "zeebe-prod:26502"),
     ({"camunda": {"release": "zeebe-prod"}}, "REST_READS_FROM", "http://zeebe-prod-gateway:8080"),
     ({"camunda": {"contextPath": "/core/"}}, "REST_READS_FROM", "http://camunda-zeebe-gateway:8080/core"),
+    ({"camunda": {"contextPath": "core/"}}, "REST_BASE_PATH", "/core"),
+    ({"camunda": {"contextPath": "/core"}, "config": "rest.base_path = ''"}, "REST_BASE_PATH", None),
+    ({"config": "limits.name_length = 256 # not max_body_size"}, "REST_MAX_BODY_SIZE", "10MB"),
+    ({"config": "[rest]\nmax_body_size = '1MB'"}, "REST_MAX_BODY_SIZE", None),
     ({}, "PROXIES_TRUSTED", None),
     ({"ingress": INGRESS}, "PROXIES_TRUSTED", "10.1.0.0/16,10.2.0.1"),
     ({"ingress": INGRESS, "config": "[proxies]\ntrusted = []"}, "PROXIES_TRUSTED", None),
@@ -92,6 +96,11 @@ def check(report: Report, decode: Callable[[str], list[dict] | None]) -> None:
     for values, name, wanted in DERIVED:
         value = variables(values, decode).get(f"BEEGATE_{name}")
         report(value == wanted, f"{name} is {wanted} with {json.dumps(values)}", str(value))
+    variable = {"name": "BEEGATE_REST_BASE_PATH", "value": "/own"}
+    for values in [{"config": '[rest]\nbase_path = "/own/"'}, {"extraEnv": [variable]}]:
+        manifest = render(values | {"camunda": {"contextPath": "/core"}})
+        is_used = "--rest-address=beegate:8080/own\n" in manifest and manifest.count(variable["name"]) <= 1
+        report(is_used, f"the test hook uses the base path of {json.dumps(values)}", manifest)
     for values, message in INVALID:
         done = helm("template", values, "beegate")
         report(done.returncode != 0 and message in done.stderr, f"it rejects {json.dumps(values)}", done.stderr)

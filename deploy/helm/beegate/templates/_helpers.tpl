@@ -37,6 +37,17 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- printf "http://%s-gateway:8080/%s" (include "beegate.brokerService" .) $path | trimSuffix "/" -}}
 {{- end -}}
 
+{{/* The prefix of beegate's REST paths: from `extraEnv`, or else `config`, or else the cluster's. */}}
+{{- define "beegate.basePath" -}}
+{{- $path := .Values.camunda.contextPath -}}
+{{- $pattern := `(?m)^[^#\n]*\bbase_path\s*=\s*["']([^"']*)` -}}
+{{- with regexFind $pattern .Values.config }}{{ $path = regexReplaceAll $pattern . "${1}" }}{{ end -}}
+{{- range .Values.extraEnv -}}
+{{- if has .name (list "BEEGATE_REST_BASE_PATH" "SERVER_SERVLET_CONTEXTPATH") }}{{ $path = .value }}{{ end -}}
+{{- end -}}
+{{- with $path | default "" | trimAll "/" }}/{{ . }}{{ end -}}
+{{- end -}}
+
 {{/* Empty without an Ingress or route, and if `config` has its own list, which the variable would replace. */}}
 {{- define "beegate.trustedProxies" -}}
 {{- $ingress := .Values.ingress -}}

@@ -1,4 +1,6 @@
 {{- $camunda := .Values.camunda }}
+{{- /* The chart's defaults yield to these, because a variable would override `config`. */}}
+{{- $settings := print (regexReplaceAll "#.*" .Values.config "") (toJson .Values.extraEnv) }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -41,6 +43,15 @@ spec:
               value: {{ join "," $camunda.contactPoints | default (printf "%s:26502" (include "beegate.brokerService" .)) | quote }}
             - name: BEEGATE_REST_READS_FROM
               value: {{ join "," $camunda.restAddresses | default (include "beegate.restAddress" .) | quote }}
+            {{- if and $camunda.contextPath (not (regexMatch "base_path|REST_BASE_PATH|SERVLET_CONTEXTPATH" $settings)) }}
+            - name: BEEGATE_REST_BASE_PATH
+              value: {{ include "beegate.basePath" . | quote }}
+            {{- end }}
+            {{- if not (regexMatch "max_body_size|MAX_BODY_SIZE|MULTIPART_MAXREQUESTSIZE" $settings) }}
+            # The limit of Camunda's chart.
+            - name: BEEGATE_REST_MAX_BODY_SIZE
+              value: 10MB
+            {{- end }}
             - name: BEEGATE_AUTHENTICATION_MODE
               value: {{ .Values.authentication.mode | quote }}
             # Brokers probe this member and push jobs to it, so it advertises the pod's address.

@@ -15,7 +15,11 @@ spec:
       args:
         - verify
         - --address={{ include "beegate.name" . }}:26500
-        - --rest-address={{ include "beegate.name" . }}:8080
+        - --rest-address={{ include "beegate.name" . }}:8080{{ include "beegate.basePath" . }}
+        {{- if .Values.verify.compare }}
+        - --compare=http://{{ include "beegate.brokerService" . }}-gateway:26500
+        - --compare-rest={{ .Values.camunda.restAddresses | default list | first | default (include "beegate.restAddress" .) }}
+        {{- end }}
         {{- with .Values.verify.extraArgs }}{{ toYaml . | nindent 8 }}{{ end }}
       {{- with .Values.verify.existingSecret }}
       envFrom:
