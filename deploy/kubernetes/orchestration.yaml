@@ -20,7 +20,7 @@ data:
 
     [rest]
     # The chart's pods serve searches, documents and everything else that beegate forwards.
-    # Append `orchestration.contextPath` if it is set.
+    # Append `orchestration.contextPath` if it is set, and repeat it as `base_path`.
     reads_from = ["http://camunda-zeebe-gateway:8080"]
     # The chart's limit.
     max_body_size = "10MB"
@@ -33,6 +33,8 @@ data:
     [authentication]
     # The cluster checks passwords and tokens; its brokers check tenants and permissions.
     mode = "cluster"
+
+    # A dead worker raises an alert only with [workers.backlog]: see docs/concepts/backlog.md.
 
     [drain]
     # The time that endpoints need to remove a terminating pod.

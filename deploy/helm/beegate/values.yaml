@@ -53,6 +53,12 @@ fleet:
   # keeps it across upgrades. Tools that only render templates, such as Argo CD, cannot: name one.
   existingSecret: ""
 
+backlog:
+  # The credentials with which beegate counts open jobs: a Secret with the keys of
+  # verify.existingSecret, for a caller that may read all process instances. Without counts, no alert
+  # fires when the last worker of a job type is gone.
+  existingSecret: ""
+
 # The content of config.toml. The values above override it. Unless it sets them, `rest.max_body_size`
 # is 10MB, as in Camunda's chart, and `rest.base_path` is camunda.contextPath.
 config: ""
@@ -130,7 +136,8 @@ podDisruptionBudget:
 # `helm test` runs `beegate verify`.
 verify:
   # A Secret with the variables of a Camunda client: CAMUNDA_BASIC_AUTH_USERNAME and
-  # CAMUNDA_BASIC_AUTH_PASSWORD, or CAMUNDA_CLIENT_ID, CAMUNDA_CLIENT_SECRET and CAMUNDA_OAUTH_URL.
+  # CAMUNDA_BASIC_AUTH_PASSWORD, or CAMUNDA_CLIENT_ID, CAMUNDA_CLIENT_SECRET, CAMUNDA_OAUTH_URL and, if
+  # the provider needs them, CAMUNDA_TOKEN_AUDIENCE and CAMUNDA_TOKEN_SCOPE.
   existingSecret: ""
   # Also compare the responses with those of Camunda's own gateway.
   compare: false

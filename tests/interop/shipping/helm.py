@@ -14,6 +14,7 @@ Report = Callable[..., None]
 # Turns on the optional objects and lists. kubernetes.py covers those that need an API server.
 EVERYTHING = {
     "camunda": {"release": "prod", "contactPoints": ["a:26502", "b:26502"]},
+    "backlog": {"existingSecret": "credentials"},
     "fleet": {"existingSecret": "fleet"},
     "ingress": {"tlsSecret": "tls", "grpc": {"host": "grpc.example"}, "rest": {"host": "rest.example"}},
     "networkPolicy": {name: [{"podSelector": {"matchLabels": {"app": name}}}] for name in ("clients", "monitoring")},
@@ -27,6 +28,13 @@ EVERYTHING = {
     "nodeSelector": {"pool": "gateways"},
     "tolerations": [{"key": "gateways", "operator": "Exists"}],
     "affinity": {"podAntiAffinity": {}},
+}
+
+# What the cluster guide sets, for a cluster with a context path.
+GUIDE = {
+    "camunda": {"contextPath": "/orchestration"},
+    "verify": {"existingSecret": "credentials", "compare": True},
+    "backlog": {"existingSecret": "credentials"},
 }
 
 INGRESS = {"tlsSecret": "tls", "rest": {"host": "rest.example"}, "trustedProxies": ["10.1.0.0/16", "10.2.0.1"]}

@@ -110,7 +110,7 @@ def once(pod, arguments):
 def broker(pod, config):
     """An embedded broker of the cluster that the pod looks for."""
     name = re.search(r"(?m)^name = \"(.*)\" # .*; BEEGATE_CLUSTER_NAME$", config)
-    settings = [f"cluster.name={name[1]}", f"broker.host={pods.NODE}"]
+    settings = [f"cluster.name={name[1]}", f"broker.host={pods.NODE}", f"rest.base_path={pod.context_path()}"]
     if pod.ours:
         # In mode cluster, a pod is ready only beside an API that checks credentials.
         settings.append("broker.authorizations=true")
@@ -188,12 +188,18 @@ def hooks(pod: pods.Pod, container: Container) -> None:
     for hook in pod.of_kind("Pod"):
         user = json.dumps({"username": "demo", "password": "demo"}).encode()
         headers = {"Content-Type": "application/json"}
-        setup = urllib.request.Request(f"http://{pods.NODE}:8080/v2/setup/user", user, headers)
+        setup = urllib.request.Request(f"http://{pods.NODE}:8080{pod.context_path()}/v2/setup/user", user, headers)
         urllib.request.urlopen(setup, timeout=TIMEOUT).close()
-        credentials = {"CAMUNDA_BASIC_AUTH_USERNAME": "demo", "CAMUNDA_BASIC_AUTH_PASSWORD": "demo"}
         arguments = hook["spec"]["containers"][0]["args"]
-        code, output = container.execute([*pod.image["entry"], *arguments], pod.user, credentials)
+        code, output = container.execute([*pod.image["entry"], *arguments], pod.user, pods.CREDENTIALS)
         report(code == 0 and "WARN" not in output, f"the test hook `{' '.join(arguments)}` passes", output)
+
+
+def job_counts(pod: pods.Pod) -> None:
+    """Checks that a pod counts open jobs if its test has credentials, as in the cluster guide."""
+    if any(hook["spec"]["containers"][0].get("envFrom") for hook in pod.of_kind("Pod")):
+        status = until(succeeded, lambda: fetch(pods.ADDRESS, 9600, "/job-types/mail", 5))
+        report(status == 200, f"the count of open jobs returns {status}")
 
 
 def leave(pod, container):
@@ -235,6 +241,7 @@ def main():
         report(code == 0, f"HEALTHCHECK exits with {code}", output)
         rights(pod, container)
         hooks(pod, container)
+        job_counts(pod)
         leave(pod, container)
     return report(True, "end")
 

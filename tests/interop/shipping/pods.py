@@ -3,9 +3,12 @@
 import base64
 import os
 import re
+from urllib.parse import urlsplit
 
 NODE = "10.244.0.1"
 ADDRESS = "10.244.0.2"
+# The Secret that the cluster guide creates.
+CREDENTIALS = {"CAMUNDA_BASIC_AUTH_USERNAME": "demo", "CAMUNDA_BASIC_AUTH_PASSWORD": "demo"}
 # A link between the node and the pod, as a network plug-in creates it; one per container.
 NETWORK = f"""
 ip link delete pod 2>/dev/null || true
@@ -50,8 +53,10 @@ class Pod:
         found = [one for one in self.of_kind("ConfigMap") if one["metadata"]["name"] == name]
         return found[0].get("data", {}) if found else {}
 
-    def secret(self, reference: dict) -> str:
+    def secret(self, reference: dict) -> str | None:
         """A value of a Secret. One that is not in the manifest gets a placeholder."""
+        if reference["name"] == "credentials":
+            return CREDENTIALS.get(reference["key"]) if reference.get("optional") else CREDENTIALS[reference["key"]]
         found = [one for one in self.of_kind("Secret") if one["metadata"]["name"] == reference["name"]]
         return base64.b64decode(found[0]["data"][reference["key"]]).decode() if found else "secret"
 
@@ -91,7 +96,11 @@ class Pod:
                 found[variable["name"]] = self.secret(origin["secretKeyRef"])
             else:
                 found[variable["name"]] = variable.get("value", "secret" if origin else "")
-        return found
+        return {name: value for name, value in found.items() if value is not None}
+
+    def context_path(self) -> str:
+        """The path below which the pod expects the cluster's REST API."""
+        return urlsplit(self.environment().get("BEEGATE_REST_READS_FROM", "")).path
 
     def mounts(self):
         """Creates the files of all volumes and returns their mounts."""

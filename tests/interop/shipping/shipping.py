@@ -134,7 +134,7 @@ def pod(objects, ours, binary, folder):
 
 
 def chart(binary: Path, folder: Path) -> None:
-    """Checks our chart, and runs the pod and the test hook that it renders by default."""
+    """Checks our chart, and runs the pod and the test hook that it renders by default and for the guide."""
     if missing("helm", "docker-compose"):
         return
     folder.mkdir()
@@ -143,9 +143,10 @@ def chart(binary: Path, folder: Path) -> None:
     helm.check_replacement(report, binary, folder / "replacement")
     image_tag = "beegate:" + run([binary, "--version"])[1].split()[1]
     report(f'image: "{image_tag}"' in helm.render({}), "the chart's default image has the binary's version")
-    objects = decoded(helm.render({}))
-    if objects:
-        pod(objects, True, binary, folder)
+    for name, values in [("defaults", {}), ("guide", helm.GUIDE)]:
+        if objects := decoded(helm.render(values)):
+            (folder / name).mkdir()
+            pod(objects, True, binary, folder / name)
 
 
 def main():

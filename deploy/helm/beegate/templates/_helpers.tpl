@@ -58,6 +58,17 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 {{- end -}}
 
+{{/* Each key of [workers.backlog], with the variable that a Camunda client has for it. */}}
+{{- define "beegate.backlogKeys" -}}
+user: CAMUNDA_BASIC_AUTH_USERNAME
+password: CAMUNDA_BASIC_AUTH_PASSWORD
+client_id: CAMUNDA_CLIENT_ID
+client_secret: CAMUNDA_CLIENT_SECRET
+token_url: CAMUNDA_OAUTH_URL
+audience: CAMUNDA_TOKEN_AUDIENCE
+scope: CAMUNDA_TOKEN_SCOPE
+{{- end -}}
+
 {{- define "beegate.serviceAccount" -}}
 {{- $account := .Values.serviceAccount -}}
 {{- $account.name | default (ternary (include "beegate.name" .) "" $account.create) -}}

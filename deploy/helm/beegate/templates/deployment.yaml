@@ -64,6 +64,13 @@ spec:
             - name: BEEGATE_FLEET_SECRET
               valueFrom:
                 secretKeyRef: {name: {{ include "beegate.fleetSecret" . | quote }}, key: secret}
+            {{- with $secret := (.Values.backlog).existingSecret }}
+            {{- range $key, $variable := include "beegate.backlogKeys" $ | fromYaml }}
+            - name: BEEGATE_WORKERS_BACKLOG_{{ upper $key }}
+              valueFrom:
+                secretKeyRef: {name: {{ $secret | quote }}, key: {{ $variable }}, optional: true}
+            {{- end }}
+            {{- end }}
             {{- with include "beegate.trustedProxies" . }}
             - name: BEEGATE_PROXIES_TRUSTED
               value: {{ . | quote }}
