@@ -118,15 +118,16 @@ networkPolicy:
   # region or namespace.
   peers: []
 
-# Requires the Prometheus Operator.
+# `auto` creates it if the Prometheus Operator is installed.
 serviceMonitor:
-  enabled: false
+  enabled: auto
   interval: 30s
+  # Those that your Prometheus selects, such as {release: kube-prometheus-stack}.
   labels: {}
 
-# The alerting rules. Requires the Prometheus Operator.
+# The alerting rules. The values work like those of serviceMonitor.
 prometheusRule:
-  enabled: false
+  enabled: auto
   labels: {}
 
 podDisruptionBudget:

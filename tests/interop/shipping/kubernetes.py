@@ -9,7 +9,7 @@ import secrets
 import shutil
 from pathlib import Path
 
-from helm import CHART, EVERYTHING, ROOT
+from helm import CHART, EVERYTHING, GUIDE, ROOT
 from servers import PORTS, TIMEOUT, Gateway, Servers, must, verify
 from tap import finish, report, run
 
@@ -81,6 +81,15 @@ class Cluster:
     def await_kinds(self, *kinds):
         self.servers.until(f"{kinds} exist", lambda: {*kinds} <= {*self.attempt("kubectl api-resources")[1].split()})
 
+    def define(self, group, version, kind):
+        """Stands in for an operator's definition of a kind, and validates nothing."""
+        schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+        plural = f"{kind.lower()}s"
+        spec = {"group": group, "scope": "Namespaced", "names": {"kind": kind, "plural": plural}}
+        spec["versions"] = [{"name": version, "served": True, "storage": True, "schema": schema}]
+        self.create("apiextensions.k8s.io/v1", "CustomResourceDefinition", {"name": f"{plural}.{group}"}, spec=spec)
+        self.await_kinds(kind)
+
     def upgrade(self, values):
         """Installs or upgrades the gateway's chart, and returns its notes."""
         return self.run("helm upgrade --install beegate --values -", CHART, stdin=values)
@@ -107,6 +116,7 @@ def check_lifecycle(cluster):
     notes = cluster.upgrade({})
     replicas, image, secret = state()
     report(replicas == 3 and "X-Forwarded" not in notes, "the chart installs three replicas", notes)
+    report("no alerts" in notes and "not counted" in notes, "the notes say that alerts and counts are missing", notes)
     refusal = cluster.refusal(cluster.check_pod("beegate", "its pod") | {"securityContext": {}})
     report("restricted" in refusal, "without its security context it is not", refusal)
     cluster.run("kubectl create --dry-run=server -f -", stdin=cluster.run("helm get hooks beegate"))
@@ -118,6 +128,18 @@ def check_lifecycle(cluster):
     report(state() == (5, "beegate:second", secret), "so does a rollback")
     cluster.run("helm rollback beegate 1 --force-conflicts")
     report(state() == (3, image, secret), "a forced one restores replicaCount")
+
+
+def check_alerts(cluster):
+    kinds = ["ServiceMonitor", "PrometheusRule"]
+    for kind in kinds:
+        cluster.define("monitoring.coreos.com", "v1", kind)
+    off = {"serviceMonitor": {"enabled": False}, "prometheusRule": {"enabled": False}}
+    for values, wanted in [(GUIDE, kinds), (GUIDE | off, [])]:
+        notes = cluster.upgrade(values)
+        found = [one["kind"] for one in cluster.get(",".join(kinds))["items"]]
+        warns = "WARNING" in notes
+        report(found == wanted and warns != bool(wanted), f"with the Prometheus Operator it creates {wanted}", notes)
 
 
 def check_values(cluster):
@@ -200,12 +222,7 @@ def check_others(cluster):
     cluster.run("helm install parent --set beegate.enabled=true", parent)
     cluster.check_pod("parent-beegate", "as a dependency, its pod")
 
-    # Stands in for KEDA's definition, and validates nothing.
-    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-    spec = {"group": "keda.sh", "scope": "Namespaced", "names": {"kind": "ScaledObject", "plural": "scaledobjects"}}
-    spec["versions"] = [{"name": "v1alpha1", "served": True, "storage": True, "schema": schema}]
-    cluster.create("apiextensions.k8s.io/v1", "CustomResourceDefinition", {"name": "scaledobjects.keda.sh"}, spec=spec)
-    cluster.await_kinds("ScaledObject")
+    cluster.define("keda.sh", "v1alpha1", "ScaledObject")
     worker = CHART.with_name("worker")
     cluster.run("helm install worker --set image=worker:1,jobType=mail", worker)
     cluster.run("kubectl scale deployment/worker --replicas=7")
@@ -227,6 +244,7 @@ def main():
     with Servers() as servers:
         cluster = Cluster(servers)
         check_lifecycle(cluster)
+        check_alerts(cluster)
         check_values(cluster)
         check_traffic(servers, cluster)
         check_others(cluster)

@@ -69,6 +69,13 @@ audience: CAMUNDA_TOKEN_AUDIENCE
 scope: CAMUNDA_TOKEN_SCOPE
 {{- end -}}
 
+{{/* Not empty if the chart creates an object of the Prometheus Operator. Takes the context and the kind. */}}
+{{- define "beegate.creates" -}}
+{{- $enabled := toString (index .context.Values (untitle .kind)).enabled -}}
+{{- $isKnown := .context.Capabilities.APIVersions.Has (print "monitoring.coreos.com/v1/" .kind) -}}
+{{- if or (eq $enabled "true") (and (eq $enabled "auto") $isKnown) }}true{{ end -}}
+{{- end -}}
+
 {{- define "beegate.serviceAccount" -}}
 {{- $account := .Values.serviceAccount -}}
 {{- $account.name | default (ternary (include "beegate.name" .) "" $account.create) -}}
