@@ -71,9 +71,9 @@ def helm(command: str, values: dict, *arguments: str) -> subprocess.CompletedPro
     return subprocess.run(line, input=json.dumps(values), capture_output=True, text=True)
 
 
-def render(values: dict) -> str:
+def render(values: dict, *arguments: str) -> str:
     """The manifest for these values."""
-    done = helm("template", values, "beegate")
+    done = helm("template", values, "beegate", *arguments)
     if done.returncode != 0:
         raise RuntimeError(done.stderr)
     return done.stdout

@@ -3,12 +3,20 @@
 import base64
 import os
 import re
+import subprocess
 from urllib.parse import urlsplit
 
 NODE = "10.244.0.1"
 ADDRESS = "10.244.0.2"
 # The Secret that the cluster guide creates.
 CREDENTIALS = {"CAMUNDA_BASIC_AUTH_USERNAME": "demo", "CAMUNDA_BASIC_AUTH_PASSWORD": "demo"}
+# Creates the files of a Secret for TLS.
+CERTIFICATE = """
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out tls.crt \
+  -subj /CN=beegate -addext subjectAltName=DNS:beegate -addext basicConstraints=CA:FALSE
+cp tls.crt ca.crt
+chmod 644 tls.key
+"""
 # A link between the node and the pod, as a network plug-in creates it; one per container.
 NETWORK = f"""
 ip link delete pod 2>/dev/null || true
@@ -115,6 +123,8 @@ class Pod:
                 read_only = True
                 for name, text in self.config_map(volume["configMap"]["name"]).items():
                     (source / name).write_text(text)
+            elif volume.get("secret", {}).get("secretName") == "beegate-tls":
+                subprocess.run(["sh", "-ec", CERTIFICATE], cwd=source, check=True, capture_output=True)
             else:
                 source.chmod(0o777)
             destination = self.folder / "root" / mount["mountPath"].lstrip("/")

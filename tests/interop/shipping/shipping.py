@@ -143,8 +143,10 @@ def chart(binary: Path, folder: Path) -> None:
     helm.check_replacement(report, binary, folder / "replacement")
     image_tag = "beegate:" + run([binary, "--version"])[1].split()[1]
     report(f'image: "{image_tag}"' in helm.render({}), "the chart's default image has the binary's version")
-    for name, values in [("defaults", {}), ("guide", helm.GUIDE)]:
-        if objects := decoded(helm.render(values)):
+    tls = folder / "tls.yaml"
+    tls.write_text(re.search(r"### TLS.*?```yaml(.*?)```", (ROOT / "deploy/README.md").read_text(), re.S)[1])
+    for name, manifest in [("defaults", helm.render({})), ("guide", helm.render(helm.GUIDE, f"--values={tls}"))]:
+        if objects := decoded(manifest):
             (folder / name).mkdir()
             pod(objects, True, binary, folder / name)
 
