@@ -140,7 +140,7 @@ verify:
   # CAMUNDA_BASIC_AUTH_PASSWORD, or CAMUNDA_CLIENT_ID, CAMUNDA_CLIENT_SECRET, CAMUNDA_OAUTH_URL and, if
   # the provider needs them, CAMUNDA_TOKEN_AUDIENCE and CAMUNDA_TOKEN_SCOPE.
   existingSecret: ""
-  # Also compare the responses with those of Camunda's own gateway.
+  # Also run test processes, and compare the responses with those of Camunda's own gateway.
   compare: false
   # For example --run-process, or --tls.
   extraArgs: []

@@ -114,6 +114,8 @@ def broker(pod, config):
     if pod.ours:
         # In mode cluster, a pod is ready only beside an API that checks credentials.
         settings.append("broker.authorizations=true")
+        # The test hook compares its responses, so it needs the keys of a cluster's API.
+        settings.append("rest.keys=string")
     command = [pod.image["root"] + pod.image["entry"][0]]
     for setting in settings:
         command += ["--set", setting]
@@ -156,6 +158,10 @@ def ports(pod):
     missing = named - set(pod.image["ports"])
     summary = f"ports {', '.join(sorted(named))}"
     report(not pod.ours or not missing, summary, f"not in EXPOSE: {missing}")
+    if not pod.ours:
+        path = pod.container["readinessProbe"]["httpGet"]["path"].replace("/joined", "/actuator/cluster")
+        status = fetch(pods.ADDRESS, 9600, path, TIMEOUT)
+        report(status == 200, f"the JVM gateway's 9600{path} returns {status}")
     annotations = pod.template["metadata"].get("annotations", {})
     if "prometheus.io/path" in annotations:
         port, path = (annotations[f"prometheus.io/{name}"] for name in ("port", "path"))
