@@ -36,6 +36,18 @@ pub fn check(libraries: &Libraries, binary: &Path) -> Result<()> {
         run(&mut tour)?;
     }
     gateway.stop()?;
+    generated_client(binary)?;
     let newest = pythons.last().context("no Python SDK")?;
     contract::check(binary, newest, libraries.node())
+}
+
+/// Calls a gateway with a client that is generated from its own OpenAPI document.
+fn generated_client(binary: &Path) -> Result<()> {
+    let bin = environment("generated-client", "generated-client-requirements.txt")?;
+    let log = cache()?.join("interop-generated-client.log");
+    let gateway = Gateway::start(binary, Backend::Embedded, &[], log)?;
+    let mut tour = script(&bin.join("python"), "generated_client.py");
+    point(&mut tour, &Target::beegate(&gateway));
+    run(&mut tour)?;
+    gateway.stop().map(drop)
 }

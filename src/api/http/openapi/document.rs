@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 
 use super::super::endpoint::{Action, Endpoint};
 use super::super::v2::ENDPOINTS;
-use super::paths::paths;
+use super::paths::{paths, reference};
 use beegate_config::BasePath;
 use beegate_rest_model::items::Items;
 use beegate_rest_model::{plans, schema, tree};
@@ -38,7 +38,7 @@ fn add_schemas(endpoint: &Endpoint, schemas: &mut Json) {
 
 pub(super) fn generate(base_path: &str) -> Json {
     let mut components: Json = serde_json::from_str(COMPONENTS).expect("the tests parse this file");
-    for (name, derived) in [
+    for (name, mut derived) in [
         ("JobTypes", schema::<tree::JobTypes>()),
         ("JobTypeStatuses", schema::<Items<tree::JobTypeStatus>>()),
         ("Markdown", schema::<plans::Markdown>()),
@@ -51,6 +51,12 @@ pub(super) fn generate(base_path: &str) -> Json {
         ("RerunPlan", schema::<plans::RerunPlan>()),
         ("ResolutionOutcome", schema::<plans::Resolution>()),
     ] {
+        // The generator for Python drops variants that have no name of their own.
+        let variants = derived.get_mut("oneOf").and_then(Json::as_array_mut);
+        for (index, variant) in variants.into_iter().flatten().enumerate() {
+            let own = format!("{name}Type{index}");
+            components["schemas"][&own] = std::mem::replace(variant, reference("schemas", &own));
+        }
         components["schemas"][name] = derived;
     }
     ENDPOINTS.iter().for_each(|endpoint| add_schemas(endpoint, &mut components["schemas"]));

@@ -55,7 +55,7 @@ fn operation(endpoint: &Endpoint, description: &Description, components: &Json) 
     operation
 }
 
-fn reference(section: &str, name: &str) -> Json {
+pub(super) fn reference(section: &str, name: &str) -> Json {
     json!({"$ref": format!("#/components/{section}/{name}")})
 }
 
