@@ -71,6 +71,12 @@ impl KeepAlive {
         mine
     }
 
+    /// The reply that the heartbeat protocol requires for a received frame, if any.
+    pub fn reply_to(&mut self, frame: &Frame) -> Option<Vec<u8>> {
+        let Frame::Request { subject, payload, .. } = frame else { return None };
+        self.timers.reply_to(subject, payload)
+    }
+
     /// Records that no request is waiting for a reply.
     pub fn idle(&mut self) {
         self.timers.mark_idle();
@@ -133,5 +139,28 @@ mod tests {
             Frame::Request { id: 1, subject: HEARTBEAT_SUBJECT.into(), payload: Bytes::new() };
         assert!(alive.intercept(&frame));
         assert_eq!(alive.due(later), Due::Send);
+    }
+
+    #[test]
+    fn after_a_setup_an_acceptor_sends_nothing_and_uses_the_timeout_of_its_peer() {
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let set_up = |payload: &'static [u8]| {
+            let mut alive = KeepAlive::new(Role::Acceptor, start);
+            let (subject, payload) = (heartbeat::SETUP_SUBJECT.into(), payload.into());
+            assert!(alive.reply_to(&Frame::Request { id: 1, subject, payload }).is_some());
+            alive
+        };
+        // 60 s, in both versions of the schema.
+        for mut alive in [
+            set_up(b"\x04\0\x01\0\x0a\0\x01\0\x60\xea\0\0"),
+            set_up(b"\x05\0\x01\0\x0a\0\x02\0\x60\xea\0\0\x01"),
+        ] {
+            alive.read(at(10));
+            assert_eq!(alive.due(at(69)), Due::At(Some(at(70))));
+            assert_eq!(alive.due(at(70)), Due::Close);
+        }
+        let without_timeout = set_up(b"\x05\0\x01\0\x0a\0\x02\0\0\0\0\0\x01");
+        assert_eq!(without_timeout.due(at(70)), Due::At(None));
     }
 }

@@ -303,7 +303,9 @@ impl Inbound<'_> {
     }
 
     async fn dispatch(&self, frame: Frame, sender: &Address) {
-        if self.clock(|clock| clock.intercept(&frame)) {
+        let (heartbeat_reply, is_heartbeat) =
+            self.clock(|clock| (clock.reply_to(&frame), clock.intercept(&frame)));
+        if is_heartbeat && heartbeat_reply.is_none() {
             self.heartbeats.notify_one();
             return;
         }
@@ -315,6 +317,9 @@ impl Inbound<'_> {
             return;
         };
         let responder = Responder::new(id, self.replies.clone(), permit);
+        if let Some(reply) = heartbeat_reply {
+            return responder.reply(reply.into());
+        }
         event!(Debug, "request", connection = self.number, id, subject);
         let is_serving = !self.draining.load(Ordering::Relaxed);
         match self.handlers.get(subject.as_str()).filter(|_| is_serving) {

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | up to 8.6.6 | replies to ours with status 1; sends none | sends none; ours would break it |
 //! | 8.6.7 to 8.7 | sends its own as *request* frames; does not reply to ours | sends its own; expects ours |
-//! | 8.8 | accepts or rejects ours | sends a setup request first, which we reject with status 1 |
+//! | from 8.8 | accepts or rejects ours | sends a setup request first; expects replies to its own |
 //!
 //! An initiator therefore always sends heartbeats, and every peer sends something back. If nothing
 //! arrives, the initiator closes the connection, even while it is writing other frames: a
@@ -17,10 +17,13 @@
 use bytes::BufMut;
 
 use super::DecodeError;
+use super::frame::Subject;
 use super::little_endian::LittleEndian;
 use beegate_model::Millis;
 
-/// Subject of heartbeats. Requests to it get no reply, on inbound and outbound connections alike.
+/// Subject of [`Message::SetupRequest`].
+pub const SETUP_SUBJECT: &str = "internal-heartbeat-setup";
+/// Subject of heartbeats. They get a reply only after a setup request.
 pub const HEARTBEAT_SUBJECT: &str = "internal-heartbeat";
 /// Send a heartbeat after this long without writing anything.
 pub const INTERVAL: Millis = Millis(5_000);
@@ -63,6 +66,8 @@ pub struct Heartbeat {
     /// Whether the peer sent something after our last write.
     read_since_write: bool,
     idle: bool,
+    /// The read timeout from the peer's setup request.
+    negotiated_timeout: Option<Millis>,
 }
 
 impl Heartbeat {
@@ -79,6 +84,7 @@ impl Heartbeat {
             peer_rejects_heartbeats: false,
             read_since_write: false,
             idle: false,
+            negotiated_timeout: None,
         }
     }
 
@@ -116,6 +122,22 @@ impl Heartbeat {
         self.peer_rejects_heartbeats = true;
     }
 
+    /// The reply to a request, if that is a setup request or a heartbeat after one. An unreadable
+    /// setup request is left unhandled, and its peer then runs without heartbeats.
+    pub fn reply_to(&mut self, subject: &Subject, payload: &[u8]) -> Option<Vec<u8>> {
+        if *subject == *HEARTBEAT_SUBJECT {
+            self.negotiated_timeout.map(|_| Vec::new())
+        } else if *subject == *SETUP_SUBJECT
+            && let Ok(Message::SetupRequest { timeout_ms, .. }) = Message::decode(payload)
+        {
+            let enabled = timeout_ms > 0;
+            self.negotiated_timeout = enabled.then_some(Millis(timeout_ms.into()));
+            Some(Message::SetupResponse { enabled, send_payload: false }.encode())
+        } else {
+            None
+        }
+    }
+
     /// Marks the connection as idle, with no pending request, until the next write.
     pub fn mark_idle(&mut self) {
         self.idle = self.peer_rejects_heartbeats && self.read_since_write;
@@ -124,6 +146,9 @@ impl Heartbeat {
     /// The action that is due now, or the time of the next check.
     #[must_use]
     pub fn due(&self, now: Millis) -> Due {
+        if let Some(give_up) = self.negotiated_timeout.map(|timeout| self.last_read + timeout) {
+            return if now >= give_up { Due::Close } else { Due::At(Some(give_up)) };
+        }
         if self.role == Role::Acceptor && !self.peer_supports_heartbeats {
             return Due::At(None);
         }
@@ -233,7 +258,8 @@ impl Message {
         Ok(match template {
             1 => Self::SetupRequest {
                 timeout_ms: body.u32(WHAT)?,
-                send_payload: body.u8(WHAT)? == 1,
+                // Version 1 of the schema lacks this field.
+                send_payload: body.u8(WHAT) == Ok(1),
             },
             2 => Self::SetupResponse {
                 enabled: body.u8(WHAT)? == 1,

@@ -3,6 +3,7 @@
 //! brokers reject, but keep no state.
 
 mod commands;
+mod heartbeats;
 mod membership;
 mod procedures;
 mod process;
@@ -128,6 +129,7 @@ fn unsecured(version: &Version, peers: &mut Peers, binary: &Path, short: bool) -
     membership::check_history(peers, &gateway)?;
     let member = joined.elapsed().as_secs();
     gateway.stop()?;
+    heartbeats::check(version, peers, binary, short)?;
     Ok(format!("{} accepted | {spread} | {member} s", sent.len()))
 }
 

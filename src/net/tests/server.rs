@@ -232,3 +232,16 @@ async fn a_draining_server_finishes_pending_requests_and_executes_no_new_ones() 
     drop(connection);
     soon(serving).await.unwrap();
 }
+
+#[tokio::test]
+async fn heartbeats_get_replies_after_a_setup() {
+    let address = serve(ServeOptions::default()).await;
+    let mut connection = endpoint(1).dial(&address).await.unwrap();
+    let setup = b"\x05\0\x01\0\x0a\0\x02\0\x98\x3a\0\0\x01";
+    connection.writer.request(1, "internal-heartbeat-setup", setup).unwrap();
+    connection.writer.request(2, HEARTBEAT_SUBJECT, b"").unwrap();
+    connection.writer.flush().await.unwrap();
+    let replies: Vec<_> = collect(&mut connection, 2).await.iter().map(reply_of).collect();
+    let enabled = Bytes::from_static(b"\x02\0\x02\0\x0a\0\x02\0\x01\0");
+    assert_eq!(replies, [(1, Status::Ok, enabled), (2, Status::Ok, Bytes::new())]);
+}
