@@ -8,7 +8,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::connection::{Connection, FramedReader, FramedWriter};
 use super::endpoint::Endpoint;
-use super::resolve::Resolver;
 use super::sockets::{self, TcpStream};
 use super::stream::Stream;
 use super::transport::Transport;
@@ -105,11 +104,24 @@ impl Endpoint {
     }
 
     async fn dial_unlimited(&self, address: &Address) -> Result<Connection<Stream>, DialError> {
-        let tcp = connect(self.resolver(), address).await?;
-        let stream = Stream::open(tcp, self.tls(), address)
-            .await
-            .map_err(|source| DialError::Tls { address: address.clone(), source })?;
-        self.initiate(stream, address).await
+        let resolved = self.resolver().resolve(address).await;
+        let resolved =
+            resolved.map_err(|source| DialError::Resolve { address: address.clone(), source })?;
+        let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable);
+        for candidate in resolved {
+            let attempt = self.resolver().attempt(candidate);
+            match TcpStream::connect(candidate).await {
+                Ok(tcp) => {
+                    sockets::tune(&tcp);
+                    let stream = Stream::open(tcp, self.tls(), address)
+                        .await
+                        .map_err(|source| DialError::Tls { address: address.clone(), source })?;
+                    return self.initiate(stream, address).await.inspect(|_| attempt.succeed());
+                }
+                Err(error) => last = error,
+            }
+        }
+        Err(DialError::Connect { address: address.clone(), source: last })
     }
 
     /// Runs the initiator's side of the handshake over an open stream; `address` is only named in
@@ -160,22 +172,4 @@ impl Endpoint {
             writer: FramedWriter::new(write, encoder, self.compression()),
         })
     }
-}
-
-async fn connect(resolver: &Resolver, address: &Address) -> Result<TcpStream, DialError> {
-    let resolved = resolver
-        .resolve(address)
-        .await
-        .map_err(|source| DialError::Resolve { address: address.clone(), source })?;
-    let mut last = io::Error::from(io::ErrorKind::AddrNotAvailable);
-    for candidate in resolved {
-        match TcpStream::connect(candidate).await {
-            Ok(stream) => {
-                sockets::tune(&stream);
-                return Ok(stream);
-            }
-            Err(error) => last = error,
-        }
-    }
-    Err(DialError::Connect { address: address.clone(), source: last })
 }

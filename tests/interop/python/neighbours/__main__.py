@@ -5,6 +5,7 @@
 Each cell of the matrix has its own gateway. The cells of a column run at once, in front of one broker.
 """
 
+import socket
 import subprocess
 import sys
 import tempfile
@@ -81,6 +82,18 @@ def blocked_command_port(gateway, port):
     yield "out of service, and back"
 
 
+def silent_address(gateway, ports):
+    """The first address of the broker's name accepts connections, but never responds."""
+    for port in ports:
+        gateway.stage.cleanup.enter_context(socket.create_server(("127.0.0.2", port)))
+    gateway.switch("two-addresses", 1)
+    gateway.start()
+    until("the gateway is ready", lambda: gateway.is_up("/ready"))
+    yield
+    Load(gateway).advance(2)
+    yield "the second is used"
+
+
 def run_column(stage, column, names):
     """Returns whether all its cells pass."""
     command, internal = stage.port(), stage.port()
@@ -95,6 +108,8 @@ def run_column(stage, column, names):
     }
     if column == 0:
         cells["CommandPort", "refuses"] = blocked_command_port(gateway("CommandPort"), command)
+    if column == 2:
+        cells["FirstAddress", "hangs"] = silent_address(gateway("FirstAddress"), (command, internal))
     cells = {key: steps for key, steps in cells.items() if key[0] in names or not names}
     printing = threading.Lock()
 
@@ -117,7 +132,7 @@ def run_column(stage, column, names):
 
 
 def main(binary, *names):
-    unknown = set(names) - {row.__name__ for row in ROWS} - {"CommandPort"}
+    unknown = set(names) - {row.__name__ for row in ROWS} - {"CommandPort", "FirstAddress"}
     assert not unknown, f"there is no row {unknown}"
     binary = str(Path(binary).resolve())
     libraries = subprocess.run(["ldd", binary], capture_output=True, text=True).stdout

@@ -22,6 +22,10 @@ static long fault(const char *name) {
 int getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **found) {
     while (fault("dns-hangs")) usleep(200000);
     int error = fault("dns-error");
+    if (!error && fault("two-addresses")) {
+        error = REAL(getaddrinfo)("127.0.0.2", service, hints, found);
+        while (!error && *found) found = &(*found)->ai_next;
+    }
     return error ? error : REAL(getaddrinfo)("127.0.0.1", service, hints, found);
 }
 
