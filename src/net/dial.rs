@@ -55,15 +55,17 @@ pub enum DialError {
         /// The underlying error.
         source: io::Error,
     },
-    /// The peer closed the connection during the handshake: it belongs to another cluster, is
-    /// overloaded, or requires TLS.
+    /// The peer closed the connection during the handshake.
     #[error(
-        "{address} closed the connection during the handshake: it may belong to another cluster \
-         or require TLS"
+        "{address} closed the connection during the handshake{}",
+        if *.is_repeated { " again: it may belong to another cluster or require TLS" } else { "" }
     )]
     Closed {
         /// The peer's address.
         address: Address,
+        /// Whether the attempt before ended the same way. A peer that stops closes its pending
+        /// handshakes too, but refuses the next ones.
+        is_repeated: bool,
     },
     /// The peer's response is not a valid handshake for this cluster.
     #[error("handshake with {address} failed: {source}")]
@@ -93,11 +95,17 @@ impl Endpoint {
         let (began, after) = (instant(), self.options().connect_timeout);
         let timeout = |_| DialError::Timeout { address: address.clone(), after };
         let dialed = tokio::time::timeout(after, self.dial_unlimited(address)).await;
-        dialed.map_err(timeout).and_then(|dialed| dialed).inspect_err(|error| {
+        let mut dialed = dialed.map_err(timeout).and_then(|dialed| dialed);
+        match &mut dialed {
+            Err(DialError::Closed { is_repeated, .. }) => {
+                *is_repeated = self.closing_since(address) <= began;
+            }
+            _ => self.stopped_closing(address),
+        }
+        dialed.inspect_err(|error| {
             self.resolver().doubt(address);
-            let keeps_closing =
-                matches!(error, DialError::Closed { .. }) && self.is_closed_again(began);
-            if keeps_closing || matches!(error, DialError::Tls { .. }) {
+            if matches!(error, DialError::Closed { is_repeated: true, .. } | DialError::Tls { .. })
+            {
                 self.warn_incompatible(error);
             }
         })
@@ -134,10 +142,11 @@ impl Endpoint {
         stream: S,
         address: &Address,
     ) -> Result<Connection<S>, DialError> {
+        let closed = || DialError::Closed { address: address.clone(), is_repeated: false };
         let lost = |source: io::Error| match source.kind() {
             io::ErrorKind::UnexpectedEof
             | io::ErrorKind::ConnectionReset
-            | io::ErrorKind::BrokenPipe => DialError::Closed { address: address.clone() },
+            | io::ErrorKind::BrokenPipe => closed(),
             _ => DialError::Connect { address: address.clone(), source },
         };
         let (mut read, mut write) = stream.into_halves();
@@ -147,7 +156,7 @@ impl Endpoint {
         let mut response = [0; Handshake::LEN];
         read.read_exact(&mut response).await.map_err(lost)?;
         if response.starts_with(&TLS_ALERT) {
-            return Err(DialError::Closed { address: address.clone() });
+            return Err(closed());
         }
         let version = Handshake::decode(response)
             .confirm(self.preamble())

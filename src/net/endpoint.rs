@@ -3,6 +3,7 @@
 //! A gateway has one endpoint for everything it sends and accepts; a broker has one per socket
 //! (cluster-protocol §0).
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -51,8 +52,8 @@ struct Inner {
     traffic: Arc<Traffic>,
     /// When an incompatible peer was last logged.
     last_warning: Mutex<Option<Instant>>,
-    /// When a peer last closed a handshake.
-    last_closed: Mutex<Option<Instant>>,
+    /// The peers that close handshakes, and since when.
+    closing: Mutex<BTreeMap<Address, Instant>>,
 }
 
 impl Endpoint {
@@ -73,7 +74,7 @@ impl Endpoint {
             resolver,
             traffic,
             last_warning,
-            last_closed: Mutex::new(None),
+            closing: Mutex::default(),
         };
         Self { inner: Arc::new(inner), tls: None, compression: Compression::None }
     }
@@ -139,11 +140,16 @@ impl Endpoint {
         }
     }
 
-    /// Records that a peer closed a handshake, and returns whether that also happened shortly before
-    /// it `began`. A peer that stops closes its pending handshakes too, but refuses the next ones.
-    pub(super) fn is_closed_again(&self, began: Instant) -> bool {
-        let previous = self.inner.last_closed.lock().replace(instant());
-        previous.is_some_and(|closed| (closed..closed + CLOSED_MEMORY).contains(&began))
+    /// Records that a peer closed a handshake, and returns since when it has closed all of them.
+    pub(super) fn closing_since(&self, peer: &Address) -> Instant {
+        let (mut closing, now) = (self.inner.closing.lock(), instant());
+        closing.retain(|_, since| now < *since + CLOSED_MEMORY);
+        *closing.entry(peer.clone()).or_insert(now)
+    }
+
+    /// Records that an attempt to reach a peer ended in another way.
+    pub(super) fn stopped_closing(&self, peer: &Address) {
+        self.inner.closing.lock().remove(peer);
     }
 
     /// Returns the next message id, counted across all connections (cluster-protocol §1.4). Command
@@ -160,20 +166,27 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_peer_that_keeps_closing_handshakes_causes_a_warning() {
-        let socket = harness::ports::address();
-        let listener = tokio::net::TcpListener::bind(socket).await.unwrap();
-        let peer = Address::new("127.0.0.1", socket.port());
         let options =
             EndpointOptions { connect_timeout: harness::TEST_TIMEOUT, frame_bytes_max: 1024 };
-        let endpoint = Endpoint::new("cluster", peer.clone(), options);
-        for is_logged in [false, true] {
+        let endpoint = Endpoint::new("cluster", Address::new("127.0.0.1", 1), options);
+        let close_two_handshakes = async |peer: &Address, is_blamed: bool| {
+            let listener = tokio::net::TcpListener::bind((&*peer.host, peer.port)).await.unwrap();
             let close_both = async {
                 drop([listener.accept().await.unwrap(), listener.accept().await.unwrap()]);
             };
             let (first, second, ()) =
-                tokio::join!(endpoint.dial(&peer), endpoint.dial(&peer), close_both);
-            assert!(first.is_err() && second.is_err());
-            assert_eq!(endpoint.inner.last_warning.lock().is_some(), is_logged);
-        }
+                tokio::join!(endpoint.dial(peer), endpoint.dial(peer), close_both);
+            for dialed in [first, second] {
+                let error = dialed.map(drop).unwrap_err().to_string();
+                assert_eq!(error.contains("another cluster"), is_blamed, "{error}");
+            }
+            assert_eq!(endpoint.inner.last_warning.lock().is_some(), is_blamed);
+        };
+        let [one, other] = [(); 2].map(|()| Address::new("127.0.0.1", harness::ports::next()));
+        close_two_handshakes(&one, false).await;
+        close_two_handshakes(&other, false).await;
+        assert!(endpoint.dial(&one).await.is_err(), "it has stopped");
+        close_two_handshakes(&one, false).await;
+        close_two_handshakes(&one, true).await;
     }
 }
