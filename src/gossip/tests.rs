@@ -540,3 +540,31 @@ fn a_gateway_gives_a_suspect_broker_time_and_tells_nobody_else() {
     fixture.receive(Request::Sync(Box::new(other("east_1", 3, 10))));
     assert_eq!(fixture.state("east_1"), Some(MemberState::Alive));
 }
+
+#[test]
+fn an_update_of_a_known_member_is_passed_on() {
+    let newer = other("0", 2, 11);
+    let worse = [MemberState::Suspect, MemberState::Dead].map(|state| in_state(&newer, state));
+    let mut fixture = Fixture::with_members(&["0", "1"]);
+    for update in std::iter::once(newer).chain(worse) {
+        fixture.now = fixture.now + Millis(250);
+        let outputs = fixture.input(Input::Gossip(vec![update.clone()]));
+        let passes_it_on = |output: &Output| match output {
+            Output::Datagram { to, updates } => *to == address(3) && updates.contains(&update),
+            _ => false,
+        };
+        assert!(outputs.iter().any(passes_it_on), "{update:?}");
+    }
+}
+
+#[test]
+fn a_version_can_be_learned_late_and_is_never_forgotten() {
+    let mut fixture = Fixture::new(vec![]);
+    let known = || Some(Version::new(8, 8, 0));
+    for (incarnation, version, expected) in
+        [(10, None, None), (11, known(), known()), (12, None, known())]
+    {
+        fixture.input(Input::Gossip(vec![Member { version, ..other("0", 2, incarnation) }]));
+        assert_eq!(fixture.swim.member(&MemberId::new("0")).unwrap().member.version, expected);
+    }
+}
