@@ -253,6 +253,12 @@ fn a_failed_add_is_repeated_and_a_good_one_only_rarely() {
     assert_eq!(rig.effects(), []);
     rig.wait(REVIEW);
     assert_eq!(rig.effects(), [add(1, "0")]);
+    rig.added(1, false);
+    rig.wait(RETRY);
+    assert_eq!(rig.effects(), [add(1, "0")], "a repetition that fails is retried");
+    rig.added(1, true);
+    rig.wait(REVIEW);
+    assert_eq!(rig.effects(), [], "and one that succeeds is confirmed");
 }
 
 #[test]
