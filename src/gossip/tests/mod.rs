@@ -1,5 +1,7 @@
 //! Tests of individual protocol rules. Whole clusters are simulated in `tests/simulation`.
 
+mod recovery;
+
 use std::collections::VecDeque;
 
 use super::*;
