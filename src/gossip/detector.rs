@@ -14,6 +14,8 @@ pub(super) enum Purpose {
     Indirect,
     /// A request for the member list.
     Sync,
+    /// The same, outside the schedule.
+    ExtraSync,
     /// A probe on behalf of another member.
     Relay {
         /// The request that waits for the outcome.

@@ -59,6 +59,9 @@ pub enum Input {
         /// Its value.
         value: Option<String>,
     },
+    /// Asks one of these members for its member list, unless that was just done. Gossip may miss a
+    /// member, which then learns an update only seconds later.
+    SyncWith(Vec<Address>),
     /// We are shutting down. All members are notified, so that they need not detect a failure.
     Leave,
 }

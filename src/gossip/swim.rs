@@ -16,6 +16,8 @@ use beegate_wire::swim::{Address, Member, Request, Response};
 
 /// Number of consecutive synchronisations that are skipped while the membership is stable.
 const SYNCS_SKIPPED: i64 = 5;
+/// The minimum interval between synchronisations outside the schedule.
+const EXTRA_SYNC_INTERVAL: Millis = Millis(125);
 
 /// One member's part in the protocol. Feed inputs with [`Swim::handle`], then drain
 /// [`Swim::poll_output`], then call again no later than [`Swim::poll_timeout`].
@@ -37,6 +39,8 @@ pub struct Swim {
     next_probe: Millis,
     next_sync: Millis,
     next_conflict_report: Millis,
+    next_extra_sync: Millis,
+    extra_syncs: usize,
     outputs: VecDeque<Output>,
 }
 
@@ -81,6 +85,8 @@ impl Swim {
             next_probe: now,
             next_sync: now + config.probe_interval,
             next_conflict_report: now,
+            next_extra_sync: now,
+            extra_syncs: 0,
             outputs: VecDeque::new(),
             config,
         }
@@ -143,6 +149,7 @@ impl Swim {
             Input::RequestFailed { token } => self.failed(now, token),
             Input::Gossip(updates) => self.apply_updates(now, updates),
             Input::SetProperty { name, value } => self.set_property(name, value),
+            Input::SyncWith(candidates) => self.sync_with(now, &candidates),
             Input::Leave => self.leave(),
         }
         self.publish_events(now);
@@ -346,6 +353,7 @@ impl Swim {
                 self.apply_updates(now, members);
                 self.end_sync(now);
             }
+            (Purpose::ExtraSync, Response::Members(members)) => self.apply_updates(now, members),
             (Purpose::Relay { reply, target }, Response::Member(member)) => {
                 self.relayed(reply, member.id == target);
             }
@@ -376,6 +384,7 @@ impl Swim {
             Purpose::Probe => self.probe_failed(now),
             Purpose::Indirect => self.indirect_failed(now, token),
             Purpose::Sync => self.end_sync(now),
+            Purpose::ExtraSync => {}
             Purpose::Relay { reply, .. } => self.relayed(reply, false),
         }
     }
@@ -474,6 +483,18 @@ impl Swim {
             return;
         }
         self.end_sync(now);
+    }
+
+    /// The candidates take turns, and a silent one does not delay the next.
+    fn sync_with(&mut self, now: Millis, candidates: &[Address]) {
+        if now >= self.next_extra_sync && !candidates.is_empty() {
+            let to = candidates[self.extra_syncs % candidates.len()].clone();
+            self.extra_syncs += 1;
+            self.next_extra_sync = now + EXTRA_SYNC_INTERVAL;
+            let request = Request::Sync(Box::new(self.own.clone()));
+            let timeout = self.config.probe_timeout.max(self.config.probe_interval);
+            self.send(now, to, request, Purpose::ExtraSync, timeout);
+        }
     }
 
     fn end_sync(&mut self, now: Millis) {

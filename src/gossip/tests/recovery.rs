@@ -31,3 +31,14 @@ fn the_first_lost_broker_that_responds_ends_the_search() {
     let probed = BTreeSet::from_iter(probed_in(&mut fixture, 60, &[]));
     assert_eq!((probed.len(), fixture.swim.members().count()), (1, 1));
 }
+
+#[test]
+fn extra_syncs_take_turns_at_a_bounded_rate_and_wait_for_no_response() {
+    let (mut fixture, mut asked) = (Fixture::new(vec![]), Vec::new());
+    assert_eq!(fixture.input(Input::SyncWith(vec![])), []);
+    for millis in 0..1_000 {
+        fixture.now = START + Millis(millis);
+        asked.extend(recipients(fixture.input(Input::SyncWith([2, 3, 4].map(address).into()))));
+    }
+    assert_eq!(asked, [2, 3, 4, 2, 3, 4, 2, 3]);
+}

@@ -46,10 +46,7 @@ const INVITE_INTERVAL: Duration = Duration::from_secs(3);
 /// A message from a handle to the driver.
 #[derive(Debug)]
 pub(super) enum Control {
-    SetProperty {
-        name: String,
-        value: Option<String>,
-    },
+    Input(Input),
     /// Acknowledged once all members have been notified.
     Leave(oneshot::Sender<()>),
 }
@@ -137,7 +134,7 @@ impl Driver {
             let input = select! {
                 change = control.recv() => match change {
                     None => return,
-                    Some(Control::SetProperty { name, value }) => Input::SetProperty { name, value },
+                    Some(Control::Input(input)) => input,
                     Some(Control::Leave(done)) => {
                         self.leave(&outbound).await;
                         // The caller may have stopped waiting.

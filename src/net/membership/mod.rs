@@ -28,7 +28,7 @@ use super::listen::Listener;
 use super::messaging::Messenger;
 use super::sockets::UdpSocket;
 use beegate_config as config;
-use beegate_gossip::{Event, Limits, SwimConfig, SwimIdentity};
+use beegate_gossip::{Event, Input, Limits, SwimConfig, SwimIdentity};
 use beegate_model::{MemberId, Millis, event};
 use beegate_runtime::clock::whole_millis;
 use beegate_wire::address::Address;
@@ -179,7 +179,12 @@ impl Membership {
 
     /// Sets one of our properties; `None` removes it.
     pub fn set_property(&self, name: &str, value: Option<String>) {
-        self.change(Control::SetProperty { name: name.to_owned(), value });
+        self.change(Control::Input(Input::SetProperty { name: name.to_owned(), value }));
+    }
+
+    /// Asks one of these members for what it knows. The rate is bounded over all callers.
+    pub fn sync_with(&self, candidates: Vec<Address>) {
+        self.change(Control::Input(Input::SyncWith(candidates)));
     }
 
     /// Announces to all members that we leave. Returns once that is sent, or after a short timeout.
