@@ -17,8 +17,8 @@ use beegate_model::{Class, Millis};
 use beegate_routing::{Awaited, HoldEvent, Place, RetryPolicy};
 use beegate_runtime::clock::iso_duration;
 
-/// How often abandoned commands are removed.
-const SWEEP: Duration = Duration::from_secs(1);
+/// How often abandoned commands are removed, and a broker is asked for the others' leaders.
+const SWEEP: Duration = Duration::from_millis(150);
 
 impl Dispatcher {
     /// Holds a command that was certainly not executed, unless it has waited long enough or too
@@ -152,6 +152,9 @@ impl Dispatcher {
     fn sweep(&mut self, context: &mut Context<Self>) {
         self.holding.sweeping = false;
         self.holding.queue.discard(|command| command.ticket.is_abandoned());
+        if !self.holding.queue.is_empty() {
+            self.parts.connector.ask_for_leaders(&self.parts.shared.view());
+        }
         self.arm(context);
     }
 }

@@ -105,8 +105,9 @@ impl Gateway {
         shared.publish(Arc::new(view));
         let leader_hint = Arc::new(|hint: LeaderHint| log::debug!("event=leader_hint {hint:?}"));
         let messenger = Messenger::new(endpoint.clone(), MessengerOptions::default());
-        let (connector, paths) = (Connector { endpoint, leader_hint }, Paths::default());
-        let (gateway, jobs) = assemble(&shared, connector, messenger, None, &paths);
+        let connector = Connector { endpoint, leader_hint, membership: None };
+        let paths = Paths::default();
+        let (gateway, jobs) = assemble(&shared, connector, messenger, &paths);
         let stop = CancellationToken::new();
         let workers = gateway.workers().clone();
         Ok((gateway, Shutdown { shared, stop, jobs, workers, paths, cluster: None }))
@@ -129,8 +130,8 @@ async fn start_on(
     let topology = topology::start(&shared, membership.clone(), messenger.clone(), paths.clone());
     let hints = topology.clone();
     let leader_hint = Arc::new(move |hint: LeaderHint| hints.send(hint));
-    let connector = Connector { endpoint: endpoint.clone(), leader_hint };
-    let (gateway, jobs) = assemble(&shared, connector, messenger.clone(), ours, &paths);
+    let connector = Connector { endpoint: endpoint.clone(), leader_hint, membership: ours };
+    let (gateway, jobs) = assemble(&shared, connector, messenger.clone(), &paths);
     let cluster = Cluster {
         membership: membership.clone(),
         #[cfg(test)]
@@ -163,9 +164,9 @@ fn assemble(
     shared: &Shared,
     connector: Connector,
     messenger: Messenger,
-    membership: Option<Membership>,
     paths: &Paths,
 ) -> (Gateway, Jobs) {
+    let membership = connector.membership.clone();
     let advertised = connector.endpoint.advertised().host.to_string();
     let traffic = Arc::clone(connector.endpoint.traffic());
     shared.metrics().add(traffic);

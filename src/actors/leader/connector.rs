@@ -4,7 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::target::Target;
-use beegate_net::Endpoint;
+use beegate_model::ClusterView;
+use beegate_net::{Endpoint, Membership};
 
 /// Shared by all leader connections.
 #[derive(Clone)]
@@ -13,6 +14,21 @@ pub struct Connector {
     pub endpoint: Endpoint,
     /// Receives what connections learn about leaders before gossip does.
     pub leader_hint: Arc<dyn Fn(LeaderHint) + Send + Sync>,
+    /// `None` if the view is fixed.
+    pub membership: Option<Membership>,
+}
+
+impl Connector {
+    /// Asks a broker who leads now. The followers of leaderless partitions know that first, because
+    /// one of them takes over.
+    pub fn ask_for_leaders(&self, view: &ClusterView) {
+        let Some(membership) = &self.membership else { return };
+        let leaderless = view.partitions.iter().filter(|partition| partition.leader.is_none());
+        let followers: Vec<_> = leaderless.flat_map(|partition| &partition.followers).collect();
+        let brokers = view.brokers.iter();
+        let asked = brokers.filter(|one| followers.is_empty() || followers.contains(&&one.id));
+        membership.sync_with(asked.filter_map(|one| one.internal_address.parse().ok()).collect());
+    }
 }
 
 impl fmt::Debug for Connector {

@@ -300,3 +300,34 @@ async fn a_change_is_relayed_in_the_bytes_that_arrived() {
     shutdown.stop(Duration::ZERO).await;
     stop.cancel();
 }
+
+#[tokio::test]
+async fn a_held_command_finds_a_leader_whose_announcement_missed_the_gateway() {
+    let (mut config, broker) = (config(), FakeBroker::start(&[1]).await);
+    config.cluster.name = broker::CLUSTER.to_owned();
+    (config.cluster.request_timeout, config.cluster.leader_wait) = (TEST_TIMEOUT, TEST_TIMEOUT);
+    // The gateway sends no regular requests, and nothing arrives at its advertised port.
+    let timers = &mut config.cluster.membership;
+    (timers.probe_interval, timers.sync_interval) = (10 * TEST_TIMEOUT, 10 * TEST_TIMEOUT);
+    let (stop, mut gossip) = (CancellationToken::new(), None);
+    let dead = Address::new("127.0.0.1", harness::ports::next());
+    let keep = |_: &mut Handlers, membership| gossip = Some(membership);
+    let contact = announce_one(&config, &dead, stop.clone(), (0, None), keep).await;
+    let member = MemberOptions {
+        advertised_port: dead.port,
+        ..MemberOptions::for_embedded_broker(&contact)
+    };
+    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
+    let (gateway, shutdown) =
+        Gateway::start(config, member, metrics::Registry::default(), fatal).await.unwrap();
+    eventually("the old leader fails", || !gateway.view().doubted_leaders.is_empty()).await;
+    // Time for the synchronisation that follows the join.
+    tokio::time::sleep(Duration::from_millis(500)).await;
+
+    let leader_terms = vec![(PartitionId(1), 2)];
+    let elected = BrokerInfo { leader_terms, ..info(0, &broker.address, 1) };
+    gossip.unwrap().set_property(PROPERTY, Some(elected.to_property().unwrap()));
+    execute(&session(&gateway), keyed(1, 3)).await.unwrap();
+    shutdown.stop(Duration::ZERO).await;
+    stop.cancel();
+}
