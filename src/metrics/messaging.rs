@@ -4,7 +4,7 @@
 //! A sender holds the row of its address and topic, so a message costs a few relaxed additions.
 //! Addresses come from other members, so the number of rows is bounded; the excess shares one row.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Instant;
@@ -77,8 +77,8 @@ const OUTCOMES: [(Outcome, &str); 6] = [
 pub struct Traffic {
     /// By address and topic.
     rows: Mutex<BTreeMap<(String, String), Arc<Series>>>,
-    /// Topics with their own latency histogram.
-    topics: Mutex<BTreeSet<String>>,
+    /// Topics with their own latency histogram, and the latencies of their dropped rows.
+    topics: Mutex<BTreeMap<String, Distribution>>,
     lookups: Arc<Lookups>,
 }
 
@@ -88,6 +88,13 @@ struct Series {
     /// The topic label in the latency family.
     latency_topic: String,
     counts: PerThread<Counts>,
+}
+
+impl Series {
+    fn add_latencies_to(&self, topics: &mut BTreeMap<String, Distribution>) {
+        let total = topics.entry(self.latency_topic.clone()).or_default();
+        self.counts.iter().for_each(|one| total.add(&one.latency.distribution()));
+    }
 }
 
 /// One thread's counters for one address and topic.
@@ -159,12 +166,23 @@ impl Traffic {
         Row(Arc::clone(rows.entry(key).or_insert_with(series).counts.local()))
     }
 
+    /// Drops the rows of all other addresses, except those that a sender still holds.
+    pub fn retain(&self, is_current: impl Fn(&str) -> bool) {
+        self.rows.lock().retain(|(address, _), series| {
+            let stays = address == OTHER || is_current(address) || series.counts.is_in_use();
+            if !stays {
+                series.add_latencies_to(&mut self.topics.lock());
+            }
+            stays
+        });
+    }
+
     fn latency_topic(&self, topic: &str) -> String {
         let mut topics = self.topics.lock();
         if topics.len() < TOPICS_MAX {
-            topics.insert(topic.to_owned());
+            topics.entry(topic.to_owned()).or_default();
         }
-        if topics.contains(topic) { topic } else { OTHER }.to_owned()
+        if topics.contains_key(topic) { topic } else { OTHER }.to_owned()
     }
 
     /// The DNS lookup counters.
@@ -210,7 +228,8 @@ impl Drop for PendingRequest {
 
 impl Source for Traffic {
     fn expose(&self, out: &mut Exposition) {
-        let rows = self.rows.lock().clone();
+        // Both locks are held together, so that a row that is being dropped counts once.
+        let (rows, mut topics) = (self.rows.lock().clone(), self.topics.lock().clone());
         let rows = rows.iter().map(|((address, topic), series)| {
             ([("address", address.as_str()), ("topic", topic.as_str())], series)
         });
@@ -246,12 +265,7 @@ impl Source for Traffic {
                 sizes.expose(out, SIZES, &labels);
             }
         }
-        let mut topics = BTreeMap::<&str, Distribution>::new();
-        for (_, series) in rows {
-            for one in series.counts.iter() {
-                topics.entry(&series.latency_topic).or_default().add(&one.latency.distribution());
-            }
-        }
+        rows.for_each(|(_, series)| series.add_latencies_to(&mut topics));
         out.family(LATENCY, Kind::Histogram, "Time from request to response.");
         for (topic, latency) in topics.iter().filter(|(_, latency)| latency.count() > 0) {
             latency.expose(out, LATENCY, &[("topic", topic)]);
@@ -354,5 +368,19 @@ mod tests {
         let other = format!(r#"{REQUESTS}{{type="MESSAGE",address="other",topic="other"}} 2000"#);
         assert!(text(&traffic).contains(&other));
         assert!(traffic.topics.lock().len() <= TOPICS_MAX + 1);
+    }
+
+    #[test]
+    fn unused_rows_of_former_addresses_are_dropped_but_their_latencies_stay() {
+        let (traffic, now) = (Traffic::default(), Instant::now());
+        let addresses = ["current:1", "held:1", "former:1"];
+        for address in addresses {
+            traffic.row(address, "t").request_sent(10, now).ended(Outcome::Success, now);
+        }
+        let _held = traffic.row("held:1", "t");
+        traffic.retain(|address| address == "current:1");
+        let text = text(&traffic);
+        assert_eq!(addresses.map(|address| text.contains(address)), [true, true, false]);
+        assert!(text.contains(&format!(r#"{LATENCY}_count{{topic="t"}} 3"#)), "{text}");
     }
 }

@@ -38,6 +38,11 @@ impl<T: Send + Sync> PerThread<T> {
         self.0.iter().map(|local| &***local)
     }
 
+    /// Whether a clone of any thread's value exists.
+    pub(crate) fn is_in_use(&self) -> bool {
+        self.0.iter().any(|local| Arc::strong_count(local) > 1)
+    }
+
     /// The sum of one counter over all threads.
     pub fn sum(&self, counter: impl Fn(&T) -> &AtomicU64) -> u64 {
         self.iter().map(|local| counter(local).load(Relaxed)).sum()

@@ -331,3 +331,24 @@ async fn a_held_command_finds_a_leader_whose_announcement_missed_the_gateway() {
     shutdown.stop(Duration::ZERO).await;
     stop.cancel();
 }
+
+#[tokio::test]
+async fn the_series_of_a_member_are_dropped_when_it_has_left() {
+    let stop = CancellationToken::new();
+    let (gateway, shutdown, broker) = join_broker(&stop, |_| ()).await;
+    let first: Address = gateway.view().brokers[0].internal_address.parse().unwrap();
+    let (member, mut gossip) = ((1, Some(first.clone())), None);
+    let keep = |_: &mut Handlers, membership| gossip = Some(membership);
+    let second = announce_one(&gateway.config(), &broker.address, stop.clone(), member, keep).await;
+    let has_series = |address: &Address| {
+        let mut out = metrics::Exposition::default();
+        gateway.metrics().expose(&mut out);
+        out.finish().contains(&format!("address=\"{address}\""))
+    };
+    eventually("it has series", || has_series(&second)).await;
+    gossip.unwrap().leave().await;
+    eventually("they are dropped", || !has_series(&second)).await;
+    assert!(has_series(&first));
+    shutdown.stop(Duration::ZERO).await;
+    stop.cancel();
+}

@@ -215,6 +215,17 @@ impl Topology {
             self.publish(context);
         }
         self.refresh_groups();
+        self.drop_former_series(&members);
+    }
+
+    /// Drops the metrics of members that have left. Their successors often have new addresses.
+    fn drop_former_series(&self, members: &Members) {
+        let view = self.parts.shared.view();
+        let contacts: Vec<_> = members.contacts.iter().map(|one| one.address.to_string()).collect();
+        let mut current: BTreeSet<&str> = contacts.iter().map(String::as_str).collect();
+        current.extend(view.members.iter().map(|member| member.address.as_str()));
+        current.extend(view.brokers.iter().map(|broker| broker.command_address.as_str()));
+        self.parts.messenger.endpoint().traffic().retain(|address| current.contains(address));
     }
 
     /// Sets the alarm to the next timeout of a directory or the next configuration request.
