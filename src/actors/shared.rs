@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
 use parking_lot::{Mutex, RwLock};
+use tokio::sync::watch;
 
 use crate::runtime::cell::{ActorCell, AnyObserve, Registry};
 use crate::runtime::spawner::Spawner;
@@ -105,6 +106,7 @@ struct Common {
     workers: Arc<Recorder>,
     job_rules: Arc<Rules>,
     fatal: Fatal,
+    cut_off: watch::Sender<bool>,
     config_listeners: RwLock<Vec<Listener<Config>>>,
 }
 
@@ -145,6 +147,7 @@ impl Shared {
             workers,
             job_rules,
             fatal,
+            cut_off: watch::Sender::new(false),
             config_listeners: RwLock::default(),
         };
         Self::of(Arc::new(common), DEFAULT_GROUP.into(), requests)
@@ -315,6 +318,11 @@ impl Shared {
     /// The rules that pause and throttle job types.
     pub(crate) fn job_rules(&self) -> &Arc<Rules> {
         &self.inner.common.job_rules
+    }
+
+    /// Whether this gateway cannot reach a cluster that others probably can.
+    pub(crate) fn cut_off(&self) -> &watch::Sender<bool> {
+        &self.inner.common.cut_off
     }
 
     /// The current cluster view. Hold the guard only briefly.

@@ -18,7 +18,7 @@ pub struct FleetHandle {
     shared: Shared,
     board: Arc<FleetState>,
     /// Makes the actor refresh its view.
-    refresh: Arc<dyn Fn() + Send + Sync>,
+    pub(crate) refresh: Arc<dyn Fn() + Send + Sync>,
     racks: Arc<BrokerRacks>,
     advertised_host: Arc<str>,
 }

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use arc_swap::{ArcSwap, Guard};
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 use crate::fleet::FleetHandle;
 use crate::management::{Manage, Management};
@@ -122,7 +123,7 @@ impl Gateway {
 
     #[cfg(test)]
     pub(crate) fn shed_all(&self) -> usize {
-        self.common.sessions.shed(usize::MAX, std::time::Duration::ZERO)
+        self.common.sessions.shed(usize::MAX, Duration::ZERO)
     }
 
     #[cfg(test)]
@@ -202,6 +203,37 @@ impl Gateway {
     /// Sheds gRPC connections whenever this gateway has more than its share of the fleet's.
     pub async fn balance_connections(self, config: Config) {
         shedding::balance(&self.common.sessions, &self.common.fleet, &config).await;
+    }
+
+    /// Sets whether the gateway is cut off from the cluster, and returns whether that is a change.
+    /// While it is, it withdraws its job streams from the brokers and itself from the fleet's list.
+    pub fn set_cut_off(&self, is_cut_off: bool) -> bool {
+        let replace = |known: &mut bool| std::mem::replace(known, is_cut_off) != is_cut_off;
+        let has_changed = self.path.shared.cut_off().send_if_modified(replace);
+        if has_changed {
+            self.all_paths().for_each(|path| path.jobs.reconfigure_streams());
+            (self.common.fleet.refresh)();
+        }
+        has_changed
+    }
+
+    /// Subscribes to whether the gateway is cut off.
+    #[must_use]
+    pub fn cut_off(&self) -> watch::Receiver<bool> {
+        self.path.shared.cut_off().subscribe()
+    }
+
+    /// Asks clients to reconnect, and ends their polls and job streams, as a shutdown does.
+    pub fn move_clients(&self) {
+        // A newer connection may not be able to send GOAWAY yet.
+        self.common.sessions.drain(Duration::from_secs(1));
+        self.all_paths().for_each(|path| path.jobs.end());
+    }
+
+    fn all_paths(&self) -> impl Iterator<Item = Arc<DataPath>> {
+        let paths = &self.common.paths;
+        let others = paths.names().into_iter().filter_map(|group| paths.find(&group));
+        others.chain([Arc::clone(&self.path)])
     }
 
     /// Runs a management operation on behalf of `asked_by`, who is named in the log. The operation

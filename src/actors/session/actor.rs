@@ -71,7 +71,7 @@ pub(crate) enum Message {
     EndWhen(CallId, BoxFuture<'static, EndReason>),
     /// The frontend is done with the call.
     Ended(CallId),
-    /// The gateway is shutting down.
+    /// The gateway is shutting down, or is cut off.
     Drain,
     /// Other gateways of the fleet have fewer connections.
     Shed,

@@ -49,6 +49,13 @@ impl Sessions {
         }
     }
 
+    /// Asks the clients of all connections of at least this age to reconnect.
+    pub(crate) fn drain(&self, min_age: Duration) {
+        let open = self.open.lock();
+        let old = open.values().filter(|(_, state)| state.activity.age() >= min_age);
+        old.for_each(|(mailbox, _)| mailbox.send(Message::Drain));
+    }
+
     /// Asks up to `count` gRPC clients to reconnect elsewhere, and returns how many it found.
     ///
     /// Connections with the fewest calls go first, and among those the longest idle. Connections

@@ -177,6 +177,27 @@ async fn a_push_is_accepted_if_a_client_has_space_and_returned_if_that_one_drops
 }
 
 #[tokio::test]
+async fn a_gateway_takes_no_pushes_while_it_is_cut_off() {
+    let fixture = fixture().await;
+    let mut early = fixture.open("early");
+    eventually("added", || fixture.added.lock().unwrap().len() == 1).await;
+    let id = fixture.added.lock().unwrap()[0].id;
+    fixture.gateway.set_cut_off(true);
+    eventually("withdrawn", || fixture.removed.lock().unwrap().len() == 1).await;
+    let _late = fixture.open("late");
+    eventually("both are open", || fixture.shutdown.jobs().open_streams() == 2).await;
+    let error = StreamError::decode(&fixture.push(id, 7).await).unwrap();
+    assert_eq!(error.code, StreamErrorCode::NotFound);
+    eventually("withdrawn again", || fixture.removed.lock().unwrap().len() == 2).await;
+    assert_eq!(fixture.added.lock().unwrap().len(), 1);
+
+    fixture.gateway.set_cut_off(false);
+    eventually("both are added", || fixture.added.lock().unwrap().len() == 3).await;
+    fixture.gateway.move_clients();
+    assert!(harness::soon(early.next()).await.is_none());
+}
+
+#[tokio::test]
 async fn a_push_that_its_broker_has_given_up_on_is_not_delivered() {
     let fixture = fixture().await;
     let mut deliveries = fixture.open("w");

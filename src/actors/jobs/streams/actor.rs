@@ -212,7 +212,7 @@ impl JobStreamActor {
         let new = NewClient {
             fresh_id: fresh_id(shared.group(), *shard),
             buffer,
-            coverage: coverage(&self.gate, &params),
+            coverage: coverage(&self.gate, &params, *shared.cut_off().borrow()),
             poller: WorkerRef {
                 physical_tenant: shared.group(),
                 job_type: &job_type,
@@ -283,7 +283,9 @@ impl JobStreamActor {
             PollLimits { any: limits.polled_jobs, library: limits.library_polled_jobs };
         let now = self.now();
         let mut out = Vec::new();
-        self.streams.configure(polled_jobs, |stream| coverage(&self.gate, stream), now, &mut out);
+        let is_cut_off = *self.parts.shared.cut_off().borrow();
+        let coverage = |stream: &StreamJobs| coverage(&self.gate, stream, is_cut_off);
+        self.streams.configure(polled_jobs, coverage, now, &mut out);
         self.finish(out, context);
     }
 

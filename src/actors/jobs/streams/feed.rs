@@ -9,10 +9,15 @@ use beegate_jobs::job_rules::{Coverage, Gate};
 use beegate_jobs::job_timing::STREAM_POLL_TIMEOUT;
 use beegate_model::{ActivateJobs, Frontend, StreamJobs};
 
-/// How far rules apply to the stream.
-pub(super) fn coverage(gate: &Gate, stream: &StreamJobs) -> Coverage {
+/// How far rules apply to the stream. A gateway that is cut off takes no pushes either, because it
+/// could not complete their jobs.
+pub(super) fn coverage(gate: &Gate, stream: &StreamJobs, is_cut_off: bool) -> Coverage {
     let StreamJobs { job_type, tenant_ids, extra_properties, authorization, .. } = stream;
-    gate.coverage(job_type, &tenants::effective(tenant_ids, extra_properties, authorization))
+    let tenants = tenants::effective(tenant_ids, extra_properties, authorization);
+    match gate.coverage(job_type, &tenants) {
+        Coverage::None if is_cut_off => Coverage::SomeTenants,
+        coverage => coverage,
+    }
 }
 
 /// An open poll. Dropping it cancels the poll.
