@@ -6,7 +6,7 @@
 
 use std::io;
 use std::sync::{Arc, Weak};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use actix_web::http::{Method, StatusCode};
 use actix_web::web::{self, Data};
@@ -14,6 +14,7 @@ use actix_web::{HttpRequest, HttpResponse};
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::json;
+use tokio::sync::Notify;
 
 use super::health::{Facts, Health};
 use super::problems::{Components, Diagnosis};
@@ -22,7 +23,7 @@ use super::testing::{self, Pending, TestBroker, Time};
 use super::{backlog, job_type, listing};
 use super::{clock, configprops, drain, gateway_metrics, job_streams, listen, management, process};
 use crate::call::topology::gateway_version;
-use crate::command_path::CommandPath;
+use crate::command_path::{CommandPath, other_members};
 use crate::cross_origin::CrossOrigin;
 use crate::handshakes::HttpTls;
 use crate::http::{Listening, Miss};
@@ -31,10 +32,13 @@ use crate::proxies::Proxies;
 use beegate_actors::gateway::Gateway;
 use beegate_config::{BasePath, Config, LiveConfig, ProxyProtocol};
 use beegate_metrics::{Created, Exposition, text};
-use beegate_model::Millis;
+use beegate_model::event;
 
 /// Reading the command path visits every actor, so not every change of the view does that.
-const PATH_INTERVAL: Millis = Millis(1_000);
+const PATH_INTERVAL: Duration = Duration::from_secs(1);
+/// A gateway that is cut off moves its clients after this many intervals. It repeats that, because
+/// they come back until their load balancer has noticed.
+const MOVE_AFTER: u32 = 5;
 
 #[derive(Debug)]
 struct Monitoring {
@@ -47,6 +51,8 @@ struct Monitoring {
     /// Whether the management operations are served here too.
     management: bool,
     health: Mutex<Health>,
+    /// Has the command path read again, so that an idle gateway needs no timer.
+    recheck: Arc<Notify>,
     started: Instant,
     usage: Mutex<process::Usage>,
     live: LiveConfig,
@@ -108,6 +114,7 @@ pub fn serve_with(
         lifecycle,
         management: config.monitoring.management,
         health: Mutex::new(Health::new(&config.monitoring)),
+        recheck: Arc::default(),
         started: Instant::now(),
         usage: Mutex::new(process::Usage::new()),
         live: live.clone(),
@@ -124,18 +131,43 @@ pub fn serve_with(
     let address = (config.monitoring.host.as_str(), config.monitoring.port);
     let listening = listen::serve(application, address, tls, &monitoring.gateway)?;
     let watched = Arc::downgrade(&monitoring);
-    // The liveness checks need to know when brokers or leaders were lost (monitoring §2).
     let operators = monitoring.gateway.thread_for_operator().executor;
+    let watching = watch_path(Weak::clone(&watched), Arc::clone(&monitoring.recheck));
+    operators.spawn(move || watching);
+    // The liveness checks need to know when brokers or leaders were lost (monitoring §2).
     monitoring.gateway.on_view(move || {
         let watched = Weak::clone(&watched);
         operators.run(move || {
             if let Some(monitoring) = watched.upgrade() {
-                monitoring.observe(PATH_INTERVAL);
+                let Monitoring { gateway, health, recheck, .. } = &*monitoring;
+                health.lock().observe(gateway.now(), &gateway.view());
+                recheck.notify_one();
             }
         });
     });
-    monitoring.observe(Millis(0));
+    monitoring.observe();
     Ok(listening)
+}
+
+/// Follows the command path, even if nobody calls a probe, and moves the clients of a gateway that
+/// is cut off.
+async fn watch_path(monitoring: Weak<Monitoring>, recheck: Arc<Notify>) {
+    let mut intervals = 0;
+    loop {
+        recheck.notified().await;
+        tokio::time::sleep(PATH_INTERVAL).await;
+        let Some(monitoring) = monitoring.upgrade() else { return };
+        monitoring.observe();
+        let (gateway, view) = (&monitoring.gateway, monitoring.gateway.view());
+        // The clients of the only gateway have nowhere to go, and some never reopen a stream.
+        let is_only_gateway =
+            !view.brokers.is_empty() && other_members(&view).all(|it| it.is_broker);
+        intervals = if *gateway.cut_off().borrow() && !is_only_gateway { intervals + 1 } else { 0 };
+        if intervals == MOVE_AFTER {
+            intervals = 0;
+            gateway.move_clients();
+        }
+    }
 }
 
 async fn handle(
@@ -202,13 +234,23 @@ async fn loggers(
 }
 
 impl Monitoring {
-    /// Records the view, and the command path if the last record of that has this age.
-    fn observe(&self, path_age: Millis) {
+    /// Records the view and the command path, and tells the gateway whether it is cut off.
+    fn observe(&self) {
         let (view, now) = (self.gateway.view(), self.gateway.now());
+        let path = CommandPath::of(&self.gateway);
+        if !path.is_open || view.brokers.is_empty() {
+            self.recheck.notify_one();
+        }
+        let has_suspect = self.gateway.fleet().view().members.iter().any(|member| member.suspect);
         let mut health = self.health.lock();
         health.observe(now, &view);
-        if now - health.path_at >= path_age {
-            health.observe_path(now, &view, CommandPath::of(&self.gateway));
+        health.observe_path(now, &view, path);
+        health.fleet_loss = health.fleet_loss.next(now, &view, has_suspect);
+        if self.gateway.set_cut_off(health.is_cut_off()) {
+            match health.is_cut_off() {
+                true => event!(Warn, "gateway_cut_off", known_brokers = view.brokers.len()),
+                false => event!(Info, "gateway_reconnected"),
+            }
         }
     }
 
@@ -257,7 +299,7 @@ impl Monitoring {
         check: impl FnOnce(&Health, &Facts<'_>) -> Option<(StatusCode, String)>,
     ) -> Option<HttpResponse> {
         // Observe now, so that the response does not wait for the next view update.
-        self.observe(Millis(0));
+        self.observe();
         let view = self.gateway.view();
         let memory_free = process::resident_bytes().zip(process::memory_limit_bytes());
         let memory_free = memory_free.map(|(used, limit)| 1.0 - used as f64 / limit.max(1) as f64);

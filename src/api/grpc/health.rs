@@ -13,23 +13,25 @@ use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 /// The service names that clients can check.
 const SERVICES: [&str; 2] = ["", "gateway_protocol.Gateway"];
 
-/// Responds to health checks based on one flag.
+/// Responds to health checks.
 #[derive(Clone, Debug)]
 pub struct HealthService {
     serving: watch::Receiver<bool>,
+    cut_off: watch::Receiver<bool>,
 }
 
 impl HealthService {
-    /// A service that reports `serving`.
+    /// A service that reports `serving`, unless the gateway is cut off.
     #[must_use]
-    pub fn new(serving: watch::Receiver<bool>) -> Self {
-        Self { serving }
+    pub fn new(serving: watch::Receiver<bool>, cut_off: watch::Receiver<bool>) -> Self {
+        Self { serving, cut_off }
     }
-}
 
-fn response(serving: bool) -> HealthCheckResponse {
-    let status = if serving { ServingStatus::Serving } else { ServingStatus::NotServing };
-    HealthCheckResponse { status: status.into() }
+    fn response(&self) -> HealthCheckResponse {
+        let serving = *self.serving.borrow() && !*self.cut_off.borrow();
+        let status = if serving { ServingStatus::Serving } else { ServingStatus::NotServing };
+        HealthCheckResponse { status: status.into() }
+    }
 }
 
 #[tonic::async_trait]
@@ -42,7 +44,7 @@ impl Health for HealthService {
         if !SERVICES.contains(&service.as_str()) {
             return Err(Status::not_found(format!("unknown service {service}")));
         }
-        Ok(Response::new(response(*self.serving.borrow())))
+        Ok(Response::new(self.response()))
     }
 
     type WatchStream = Pin<Box<dyn Stream<Item = Result<HealthCheckResponse, Status>> + Send>>;
@@ -59,7 +61,30 @@ impl Health for HealthService {
             let stream = tokio_stream::once(Ok(unknown)).chain(tokio_stream::pending());
             return Ok(Response::new(Box::pin(stream)));
         }
-        let changes = WatchStream::new(self.serving.clone());
-        Ok(Response::new(Box::pin(changes.map(|serving| Ok(response(serving))))))
+        let changes =
+            WatchStream::new(self.serving.clone()).merge(WatchStream::new(self.cut_off.clone()));
+        let (this, mut last) = (self.clone(), None);
+        let responses = changes.map(move |_| this.response());
+        let distinct = responses.filter(move |next| last.replace(next.status) != Some(next.status));
+        Ok(Response::new(Box::pin(distinct.map(Ok))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_gateway_does_not_serve_while_it_is_cut_off() {
+        let (serving, cut_off) = (watch::Sender::new(true), watch::Sender::new(false));
+        let service = HealthService::new(serving.subscribe(), cut_off.subscribe());
+        let request = || Request::new(HealthCheckRequest::default());
+        let mut changes = service.watch(request()).await.unwrap().into_inner();
+        for is_cut_off in [false, true, false] {
+            cut_off.send_replace(is_cut_off);
+            let checked = service.check(request()).await.unwrap().into_inner();
+            assert_eq!(checked.status() == ServingStatus::NotServing, is_cut_off);
+            assert_eq!(changes.next().await.unwrap().unwrap(), checked);
+        }
     }
 }

@@ -197,7 +197,7 @@ fn common(
     Ok(Common {
         renewals: Renewals::default(),
         services: Services {
-            health: HealthService::new(serving),
+            health: HealthService::new(serving, gateway.cut_off()),
             fleet: (!emulate_8_6).then(|| fleet.clone()),
             reflection: config
                 .grpc

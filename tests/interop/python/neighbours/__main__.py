@@ -5,6 +5,7 @@
 Each cell of the matrix has its own gateway. The cells of a column run at once, in front of one broker.
 """
 
+import json
 import socket
 import subprocess
 import sys
@@ -16,7 +17,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from .rows import ROWS
-from .stage import Load, Node, Stage, until
+from .stage import TIMEOUT, Load, Node, Stage, until
 
 GROWTH_MAX_KIB = 32 << 10
 MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
@@ -62,9 +63,21 @@ def cell(gateway, row, fault):
     yield f"{load.completed} jobs, {growth:+} KiB"
 
 
+def await_goaway(gateway):
+    """Opens a gRPC connection, and reads its frames until the gateway asks it to move."""
+    settings, goaway = 4, 7
+    with socket.create_connection(("127.0.0.1", gateway.ports["grpc"]), TIMEOUT) as client:
+        client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, settings, 0, 0, 0, 0, 0]))
+        frames = client.makefile("rb")
+        while (header := frames.read(9)) and header[3] != goaway:
+            frames.read(int.from_bytes(header[:3], "big"))
+        assert header, "the connection was closed without GOAWAY"
+
+
 def blocked_command_port(gateway, port):
     """Only new connections are blocked, so the second time it takes the broker's restart."""
     is_ready = lambda: gateway.is_up("/ready") or gateway.is_up("/health") or gateway.call("/v2/status")[0] == 204
+    is_draining = lambda: json.loads(gateway.call("/cluster/gateways")[1])["gateways"][0]["draining"]
     end = gateway.switch("blocked-port", port)
     gateway.start()
     until("/joined names the error", lambda: f"{port}: Connection refused" in gateway.call(
@@ -73,12 +86,14 @@ def blocked_command_port(gateway, port):
     until("the gateway has joined", lambda: gateway.is_up("/joined"))
     end = gateway.switch("blocked-port", port)
     yield
-    until("the gateway is out of service", lambda: not gateway.is_up("/joined"))
+    until("the gateway withdraws, without a probe", is_draining)
+    await_goaway(gateway)
     for _ in range(20):
         assert not is_ready() and not gateway.is_up("/joined"), "a probe flaps"
         time.sleep(0.2)
     end()
-    until("the gateway is back", lambda: gateway.is_up("/joined") and gateway.is_up("/ready"))
+    until("the gateway is back, without a probe", lambda: not is_draining())
+    until("the probes succeed", lambda: gateway.is_up("/joined") and gateway.is_up("/ready"))
     yield "out of service, and back"
 
 
