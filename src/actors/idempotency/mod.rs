@@ -22,7 +22,7 @@ use actix::{Actor, Context, Handler, Supervised};
 use bytes::Bytes;
 use gauges::{Gauges, Totals};
 use mac::{MessageAuth, RequestTag};
-use peers::{Changes, Peers};
+use peers::Peers;
 use relay::{RelayRequest, encode_response};
 use tokio::sync::oneshot;
 
@@ -322,7 +322,6 @@ struct IdempotencyParts {
 struct Creations {
     parts: IdempotencyParts,
     attempts: Attempts<Waiter>,
-    changes: Changes,
     /// Keys that are being looked up at other gateways.
     looking_up: BTreeSet<IdempotencyKey>,
     /// The last replacement of the cluster's data that the outcomes reflect.
@@ -333,11 +332,9 @@ struct Creations {
 impl Creations {
     fn new(parts: IdempotencyParts) -> Self {
         let attempts = Attempts::new(parts.bounds());
-        let changes = Changes::new(parts.shared.clock().now());
         Self {
             parts,
             attempts,
-            changes,
             looking_up: BTreeSet::new(),
             replaced_at: None,
             alarm: Alarm::default(),
@@ -360,8 +357,7 @@ impl Creations {
     /// Starts the first attempt for a key, unless another gateway has the key.
     fn first(&mut self, request: RelayRequest) {
         let RelayRequest { key, command: Some(command), .. } = &request else { return };
-        let ttl = self.parts.bounds().ttl;
-        let others = self.changes.peers_to_query(&self.parts.peers, ttl, self.now());
+        let others = self.parts.peers.others();
         if others.is_empty() {
             return self.run(*key, command.clone());
         }
@@ -413,7 +409,7 @@ impl IdempotencyParts {
     }
 
     /// Looks the key up at the other gateways, and fetches the response from one that has it.
-    async fn look_up(self, others: Vec<Address>, request: RelayRequest) {
+    async fn look_up(self, others: Vec<(Address, Duration)>, request: RelayRequest) {
         let RelayRequest { key, command: Some(command), .. } = &request else { return };
         let lookup = RelayRequest { command: None, ..request.clone() };
         let timeout = command.timeout.unwrap_or(self.shared.config().cluster.request_timeout);

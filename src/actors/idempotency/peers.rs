@@ -1,11 +1,10 @@
 //! The other gateways that own idempotency keys: those authenticated by `fleet.secret`. Without a
 //! secret, each gateway owns the keys that it receives.
 //!
-//! A creation is relayed to the owner of its key. If the fleet changed recently, a previous owner
-//! may have executed it, so all gateways are queried first.
+//! A creation is relayed to the owner of its key, which asks all other gateways before it takes the
+//! key for new. They stand in for an owner that they suspect or cannot reach, and it may never learn
+//! of that.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
@@ -17,8 +16,8 @@ use crate::fleet::FleetHandle;
 use crate::shared::Shared;
 use crate::ticket::CommandResult;
 use beegate_error::GatewayError;
-use beegate_fleet::{FleetView, owners};
-use beegate_model::{CommandKind, Millis, event};
+use beegate_fleet::{FleetMember, owners};
+use beegate_model::{CommandKind, event};
 use beegate_net::{Messenger, RequestError};
 use beegate_routing::idempotency::IdempotencyKey;
 use beegate_wire::Address;
@@ -30,6 +29,9 @@ pub const CREATE: &str = "beegate-create-once";
 pub const RECALL: &str = "beegate-recall";
 /// The timeout of a key lookup. A slower gateway is treated as gone.
 const RECALL_TIMEOUT: Duration = Duration::from_secs(1);
+/// The same for a suspect. It is asked because a gateway that was stalled suspects healthy ones,
+/// but only briefly, because every new key waits for it.
+const SUSPECT_TIMEOUT: Duration = Duration::from_millis(100);
 /// Added to a relayed command's timeout, for the response to travel back.
 const RESPONSE_MARGIN: Duration = Duration::from_millis(500);
 
@@ -69,11 +71,15 @@ impl Peers {
         before.filter_map(|owner| self.address(&owner.gossip_id.0)).collect()
     }
 
-    /// All other gateways that are alive and authenticated.
-    fn others(&self, view: &FleetView) -> Vec<Address> {
-        let others =
-            view.members.iter().filter(|one| !one.own && !one.suspect && one.authenticated);
-        others.filter_map(|member| self.address(&member.gossip_id.0)).collect()
+    /// The other authenticated gateways, each with the time that it has for a lookup.
+    pub fn others(&self) -> Vec<(Address, Duration)> {
+        let with_timeout = |member: &FleetMember| {
+            let timeout = if member.suspect { SUSPECT_TIMEOUT } else { RECALL_TIMEOUT };
+            Some((self.address(&member.gossip_id.0)?, timeout))
+        };
+        let view = self.fleet.view();
+        let others = view.members.iter().filter(|one| !one.own && one.authenticated);
+        others.filter_map(with_timeout).collect()
     }
 
     fn address(&self, id: &str) -> Option<Address> {
@@ -121,14 +127,21 @@ impl Peers {
     }
 
     /// The first of these gateways that reports having the key.
-    pub async fn recall(&self, others: Vec<Address>, request: &RelayRequest) -> Option<Address> {
+    pub async fn recall(
+        &self,
+        others: Vec<(Address, Duration)>,
+        request: &RelayRequest,
+    ) -> Option<Address> {
         let (request, subject) = (request.encode(Duration::ZERO), &self.subject(RECALL));
         let mut responses: FuturesUnordered<_> = others
             .into_iter()
-            .map(async |there| {
+            .map(async |(there, timeout)| {
                 let bytes = self.auth.sign_request(subject, &there, request.clone());
                 let tag = RequestTag::of(&bytes);
-                let response = self.messenger.request(&there, subject, bytes, RECALL_TIMEOUT).await;
+                let response = self.messenger.request(&there, subject, bytes, timeout).await;
+                if let Err(error) = &response {
+                    event!(Debug, "idempotency_keeper_unreachable", cause = quoted(error));
+                }
                 let knows = |response: bytes::Bytes| {
                     !response.is_empty() && self.auth.check_response(&tag, &response).is_ok()
                 };
@@ -141,37 +154,5 @@ impl Peers {
             }
         }
         None
-    }
-}
-
-/// Tracks when the fleet's membership last changed.
-#[derive(Debug)]
-pub struct Changes {
-    shape: u64,
-    members: BTreeSet<Arc<str>>,
-    changed: Millis,
-}
-
-impl Changes {
-    /// A start counts as a change, because other gateways owned our keys until now.
-    #[must_use]
-    pub fn new(now: Millis) -> Self {
-        Self { shape: 0, members: BTreeSet::new(), changed: now }
-    }
-
-    /// The gateways to query before a key counts as new: all others if the fleet changed within
-    /// `ttl`, otherwise none.
-    pub fn peers_to_query(&mut self, peers: &Peers, ttl: Millis, now: Millis) -> Vec<Address> {
-        let view = peers.fleet.view();
-        if view.shape != self.shape {
-            let id = |member: &beegate_fleet::FleetMember| Arc::clone(&member.gossip_id.0);
-            let members = view.members.iter().filter(|one| !one.suspect && one.authenticated);
-            let members = members.map(id).collect();
-            if members != self.members {
-                (self.members, self.changed) = (members, now);
-            }
-            self.shape = view.shape;
-        }
-        if now - self.changed < ttl { peers.others(&view) } else { Vec::new() }
     }
 }

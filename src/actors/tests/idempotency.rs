@@ -287,6 +287,38 @@ async fn gateways_of_a_fleet_create_once_together() {
 }
 
 #[tokio::test]
+async fn an_owner_finds_the_keys_that_another_gateway_took_without_its_knowledge() {
+    const KEYS: usize = 24;
+    let broker = FakeBroker::start(&[1]).await;
+    let created = AtomicUsize::new(0);
+    broker.on_command(move |arrived| {
+        arrived.respond(Bytes::from(created.fetch_add(1, Relaxed).to_string()));
+    });
+    let stop = CancellationToken::new();
+    let mut config = config();
+    config.cluster.name = broker::CLUSTER.to_owned();
+    let contact = announce(&config, &broker.address, stop.clone()).await;
+    // The owner refuses its keys at first, although its fleet does not change for a whole ttl.
+    let refusing = |config: &mut Config| {
+        config.idempotency.enabled = false;
+        config.idempotency.ttl = Duration::from_millis(1);
+    };
+    let (owner, owner_stop) = joined_with("owner", &contact, refusing).await;
+    let (other, other_stop) = joined("other", &contact).await;
+    all_know(&[&owner, &other]).await;
+    let first = responses(&other, KEYS).await;
+
+    let mut serving = Config::clone(&owner.shared().config());
+    serving.idempotency.enabled = true;
+    owner.reconfigure(serving);
+    assert_eq!(responses(&owner, KEYS).await, first);
+    for stop in [owner_stop, other_stop] {
+        stop.stop(TEST_TIMEOUT).await;
+    }
+    stop.cancel();
+}
+
+#[tokio::test]
 async fn gateways_of_a_fleet_share_keys_within_each_partition_group() {
     const KEYS: usize = 12;
     let brokers = [FakeBroker::start(&[1]).await, FakeBroker::of_group("billing", &[1]).await];
