@@ -174,7 +174,13 @@ fn assemble(
     let management = management::start(shared, messenger.clone());
     let fleet = fleet::start(shared, membership.clone(), &advertised);
     let sessions = Arc::default();
-    let workers = Workers::start(shared, messenger.clone(), fleet.clone(), Arc::clone(&sessions));
+    let workers = Workers::start(
+        shared,
+        messenger.clone(),
+        membership.clone(),
+        fleet.clone(),
+        Arc::clone(&sessions),
+    );
     let services = Services { connector, messenger, fleet: fleet.clone() };
     let path = services.data_path(shared.clone(), submitter, jobs.clone());
     let gateway = Gateway::new(path, management, fleet, workers, paths.clone(), sessions);

@@ -14,12 +14,16 @@ use crate::shared::Shared;
 use beegate_jobs::job_timing::{COLLECT_AFTER, COLLECT_SOON};
 use beegate_jobs::workers::Urgency;
 use beegate_model::{Millis, event};
+use beegate_net::membership::{Members, Membership};
+use beegate_runtime::clock::whole_millis;
 use beegate_runtime::task;
 
 /// The kind of this actor.
 const KIND: &str = "workers";
 /// The minimum interval between two sweeps of the ledger.
 const SWEEP_INTERVAL: Millis = Millis(1_000);
+/// A new gateway finds a reachable cluster well within this time.
+const JOIN_TIME: Millis = Millis(2_000);
 
 /// What needs the actor's attention.
 #[derive(Clone, Copy, Debug)]
@@ -32,6 +36,8 @@ pub(super) enum Changed {
 pub(super) struct WorkersActor {
     shared: Shared,
     peers: Peers,
+    /// `None` if the cluster view is fixed.
+    membership: Option<Membership>,
     collect_at: Option<Millis>,
     collect_after: Millis,
     sweep_at: Millis,
@@ -39,19 +45,36 @@ pub(super) struct WorkersActor {
     alarm: Alarm,
 }
 
-pub(super) fn start(shared: &Shared, peers: &Peers) -> Mailbox<WorkersActor> {
+pub(super) fn start(
+    shared: &Shared,
+    peers: &Peers,
+    membership: Option<Membership>,
+) -> Mailbox<WorkersActor> {
     let cell = shared.register(KIND, &[], Arc::new(()));
     let (executor, supervision) = (shared.spawner().control(), shared.supervision(WORKERS));
     let (shared, peers) = (shared.clone(), peers.clone());
     supervise::start(executor, cell, supervision, move |_| WorkersActor {
         shared,
         peers,
+        membership,
         collect_at: None,
         collect_after: COLLECT_AFTER,
         sweep_at: Millis(0),
         exchange_at: Some(Millis(0)),
         alarm: Alarm::default(),
     })
+}
+
+/// Whether a starting gateway has called the brokers in vain, because they are unreachable or have
+/// all started after it.
+fn shows_outage(members: &Members, now: Millis) -> bool {
+    let Some(own) = &members.own else { return false };
+    let brokers = members.others.iter().filter(|known| known.member.id.is_of_broker());
+    let were_away = match brokers.map(|broker| broker.member.timestamp).min() {
+        Some(first_start) => first_start > own.timestamp,
+        None => now - own.timestamp >= JOIN_TIME,
+    };
+    were_away && members.counters.probes_failed > 0
 }
 
 impl WorkersActor {
@@ -97,6 +120,11 @@ impl WorkersActor {
             let has_slots = rules.active().any(|rule| rule.concurrent.is_some());
             self.collect_after = if has_slots { COLLECT_SOON } else { COLLECT_AFTER };
             rules.set_name(self.peers.own_name().unwrap_or_default());
+            if self.membership.as_ref().is_some_and(|it| shows_outage(&it.members(), now)) {
+                // One interval for a peer to probe a broker, and one for the news to get here.
+                let interval = self.shared.config().cluster.membership.sync_interval;
+                rules.expect_peers_within(Millis(whole_millis(interval.saturating_mul(2))));
+            }
             rules.set_peers(&names, has_brokers, now);
             rules.requests(now)
         });

@@ -23,6 +23,7 @@ use beegate_fleet::{FleetMember, UnauthenticatedPeer};
 use beegate_jobs::job_rules::{Conflict, Rule, Source};
 use beegate_jobs::workers::{JobTypeName, Problem, Report};
 use beegate_model::{Millis, event};
+use beegate_net::membership::Membership;
 use beegate_net::{Handlers, Messenger};
 
 /// Reads workers and changes rules. Cheap to clone; never waits for an actor.
@@ -79,12 +80,13 @@ impl Workers {
     pub(crate) fn start(
         shared: &Shared,
         messenger: Messenger,
+        membership: Option<Membership>,
         fleet: FleetHandle,
         sessions: Arc<Sessions>,
     ) -> Self {
         let mut changes = fleet.changes();
         let peers = Peers::new(shared.clone(), messenger, fleet, sessions);
-        let actor = actor::start(shared, &peers);
+        let actor = actor::start(shared, &peers, membership);
         let mailbox = actor.clone();
         shared
             .workers()
@@ -203,10 +205,10 @@ impl Workers {
         })
     }
 
-    /// Whether the fleet's rules are known. Until then, no job is activated.
+    /// Whether the fleet's rules are known, or readiness has waited long enough for them.
     #[must_use]
     pub fn has_rules(&self) -> bool {
-        self.shared.job_rules().read(|rules| rules.is_loaded())
+        self.shared.job_rules().read(|rules| rules.is_ready())
     }
 
     /// Applies a change here and sends it to the other gateways. One that does not respond gets it

@@ -88,6 +88,10 @@ pub struct JobRules {
     peers: BTreeMap<String, Peer>,
     loaded: bool,
     brokers_found: Option<Millis>,
+    /// Whether it has waited for the rules as long as an ordinary start does.
+    has_waited: bool,
+    /// How long its peers may need to rejoin the brokers, if it started during an outage.
+    rejoin_time: Millis,
     next_sync: Millis,
     next_tokens: Millis,
     active: BTreeMap<(Scope, RuleKind), Rule>,
@@ -112,10 +116,16 @@ impl JobRules {
         self.claims.name = name;
     }
 
-    /// Whether the fleet's rules are known.
+    /// Whether the gateway may take clients. The longer wait after an outage holds up only jobs.
     #[must_use]
-    pub fn is_loaded(&self) -> bool {
-        self.loaded
+    pub fn is_ready(&self) -> bool {
+        self.loaded || self.has_waited
+    }
+
+    /// Records that this gateway started during an outage. The brokers then do not know its peers
+    /// until those have rejoined, so it gives them this long before it takes itself to be alone.
+    pub fn expect_peers_within(&mut self, rejoin_time: Millis) {
+        self.rejoin_time = rejoin_time;
     }
 
     /// The rules in effect.
@@ -185,9 +195,7 @@ impl JobRules {
         for (name, suspect) in peers {
             self.peers.entry((*name).to_owned()).or_default().suspect = *suspect;
         }
-        if has_brokers {
-            self.brokers_found.get_or_insert(now);
-        }
+        self.brokers_found = has_brokers.then(|| self.brokers_found.unwrap_or(now));
     }
 
     /// Records that a peer is a release without rules. It gets no share of a limit.
@@ -287,6 +295,8 @@ impl JobRules {
     }
 
     fn merge(&mut self, name: &str, message: Exchange, now: Millis) {
+        // A peer that gossip has yet to reveal is dropped again, with its configured rules.
+        let is_member = self.peers.contains_key(name);
         let peer = self.peers.entry(name.to_owned()).or_default();
         (peer.known, peer.unsupported) = (message.known, false);
         peer.knows_concurrency = message.sent_at.is_some();
@@ -301,7 +311,7 @@ impl JobRules {
         }
         // An older release does not have all of the fleet's rules.
         let is_complete = message.loaded && peer.knows_concurrency;
-        self.loaded |= is_complete && peer.revision == Some(message.revision);
+        self.loaded |= is_member && is_complete && peer.revision == Some(message.revision);
     }
 
     /// When [`JobRules::refresh`] and [`JobRules::requests`] are due next.
@@ -322,7 +332,10 @@ impl JobRules {
     pub fn refresh(&mut self, now: Millis) -> Option<Vec<RuleChange>> {
         let heard_all = self.peers.values().all(|peer| peer.revision.is_some() || peer.unsupported);
         let wait = if heard_all { DISCOVERY } else { LOAD_TIMEOUT };
-        self.loaded |= self.brokers_found.is_some_and(|at| now >= at + wait);
+        if let Some(found) = self.brokers_found {
+            self.has_waited |= now >= found + wait;
+            self.loaded |= now >= found + wait.max(self.rejoin_time);
+        }
         self.book.prune(now);
         let active = self.effective(now);
         let before = std::mem::replace(&mut self.active, active);

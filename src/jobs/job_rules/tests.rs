@@ -147,6 +147,40 @@ fn a_new_gateway_activates_nothing_until_it_has_the_rules() {
 }
 
 #[test]
+fn a_gateway_that_started_in_an_outage_waits_for_its_peers_to_rejoin() {
+    let is_open = |rules: &mut JobRules, has_brokers, now| {
+        rules.set_peers(&[], has_brokers, Millis(now));
+        rules.refresh(Millis(now));
+        matches!(admit(rules, &[], now), Admission::Free)
+    };
+    let [mut single, mut interrupted, mut second] = [(); 3].map(|()| {
+        let mut rules = JobRules::new(true, Millis(0));
+        rules.expect_peers_within(Millis(20_000));
+        assert!(!is_open(&mut rules, true, 60_000) && !rules.is_ready());
+        assert!(!is_open(&mut rules, true, 61_000) && rules.is_ready());
+        rules
+    });
+    assert!(!is_open(&mut single, true, 79_999) && is_open(&mut single, true, 80_000));
+
+    assert!(!is_open(&mut interrupted, false, 75_000) && interrupted.is_ready());
+    assert!(!is_open(&mut interrupted, true, 90_000) && is_open(&mut interrupted, true, 110_000));
+
+    second.set_peers(&[("first", false)], true, Millis(62_000));
+    exchange(("second", &mut second), ("first", &mut alone(&[])), 62_000);
+    assert!(is_open(&mut second, true, 62_000));
+}
+
+#[test]
+fn a_configured_pause_holds_if_its_gateway_calls_before_gossip_reveals_it() {
+    let (mut old, mut new) = (alone(&[]), JobRules::new(true, Millis(0)));
+    old.configure(vec![Rule { source: Source::Configuration, ..rule(None, None) }]);
+    exchange(("old", &mut old), ("new", &mut new), 0);
+    new.set_peers(&[], true, Millis(1));
+    new.refresh(Millis(1));
+    assert!(matches!(admit(&new, &[], 1), Admission::Wait(_)));
+}
+
+#[test]
 fn the_number_of_rules_is_bounded() {
     let mut rules = alone(&[]);
     let numbered = |number: usize| rule(Some(&number.to_string()), None);
