@@ -103,6 +103,9 @@ fn longest_pause(samples: &[&Sample], at: Duration) -> Duration {
     let mut ends: Vec<Duration> =
         samples.iter().filter(|s| s.failure.is_none()).map(|s| s.end()).collect();
     ends.push(at);
+    // A pause that never ends lasts until the last request was sent.
+    let last = samples.iter().map(|sample| sample.start).chain(ends.iter().copied()).max();
+    ends.extend(last);
     ends.sort_unstable();
     ends.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
 }
@@ -152,4 +155,26 @@ pub fn print(figures: &Figures) {
 /// Whole milliseconds.
 pub fn ms(duration: Duration) -> String {
     duration.as_millis().to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pause_that_never_ends_is_counted() {
+        let seconds = Duration::from_secs;
+        let sample = |start, took, failure| Sample {
+            kind: Kind::Create,
+            start: seconds(start),
+            took: seconds(took),
+            failure,
+        };
+        let failure = Some((Code::Unavailable, String::new()));
+        let (early, failed, late) =
+            (sample(2, 0, None), sample(9, 15, failure), sample(9, 1, None));
+        assert_eq!(longest_pause(&[&failed], seconds(1)), seconds(8));
+        assert_eq!(longest_pause(&[&early, &failed], seconds(1)), seconds(7));
+        assert_eq!(longest_pause(&[&early, &failed, &late], seconds(1)), seconds(8));
+    }
 }
