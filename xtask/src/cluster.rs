@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -13,8 +13,11 @@ use serde::Deserialize;
 use crate::{cache, gateway};
 
 /// The defaults of a real cluster, which `dev` relaxes.
-const REAL_GOSSIP: [&str; 2] =
-    ["--set=cluster.membership.probe_timeout=100ms", "--set=cluster.membership.gossip_fanout=2"];
+const REAL_GOSSIP: [&str; 3] = [
+    "--set=cluster.membership.probe_timeout=100ms",
+    "--set=cluster.membership.probe_interval=1s",
+    "--set=cluster.membership.gossip_fanout=2",
+];
 
 /// The size and ports of a cluster.
 #[derive(Clone, Debug)]
@@ -25,16 +28,13 @@ pub struct Shape {
     pub partitions: u16,
     /// The first port. Concurrent clusters need different values.
     pub ports: u16,
-    /// Without it, a dead broker's partitions stay unavailable and gossip is as in a real cluster,
-    /// which is harder on a gateway.
-    pub failover: bool,
 }
 
 impl Shape {
     /// Three brokers with a partition each. The ports should be below the ephemeral range, so that no
     /// outgoing connection occupies one.
     pub const fn at(ports: u16) -> Self {
-        Self { brokers: 3, partitions: 3, ports, failover: false }
+        Self { brokers: 3, partitions: 3, ports }
     }
 
     /// Applies `--brokers N --partitions N --ports N`.
@@ -64,40 +64,75 @@ impl Shape {
     }
 }
 
-/// A running cluster that is stopped on drop.
+/// A running `beegate dev` with the gossip of a real cluster. It is stopped on drop.
+pub struct Dev {
+    binary: PathBuf,
+    process: Child,
+    control: String,
+}
+
+impl Dev {
+    /// Starts it with further arguments, and waits until it is ready.
+    pub fn start(binary: &Path, shape: &Shape, arguments: &[String], log: Stdio) -> Result<Self> {
+        let binary = binary.canonicalize()?;
+        let mut process = Command::new(&binary)
+            .args(["dev", "--ephemeral", "--set=log.level=info"])
+            .args(REAL_GOSSIP)
+            .arg(format!("--brokers={}", shape.brokers))
+            .arg(format!("--partitions={}", shape.partitions))
+            .arg(format!("--set=broker.command_port={}", shape.ports + 1))
+            .arg(format!("--set=broker.internal_port={}", shape.ports + 2))
+            .args(arguments)
+            .env_remove("BEEGATE_BINARY")
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(log)
+            .spawn()?;
+        let mut line = String::new();
+        BufReader::new(process.stdout.take().context("no pipe")?).read_line(&mut line)?;
+        let announced: serde_json::Value =
+            serde_json::from_str(&line).context("the cluster did not start")?;
+        let control = announced["control"].as_str().context("no control address")?.to_owned();
+        Ok(Self { binary, process, control })
+    }
+
+    /// Runs `beegate fault` with these words, such as `kill broker 1`.
+    pub fn fault(&self, words: &str) -> Result<Status> {
+        let mut command = Command::new(&self.binary);
+        command.args(["fault", "--json", "--address", &self.control]).args(words.split(' '));
+        let output = command.output()?;
+        ensure!(output.status.success(), "{words}: {}", String::from_utf8_lossy(&output.stderr));
+        Ok(serde_json::from_slice(&output.stdout)?)
+    }
+}
+
+impl Drop for Dev {
+    fn drop(&mut self) {
+        // Waiting closes its standard input, which stops it.
+        if let Err(error) = self.process.wait() {
+            eprintln!("xtask: the cluster may still be running: {error}");
+        }
+    }
+}
+
+/// Brokers without a gateway. A dead one's partitions stay unavailable, which is harder on a
+/// gateway than a failover.
 pub struct Cluster {
     /// The cluster's size and ports.
     pub shape: Shape,
-    binary: PathBuf,
-    dev: Child,
-    control: String,
+    dev: Dev,
     log: PathBuf,
 }
 
 impl Cluster {
     /// Starts the cluster and waits until it is ready.
     pub fn start(shape: Shape) -> Result<Self> {
-        let binary = gateway::build()?.canonicalize()?;
         let log = cache()?.join(format!("cluster-{}.log", shape.ports));
-        let mut dev = Command::new(&binary)
-            .args(["dev", "--ephemeral", "--set=log.level=info", "--set=broker.camunda_version="])
-            .args(REAL_GOSSIP.iter().filter(|_| !shape.failover))
-            .arg(format!("--brokers={}", shape.brokers))
-            .arg(format!("--partitions={}", shape.partitions))
-            .arg(format!("--set=broker.failover={}", shape.failover))
-            .arg(format!("--set=broker.command_port={}", shape.ports + 1))
-            .arg(format!("--set=broker.internal_port={}", shape.ports + 2))
-            .env_remove("BEEGATE_BINARY")
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(File::create(&log)?)
-            .spawn()?;
-        let mut line = String::new();
-        BufReader::new(dev.stdout.take().context("no pipe")?).read_line(&mut line)?;
-        let announced: serde_json::Value = serde_json::from_str(&line)
-            .with_context(|| format!("the cluster did not start; see {}", log.display()))?;
-        let control = announced["control"].as_str().context("no control address")?.to_owned();
-        let cluster = Self { shape, binary, dev, control, log };
+        let arguments =
+            ["--set=broker.camunda_version=", "--set=broker.failover=false"].map(str::to_owned);
+        let dev = Dev::start(&gateway::build()?, &shape, &arguments, File::create(&log)?.into())
+            .with_context(|| format!("see {}", log.display()))?;
+        let cluster = Self { shape, dev, log };
         // The suites start gateways of their own, with other builds and settings.
         cluster.fault("stop gateway 0")?;
         Ok(cluster)
@@ -105,12 +140,12 @@ impl Cluster {
 
     /// Runs `beegate fault` with these words, such as `kill broker 1`.
     pub fn fault(&self, words: &str) -> Result<()> {
-        self.run_fault(words).map(drop)
+        self.dev.fault(words).map(drop)
     }
 
     /// The leader of each partition that has one.
     pub fn leaders(&self) -> Result<BTreeMap<u16, u16>> {
-        let brokers = self.run_fault("status")?.brokers.into_iter();
+        let brokers = self.dev.fault("status")?.brokers.into_iter();
         Ok(brokers.flat_map(|it| it.partitions.into_iter().map(move |led| (led, it.id))).collect())
     }
 
@@ -132,36 +167,27 @@ impl Cluster {
 
     /// Stops the cluster. Unlike dropping it, this returns errors.
     pub fn stop(mut self) -> Result<()> {
-        let exit = self.dev.wait()?;
+        let exit = self.dev.process.wait()?;
         ensure!(exit.success(), "the cluster ended with {exit}; see {}", self.log.display());
         Ok(())
     }
-
-    fn run_fault(&self, words: &str) -> Result<Status> {
-        let mut command = Command::new(&self.binary);
-        command.args(["fault", "--json", "--address", &self.control]).args(words.split(' '));
-        let output = command.output()?;
-        ensure!(output.status.success(), "{words}: {}", String::from_utf8_lossy(&output.stderr));
-        Ok(serde_json::from_slice(&output.stdout)?)
-    }
 }
 
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        // Waiting closes its standard input, which stops it.
-        if let Err(error) = self.dev.wait() {
-            eprintln!("xtask: the cluster may still be running: {error}");
-        }
-    }
-}
-
+/// The processes of a cluster.
 #[derive(Deserialize)]
-struct Status {
-    brokers: Vec<Broker>,
+pub struct Status {
+    /// The brokers, by id.
+    pub brokers: Vec<Process>,
+    /// The gateways, by id.
+    pub gateways: Vec<Process>,
 }
 
+/// A broker or a gateway.
 #[derive(Deserialize)]
-struct Broker {
+pub struct Process {
     id: u16,
+    /// Its process id, unless it is down.
+    pub pid: Option<u32>,
+    #[serde(default)]
     partitions: Vec<u16>,
 }

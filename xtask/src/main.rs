@@ -83,8 +83,10 @@ cargo xtask <command>
                             Maven, Python and Node
   differential [--all]      compare models, expressions and decisions with the libraries of Camunda
                             8.6 to 8.10; needs Java 21, Maven and Python
-  faults [--short] [--only NAME] [--ports 30000]
-                            kill, suspend and move brokers under load, and check requests and jobs
+  faults [--short] [--only NAME] [--seeds 1-6] [--parallel 3] [--set KEY=VALUE] [--ports 30000]
+                            kill, suspend and move brokers under load, and check requests and jobs;
+                            the case `histories` draws overlapping faults from each seed, and passes
+                            --set to its clusters
   neighbours [ROW...]       let DNS, servers, logs, files and the clock fail under load; needs Linux
   storage [SEED...]         mix kills, full disks, locks and slow exporters under load, and compare
                             the acknowledged responses with engine, searches and export; needs Linux

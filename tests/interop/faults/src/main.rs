@@ -5,8 +5,8 @@
 
 mod client;
 mod commands;
-mod failover;
 mod figures;
+mod histories;
 mod jobs;
 mod load;
 mod membership;
@@ -15,9 +15,12 @@ mod soak;
 mod stage;
 mod verdict;
 
+use std::num::NonZeroU16;
+use std::ops::RangeInclusive;
 use std::process::ExitCode;
 
 use anyhow::{Context, Result, bail};
+use tokio::runtime::Runtime;
 use xtask::cluster::Shape;
 
 use stage::Stage;
@@ -31,11 +34,24 @@ pub struct Options {
     only: Option<String>,
     minutes: u64,
     ports: u16,
+    /// The seeds of the histories, and how many of them run at once.
+    seeds: Option<RangeInclusive<u64>>,
+    parallel: NonZeroU16,
+    /// Further settings of their clusters, each as `KEY=VALUE`.
+    settings: Vec<String>,
 }
 
 impl Options {
     fn from_args(words: &[&str]) -> Result<Self> {
-        let mut options = Self { short: false, only: None, minutes: 10, ports: 30000 };
+        let mut options = Self {
+            short: false,
+            only: None,
+            minutes: 10,
+            ports: 30000,
+            seeds: None,
+            parallel: 3.try_into()?,
+            settings: Vec::new(),
+        };
         let mut words = words.iter();
         while let Some(word) = words.next() {
             let mut value = || words.next().with_context(|| format!("{word} needs a value"));
@@ -44,6 +60,13 @@ impl Options {
                 "--only" => options.only = Some((*value()?).to_owned()),
                 "--minutes" => options.minutes = value()?.parse()?,
                 "--ports" => options.ports = value()?.parse()?,
+                "--set" => options.settings.push((*value()?).to_owned()),
+                "--parallel" => options.parallel = value()?.parse()?,
+                "--seeds" => {
+                    let range = *value()?;
+                    let (first, last) = range.split_once('-').unwrap_or((range, range));
+                    options.seeds = Some(first.parse()?..=last.parse()?);
+                }
                 other => bail!("unknown option {other}"),
             }
         }
@@ -78,27 +101,45 @@ fn run(words: &[&str]) -> Result<()> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
     match suite {
-        "faults" => runtime.block_on(faults(&options)),
+        "faults" => faults(&runtime, &options),
         "soak" => runtime.block_on(soak::run(&options)),
         other => bail!("unknown suite {other}"),
     }
 }
 
-async fn faults(options: &Options) -> Result<()> {
+fn faults(runtime: &Runtime, options: &Options) -> Result<()> {
     let mut verdicts = Verdicts::default();
-    if options.wants("failover", true) {
-        verdicts.begin("survivors take over from killed leaders");
-        let done = failover::play(options, &mut verdicts).await;
-        done.unwrap_or_else(|error| verdicts.broke(&error));
-    }
+    let binary = xtask::gateway::build()?;
+    std::thread::scope(|scope| {
+        // The histories have clusters of their own and mostly wait, so they run beside the rest.
+        let histories = options
+            .wants("histories", true)
+            .then(|| scope.spawn(|| histories::play(&binary, options)));
+        if histories.is_none() || options.only.is_none() {
+            let done = runtime.block_on(single_faults(options, &mut verdicts));
+            done.unwrap_or_else(|error| verdicts.broke(&error));
+        }
+        if let Some(histories) = histories {
+            let runs = histories.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+            verdicts.begin("histories of overlapping faults");
+            match runs {
+                Ok(runs) => histories::judge(runs, &mut verdicts),
+                Err(error) => verdicts.broke(&error),
+            }
+        }
+    });
+    verdicts.conclude()
+}
+
+async fn single_faults(options: &Options, verdicts: &mut Verdicts) -> Result<()> {
     let stage = Stage::set(Shape::at(options.ports)).await?;
-    jobs::play(&stage, options, &mut verdicts).await;
-    membership::play(&stage, options, &mut verdicts).await;
+    jobs::play(&stage, options, verdicts).await;
+    membership::play(&stage, options, verdicts).await;
     if options.wants("overload", true) {
         verdicts.begin("overloaded brokers");
-        let done = overload::play(&stage, &mut verdicts).await;
+        let done = overload::play(&stage, verdicts).await;
         done.unwrap_or_else(|error| verdicts.broke(&error));
     }
-    commands::play(&stage, options, &mut verdicts).await;
-    verdicts.conclude()
+    commands::play(&stage, options, verdicts).await;
+    Ok(())
 }

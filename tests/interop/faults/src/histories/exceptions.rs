@@ -1,0 +1,111 @@
+//! When the manual promises less. Each exception rests on a recorded fault or on a gateway's log, so
+//! a busy machine causes more exceptions, but no violations.
+
+use super::history::{Call, GATEWAYS, History, Job, KEY_TTL, NEVER, Outcome, Span, Time};
+use super::schedule::Member::Gateway;
+use super::schedule::Step;
+
+/// For how long after a fault clients may still notice it, and how late a log line may arrive.
+const MARGIN: Time = 2_000;
+
+fn touches(spans: &[Span], span: Span) -> bool {
+    let widened = Span { start: span.start - MARGIN, end: span.end + MARGIN };
+    spans.iter().any(|other| other.overlaps(widened))
+}
+
+/// The spans from each of `starts` to the next of `ends`.
+fn spans(starts: impl IntoIterator<Item = Time>, ends: &[Time]) -> Vec<Span> {
+    let end = |start| ends.iter().copied().filter(|end| *end >= start).min().unwrap_or(NEVER);
+    starts.into_iter().map(|start| Span { start, end: end(start) }).collect()
+}
+
+/// What happened to one gateway.
+struct Troubles {
+    /// It was down or frozen.
+    away: Vec<Span>,
+    /// Its sessions panicked.
+    disconnected: Vec<Span>,
+    /// It lost its idempotency keys.
+    keys_lost: Vec<Span>,
+    /// It did not know, suspected or failed to reach the other gateway.
+    alone: Vec<Span>,
+    /// It had restarted, and was yet to get the job rules.
+    without_rules: Vec<Span>,
+}
+
+impl Troubles {
+    fn of(history: &History, gateway: u16) -> Self {
+        let (member, prefix) = (Gateway(gateway), format!("gateway {gateway}: "));
+        let faults = |steps: &[Step]| -> Vec<Span> {
+            history.faults.iter().filter(|it| steps.contains(&it.step)).map(|it| it.span).collect()
+        };
+        let logged = |texts: &[&str]| -> Vec<Time> {
+            let own = history.log.iter().filter(|(_, line)| line.starts_with(&prefix));
+            let lines = own.filter(|(_, line)| texts.iter().any(|text| line.contains(text)));
+            lines.map(|(at, _)| *at).collect()
+        };
+        let ended = faults(&[Step::Kill(member), Step::Stop(member)]);
+        let ended_at = || ended.iter().map(|span| span.end);
+        let left = [ended.clone(), faults(&[Step::Freeze(member)])].concat();
+        let returns: Vec<_> = faults(&[Step::Start(member)]).iter().map(|it| it.end).collect();
+
+        let parted = logged(&["event=fleet_member_left", "suspect=true"]);
+        let met = logged(&["event=fleet_member_joined", "suspect=false"]);
+        let mut alone = spans(ended_at().chain(parted), &met);
+        let unreached = logged(&["event=idempotency_keeper_unreachable"]);
+        alone.extend(unreached.into_iter().map(|at| Span { start: at, end: at }));
+        Self {
+            away: spans(left.iter().map(|span| span.start), &returns),
+            disconnected: faults(&[Step::Panic { gateway, actor: "session" }]),
+            alone,
+            without_rules: spans(ended_at(), &logged(&["event=job_rule_started"])),
+            keys_lost: [ended, faults(&[Step::Panic { gateway, actor: "idempotency" }])].concat(),
+        }
+    }
+}
+
+pub struct Exceptions(Vec<Troubles>);
+
+impl Exceptions {
+    pub fn of(history: &History) -> Self {
+        Self((0..GATEWAYS).map(|gateway| Troubles::of(history, gateway)).collect())
+    }
+
+    pub fn was_away(&self, gateway: u16, span: Span) -> bool {
+        touches(&self.0[usize::from(gateway)].away, span)
+    }
+
+    pub fn may_lack_response(&self, call: &Call) -> bool {
+        self.was_away(call.gateway, call.span)
+            || touches(&self.0[usize::from(call.gateway)].disconnected, call.span)
+    }
+
+    /// Whether the attempts with one idempotency key may create several instances.
+    pub fn may_create_twice(&self, attempts: &[&Call]) -> bool {
+        let [first, retries @ ..] = attempts else { return false };
+        let end = attempts.iter().map(|call| call.span.end).fold(first.span.end, Time::max);
+        let whole = Span { end, ..first.span };
+        // Once a gateway has the key, it does not matter under which faults it got it.
+        let is_stored = first.response.outcome == Outcome::Accepted
+            && retries.iter().all(|retry| retry.span.start > first.span.end);
+        let doubtful = if is_stored { retries } else { attempts };
+        let is_to_blame = |Troubles { away, alone, keys_lost, .. }: &Troubles| {
+            touches(keys_lost, whole)
+                || doubtful.iter().any(|call| touches(away, call.span) || touches(alone, call.span))
+        };
+        whole.end - whole.start >= KEY_TTL || self.0.iter().any(is_to_blame)
+    }
+
+    /// Whether a job's gateway had restarted while the other one could not give it the rules.
+    pub fn may_ignore_rules(&self, job: &Job) -> bool {
+        let (own, other) =
+            (&self.0[usize::from(job.gateway)], &self.0[usize::from(1 - job.gateway)]);
+        let at = job.activated;
+        let mut waits =
+            own.without_rules.iter().filter(|it| it.start <= at && at <= it.end + MARGIN);
+        waits.any(|wait| {
+            let wait = Span { end: at, ..*wait };
+            touches(&other.away, wait) || touches(&other.without_rules, wait)
+        })
+    }
+}
