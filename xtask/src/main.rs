@@ -87,6 +87,9 @@ cargo xtask <command>
                             kill, suspend and move brokers under load, and check requests and jobs;
                             the case `histories` draws overlapping faults from each seed, and passes
                             --set to its clusters
+  links [--at-once 6] [SEED | FIRST-LAST]...
+                            check that no limit harms healthy clients on slow links, while a broker
+                            or another client is slow, stalled or dead
   neighbours [ROW...]       let DNS, servers, logs, files and the clock fail under load; needs Linux
   storage [SEED...]         mix kills, full disks, locks and slow exporters under load, and compare
                             the acknowledged responses with engine, searches and export; needs Linux
@@ -128,6 +131,7 @@ fn main() -> ExitCode {
         ["faults" | "soak", ..] => run(cargo()
             .args(["run", "--quiet", "--package", "beegate-faults", "--"])
             .args(&arguments)),
+        ["links", arguments @ ..] => load::links::run(arguments),
         ["neighbours", rows @ ..] => neighbours::run_matrix(rows),
         ["storage", seeds @ ..] => storage::run_faults(seeds),
         ["bench", "--test"] => {

@@ -1,9 +1,10 @@
-//! Load generation for the benchmarks, the instruction counts and PGO training.
+//! Load generation for the benchmarks, the instruction counts, PGO training and slow links.
 
 mod client;
 mod clients;
 mod cluster;
 mod json_server;
+pub mod links;
 mod request;
 mod security;
 mod stub;

@@ -207,7 +207,7 @@ fn handlers(
     handlers
 }
 
-fn replying(
+pub(super) fn replying(
     handler: impl Fn(net::Message) -> Result<Bytes, DecodeError> + Send + Sync + 'static,
 ) -> impl net::Handler {
     move |message, responder| reply(responder, handler(message))

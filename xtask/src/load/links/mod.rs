@@ -1,0 +1,149 @@
+//! Checks that no limit harms a healthy call, on slow links and beside a party in trouble.
+//!
+//! Each seed runs twice at the same time: with the default limits, and with all of them lifted.
+//! Healthy parties have a fixed amount of work. Without limits they must do all of it. With the
+//! defaults they must do nine tenths, and in neither run may they get an error.
+//!
+//! The run without limits sets the deadline of the other. Time is counted in ticks, which last
+//! longer on a busy machine. So this finds parties that starve, and measures no throughput.
+
+mod application;
+mod brokers;
+mod calls;
+mod connection;
+mod draw;
+mod link;
+mod stage;
+
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+
+use application::Tally;
+use draw::Draw;
+use stage::Stage;
+
+/// The seeds that run if none is given.
+const SEEDS: [u64; 4] = [1, 2, 3, 4];
+/// A seed mostly waits for its links.
+const AT_ONCE: usize = 6;
+
+/// The shortest tick.
+const TICK: Duration = Duration::from_millis(200);
+/// The ticks in which the troubled party takes what it can, before the others start.
+const HEAD_START: usize = 15;
+/// The defaults get half as many ticks again, and these, in which to notice a stalled client.
+const GRACE: usize = 50;
+/// The ticks that the run without limits may take.
+const TICKS_MAX: usize = 450;
+
+const LIFTED: &[&str] = &[
+    "limits.in_flight=1000000",
+    "limits.in_flight_per_session=1000000",
+    "limits.in_flight_per_partition=1000000",
+    "limits.adaptive_concurrency=false",
+    "limits.request_bytes=64GB",
+    "limits.response_bytes=64GB",
+    "limits.calls_per_connection=1000000",
+    "limits.polls_per_job_type=1000000",
+    "limits.job_streams=1000000",
+    "limits.pushed_jobs=10000",
+    "limits.pushed_bytes=1GB",
+    "abuse.header_timeout=0s",
+    "abuse.body_timeout=0s",
+    "abuse.pings=0",
+    "abuse.settings=0",
+    "abuse.resets=0",
+    "abuse.continuations=0",
+    "abuse.window_updates=0",
+    "abuse.other_frames=0",
+];
+
+/// Runs `[--at-once N] [SEED | FIRST-LAST]...`.
+pub fn run(arguments: &[&str]) -> Result<()> {
+    let (at_once, ranges) = match arguments {
+        ["--at-once", count, ranges @ ..] => (count.parse().context("--at-once")?, ranges),
+        ranges => (AT_ONCE, ranges),
+    };
+    let mut seeds = if ranges.is_empty() { SEEDS.to_vec() } else { Vec::new() };
+    for range in ranges {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        let parse = |seed: &str| seed.parse::<u64>().with_context(|| format!("{range} is no seed"));
+        seeds.extend(parse(first)?..=parse(last)?);
+    }
+    ensure!(at_once > 0 && !seeds.is_empty(), "there is nothing to run");
+    let (binary, next) = (crate::gateway::build()?, AtomicUsize::new(0));
+    let failed = crate::concurrently(0..at_once, |_| {
+        let taken = std::iter::from_fn(|| seeds.get(next.fetch_add(1, Relaxed)).copied());
+        Ok(taken.filter(|seed| !passes(&binary, *seed)).collect::<Vec<_>>())
+    })?;
+    let mut failed = failed.concat();
+    failed.sort_unstable();
+    ensure!(failed.is_empty(), "{} of {} seeds failed: {failed:?}", failed.len(), seeds.len());
+    Ok(())
+}
+
+/// Runs a seed, and prints its verdict.
+fn passes(binary: &Path, seed: u64) -> bool {
+    let draw = Draw::new(seed);
+    let title = format!("seed {seed}, {:?} with {:?}", draw.trouble, draw.troubled.role);
+    let verdict = compare(binary, &draw);
+    match &verdict {
+        Ok(summary) => println!("ok: {title}: {summary}"),
+        Err(error) => println!("not ok: {title}\n  troubled: {:?}\n  {error:#}", draw.troubled),
+    }
+    verdict.is_ok()
+}
+
+fn compare(binary: &Path, draw: &Draw) -> Result<String> {
+    let mut stages = [Stage::start(binary, draw, &[])?, Stage::start(binary, draw, LIFTED)?];
+    stages.iter_mut().try_for_each(Stage::start_trouble)?;
+    wait(&stages, HEAD_START, || false)?;
+    stages.iter_mut().try_for_each(Stage::start_healthy)?;
+    let [defaults, lifted] = &stages;
+    let ticks = wait(&stages, TICKS_MAX, || lifted.is_settled())?;
+    let references = lifted.tallies()?;
+    let more = wait(&stages, ticks / 2 + GRACE, || defaults.is_settled())?;
+    let mut findings = Vec::new();
+    let (mut done, mut work) = (0, 0);
+    for ((party, tally), reference) in draw.healthy.iter().zip(defaults.tallies()?).zip(references)
+    {
+        done += tally.done;
+        work += party.work();
+        if !reaches(&reference, party.work()) || !reaches(&tally, (party.work() * 9).div_ceil(10)) {
+            findings.push(format!("harmed: {party:?}"));
+            findings.push(format!("  with the defaults: {}", describe(&tally, party.work())));
+            findings.push(format!("  without limits: {}", describe(&reference, party.work())));
+        }
+    }
+    let summary =
+        format!("{done} of {work} done; {ticks} ticks, and {more} more with the defaults");
+    ensure!(
+        findings.is_empty(),
+        [findings, vec![summary], defaults.limits_at_work()?].concat().join("\n  ")
+    );
+    Ok(summary)
+}
+
+/// Waits for a condition for at most `ticks`, and returns how many have passed.
+fn wait(stages: &[Stage], ticks: usize, condition: impl Fn() -> bool) -> Result<usize> {
+    for tick in 0..ticks {
+        if condition() {
+            return Ok(tick);
+        }
+        std::thread::sleep(TICK);
+        stages.iter().try_for_each(Stage::wait_for_turn)?;
+    }
+    Ok(ticks)
+}
+
+fn reaches(tally: &Tally, goal: usize) -> bool {
+    tally.errors.is_empty() && tally.done >= goal
+}
+
+fn describe(Tally { done, errors }: &Tally, work: usize) -> String {
+    let first = errors.first().map(|error| format!(", the first: {error}")).unwrap_or_default();
+    format!("{done} of {work} done, {} errors{first}", errors.len())
+}
