@@ -44,6 +44,7 @@ async fn refused_completions(adaptive: bool) -> f64 {
     let broker = FakeBroker::start(&[1]).await;
     broker.on_command(overloaded(Arc::default()));
     let mut config = config();
+    assert!(!config.limits.adaptive_concurrency, "by default, only the leader refuses commands");
     config.limits.adaptive_concurrency = adaptive;
     let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
     let (over, counting) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
