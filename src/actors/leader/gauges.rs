@@ -38,9 +38,9 @@ pub(super) struct Gauges {
 }
 
 impl Gauges {
-    /// `max` is the upper bound of the adaptive concurrency limit, if that is enabled.
-    pub fn new(max: Option<usize>) -> Self {
-        Self { throttle: max.map_or_else(Arc::default, Throttle::new), ..Self::default() }
+    /// `max` is the partition's configured limit, which the adaptive one may lower.
+    pub fn new(max: usize) -> Self {
+        Self { throttle: Throttle::new(max), ..Self::default() }
     }
 
     pub fn connection(&self) -> MutexGuard<'_, Option<ConnectionStatus>> {

@@ -35,7 +35,7 @@ use crate::runtime::spawner::of_thread;
 use crate::runtime::supervise;
 use crate::shared::{Shared, ViewChanged};
 use crate::ticket::{Holder, Ticket};
-use beegate_error::GatewayError;
+use beegate_error::{GatewayError, Limit};
 use beegate_limits::budget::Budget;
 use beegate_model::{Millis, PartitionId};
 use beegate_routing::health::{HealthLog, PING_AFTER};
@@ -132,7 +132,7 @@ pub(super) fn start(
     thread: usize,
     pool: Pool,
 ) -> LeaderHandle {
-    let gauges = Arc::new(Gauges::new(shared.admission().adaptive_max()));
+    let gauges = Arc::new(Gauges::new(shared.admission().budget(Limit::PerPartition).limit()));
     let (breaker, throttle) = (Arc::clone(&gauges.breaker), Arc::clone(&gauges.throttle));
     let observed: Arc<Gauges> = Arc::clone(&gauges);
     let labels = [vec![("partition", id.to_string())], of_thread(thread)].concat();

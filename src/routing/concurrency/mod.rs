@@ -117,7 +117,7 @@ impl Concurrency {
 
 /// A partition's limit and current usage. The leader connection writes it, and dispatchers on any
 /// thread read it. The fields are independent, so no lock is needed.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Throttle {
     max: usize,
     limit: AtomicUsize,
@@ -175,15 +175,6 @@ impl Throttle {
     #[must_use]
     pub fn counts(&self) -> (u64, u64) {
         (self.lowered.load(Relaxed), self.refused.load(Relaxed))
-    }
-}
-
-impl Default for Throttle {
-    /// A throttle that admits everything.
-    fn default() -> Self {
-        let zero = || AtomicU64::new(0);
-        let (limit, in_flight) = (AtomicUsize::new(usize::MAX), AtomicUsize::new(0));
-        Self { max: usize::MAX, limit, in_flight, lowered: zero(), refused: zero() }
     }
 }
 
