@@ -26,8 +26,8 @@ const PAUSE: Duration = Duration::from_millis(5);
 /// The number of completions and of cancellations, and their concurrency.
 const ENDINGS: usize = 80;
 const AT_ONCE: usize = 40;
-/// Time for the gateway to learn the leaders' limits.
-const LEARNING: Duration = Duration::from_secs(3);
+/// Time for the overload to build up.
+const WARM_UP: Duration = Duration::from_secs(3);
 const JOB_TIMEOUT: Duration = Duration::from_secs(600);
 const DEADLINE: Duration = Duration::from_secs(20);
 
@@ -99,11 +99,9 @@ pub async fn play(stage: &Stage, verdicts: &mut Verdicts) -> Result<()> {
     ensure!(status == 200, "the metrics request returned {status}");
     let lines =
         metrics.lines().filter(|line| line.starts_with("beegate_partition_throttled_total"));
-    let spared: f64 = lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum();
-    // A rejected creation was rejected on every partition.
-    let all = (refused * stage.partitions().len()) as f64;
-    let found = format!("{:.0} % of the rejections came from the gateway", spared / all * 100.0);
-    verdicts.check("beegate learns the leaders' limits", spared > all / 2.0, &found);
+    let shed: f64 = lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum();
+    let found = format!("{shed} rejections came from the gateway");
+    verdicts.check("beegate is no stricter than the leaders", shed == 0.0, &found);
     let taken = ours.creations.taken.load(Relaxed);
     verdicts.check("creations within capacity succeed", taken > CREATORS, &ours.creations);
     Ok(())
@@ -165,7 +163,7 @@ async fn press(stage: &Stage, jobs: Vec<i64>, instances: Vec<i64>) -> Result<See
             }
         });
     }
-    tokio::time::sleep(LEARNING).await;
+    tokio::time::sleep(WARM_UP).await;
     let client = stage.client();
     let completions =
         each(&client, jobs, |mut client, key| async move { client.complete(key).await });
