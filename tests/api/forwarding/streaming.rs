@@ -112,6 +112,29 @@ fn an_unfinished_upload_never_looks_complete() {
 }
 
 #[test]
+fn a_steady_upload_outlasts_both_timeouts() {
+    const TIMEOUT: Duration = Duration::from_secs(5);
+    run(async {
+        let (listener, address) = listen().await;
+        let mut config = forwarding_to(&[format!("http://{address}")]);
+        (config.abuse.body_timeout, config.rest.reads_timeout) = (TIMEOUT, TIMEOUT);
+        with_gateway(config, async |to| {
+            let start = format!("{UPLOAD}3\r\none\r\n");
+            let (mut client, mut upstream) = open(to, &listener, &start, "one").await;
+            for _ in 0..60 {
+                tokio::time::sleep(TIMEOUT / 50).await;
+                write(&mut client, "4\r\nmore\r\n").await;
+            }
+            write(&mut client, "0\r\n\r\n").await;
+            read_until(&mut upstream, "0\r\n\r\n").await;
+            write(&mut upstream, "HTTP/1.1 201 \r\nContent-Length: 0\r\n\r\n").await;
+            assert!(read_until(&mut client, "\r\n").await.starts_with("HTTP/1.1 201"));
+        })
+        .await;
+    });
+}
+
+#[test]
 fn an_event_stream_outlives_the_timeout_that_cuts_other_responses_off() {
     run(async {
         let (listener, address) = listen().await;

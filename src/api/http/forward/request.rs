@@ -128,22 +128,25 @@ impl Outgoing {
 /// Why an upload did not finish.
 #[derive(Debug)]
 pub(super) enum UploadError {
-    /// The client broke it off or was too slow.
+    /// The client broke it off or paused for too long.
     Client(BodyError),
     /// The upstream stopped reading.
     Stalled,
 }
 
-/// Copies the client's body into the pipe, as fast as the upstream reads it.
+/// Copies the client's body into the pipe, as fast as the upstream reads it. Both timeouts limit
+/// pauses, because a large document on a slow link may take any time.
 pub(super) async fn upload(
     mut payload: Payload,
     sender: Sender,
     body_timeout: Duration,
     stall_timeout: Duration,
 ) -> Result<(), UploadError> {
+    let pause_max = if body_timeout.is_zero() { Duration::MAX } else { body_timeout };
     let copy = async {
         loop {
-            let chunk = payload.next().await.transpose();
+            let next = timeout(pause_max, payload.next()).await;
+            let chunk = next.map_err(|_| UploadError::Client(BodyError::TooSlow))?.transpose();
             let chunk = chunk.map_err(|_| UploadError::Client(BodyError::Broken))?;
             let last = chunk.is_none();
             let sent = timeout(stall_timeout, sender.send(chunk)).await;
@@ -156,8 +159,5 @@ pub(super) async fn upload(
         copied = copy => copied,
         // The exchange is over; the upstream needed no more of the body.
         () = sender.closed() => Ok(()),
-        () = tokio::time::sleep(body_timeout), if !body_timeout.is_zero() => {
-            Err(UploadError::Client(BodyError::TooSlow))
-        }
     }
 }
