@@ -42,11 +42,10 @@ impl<T> FrameGuard<T> {
         activity: Arc<Activity>,
         on_abuse: Box<dyn FnMut(Reason) + Send>,
     ) -> Self {
-        let (incoming, outgoing) = (Scanner::of_client(), Scanner::of_server());
         Self {
             inner,
-            incoming,
-            outgoing,
+            incoming: Scanner::of_client(),
+            outgoing: Scanner::of_server(),
             watch,
             activity,
             violation: None,
@@ -84,14 +83,18 @@ impl<T: AsyncRead + AsyncWrite + Unpin> FrameGuard<T> {
             // The library closes the connection, but does not say what it read.
             (self.on_abuse)(reason);
         }
-        let (watch, violation) = (&mut self.watch, &mut self.violation);
         let (calls, now) = (self.activity.calls(), self.activity.age());
+        let mut has_advanced = false;
         self.incoming.feed(bytes, |frame: FrameHead| {
-            if violation.is_none() {
-                *violation = watch.received(frame, calls, now);
+            has_advanced |= frame.kind != kind::CONTINUATION;
+            if self.violation.is_none() {
+                self.violation = self.watch.received(frame, calls, now);
             }
         });
-        self.activity.set_incomplete(self.incoming.is_incomplete());
+        // Each head has its own timeout. In a burst, nearly every read ends inside another one.
+        if has_advanced || !self.incoming.is_incomplete() {
+            self.activity.set_incomplete(false);
+        }
     }
 
     /// Sends GOAWAY if that is possible without blocking.
@@ -105,14 +108,14 @@ impl<T: AsyncRead + AsyncWrite + Unpin> FrameGuard<T> {
         }
     }
 
-    fn broken(&self) -> Option<io::Error> {
-        let reason = self.violation?;
-        Some(io::Error::new(io::ErrorKind::ConnectionAborted, reason.label()))
+    /// Fails once the client has exceeded a limit.
+    fn check(&self) -> io::Result<()> {
+        let Some(reason) = self.violation else { return Ok(()) };
+        Err(io::Error::new(io::ErrorKind::ConnectionAborted, reason.label()))
     }
 
     fn wrote(&mut self, bytes: &[u8]) {
-        let watch = &mut self.watch;
-        self.outgoing.feed(bytes, |frame| watch.sent(frame));
+        self.outgoing.feed(bytes, |frame| self.watch.sent(frame));
     }
 }
 
@@ -123,16 +126,18 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncRead for FrameGuard<T> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        if let Some(broken) = this.broken() {
-            return Poll::Ready(Err(broken));
-        }
+        this.check()?;
         let before = buffer.filled().len();
-        ready!(Pin::new(&mut this.inner).poll_read(cx, buffer))?;
+        if Pin::new(&mut this.inner).poll_read(cx, buffer)?.is_pending() {
+            // The timeout starts only now, so that a client is not blamed for bytes that wait unread.
+            this.activity.set_incomplete(this.incoming.is_incomplete());
+            return Poll::Pending;
+        }
         this.inspect(buffer.filled().get(before..).unwrap_or_default());
         if let Some(reason) = this.violation {
             buffer.set_filled(before);
             this.send_goaway(reason, cx);
-            return Poll::Ready(this.broken().map_or(Ok(()), Err));
+            return Poll::Ready(this.check());
         }
         Poll::Ready(Ok(()))
     }
@@ -145,9 +150,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncWrite for FrameGuard<T> {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
-        if let Some(broken) = this.broken() {
-            return Poll::Ready(Err(broken));
-        }
+        this.check()?;
         let written = ready!(Pin::new(&mut this.inner).poll_write(cx, bytes))?;
         this.wrote(bytes.get(..written).unwrap_or_default());
         Poll::Ready(Ok(written))
@@ -159,9 +162,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> AsyncWrite for FrameGuard<T> {
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
-        if let Some(broken) = this.broken() {
-            return Poll::Ready(Err(broken));
-        }
+        this.check()?;
         let written = ready!(Pin::new(&mut this.inner).poll_write_vectored(cx, slices))?;
         let mut left = written;
         for slice in slices {

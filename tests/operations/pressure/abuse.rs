@@ -299,6 +299,25 @@ async fn incomplete_requests_time_out() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_request_head_has_its_own_timeout() {
+    let process = Process::start(&["abuse.header_timeout=5s"]).await;
+    let mut raw = Raw::greeted(&process.grpc).await;
+    let mut unsent = Vec::new();
+    // For longer than the timeout, each packet ends inside the next head.
+    for stream in (1..).step_by(2).take(70) {
+        unsent.extend(frame(HEADERS, END_HEADERS, stream, &headers("Topology")));
+        let rest = unsent.split_off(unsent.len() - 10);
+        assert!(raw.send(&unsent).await, "the connection is closed");
+        unsent = [rest, frame(DATA, END_STREAM, stream, &[0; 5])].concat();
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    assert_eq!(ended(&process, "grpc", &["slow_headers"]).await, 0);
+    // The last head stays incomplete.
+    raw.ended().await;
+    assert_eq!(ended(&process, "grpc", &["slow_headers"]).await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn connections_and_calls_have_limits() {
     let settings = ["limits.connections=4", "limits.calls_per_connection=3", "threads.http=1"];
     let process = Process::start(&settings).await;
@@ -426,8 +445,8 @@ async fn old_and_idle_connections_receive_goaway() {
 #[cfg_attr(not(target_os = "linux"), ignore = "memory is read from /proc")]
 async fn a_burst_of_small_requests_is_no_attack() {
     const CALLS: usize = 10_000;
-    // On a busy machine, a debug build needs longer than these limits for the calls of one read.
-    let process = Process::start(&["limits.max_queue_time=0s", "abuse.header_timeout=0s"]).await;
+    // On a busy machine, a debug build needs longer than this limit for the calls of one read.
+    let process = Process::start(&["limits.max_queue_time=0s"]).await;
     let (first, repeated) = indexed_headers("Topology");
     let mut burst = frame(WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes());
     for stream in (1..).step_by(2).take(CALLS) {
