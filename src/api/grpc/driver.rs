@@ -151,19 +151,25 @@ async fn serve_http2(
     .await
 }
 
-/// Pings a silent client. Resolves if a ping times out.
+/// Pings a silent client. Resolves if it stays silent.
 async fn ping_timeout(pings: oneshot::Receiver<Option<PingPong>>, socket: &ClientSocket) {
+    let silence = async |since: Instant, length: Duration| {
+        while socket.last_read().max(since).elapsed() < length {
+            tokio::time::sleep_until(socket.last_read().max(since) + length).await;
+        }
+    };
     if let Ok(Some(mut pings)) = pings.await {
-        let mut last_pong = Instant::now();
         loop {
-            let last_read = socket.last_read();
-            tokio::time::sleep_until(last_read.max(last_pong) + PING_INTERVAL).await;
-            if socket.last_read() == last_read {
-                match tokio::time::timeout(PING_TIMEOUT, pings.ping(Ping::opaque())).await {
-                    Ok(Ok(_pong)) => last_pong = Instant::now(),
-                    Ok(Err(_closed)) => break,
-                    Err(_elapsed) => return,
-                }
+            let last_pong = Instant::now();
+            silence(last_pong, PING_INTERVAL).await;
+            // On a slow link the ping waits behind responses, so any frame is a sign of life.
+            let timeout = async {
+                tokio::time::sleep(PING_TIMEOUT).await;
+                silence(last_pong, PING_INTERVAL + PING_TIMEOUT).await;
+            };
+            tokio::select! {
+                pong = pings.ping(Ping::opaque()) => if pong.is_err() { break },
+                () = timeout => return,
             }
         }
     }
@@ -180,8 +186,10 @@ fn is_abuse(error: &h2::Error) -> bool {
 mod tests {
     use std::pin::pin;
 
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::{TcpListener, TcpStream};
 
+    use super::super::transport::SocketIo;
     use super::*;
 
     #[tokio::test]
@@ -206,5 +214,29 @@ mod tests {
         tokio::time::timeout(Duration::from_secs(100), dead).await.unwrap();
         // The next ping is due at 120 s.
         assert_eq!(since.elapsed().as_secs_f64().round(), 40.0);
+    }
+
+    #[tokio::test]
+    async fn a_client_whose_ping_is_delayed_stays_while_it_sends_anything() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let socket = ClientSocket::new(listener.accept().await.unwrap().0);
+        let mut io = SocketIo::new(Rc::clone(&socket), Bytes::new());
+        tokio::time::pause();
+        let (near, far) = tokio::io::duplex(4096);
+        let _never_acknowledges = h2::client::handshake(far).await.unwrap();
+        let mut server = h2::server::handshake(near).await.unwrap();
+        let (handshake_done, pings) = oneshot::channel();
+        handshake_done.send(server.ping_pong()).unwrap();
+        let mut dead = pin!(ping_timeout(pings, &socket));
+        for _ in 0..3 {
+            assert!(tokio::time::timeout(Duration::from_secs(40), &mut dead).await.is_err());
+            // A paused clock would jump while the byte is under way.
+            tokio::time::resume();
+            client.write_u8(0).await.unwrap();
+            io.read_u8().await.unwrap();
+            tokio::time::pause();
+        }
+        tokio::time::timeout(Duration::from_secs(60), dead).await.unwrap();
     }
 }
