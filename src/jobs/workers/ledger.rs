@@ -4,6 +4,7 @@
 //! deadline. A result may pass another gateway, so gateways forward the results of jobs that they
 //! did not activate.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -25,6 +26,8 @@ use beegate_rest_model::workers::{
 
 /// Maximum number of workers with their own metric series.
 pub const SERIES_MAX: usize = 200;
+/// A worker that was seen this recently counts as connected, because it may be between two polls.
+const BETWEEN_POLLS: Millis = Millis(10_000);
 /// The minimum interval between two searches for jobs that have timed out.
 const EXPIRY_INTERVAL: Millis = Millis(250);
 
@@ -145,6 +148,7 @@ impl Ledger {
     pub fn sweep(&mut self, retention: Millis, now: Millis) {
         self.update_calls(now);
         self.trim(now - retention, now);
+        self.assign_series(now - BETWEEN_POLLS);
     }
 
     fn touch_type(&mut self, id: u64, name: &JobTypeName, at: Millis) -> &mut TypeState {
@@ -158,12 +162,11 @@ impl Ledger {
 
     fn touch_worker(&mut self, worker: &Arc<Worker>, at: Millis) {
         self.touch_type(worker.type_id, &worker.job_type, at);
-        let (jobs, has_series) = (JobCounts::default(), false);
         let new = || WorkerState {
             worker: Arc::clone(worker),
-            jobs,
+            jobs: JobCounts::default(),
             recent: LastMinute::default(),
-            has_series,
+            has_series: false,
         };
         let state = self.workers.touch(worker.id, at, new);
         if !state.has_series && self.series < SERIES_MAX {
@@ -255,19 +258,13 @@ impl Ledger {
                 return true;
             }
             Outcome::Returned => {
-                self.count(
-                    job.worker.id,
-                    JobCounts { returned: 1, ..JobCounts::default() },
-                    result.at,
-                );
+                let returned = JobCounts { returned: 1, ..JobCounts::default() };
+                self.count(job.worker.id, returned, result.at);
             }
             Outcome::TimedOut => {
                 job.watch.iter_mut().for_each(|watch| watch.timed_out = true);
-                self.count(
-                    job.worker.id,
-                    JobCounts { timed_out: 1, ..JobCounts::default() },
-                    result.at,
-                );
+                let timed_out = JobCounts { timed_out: 1, ..JobCounts::default() };
+                self.count(job.worker.id, timed_out, result.at);
             }
             _ => {}
         }
@@ -301,7 +298,17 @@ impl Ledger {
         truncated |= self.clients.trim(cutoff, LIMITS.clients);
         self.truncated_at =
             truncated.then_some(now).or(self.truncated_at.filter(|at| *at >= cutoff));
-        self.series = self.workers.0.values().filter(|row| row.value.has_series).count();
+    }
+
+    /// Gives workers that were seen since `recently` the series of those that left longest ago.
+    fn assign_series(&mut self, recently: Millis) {
+        let mut rows: Vec<_> = self.workers.0.values_mut().collect();
+        rows.retain(|row| row.value.has_series || row.last_seen >= recently);
+        rows.sort_by_key(|row| Reverse((row.last_seen.min(recently), row.value.has_series)));
+        self.series = rows.len().min(SERIES_MAX);
+        for (rank, row) in rows.into_iter().enumerate() {
+            row.value.has_series = rank < SERIES_MAX;
+        }
     }
 
     /// When the next job may time out, which needs a collection even if nothing else happens.

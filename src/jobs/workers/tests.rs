@@ -168,6 +168,24 @@ fn a_flood_of_names_is_bounded_and_displaces_no_connected_worker() {
 }
 
 #[test]
+fn connected_workers_take_the_series_of_those_that_left_longest_ago() {
+    let mut gateway = Gateway::new(false);
+    let mut connect = |job_type: &str, count: usize, now: i64| {
+        let open = |pod: usize| gateway.open(worker(job_type, &pod.to_string()), now);
+        let calls: Vec<_> = (0..count).map(open).collect();
+        gateway.report(now);
+        let series = gateway.ledger.series();
+        let of_type = |name| series.keys().flatten().filter(|(of, _)| of.job_type == name).count();
+        (calls, ["a", "b", "c", "d"].map(of_type))
+    };
+    assert_eq!(connect("a", 120, 0).1, [120, 0, 0, 0]);
+    assert_eq!(connect("b", 120, 1_000).1, [120, 80, 0, 0], "the first may be between two polls");
+    let (_connected, series) = connect("c", 150, 60_000);
+    assert_eq!(series, [0, 50, 150, 0]);
+    assert_eq!(connect("d", 150, 120_000).1, [0, 0, 150, 50]);
+}
+
+#[test]
 fn a_failed_result_still_times_out_and_is_forwarded_in_a_form_that_older_gateways_read() {
     let mut gateway = Gateway::new(false);
     gateway.activate("w", &[1], 0);
