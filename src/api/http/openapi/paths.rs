@@ -74,7 +74,8 @@ fn path_parameters(path: &str) -> impl Iterator<Item = Json> {
 fn request_body(endpoint: &Endpoint, schema: &str, components: &Json) -> Json {
     let content = match endpoint.body {
         Body::Multipart | Body::Upload => form_content(schema, components),
-        _ => content(json_types(endpoint), schema),
+        // With several media types, the generator for Python writes code that cannot be imported.
+        _ => content(&[JSON], schema),
     };
     let is_optional = matches!(endpoint.body, Body::Optional | Body::OptionalSince88);
     json!({"required": !is_optional, "content": content})
