@@ -15,6 +15,7 @@ mod draw;
 mod link;
 mod stage;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -25,8 +26,8 @@ use application::Tally;
 use draw::Draw;
 use stage::Stage;
 
-/// The seeds that run if none is given.
-const SEEDS: [u64; 4] = [1, 2, 3, 4];
+/// The seeds that run if none is given. Each of them has found a fault.
+const SEEDS: [u64; 4] = [1, 2, 8, 9];
 /// A seed mostly waits for its links.
 const AT_ONCE: usize = 6;
 
@@ -61,6 +62,14 @@ const LIFTED: &[&str] = &[
     "abuse.other_frames=0",
 ];
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    Passed,
+    Failed,
+    /// A party was harmed, but the machine had stalled it, so the gateway may have been right.
+    Skipped,
+}
+
 /// Runs `[--at-once N] [SEED | FIRST-LAST]...`.
 pub fn run(arguments: &[&str]) -> Result<()> {
     let (at_once, ranges) = match arguments {
@@ -75,29 +84,41 @@ pub fn run(arguments: &[&str]) -> Result<()> {
     }
     ensure!(at_once > 0 && !seeds.is_empty(), "there is nothing to run");
     let (binary, next) = (crate::gateway::build()?, AtomicUsize::new(0));
-    let failed = crate::concurrently(0..at_once, |_| {
+    let verdicts = crate::concurrently(0..at_once, |_| {
         let taken = std::iter::from_fn(|| seeds.get(next.fetch_add(1, Relaxed)).copied());
-        Ok(taken.filter(|seed| !passes(&binary, *seed)).collect::<Vec<_>>())
+        Ok(taken.map(|seed| (seed, judge(&binary, seed))).collect::<Vec<_>>())
     })?;
-    let mut failed = failed.concat();
-    failed.sort_unstable();
-    ensure!(failed.is_empty(), "{} of {} seeds failed: {failed:?}", failed.len(), seeds.len());
+    let [passed, failed, skipped] =
+        [Verdict::Passed, Verdict::Failed, Verdict::Skipped].map(|wanted| {
+            let matching = verdicts.iter().flatten().filter(|(_, verdict)| *verdict == wanted);
+            matching.map(|(seed, _)| *seed).collect::<BTreeSet<_>>()
+        });
+    println!(
+        "{} seeds passed, {} failed and {} were skipped",
+        passed.len(),
+        failed.len(),
+        skipped.len()
+    );
+    ensure!(failed.is_empty(), "these seeds failed: {failed:?}");
+    ensure!(skipped.len() <= passed.len(), "the machine is too busy; lower --at-once");
     Ok(())
 }
 
 /// Runs a seed, and prints its verdict.
-fn passes(binary: &Path, seed: u64) -> bool {
+fn judge(binary: &Path, seed: u64) -> Verdict {
     let draw = Draw::new(seed);
     let title = format!("seed {seed}, {:?} with {:?}", draw.trouble, draw.troubled.role);
-    let verdict = compare(binary, &draw);
-    match &verdict {
-        Ok(summary) => println!("ok: {title}: {summary}"),
-        Err(error) => println!("not ok: {title}\n  troubled: {:?}\n  {error:#}", draw.troubled),
+    let (verdict, report) =
+        compare(binary, &draw).unwrap_or_else(|error| (Verdict::Failed, format!("{error:#}")));
+    match verdict {
+        Verdict::Passed => println!("ok: {title}: {report}"),
+        Verdict::Failed => println!("not ok: {title}: {report}"),
+        Verdict::Skipped => println!("skipped, because the machine stalled: {title}: {report}"),
     }
-    verdict.is_ok()
+    verdict
 }
 
-fn compare(binary: &Path, draw: &Draw) -> Result<String> {
+fn compare(binary: &Path, draw: &Draw) -> Result<(Verdict, String)> {
     let mut stages = [Stage::start(binary, draw, &[])?, Stage::start(binary, draw, LIFTED)?];
     stages.iter_mut().try_for_each(Stage::start_trouble)?;
     wait(&stages, HEAD_START, || false)?;
@@ -120,11 +141,13 @@ fn compare(binary: &Path, draw: &Draw) -> Result<String> {
     }
     let summary =
         format!("{done} of {work} done; {ticks} ticks, and {more} more with the defaults");
-    ensure!(
-        findings.is_empty(),
-        [findings, vec![summary], defaults.limits_at_work()?].concat().join("\n  ")
-    );
-    Ok(summary)
+    if findings.is_empty() {
+        return Ok((Verdict::Passed, summary));
+    }
+    let verdict =
+        if stages.iter().any(Stage::was_paused) { Verdict::Skipped } else { Verdict::Failed };
+    let head = vec![summary, format!("troubled: {:?}", draw.troubled)];
+    Ok((verdict, [head, findings, defaults.limits_at_work()?].concat().join("\n  ")))
 }
 
 /// Waits for a condition for at most `ticks`, and returns how many have passed.

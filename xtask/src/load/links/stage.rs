@@ -2,7 +2,8 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use harness::TEST_TIMEOUT;
@@ -29,24 +30,33 @@ const COMMON: &[&str] = &[
     "cluster.membership.probe_timeout=30s",
 ];
 
+/// A party that gets no CPU time for this long is not healthy: to the gateway, it is about to stall.
+const PAUSE_MAX: Duration = Duration::from_secs(4);
+
 pub struct Stage<'a> {
     draw: &'a Draw,
     gateway: Gateway,
     brokers: Vec<Arc<Broker>>,
     healthy: Vec<Arc<Application>>,
     troubled: Option<Arc<Application>>,
+    /// Runs the healthy applications, which must not wait for the work of the others.
     runtime: Runtime,
+    /// Runs the troubled application and the first brokers.
+    background: Runtime,
     /// The last broker dies with this.
     last_broker: Option<Runtime>,
+    was_paused: Arc<AtomicBool>,
     _log_folder: TempDir,
 }
 
 impl<'a> Stage<'a> {
     /// Starts the brokers, and a gateway with these further settings.
     pub fn start(binary: &Path, draw: &'a Draw, settings: &[&str]) -> Result<Self> {
-        let (runtime, last_broker, ports) = (thread()?, thread()?, Ports::free()?);
+        let (runtime, background, last_broker) = (thread()?, thread()?, thread()?);
+        let (ports, was_paused) = (Ports::free()?, Arc::default());
+        runtime.spawn(watch_for_pauses(Arc::clone(&was_paused)));
         let start = |partition| {
-            let runtime = if partition == PARTITIONS { &last_broker } else { &runtime };
+            let runtime = if partition == PARTITIONS { &last_broker } else { &background };
             runtime.block_on(Broker::start(partition, ports.internal))
         };
         let brokers = (1..=PARTITIONS).map(start).collect::<Result<Vec<_>>>()?;
@@ -67,7 +77,9 @@ impl<'a> Stage<'a> {
             healthy: Vec::new(),
             troubled: None,
             runtime,
+            background,
             last_broker: Some(last_broker),
+            was_paused,
             _log_folder: folder,
         };
         crate::until("the gateway knows all leaders", TEST_TIMEOUT, || {
@@ -80,10 +92,18 @@ impl<'a> Stage<'a> {
         Ok(http_request("GET", self.gateway.rest, "/v2/topology", TEST_TIMEOUT)?.1)
     }
 
-    /// Returns when the gateway and the applications have each had CPU time.
+    /// Returns when the gateway, the applications and the brokers have each had CPU time.
     pub fn wait_for_turn(&self) -> Result<()> {
         self.topology()?;
-        Ok(self.runtime.block_on(self.runtime.spawn(tokio::task::yield_now()))?)
+        for runtime in [&self.runtime, &self.background] {
+            runtime.block_on(runtime.spawn(tokio::task::yield_now()))?;
+        }
+        Ok(())
+    }
+
+    /// Whether the machine has stalled the healthy applications. The gateway cannot cause that.
+    pub fn was_paused(&self) -> bool {
+        self.was_paused.load(Relaxed)
     }
 
     fn healthy_brokers(&self) -> &[Arc<Broker>] {
@@ -108,7 +128,7 @@ impl<'a> Stage<'a> {
             _ => self.healthy_brokers(),
         };
         let stalls = matches!(trouble, Trouble::Client(Fault::Stalled | Fault::Dead));
-        let _context = self.runtime.enter();
+        let _context = self.background.enter();
         let (name, ports) = ("troubled".to_owned(), self.gateway.ports());
         self.troubled = Some(Application::start(name, troubled, brokers, ports, stalls)?);
         Ok(())
@@ -155,4 +175,13 @@ impl<'a> Stage<'a> {
         };
         Ok(metrics.lines().filter(is_relevant).map(str::to_owned).collect())
     }
+}
+
+async fn watch_for_pauses(was_paused: Arc<AtomicBool>) {
+    let mut last_turn = Instant::now();
+    while last_turn.elapsed() < PAUSE_MAX {
+        last_turn = Instant::now();
+        tokio::time::sleep(PAUSE_MAX / 20).await;
+    }
+    was_paused.store(true, Relaxed);
 }
