@@ -78,12 +78,16 @@ impl Gauges {
     fn write(self, out: &mut String) {
         let mut first = self.created.first.lock();
         let unseen = if first.is_empty() { self.created.started } else { self.now };
+        // Series that have disappeared are forgotten.
+        let earlier = std::mem::take(&mut *first);
         for (family, help, series) in self.found {
             // Writing to a string cannot fail.
             let _ = writeln!(out, "# HELP {family} {help}\n# TYPE {family} gauge");
             for labels in series {
                 let series = format!("{family}{labels}");
-                let _ = writeln!(out, "{series} {}", first.entry(series.clone()).or_insert(unseen));
+                let created = earlier.get(&series).copied().unwrap_or(unseen);
+                let _ = writeln!(out, "{series} {created}");
+                first.insert(series, created);
             }
         }
     }
