@@ -26,6 +26,7 @@ limits! {
     RequestBytes "limits.request_bytes", Gateway, Bytes "bytes";
     Sessions "limits.sessions", Gateway, Other "sessions";
     ResponseBytes "limits.response_bytes", Gateway, Bytes "bytes";
+    CommandBytes "limits.request_bytes/commands", Gateway, Bytes "bytes of commands";
     ResultBytes "limits.request_bytes/results", Gateway, Bytes "bytes of results";
     HeldCommands "limits.in_flight/held", Gateway, Commands "places to wait for a leader";
     HeldBytes "limits.request_bytes/held", Gateway, Bytes "bytes to wait for a leader";

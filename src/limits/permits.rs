@@ -27,6 +27,7 @@ use beegate_routing::concurrency::Entered;
 struct Budgets {
     in_flight: Budget,
     bytes: Budget,
+    requests: Budget,
     results: Budget,
     session_bytes: Budget,
     state: Arc<State>,
@@ -56,7 +57,11 @@ pub struct RequestBytes {
 
 impl RequestBytes {
     fn budget(&self) -> &Budget {
-        if self.purpose == Purpose::JobResult { &self.budgets.results } else { &self.budgets.bytes }
+        if self.purpose == Purpose::JobResult {
+            &self.budgets.results
+        } else {
+            &self.budgets.requests
+        }
     }
 
     /// The part of the budget for its connection, which may announce bodies and then stall.
@@ -221,19 +226,17 @@ pub struct HoldPermits {
 fn size(limit: Limit, limits: &Limits) -> usize {
     match limit {
         Limit::InFlight => limits.in_flight,
-        Limit::RequestBytes | Limit::ResultBytes => limits.request_bytes,
+        Limit::RequestBytes | Limit::CommandBytes | Limit::ResultBytes => limits.request_bytes,
         Limit::Sessions => limits.sessions,
         Limit::ResponseBytes => limits.response_bytes,
         Limit::HeldCommands => limits.in_flight.div_ceil(2),
-        // Also a half, because the request of each command counts too.
         Limit::HeldBytes => limits.request_bytes.div_ceil(4),
         Limit::HeldResults => limits.request_bytes.div_ceil(4) * 3,
         Limit::QueuedJobs => limits.response_bytes.div_ceil(4),
         Limit::Reads => limits.reads,
         Limit::PerSession => limits.in_flight_per_session,
         Limit::PerPartition => limits.in_flight_per_partition,
-        Limit::SessionBytes => limits.request_bytes.div_ceil(8) * 5,
-        Limit::BrokerBytes => limits.request_bytes.div_ceil(16) * 5,
+        Limit::SessionBytes | Limit::BrokerBytes => limits.request_bytes.div_ceil(2),
         Limit::Connections => limits.connections,
         Limit::JobStreams => limits.job_streams,
         Limit::Polls => limits.polls_per_job_type,
@@ -280,7 +283,8 @@ impl Admission {
     fn local(&self) -> Local<Budgets> {
         Arc::clone(self.cached.local_or(|| Budgets {
             in_flight: self.budget(Limit::InFlight).with_cache(),
-            bytes: self.budget(Limit::RequestBytes).with_cache(),
+            bytes: self.budget(Limit::CommandBytes).with_cache(),
+            requests: self.budget(Limit::RequestBytes).with_cache(),
             results: self.budget(Limit::ResultBytes).with_cache(),
             session_bytes: self.budget(Limit::SessionBytes).clone(),
             state: Arc::clone(&self.state),
@@ -430,10 +434,10 @@ impl Admission {
         self.budget(Limit::InFlight).used()
     }
 
-    /// Bytes of the commands in flight.
+    /// Bytes of the requests and commands in flight.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.budget(Limit::RequestBytes).used()
+        self.budget(Limit::RequestBytes).used() + self.budget(Limit::CommandBytes).used()
     }
 
     /// Open sessions.
@@ -576,14 +580,14 @@ mod tests {
             };
             let held =
                 senders.each_ref().map(|it| Vec::from_iter((0..).map_while(|_| announce(it))));
-            assert_eq!(held.map(|requests| requests.len()), [40, 16]);
+            assert_eq!(held.map(|requests| requests.len()), [32, 24]);
         }
         let send = |broker| {
             let mut permits = admission.admit(1 << 20, &senders[0].in_flight, ORDINARY)?;
             admission.admit_to_broker(&mut permits, || Some(BrokerId(broker))).map(|()| permits)
         };
         let unanswered = Vec::from_iter((0..).map_while(|_| send(0).ok()));
-        assert_eq!((unanswered.len(), send(1).is_ok()), (20, true));
+        assert_eq!((unanswered.len(), send(1).is_ok()), (32, true));
     }
 
     #[test]

@@ -224,7 +224,7 @@ fn overview_and_partitions_report_statistics() {
                 (&body["mode"], &body["stopping"]),
                 (&"embedded-broker".into(), &false.into())
             );
-            assert_eq!(body["limits"].as_array().map(Vec::len), Some(10));
+            assert_eq!(body["limits"].as_array().map(Vec::len), Some(11));
             assert!(body["uptime_ms"].is_u64(), "{body}");
             assert_eq!(body["resident_bytes"].is_u64(), cfg!(target_os = "linux"), "{body}");
             let partitions = get(to, "/partitions").await.json();

@@ -60,7 +60,7 @@ async fn flood(process: &Process) -> (Vec<tokio::task::JoinHandle<Result<(), Sta
     }
     // Once nothing has changed for a while, every call is either rejected or waiting.
     let (mut refused, mut changed) = (0, Instant::now());
-    let quiet = |refused| if CALLS - refused > 16 { TEST_TIMEOUT } else { Duration::from_secs(3) };
+    let quiet = |refused| if CALLS - refused > 32 { TEST_TIMEOUT } else { Duration::from_secs(3) };
     while changed.elapsed() < quiet(refused) {
         tokio::time::sleep(Duration::from_millis(50)).await;
         let now = calls.iter().filter(|call| call.is_finished()).count();
@@ -100,9 +100,8 @@ async fn two_hundred_large_creations_stay_within_the_budget() {
             peak / MIB,
             now / MIB
         );
-        // Each call holds its request and its command. Calls that await a result get half of the
-        // budget.
-        assert!((8..=16).contains(&held.len()), "{} are held", held.len());
+        // Calls that await a result get half of the budget, for requests and for commands.
+        assert!((16..=32).contains(&held.len()), "{} are held", held.len());
         assert_eq!(held.len() + refused, CALLS);
         assert!(peak < before + BUDGET + ALLOWANCE, "{peak} after {before}");
 
@@ -135,7 +134,7 @@ async fn two_hundred_large_creations_stay_within_the_budget() {
         }
     }
     assert_eq!(process.request_bytes_metric("beegate_limit_used").await, 0);
-    assert!(process.request_bytes_metric("beegate_limit_refused_total").await >= 2 * 170);
+    assert!(process.request_bytes_metric("beegate_limit_refused_total").await >= 2 * 160);
     // An idle gateway returns free memory to the operating system.
     let begin = Instant::now();
     while process.resident() > before + RETAINED_MAX {
