@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
+use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -23,6 +24,8 @@ const STUCK_MAX: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub struct Sender {
     pub(crate) session: u64,
+    /// How many chunks of large bodies it has sent.
+    pub(crate) chunks: AtomicUsize,
     /// Its commands.
     pub in_flight: Budget,
     /// Its large requests and its large results, once it has sent any.

@@ -83,9 +83,36 @@ impl RequestBytes {
         Ok(())
     }
 
-    /// Records that the body paused for `abuse.body_timeout`.
-    pub fn record_body_timeout(&self) {
+    /// Resolves when the body has paused for `timeout`, unless that is zero. While other large bodies
+    /// arrive on its connection, it may only be queued behind them.
+    pub async fn paused(&self, timeout: Duration) {
+        let chunks = || self.sender.as_ref().map(|sender| sender.chunks.load(Ordering::Relaxed));
+        let mut before = None;
+        while before != Some(chunks()) {
+            before = Some(chunks());
+            tokio::time::sleep(if timeout.is_zero() { Duration::MAX } else { timeout }).await;
+        }
         self.budgets.state.slow_bodies.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts a body of which `arrived` of `total` bytes are there. If it returns false, call
+    /// [`Self::reserve`] for all of it.
+    ///
+    /// Reserving the rest spares it a late refusal. But the rest may never come, so that is done
+    /// only in the first half of the budget.
+    pub fn receive(&self, arrived: usize, total: usize) -> bool {
+        let budget = self.budget();
+        if budget.is_small(total) {
+            return self.hold(total).is_ok();
+        }
+        if let Some(sender) = &self.sender {
+            sender.chunks.fetch_add(1, Ordering::Relaxed);
+        }
+        let rest = total.saturating_sub(self.held());
+        if rest == 0 || budget.used() + rest <= budget.limit() / 2 {
+            return self.hold(total).is_ok();
+        }
+        rest <= budget.free(total, self.purpose) && self.hold(arrived).is_ok()
     }
 
     /// Bytes held.
@@ -302,7 +329,7 @@ impl Admission {
     #[must_use]
     pub fn sender(&self, session: u64) -> Arc<Sender> {
         let in_flight = self.budget(Limit::PerSession).another();
-        Arc::new(Sender { session, in_flight, shares: Default::default() })
+        Arc::new(Sender { session, chunks: 0.into(), in_flight, shares: Default::default() })
     }
 
     /// Starts counting a request's bytes, at zero. With a `timeout`, it may borrow and wait.
@@ -588,6 +615,28 @@ mod tests {
         };
         let unanswered = Vec::from_iter((0..).map_while(|_| send(0).ok()));
         assert_eq!((unanswered.len(), send(1).is_ok()), (32, true));
+    }
+
+    #[test]
+    fn bodies_that_are_only_announced_take_at_most_half() {
+        let admission = admission(|l| l.request_bytes = 64 << 20);
+        let requests = [(); 100].map(|()| admission.request(ORDINARY, None, None));
+        assert!(requests.iter().all(|request| request.receive(500, 1 << 20)));
+        assert_eq!(admission.bytes(), (32 << 20) + 68 * 500);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_body_does_not_time_out_behind_another_of_its_connection() {
+        let admission = admission(|_| ());
+        let sender = admission.sender(1);
+        let [queued, moving] =
+            [(); 2].map(|()| admission.request(ORDINARY, Some(sender.clone()), None));
+        let began = Instant::now();
+        tokio::join!(queued.paused(Duration::from_secs(60)), async {
+            sleep(Duration::from_secs(50)).await;
+            assert!(moving.receive(500, 1 << 20));
+        });
+        assert_eq!((began.elapsed().as_secs(), admission.slow_bodies()), (120, 1));
     }
 
     #[test]

@@ -53,13 +53,11 @@ pub fn read(
                 let start = || Box::pin(inflate(std::mem::take(message), bytes, rules));
                 return inflating.get_or_insert_with(start).as_mut().poll(cx).map_err(Stop::from);
             }
-            if let State::NoRoom(first) = &mut reader.state {
-                let start = || Box::pin(bytes.reserve(reader.left));
+            if !reader.has_room {
+                let start = || Box::pin(bytes.reserve(reader.total));
                 let waited = ready!(room.get_or_insert_with(start).as_mut().poll(cx));
                 waited.map_err(|error| status(&error, rules.compatibility))?;
-                let first = std::mem::take(first);
-                reader.state = State::Plain(Vec::new());
-                reader.take(first)?;
+                reader.has_room = true;
             }
             let Poll::Ready(data) = body.poll_data(cx)? else { break };
             let Some(data) = data else {
@@ -76,14 +74,10 @@ pub fn read(
             }
             reader.take(data)?;
         }
-        let body_timeout = rules.timeout;
-        let start = || Box::pin(tokio::time::sleep(body_timeout));
-        if body_timeout.is_zero() || timer.get_or_insert_with(start).as_mut().poll(cx).is_pending()
-        {
-            return Poll::Pending;
-        }
-        bytes.record_body_timeout();
-        let text = format!("the request made no progress for {body_timeout:?}");
+        ready!(
+            timer.get_or_insert_with(|| Box::pin(bytes.paused(rules.timeout))).as_mut().poll(cx)
+        );
+        let text = format!("the request made no progress for {:?}", rules.timeout);
         Poll::Ready(Err(Status::deadline_exceeded(text).into()))
     })
 }
@@ -94,6 +88,9 @@ struct Reader<'a> {
     rules: BodyRules,
     state: State,
     is_compressed: bool,
+    /// Whether the budget has taken what has arrived.
+    has_room: bool,
+    total: usize,
     /// Remaining bytes of the message.
     left: usize,
 }
@@ -101,8 +98,6 @@ struct Reader<'a> {
 enum State {
     /// The prefix, and how many of its bytes have arrived.
     Prefix([u8; PREFIX], usize),
-    /// The budget has refused the message, of which these bytes came with the prefix.
-    NoRoom(Bytes),
     Plain(Vec<u8>),
     Whole(Bytes),
     /// The body has ended, and this message is being decompressed.
@@ -111,7 +106,15 @@ enum State {
 
 impl<'a> Reader<'a> {
     fn new(bytes: &'a RequestBytes, rules: BodyRules) -> Self {
-        Self { bytes, rules, state: State::Prefix([0; PREFIX], 0), is_compressed: false, left: 0 }
+        Self {
+            bytes,
+            rules,
+            state: State::Prefix([0; PREFIX], 0),
+            is_compressed: false,
+            has_room: true,
+            total: 0,
+            left: 0,
+        }
     }
 
     fn take(&mut self, mut data: Bytes) -> Result<(), Status> {
@@ -124,38 +127,33 @@ impl<'a> Reader<'a> {
             }
             let [flag, length @ ..] = *prefix;
             self.left = u32::from_be_bytes(length) as usize;
+            self.total = self.left;
             self.state = self.begin(flag)?;
             self.is_compressed = flag == 1;
-            if let State::NoRoom(first) = &mut self.state {
-                *first = data;
-                return Ok(());
-            }
         }
         let left = self.left.checked_sub(data.len());
         self.left = left.ok_or_else(|| Status::internal("Too many requests"))?;
+        self.has_room = self.bytes.receive(self.total - self.left, self.total);
         match &mut self.state {
             State::Plain(message) if message.is_empty() && self.left == 0 => {
                 self.state = State::Whole(data);
             }
             State::Plain(message) => {
-                message.reserve_exact(data.len() + self.left);
+                message.reserve(self.bytes.held().saturating_sub(message.len()));
                 message.extend_from_slice(&data);
             }
-            State::Prefix(..) | State::NoRoom(..) | State::Whole(_) | State::Compressed(_) => {}
+            State::Prefix(..) | State::Whole(_) | State::Compressed(_) => {}
         }
         Ok(())
     }
 
-    /// Reserves capacity for the message that the prefix announces.
+    /// Checks the message that the prefix announces.
     fn begin(&self, flag: u8) -> Result<State, Status> {
         let BodyRules { gzip, limit, compatibility, .. } = self.rules;
         match flag {
             _ if self.left > limit => Err(too_large(limit, Some(self.left), compatibility)),
             1 if !gzip => Err(Status::internal(NOT_ANNOUNCED)),
-            0 | 1 => match self.bytes.hold(self.left) {
-                Ok(()) => Ok(State::Plain(Vec::new())),
-                Err(_full) => Ok(State::NoRoom(Bytes::new())),
-            },
+            0 | 1 => Ok(State::Plain(Vec::new())),
             _ => Err(Status::internal(format!("the compression flag is {flag}, not 0 or 1"))),
         }
     }
@@ -216,8 +214,8 @@ mod tests {
         let mut reader = Reader::new(&bytes, rules);
         for piece in body.chunks(size) {
             reader.take(Bytes::copy_from_slice(piece))?;
-            if let State::NoRoom(_) = reader.state {
-                bytes.hold(reader.left).map_err(|error| status(&error, compatibility))?;
+            if !reader.has_room {
+                bytes.hold(reader.total).map_err(|error| status(&error, compatibility))?;
             }
         }
         let mut message = reader.finish()?;

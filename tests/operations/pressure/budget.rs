@@ -155,12 +155,17 @@ async fn rest_bodies_are_charged_when_announced_or_received() {
              {length}\r\n\r\n"
         )
     };
-    // Two clients announce bodies that use most of the budget, then send nothing.
-    let mut silent = Vec::new();
-    for _ in 0..2 {
+    // Two clients use most of the budget, then send nothing. Beyond half of it, only what has
+    // arrived counts.
+    let (mut silent, mut retry) = (Vec::new(), Retry::default());
+    for (sent, used) in [(0, 3_600_000), (3_599_999, 7_199_999)] {
         let mut stream = tokio::net::TcpStream::connect(&address).await.expect("connects");
         stream.write_all(head("Content-Length: 3600000").as_bytes()).await.expect("sends");
+        stream.write_all(&vec![b' '; sent]).await.expect("sends");
         silent.push(stream);
+        while process.request_bytes_metric("beegate_limit_used").await < used {
+            retry.pause("the bytes are not reserved").await;
+        }
     }
     let refused = async |request: Vec<u8>| {
         let mut stream = tokio::net::TcpStream::connect(&address).await.expect("connects");
@@ -170,10 +175,6 @@ async fn rest_bodies_are_charged_when_announced_or_received() {
         let length = read.expect("in time").expect("a response");
         String::from_utf8_lossy(&response[..length]).into_owned()
     };
-    let mut retry = Retry::default();
-    while process.request_bytes_metric("beegate_limit_used").await < 7_200_000 {
-        retry.pause("the announced bytes are not reserved").await;
-    }
     let response = refused(head("Content-Length: 1000000").into_bytes()).await;
     assert!(response.starts_with("HTTP/1.1 503 "), "{response}");
     assert!(response.to_ascii_lowercase().contains("retry-after: "), "{response}");

@@ -1,5 +1,5 @@
 //! Reads request bodies within size and time limits. Their bytes are reserved from the memory
-//! budget before they are buffered: all at once for an announced length, otherwise per chunk.
+//! budget before they are buffered.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::{self, HeaderMap};
 use actix_web::web::Payload;
 use bytes::{Bytes, BytesMut};
-use futures::{FutureExt, StreamExt};
+use futures::StreamExt;
 
 use beegate_actors::gateway::RequestBytes;
 use beegate_error::GatewayError;
@@ -52,35 +52,28 @@ pub(in crate::http) async fn read(
     timeout: Duration,
     bytes: &RequestBytes,
 ) -> Result<Bytes, BodyError> {
-    if let Some(length) = announced_length(headers) {
-        let length = usize::try_from(length).ok().filter(|&length| length <= limit);
-        bytes.reserve(length.ok_or(BodyError::TooLarge)?).await.map_err(BodyError::NoCapacity)?;
-    }
-    let timeout = if timeout.is_zero() { Duration::MAX } else { timeout };
+    let announced = announced_length(headers).unwrap_or(0).try_into().unwrap_or(usize::MAX);
+    let count = async |arrived: usize| match arrived.max(announced) {
+        total if total > limit => Err(BodyError::TooLarge),
+        total if bytes.receive(arrived, total) => Ok(()),
+        total => bytes.reserve(total).await.map_err(BodyError::NoCapacity),
+    };
+    count(0).await?;
     // Most bodies arrive in one chunk and need no copy.
     let mut first = Bytes::new();
     let mut joined = BytesMut::new();
-    loop {
-        // Most chunks are already there, and need no timer.
-        let next = match payload.next().now_or_never() {
-            Some(next) => next,
-            None => tokio::time::timeout(timeout, payload.next()).await.map_err(|_| {
-                bytes.record_body_timeout();
-                BodyError::TooSlow
-            })?,
-        };
-        let Some(chunk) = next else { break };
+    while let Some(chunk) = tokio::select! {
+        biased;
+        chunk = payload.next() => chunk,
+        () = bytes.paused(timeout) => return Err(BodyError::TooSlow),
+    } {
         let chunk = chunk.map_err(|_| BodyError::Broken)?;
-        let length = first.len() + joined.len() + chunk.len();
-        if length > limit {
-            return Err(BodyError::TooLarge);
-        }
-        bytes.reserve(length).await.map_err(BodyError::NoCapacity)?;
+        count(first.len() + joined.len() + chunk.len()).await?;
         if first.is_empty() && joined.is_empty() {
             first = chunk;
             continue;
         }
-        // An announced length is already held, and the buffer then never moves.
+        // An announced length is usually held, and the buffer then never moves.
         joined.reserve(bytes.held() - joined.len());
         joined.extend_from_slice(&std::mem::take(&mut first));
         joined.extend_from_slice(&chunk);
