@@ -181,9 +181,9 @@ async fn no_lost_response_leaves_an_instance_without_its_process() {
     let names = std::env::var("VERIFY_SCENARIOS").unwrap_or("instances,expressions".to_owned());
     let lose_each = async |(scenario, commands): (&str, usize)| {
         let (broker, mut leftovers) = (start_broker(), 0);
-        let gateway = Relayed::start(&broker).await;
         for lost in 1..=commands {
-            gateway.state.lock().unwrap().commands = 0;
+            // A new one each time, because a gateway reconnects ever more slowly.
+            let gateway = Relayed::start(&broker).await;
             gateway.state.lock().unwrap().lost = Some(lost);
             let (report, state) = gateway.verify(scenario, None).await;
             gateway.await_broker().await;
