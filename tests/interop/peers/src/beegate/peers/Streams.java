@@ -24,10 +24,11 @@ final class Streams {
   }
 
   /** A registered stream; the id is opaque. */
-  record Stream(byte[] id, String type, Address gateway) {
-    /** A request that pushes a job with this key and nothing else. */
+  record Stream(byte[] id, String type, long timeout, Address gateway) {
+    /** A request that pushes a job with this key, activated now. */
     byte[] push(long key) {
-      byte[] job = MsgPack.write(Map.of("key", key, "record", Map.of("type", type)));
+      long deadline = System.currentTimeMillis() + timeout;
+      byte[] job = MsgPack.write(Map.of("key", key, "record", Map.of("type", type, "deadline", deadline)));
       var request = ByteBuffer.allocate(HEADER + ID + 4 + job.length).order(ByteOrder.LITTLE_ENDIAN);
       header(request, ID, 402).put(id).putInt(job.length).put(job);
       return request.array();
@@ -40,10 +41,11 @@ final class Streams {
     String type = new String(take(input, input.getInt()), StandardCharsets.UTF_8);
     String outcome;
     try {
-      boolean permitted = isPermitted(minor, MsgPack.readMap(take(input, input.getInt())));
+      Map<String, Object> metadata = MsgPack.readMap(take(input, input.getInt()));
+      boolean permitted = isPermitted(minor, metadata);
       // Brokers accept the stream of a caller without permission, but push nothing to it.
       if (permitted) {
-        streams.add(new Stream(id, type, gateway));
+        streams.add(new Stream(id, type, ((Number) metadata.get("timeout")).longValue(), gateway));
       }
       outcome = permitted ? "ACCEPTED" : "FORBIDDEN";
     } catch (Malformed | Rejection error) {
