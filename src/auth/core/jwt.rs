@@ -24,7 +24,7 @@ struct Header {
     crit: Option<Value>,
 }
 
-/// Whether a type names a purpose other than access, such as `logout+jwt` (RFC 8725 §3.11).
+/// Whether a type names a purpose other than access, such as `logout+jwt` (RFC 8725).
 fn has_other_purpose(typ: &str) -> bool {
     let is = |known: &str| typ.eq_ignore_ascii_case(known);
     typ.contains('+') && !is("at+jwt") && !is("application/at+jwt")
