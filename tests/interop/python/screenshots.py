@@ -74,7 +74,7 @@ def admin(page: Page) -> None:
     """The map, after a leader was killed."""
     with busy_cluster("shop", "shop", "shop", "billing", "billing", "shipping") as cluster:
         cluster.fault("kill broker 1")
-        shoot(page, "admin", cluster.admin, {"map-brokers": "missing"}, "#live-map")
+        shoot(page, "admin", cluster.admin, {"map-brokers": "missing", "map-grid": " ms"}, "#live-map")
 
 
 def main() -> None:
