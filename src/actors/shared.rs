@@ -15,6 +15,7 @@ use crate::runtime::supervise::{Fatal, Policy, Supervision};
 use crate::workers::recorder::Recorder;
 use crate::workers::rules::Rules;
 use beegate_config::Config;
+use beegate_error::limit::LIMITS;
 use beegate_error::{GatewayError, Limit};
 use beegate_gossip::Change;
 use beegate_limits::budget::Budget;
@@ -126,6 +127,8 @@ impl Shared {
         let request_log = RequestLog::new(&config, clock);
         metrics.add(Arc::<RequestLog>::clone(&request_log));
         let admission = Admission::new(&config.limits, config.compatibility);
+        let failures = Arc::default();
+        LIMITS.iter().for_each(|row| admission.budget(row.limit).report_to(&failures, clock));
         let quotas = Arc::new(Quotas::new(&config));
         metrics.add(Arc::<Quotas>::clone(&quotas));
         let queue_refusals = Arc::new(QueueRefusals::default());
@@ -137,7 +140,7 @@ impl Shared {
             clock,
             metrics,
             request_log,
-            failures: Arc::default(),
+            failures,
             spawner,
             registry: Registry::new(clock),
             admission,

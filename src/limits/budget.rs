@@ -5,9 +5,10 @@
 //! all caches are reclaimed before a request is rejected. Only units that another thread is moving
 //! at that moment still count as used.
 
-use std::sync::Arc;
+use std::fmt::Display;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, SeqCst};
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, fence};
+use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use crossbeam_utils::CachePadded;
@@ -17,6 +18,8 @@ use beegate_error::limit::{Scope, Unit};
 use beegate_error::{GatewayError, Limit};
 use beegate_metrics::Local;
 use beegate_model::{Class, CommandKind};
+use beegate_routing::failures::{Cause, Failures};
+use beegate_runtime::clock::Clock;
 
 /// What units are acquired for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,6 +71,7 @@ struct Meter {
     limit: AtomicUsize,
     refused: AtomicU64,
     waiting: AtomicUsize,
+    failures: OnceLock<(Arc<Failures>, Clock)>,
 }
 
 #[derive(Debug)]
@@ -106,12 +110,8 @@ impl Budget {
     /// Creates a budget of `limit` units.
     #[must_use]
     pub fn new(of: Limit, limit: usize) -> Self {
-        Self::with(Arc::new(Meter {
-            of,
-            limit: limit.into(),
-            refused: 0.into(),
-            waiting: 0.into(),
-        }))
+        let (refused, waiting, failures) = Default::default();
+        Self::with(Arc::new(Meter { of, limit: limit.into(), refused, waiting, failures }))
     }
 
     /// Creates a budget with the same limit and metrics, and a count of its own.
@@ -185,7 +185,7 @@ impl Budget {
     /// # Errors
     /// [`GatewayError::Overloaded`], which is counted.
     pub fn admit(&self, units: usize) -> Result<Permit, GatewayError> {
-        self.take(units, Purpose::Priority).inspect_err(|_| self.count_refusal())
+        self.take(units, Purpose::Priority).inspect_err(|error| self.count_refusal(error))
     }
 
     /// Like [`Self::take`], even above the limit.
@@ -284,8 +284,17 @@ impl Budget {
     }
 
     /// Counts a call that has failed for lack of room.
-    pub fn count_refusal(&self) {
-        self.meter().refused.fetch_add(1, Relaxed);
+    pub fn count_refusal(&self, detail: &dyn Display) {
+        let meter = self.meter();
+        meter.refused.fetch_add(1, Relaxed);
+        if let Some((failures, clock)) = meter.failures.get() {
+            failures.record(Cause::Limit, meter.of.row().name, detail, clock.now());
+        }
+    }
+
+    /// Has its refusals recorded for `doctor` too.
+    pub fn report_to(&self, failures: &Arc<Failures>, clock: Clock) {
+        self.meter().failures.get_or_init(|| (Arc::clone(failures), clock));
     }
 
     /// Units in use. While other threads acquire and release, it may be too high but never too low.

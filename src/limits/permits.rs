@@ -152,9 +152,9 @@ impl RequestBytes {
         Box::pin(self.wait_for(total)).await;
         self.hold(total).inspect_err(|refusal| match refusal {
             GatewayError::Overloaded { limit: Limit::SessionBytes, .. } => {
-                self.budgets.session_bytes.count_refusal()
+                self.budgets.session_bytes.count_refusal(refusal)
             }
-            _ => self.budget().count_refusal(),
+            _ => self.budget().count_refusal(refusal),
         })
     }
 

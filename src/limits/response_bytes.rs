@@ -145,7 +145,7 @@ pub struct Charge {
 impl Charge {
     fn new(total: &Budget, bytes: usize, fits: bool) -> Option<Self> {
         if !fits {
-            total.count_refusal();
+            total.count_refusal(&format_args!("no room for jobs or a response of {bytes} bytes"));
         }
         fits.then(|| Self { _parts: [None, None], total: total.take_always(bytes) })
     }

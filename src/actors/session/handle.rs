@@ -26,7 +26,7 @@ use crate::runtime::mailbox::Mailbox;
 use crate::ticket::{Holder, ReplyTo, Responded, Ticket};
 use crate::workers::recorder::intended_outcome;
 use crate::workers::trace;
-use beegate_error::{ErrorClass, GatewayError};
+use beegate_error::{ErrorClass, GatewayError, Limit};
 use beegate_jobs::workers::{ClientRef, Mode, PollSize, Presence, WorkerRef};
 use beegate_limits::budget::Purpose;
 use beegate_limits::client::SessionInfo;
@@ -165,12 +165,15 @@ impl SessionHandle {
     pub fn record_error(&self, error: &GatewayError) {
         let now = self.path().shared.clock().now();
         let error = root_cause(error);
-        if let GatewayError::Overloaded { limit, .. } = error {
-            self.path().shared.admission().budget(*limit).count_refusal();
-            self.inner.state.refused.fetch_add(1, Relaxed);
-        }
-        let is_counted =
-            self.path().shared.failures().record_error(error, self.caller.as_deref(), now);
+        let shared = &self.path().shared;
+        let is_counted = match error {
+            GatewayError::Overloaded { limit, .. } if *limit != Limit::Adaptive => {
+                shared.admission().budget(*limit).count_refusal(error);
+                self.inner.state.refused.fetch_add(1, Relaxed);
+                true
+            }
+            _ => shared.failures().record_error(error, self.caller.as_deref(), now),
+        };
         note(|note| match error {
             _ if is_counted => note.blame = Blame::Counted,
             _ if error.class() == ErrorClass::TooLarge => note.blame = Blame::Size,

@@ -61,7 +61,7 @@ pub(crate) fn check_connection_capacity(
     if others < limit {
         return Ok(());
     }
-    gateway.budget(Limit::Calls).count_refusal();
     let detail = format!("{limit} calls are open on this connection");
+    gateway.budget(Limit::Calls).count_refusal(&detail);
     Err(GatewayError::Overloaded { limit: Limit::Calls, detail })
 }

@@ -326,6 +326,7 @@ impl Acceptor {
                 }
             };
         let Some(counted) = self.addresses.enter(peer.ip(), **self.per_address.load()) else {
+            self.common.gateway.budget(Limit::PerAddress).count_refusal(&peer.ip());
             self.ended.ended(Reason::AddressFull, peer);
             return None;
         };

@@ -68,6 +68,9 @@ async fn request_bytes_and_per_session_limits_are_enforced() {
     let (code, message) = refused(client.create_process_instance(creation("p", &large)).await);
     assert_eq!(code, Code::ResourceExhausted);
     assert!(message.starts_with("gateway limit `limits.request_bytes` reached"), "{message}");
+    let failures = fixture.gateway.failures().recent(fixture.gateway.now());
+    let named = failures.iter().find(|failure| failure.subject == "limits.request_bytes");
+    assert_eq!(named.map(|failure| failure.count), Some(1), "`doctor` learns of it");
     let mut waiting = client.clone();
     let held =
         tokio::spawn(

@@ -254,8 +254,8 @@ impl JobActivation {
                 self.open.insert(id, Box::new(open));
             }
             Err(full) => {
-                self.parts.shared.admission().budget(Limit::Polls).count_refusal();
                 let detail = format!("job type '{}': {full}", request.job_type);
+                self.parts.shared.admission().budget(Limit::Polls).count_refusal(&detail);
                 caller.fail(GatewayError::Overloaded { limit: Limit::Polls, detail });
             }
         }

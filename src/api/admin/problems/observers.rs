@@ -94,12 +94,14 @@ pub(super) fn log_line(failures: &Failures, record: &Record<'_>, now: Millis) {
     let (cause, subject) = match (event, reason.as_deref().unwrap_or_default()) {
         // These have a kind of their own.
         ("problem_began" | "slow_request" | "quota_exceeded" | "configuration_refused", _)
-        | ("connection_ended", "HTTP/1.1") => return,
+        | (
+            "connection_ended",
+            "HTTP/1.1" | "limits.connections" | "limits.connections_per_address",
+        ) => return,
         // Health checks reset their connections.
         ("tls_refused", "connection") => return,
         ("tls_refused", "alert" | "protocol" | "client-certificate")
         | ("connection_ended", "tls_on_plaintext_port") => (Cause::Handshake, ""),
-        ("connection_ended", limit) if limit.starts_with("limits.") => (Cause::Limit, limit),
         ("fleet_name_taken_twice", _) => (Cause::LoggedError, event),
         // Warnings that mean a lost job or connection.
         ("job_too_large_for_a_message" | "file_limit_reached", _) => (Cause::LoggedError, event),

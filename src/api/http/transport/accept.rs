@@ -136,6 +136,7 @@ impl ConnectionContext {
         if counted.is_none() {
             let max = self.per_address.load();
             let detail = format!("{max} connections are open from this address");
+            self.gateway.budget(Limit::PerAddress).count_refusal(&detail);
             return Err((Reason::AddressFull, over(Limit::PerAddress, detail)));
         }
         if permit.is_none() {
