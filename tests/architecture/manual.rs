@@ -86,7 +86,8 @@ fn the_page_of_limits_names_every_limit_and_no_unknown_key() {
         assert!(named.contains(key), "the page lacks {key}");
     }
     for name in named.iter().filter(|name| name.contains('.') && *name != "search.db") {
-        assert!(keys.contains(name), "{name} is not a key");
+        let key = name.split_once('/').map_or(name.as_str(), |(key, _part)| key);
+        assert!(keys.iter().any(|known| known == key), "{name} is not a key");
     }
 }
 
