@@ -220,7 +220,10 @@ async fn two_gateways_are_compared() {
     for gateway in [&gateway, &twin, &own] {
         for (url, path) in [(&gateway.admin, "/workers"), (&gateway.monitoring, "/metrics")] {
             let body = gateway.get(url, path).await;
-            let is_left = |line: &&str| line.contains("beegate-verify-");
+            // The gauge of queued polls is not about workers, and keeps its types at 0.
+            let is_left = |line: &&str| {
+                line.contains("beegate-verify-") && !line.starts_with("zeebe_long_polling_queued")
+            };
             assert_eq!(body.lines().find(is_left), None);
         }
     }
