@@ -143,6 +143,7 @@ fn reader(path: &Path) -> rusqlite::Result<Connection> {
 }
 
 /// Whether an error means that the file's content is damaged. Only valid text is ever written.
+/// Rows have no checksums, so damage that leaves a valid value is not noticed.
 pub fn is_damage(error: &rusqlite::Error) -> bool {
     let code = error.sqlite_error_code();
     matches!(code, Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase))

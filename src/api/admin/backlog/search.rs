@@ -23,6 +23,8 @@ const PAGE_SIZE: usize = 50;
 pub(super) enum Retries {
     Left,
     /// Jobs of a task with `retries="0"` that have not failed yet.
+    /// One that was migrated or updated looks like a job with an incident, and is missed. So is a
+    /// job whose unhandled error was resolved, until its retries are updated.
     Zero,
 }
 

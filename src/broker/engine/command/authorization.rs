@@ -1,6 +1,8 @@
 //! The check that every command passes before it is executed: its tenant and its permission.
 //!
 //! Processors check neither. The permissions are those of Camunda 8.10.
+//! If the caller lacks both, the permission is reported. Signals, correlations and conditions
+//! report the tenant.
 
 mod user_task;
 
