@@ -2,7 +2,8 @@
 //!
 //! Such a result stays unread until there is room. But unread bodies fill the window of their HTTP/2
 //! connection, which also stops its admitted ones, so waiting alone could end in a deadlock. One
-//! connection at a time may therefore borrow, and send all its results.
+//! connection at a time may therefore borrow, and send all its results. Its turn ends when they are
+//! read, so that a stalled broker does not prolong it.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -36,42 +37,48 @@ pub struct Sender {
 #[derive(Debug, Default)]
 pub(super) struct Overflow {
     state: Mutex<State>,
-    repaid: Notify,
+    settled: Notify,
 }
 
 #[derive(Debug, Default)]
 struct State {
     borrower: u64,
     borrowed: usize,
+    /// The part of that which the borrower is still sending.
+    unread: usize,
     /// By session.
     waiting: BTreeMap<u64, usize>,
 }
 
 impl Overflow {
-    /// Succeeds if no other session has borrowed, and this one stays within `limit`.
+    /// Succeeds if it is not the turn of another session, and the total stays within `limit`.
     pub fn borrow(&self, session: u64, bytes: usize, limit: usize) -> bool {
         let mut state = self.state.lock();
-        let is_free = state.borrowed == 0 || state.borrower == session;
+        let is_free = state.unread == 0 || state.borrower == session;
         let succeeds = is_free && state.borrowed + bytes <= limit;
         if succeeds {
             state.borrower = session;
             state.borrowed += bytes;
+            state.unread += bytes;
         }
         succeeds
     }
 
-    pub fn repay(&self, bytes: usize) {
-        if bytes > 0 {
-            self.state.lock().borrowed -= bytes;
-            self.repaid.notify_waiters();
+    /// Records that borrowed bytes have been `read`, or are `repaid`.
+    pub fn settle(&self, read: usize, repaid: usize) {
+        if read + repaid > 0 {
+            let mut state = self.state.lock();
+            state.unread -= read;
+            state.borrowed -= repaid;
+            self.settled.notify_waiters();
         }
     }
 
-    /// Tries `borrows` after each repayment, until it succeeds or the sender is stuck.
+    /// Tries `borrows` after each settlement, until it succeeds or the sender is stuck.
     pub async fn wait_until(&self, sender: &Sender, borrows: impl Fn() -> bool) {
         loop {
-            let repaid = self.repaid.notified();
-            if borrows() || (timeout(STUCK_MAX, repaid).await.is_err() && self.is_stuck(sender)) {
+            let settled = self.settled.notified();
+            if borrows() || (timeout(STUCK_MAX, settled).await.is_err() && self.is_stuck(sender)) {
                 return;
             }
         }
@@ -80,7 +87,8 @@ impl Overflow {
     /// Whether the sender may be waiting only for itself: it has borrowed, and no response is due.
     fn is_stuck(&self, sender: &Sender) -> bool {
         let state = self.state.lock();
-        (state.borrowed == 0 || state.borrower == sender.session) && sender.in_flight.used() == 0
+        let has_turn = state.unread == 0 || state.borrower == sender.session;
+        has_turn && state.borrowed == state.unread && sender.in_flight.used() == 0
     }
 
     /// Counts a body as waiting, unless the connections would then buffer more than `limit`.
@@ -119,8 +127,8 @@ mod tests {
         let attempts = [(1, 60), (2, 1), (1, 41), (1, 40)];
         let borrowed = attempts.map(|(session, bytes)| overflow.borrow(session, bytes, 100));
         assert_eq!(borrowed, [true, false, false, true]);
-        overflow.repay(100);
-        assert!(overflow.borrow(2, 1, 100));
+        overflow.settle(100, 40);
+        assert_eq!([41, 40].map(|bytes| overflow.borrow(2, bytes, 100)), [false, true]);
     }
 
     #[test]

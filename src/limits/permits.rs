@@ -53,6 +53,8 @@ pub struct RequestBytes {
     /// What it holds of its sender's share.
     shared: AtomicUsize,
     borrowed: AtomicUsize,
+    /// What it has borrowed, until its body is complete.
+    unread: AtomicUsize,
 }
 
 impl RequestBytes {
@@ -115,6 +117,11 @@ impl RequestBytes {
         rest <= budget.free(total, self.purpose) && self.hold(arrived).is_ok()
     }
 
+    /// Records that the body is complete.
+    pub fn complete(&self) {
+        self.budgets.state.overflow.settle(self.unread.swap(0, Ordering::AcqRel), 0);
+    }
+
     /// Bytes held.
     #[must_use]
     pub fn held(&self) -> usize {
@@ -135,6 +142,7 @@ impl RequestBytes {
             let borrows = |sender: &&Sender| overflow.borrow(sender.session, more, budget.limit());
             self.timeout.and(self.sender.as_deref()).filter(borrows).ok_or(refusal)?;
             self.borrowed.fetch_add(more, Ordering::AcqRel);
+            self.unread.fetch_add(more, Ordering::AcqRel);
         }
         self.held.fetch_add(more, Ordering::AcqRel);
         Ok(())
@@ -185,7 +193,7 @@ impl RequestBytes {
 impl Drop for RequestBytes {
     fn drop(&mut self) {
         let borrowed = *self.borrowed.get_mut();
-        self.budgets.state.overflow.repay(borrowed);
+        self.budgets.state.overflow.settle(*self.unread.get_mut(), borrowed);
         if let shared @ 1.. = *self.shared.get_mut()
             && let Some(share) = self.share()
         {
@@ -340,8 +348,17 @@ impl Admission {
         sender: Option<Arc<Sender>>,
         timeout: Option<Duration>,
     ) -> RequestBytes {
-        let (held, shared, borrowed) = Default::default();
-        RequestBytes { budgets: self.local(), purpose, held, sender, timeout, shared, borrowed }
+        let (held, shared, borrowed, unread) = Default::default();
+        RequestBytes {
+            budgets: self.local(),
+            purpose,
+            held,
+            sender,
+            timeout,
+            shared,
+            borrowed,
+            unread,
+        }
     }
 
     /// The number of requests whose body timed out.
