@@ -2,6 +2,7 @@
 //! [`beegate::tools`].
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use beegate::config::{ConfigError, LiveConfig, Loaded, Source};
 use beegate::tools::check::{self, CheckArguments};
@@ -84,6 +85,9 @@ fn serve(arguments: &Arguments, loaded: Loaded) -> ExitCode {
     for warning in &loaded.warnings {
         log::warn!("event=configuration {warning}");
     }
+    if let Err(error) = std::thread::Builder::new().name("memory".into()).spawn(release_memory) {
+        event!(Warn, "memory_not_released", cause = quoted(error));
+    }
     let dev = arguments.dev();
     if dev.is_none() && loaded.config.embedded_broker() {
         event!(
@@ -101,4 +105,14 @@ fn serve(arguments: &Arguments, loaded: Loaded) -> ExitCode {
         Err(error) => event!(Error, "failed", cause = quoted(error)),
     }
     ExitCode::FAILURE
+}
+
+/// Returns free memory to the operating system, which mimalloc does only while it is busy.
+fn release_memory() {
+    // Free memory then stays for one second instead of four.
+    mimalloc::option_set(mimalloc::sys::mi_option_arena_purge_mult, 1);
+    loop {
+        std::thread::sleep(Duration::from_secs(5));
+        mimalloc::collect(false);
+    }
 }
