@@ -230,6 +230,8 @@ mod tests {
         let later = scrape(30.0, &["1", "2"]);
         assert!(later.contains("{partition=\"1\"} 1.5\nzeebe_x_created{partition=\"2\"} 30\n"));
         assert_eq!(scrape(40.0, &["1", "2"]), later, "they do not change");
+        scrape(50.0, &["1"]);
+        assert!(scrape(60.0, &["1", "2"]).contains("{partition=\"2\"} 60\n"), "it was dropped");
     }
 
     #[test]
