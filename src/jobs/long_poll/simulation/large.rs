@@ -312,9 +312,9 @@ fn a_silent_broker_reserves_only_its_share() {
     let mut cluster = Cluster::new(1_000_000);
     for job_type in 0..50 {
         cluster.add_backlog(job_type);
-        let first = cluster.poll(job_type, LONG, true);
-        cluster.finish(first);
+        cluster.poll(job_type, LONG, true);
     }
+    cluster.run(30);
     // Only the partitions of one broker and one other remain.
     let ring = (1..=PARTITIONS).filter(|id| id % BROKERS == 0 || *id == 1).map(PartitionId);
     cluster.polls.set_partitions(ring.collect(), cluster.now, &mut cluster.out);
@@ -325,6 +325,6 @@ fn a_silent_broker_reserves_only_its_share() {
     }
     let reserved = cluster.memory.total.used();
     assert!((BUDGET / 4..BUDGET / 4 * 3).contains(&reserved), "{reserved}");
-    let poll = cluster.poll(0, LONG, true);
-    assert!(matches!(cluster.finish(poll), (1, 1..)));
+    let waiting = cluster.clients.values().filter(|client| client.jobs == 0).count();
+    assert!(waiting <= 2 * 12, "only the polls that asked it lack jobs, not {waiting}");
 }
