@@ -91,6 +91,10 @@ impl Overflow {
         has_turn && state.borrowed == state.unread && sender.in_flight.used() == 0
     }
 
+    pub fn has_waiting(&self, session: u64) -> bool {
+        self.state.lock().waiting.contains_key(&session)
+    }
+
     /// Counts a body as waiting, unless the connections would then buffer more than `limit`.
     pub fn wait(&self, session: u64, bytes: usize, limit: usize) -> Option<Waiting<'_>> {
         let mut state = self.state.lock();

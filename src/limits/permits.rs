@@ -22,6 +22,9 @@ use beegate_metrics::{Local, PerThread};
 use beegate_model::BrokerId;
 use beegate_routing::concurrency::Entered;
 
+/// How long a body may pause while its memory is needed.
+pub const GRACE: Duration = Duration::from_secs(10);
+
 /// The budgets that every command needs, with the caches of one thread.
 #[derive(Debug)]
 struct Budgets {
@@ -85,16 +88,26 @@ impl RequestBytes {
         Ok(())
     }
 
-    /// Resolves when the body has paused for `timeout`, unless that is zero. While other large bodies
-    /// arrive on its connection, it may only be queued behind them.
+    /// Resolves when the body has paused for `timeout` (zero is for ever), or for [`GRACE`] while it
+    /// blocks others. While other large bodies arrive on its connection, it may only be queued.
     pub async fn paused(&self, timeout: Duration) {
         let chunks = || self.sender.as_ref().map(|sender| sender.chunks.load(Ordering::Relaxed));
-        let mut before = None;
-        while before != Some(chunks()) {
-            before = Some(chunks());
-            tokio::time::sleep(if timeout.is_zero() { Duration::MAX } else { timeout }).await;
+        let timeout = if timeout.is_zero() { Duration::MAX } else { timeout };
+        let mut paused = Duration::ZERO;
+        while paused < timeout && (paused.is_zero() || !self.blocks_others()) {
+            let (before, step) = (chunks(), GRACE.min(timeout - paused));
+            tokio::time::sleep(step).await;
+            paused = if chunks() == before { paused + step } else { Duration::ZERO };
         }
         self.budgets.state.slow_bodies.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Waiting results fill the window of their connection, so then the pause is not the client's.
+    fn blocks_others(&self) -> bool {
+        let overflow = &self.budgets.state.overflow;
+        !self.budget().is_small(self.held())
+            && self.budget().usage().is_reached
+            && !self.sender.as_ref().is_some_and(|sender| overflow.has_waiting(sender.session))
     }
 
     /// Counts a body of which `arrived` of `total` bytes are there. If it returns false, call
@@ -650,10 +663,14 @@ mod tests {
             [(); 2].map(|()| admission.request(ORDINARY, Some(sender.clone()), None));
         let began = Instant::now();
         tokio::join!(queued.paused(Duration::from_secs(60)), async {
-            sleep(Duration::from_secs(50)).await;
+            sleep(Duration::from_secs(55)).await;
             assert!(moving.receive(500, 1 << 20));
         });
         assert_eq!((began.elapsed().as_secs(), admission.slow_bodies()), (120, 1));
+
+        let _others = admission.budget(Limit::RequestBytes).take_always(64 << 20);
+        moving.paused(Duration::from_secs(60)).await;
+        assert_eq!(began.elapsed().as_secs(), 130, "sooner while its memory is needed");
     }
 
     #[test]

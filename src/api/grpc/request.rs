@@ -77,7 +77,7 @@ pub fn read(
         ready!(
             timer.get_or_insert_with(|| Box::pin(bytes.paused(rules.timeout))).as_mut().poll(cx)
         );
-        let text = format!("the request made no progress for {:?}", rules.timeout);
+        let text = "the rest of the request did not arrive in time";
         Poll::Ready(Err(Status::deadline_exceeded(text).into()))
     })
 }
