@@ -30,7 +30,7 @@ pub struct Sender {
     /// Its commands.
     pub in_flight: Budget,
     /// Its large requests and its large results, once it has sent any.
-    pub(crate) shares: [OnceLock<Budget>; 2],
+    pub shares: [OnceLock<Budget>; 2],
 }
 
 /// The bytes that are borrowed, and those that wait.

@@ -103,6 +103,8 @@ pub struct SessionStatus {
     /// Commands that await a response.
     pub in_flight: usize,
     in_flight_limit: usize,
+    /// The bytes of its large requests, and of the jobs that its polls have not read.
+    pub bytes: usize,
     commands: u64,
     refused: u64,
     polls: u64,
@@ -126,7 +128,9 @@ impl Observe for SessionState {
 
     fn observe(&self) -> SessionStatus {
         let Published { polls, streams, open_polls, open_streams, closing } = &self.published;
+        let held = self.sender.shares.iter().chain([&self.unread]).filter_map(OnceLock::get);
         SessionStatus {
+            bytes: held.map(Budget::used).sum(),
             frontend: match self.info.frontend {
                 Frontend::Grpc => "grpc",
                 Frontend::Rest => "rest",

@@ -27,7 +27,7 @@ pub(super) fn all(gateway: &Gateway) -> Value {
     sessions.sort_by_cached_key(|session| {
         let status = &session.observed;
         let waiting = status.in_flight as u64 + status.open_polls + status.open_streams;
-        (Reverse(waiting), session.idle_ms, session.name.clone())
+        (Reverse((status.bytes, waiting)), session.idle_ms, session.name.clone())
     });
     sessions.truncate(LISTED_MAX);
     let listed: Vec<Entry> = sessions.into_iter().map(Entry::from).collect();

@@ -167,6 +167,7 @@ async fn rest_bodies_are_charged_when_announced_or_received() {
             retry.pause("the bytes are not reserved").await;
         }
     }
+    assert!(process.get(&process.admin, "/sessions").await.contains("3600000"));
     let refused = async |request: Vec<u8>| {
         let mut stream = tokio::net::TcpStream::connect(&address).await.expect("connects");
         stream.write_all(&request).await.expect("sends");
