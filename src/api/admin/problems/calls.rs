@@ -55,9 +55,7 @@ fn judge(failure: &Failure, calls: Calls) -> Option<Finding> {
     let (kind, summary) = match cause {
         _ if !is_repeated => return None,
         Cause::Backpressure if is_frequent => (Kind::Backpressure, "Brokers are overloaded".into()),
-        Cause::Limit if is_frequent || is_persistent => {
-            (Kind::GatewayLimit, format!("{subject} is reached"))
-        }
+        Cause::Limit => (Kind::GatewayLimit, format!("{subject} is reached")),
         Cause::Quota if is_frequent => (Kind::Quota, format!("{subject} is exceeded")),
         Cause::DiskFull => (Kind::DiskFull, "A broker's disk is full".into()),
         Cause::RestApi => (Kind::RestApiDown, REST_API_DOWN.into()),
@@ -90,6 +88,7 @@ fn judge(failure: &Failure, calls: Calls) -> Option<Finding> {
         ..Finding::new(kind, subject, summary, evidence)
     };
     let is_harmless =
-        matches!(cause, Cause::WaitEnded | Cause::LoggedWarning | Cause::LoggedReminder);
+        matches!(cause, Cause::WaitEnded | Cause::LoggedWarning | Cause::LoggedReminder)
+            || (*cause == Cause::Limit && !is_frequent && !is_persistent);
     Some(finding.harmful_if(!is_harmless))
 }
