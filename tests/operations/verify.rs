@@ -533,6 +533,36 @@ async fn bearer_tokens_come_from_a_file_or_the_client_credentials_grant() {
     verified.exits(1).has("topology", "fail", "Unavailable", "rest.reads_from");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_continues_with_a_new_token() {
+    let signer = tokens::Signer::rsa("k1", tokens::RSA_1, "RS256");
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
+    let grant = |audience| {
+        let claims = json!({"iss": "https://id.test", "aud": audience, "sub": "w", "exp": now});
+        json!({"access_token": signer.token(&claims)}).to_string()
+    };
+    // Only the second token is refused, so its use shows on a machine of any speed.
+    let (first, second) = (std::sync::Mutex::new(Some(grant("zeebe-api"))), grant("other"));
+    let keys = tokens::jwks(&[&signer]);
+    let provider = mock(move |request| match request.url.path() {
+        "/keys" => (200, keys.clone()),
+        "/ready" => (200, first.lock().unwrap().clone().expect("unused")),
+        _ => (200, first.lock().unwrap().take().unwrap_or(second.clone())),
+    });
+    let folder = tempfile::tempdir().expect("a directory");
+    let config = format!(
+        "[authentication]\nmode = 'oidc'\nissuer = 'https://id.test'\nclock_skew = '1h'\n\
+         audience = 'zeebe-api'\njwks_url = '{provider}/keys'"
+    );
+    let gateway = Secured::start(&folder, &config);
+    let target = gateway.ready(&format!("--client-id w --token-url {provider}/ready")).await;
+    let run = format!("{} --run-process", target.replace("/ready", "/token"));
+    verify(&run, "right")
+        .exits(1)
+        .has("leaders", "pass", "", "")
+        .has("document", "fail", "401", "");
+}
+
 #[test]
 fn what_several_embedded_brokers_lack_is_skipped() {
     let dev = crate::dev_process::Dev::start(&["--brokers=3"]);

@@ -114,6 +114,11 @@ impl Client {
         if let Some((_, header)) = cached.filter(|(at, _)| at.elapsed() < CREDENTIALS_LIFETIME) {
             return Ok(header);
         }
+        self.new_authorization().await
+    }
+
+    /// Like [`Self::authorization`], but reads or fetches the credentials again.
+    pub(crate) async fn new_authorization(&self) -> Result<Option<HeaderValue>, CallError> {
         let header = self.credentials.header(self.timeout).await?;
         self.authorization.replace(Some((Instant::now(), header.clone())));
         Ok(header)

@@ -1,5 +1,7 @@
 //! The gateway under test: its gRPC and REST clients, and the usual cure for each kind of error.
 
+use std::cell::RefCell;
+use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -34,7 +36,7 @@ pub(super) struct Gateway {
     pub(super) address: String,
     channel: Channel,
     pub(super) http: HttpClient,
-    authorization: Option<HeaderValue>,
+    pub(super) authorization: Rc<RefCell<Option<HeaderValue>>>,
     physical_tenant: Option<HeaderValue>,
     /// The URL that `/v2` is appended to.
     pub(super) rest_base: String,
@@ -62,7 +64,7 @@ impl Gateway {
             address: client.grpc_address().await?.0,
             channel,
             http: client.http().await?.clone(),
-            authorization,
+            authorization: Rc::new(authorization.into()),
             physical_tenant: tenant.map(str::parse).transpose().map_err(invalid)?,
             rest_base,
             timeout: client.timeout,
@@ -71,7 +73,7 @@ impl Gateway {
     }
 
     pub(super) fn has_credentials(&self) -> bool {
-        self.authorization.is_some()
+        self.authorization.borrow().is_some()
     }
 
     pub(super) fn grpc(&self) -> GatewayClient<Transport> {
@@ -80,11 +82,11 @@ impl Gateway {
 
     /// The same gateway, with other credentials or none.
     pub(super) fn with_caller(&self, authorization: Option<HeaderValue>) -> Self {
-        Self { authorization, ..self.clone() }
+        Self { authorization: Rc::new(authorization.into()), ..self.clone() }
     }
 
     pub(super) fn transport(&self) -> Transport {
-        let mut metadata = Metadata::new(self.authorization.clone());
+        let mut metadata = Metadata::new(self.authorization.borrow().clone());
         metadata.0.insert(USER_AGENT, HeaderValue::from_static(VERIFY));
         if let Some(tenant) = &self.physical_tenant {
             metadata.0.insert("camunda-physical-tenant", tenant.clone());
@@ -114,6 +116,7 @@ impl Gateway {
     pub(super) fn request(&self, method: Method, path: &str) -> request::Builder {
         let request = self.anonymous(method, path);
         self.authorization
+            .borrow()
             .iter()
             .fold(request, |request, value| request.header(AUTHORIZATION, value))
     }
@@ -129,11 +132,25 @@ impl Gateway {
             .map_err(|error| CallError::Failed(format!("unexpected body: {error}")))
     }
 
+    fn claims(&self) -> Option<Claims> {
+        let header = self.authorization.borrow();
+        Claims::verified_elsewhere(bearer_token(header.as_ref()?.as_bytes())?).ok()
+    }
+
+    /// Replaces the token whenever half of its time is left, so that a long run can clean up.
+    pub(super) async fn renew_tokens(&self, client: &Client) -> Result<(), CallError> {
+        while let Some(Ok(Some(expiry))) = self.claims().map(|claims| claims.expiry()) {
+            let left = expiry.0.saturating_sub(Timestamp::now().as_millisecond());
+            tokio::time::sleep(Duration::from_millis((left / 2).max(1_000).unsigned_abs())).await;
+            self.authorization.replace(client.new_authorization().await?);
+        }
+        Ok(())
+    }
+
     /// Adds the token's claims to a refusal of the credentials, because gateways give no reason.
     pub(super) fn with_token(&self, mut failure: Finding) -> Finding {
-        let token = self.authorization.as_ref().and_then(|header| bearer_token(header.as_bytes()));
         if failure.cure.as_deref() == Some(CREDENTIALS)
-            && let Some(Ok(claims)) = token.map(Claims::verified_elsewhere)
+            && let Some(claims) = self.claims()
         {
             let [issuer, audience] = ["iss", "aud"]
                 .map(|name| claims.strings(name).unwrap_or(vec!["(none)"]).join(", "));

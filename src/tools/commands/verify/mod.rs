@@ -30,6 +30,7 @@ use tonic::Status;
 
 use crate::client::{Client, caller_in};
 use crate::error::{CALL_FAILED, CallError};
+use crate::output::warn;
 pub use arguments::VerifyArguments;
 use beegate_model::Release;
 use beegate_proto::gateway::{TopologyRequest, TopologyResponse};
@@ -97,9 +98,20 @@ async fn verify(arguments: &VerifyArguments, client: &Client, report: &mut Repor
     if healthy
         && report.record("leaders", leaders::check(&gateway, &topology, apis).await)
         && arguments.runs_processes()
-        && let Err(failure) = run_processes(arguments, client, &gateway, &topology, report).await
     {
-        report.record("run", Err(failure));
+        let renewing = async {
+            if let Err(error) = gateway.renew_tokens(client).await {
+                warn(format!("the token was not renewed: {error}"));
+            }
+            std::future::pending().await
+        };
+        let outcome = tokio::select! {
+            outcome = run_processes(arguments, client, &gateway, &topology, report) => outcome,
+            never = renewing => never,
+        };
+        if let Err(failure) = outcome {
+            report.record("run", Err(failure));
+        }
     }
     true
 }
@@ -183,7 +195,7 @@ async fn compared(
     };
     let other = client.at(address, arguments.compare_rest.as_deref());
     let other = other.map_err(|error| unusable(error.to_string()))?;
-    let (gateway, shown) =
+    let (mut gateway, shown) =
         connect(arguments, &other).await.map_err(|(_, it)| unusable(it.detail))?;
     for (api, ours, theirs) in
         [("REST", &own.rest_base, &gateway.rest_base), ("gRPC", &own.address, &gateway.address)]
@@ -195,6 +207,7 @@ async fn compared(
     for topology in [&shown.map_err(|it| unusable(it.detail))?, topology] {
         read_only::rest(&gateway, topology).await.map_err(|it| unusable(it.detail))?;
     }
+    gateway.authorization = own.authorization.clone();
     Ok(Some(gateway))
 }
 
