@@ -1,8 +1,9 @@
 //! Tests of rules, gates and their exchange. `tests/simulation/job_rules.rs` runs whole fleets.
 
-use beegate_model::{DEFAULT_GROUP, DEFAULT_TENANT, Millis};
+use beegate_model::{DEFAULT_GROUP, DEFAULT_TENANT, Millis, PartitionId};
 
 use super::*;
+use crate::long_poll::{LongPolls, NewPoll, Output, PartitionResponse, QueueKey, Settings, Wait};
 
 fn rule(tenant: Option<&str>, jobs_per_second: Option<f64>) -> Rule {
     let (physical_tenant, job_type) = (DEFAULT_GROUP.to_owned(), "t".to_owned());
@@ -288,4 +289,29 @@ fn a_command_knows_the_one_that_undid_it() {
     rules.refresh(Millis(1));
     assert_eq!(rules.conflict(&limit(1.0), true), None);
     assert!(matches!(rules.conflict(&limit(1.0), false), Some(Conflict::Removed(_))));
+}
+
+#[test]
+fn a_stuck_partition_keeps_no_slot_and_its_late_job_goes_back() {
+    let mut rules = alone(&[Rule { concurrent: Some(1), ..rule(None, None) }]);
+    let probe_interval = Millis(10_000);
+    let settings = Settings { probe_interval, polls_per_queue: 9, overload_ends_polls: false };
+    let (mut polls, mut out) = (LongPolls::new(settings), Vec::new());
+    polls.set_partitions(vec![PartitionId(1), PartitionId(2)], Millis(0), &mut out);
+    polls.set_gate(rules.gate(DEFAULT_GROUP).into(), Millis(0), &mut out);
+    for _ in 0..2 {
+        let (queue, wait) = (QueueKey::new("t", &[]), Wait::For(Millis(60_000)));
+        let poll = NewPoll { queue, params: 0, max_jobs: 1, wait, connection: None };
+        polls.arrive(poll, Millis(0), &mut out).unwrap();
+    }
+    for now in (0..6_000).step_by(250).map(Millis) {
+        rules.requests(now);
+        polls.handle_timeout(now, &mut out);
+    }
+    let [Output::Activate { activation: stuck, .. }] = out[..] else { panic!("{out:?}") };
+    polls.notified("t", &[PartitionId(2)], Millis(6_000), &mut out);
+    polls.handle_timeout(Millis(6_500), &mut out);
+    assert!(matches!(out[1..], [Output::Activate { partition: PartitionId(2), .. }]), "{out:?}");
+    let job = PartitionResponse::Jobs { count: 1, truncated: false };
+    assert_eq!(polls.responded(stuck, job, Millis(7_000), &mut out), []);
 }

@@ -20,6 +20,12 @@ impl LongPolls {
             if now - request.at >= PARTITION_WAIT {
                 self.paces.entry(request.partition).or_insert(Pace::Stuck);
             }
+            // Otherwise it would keep the slots of a limit from the other partitions.
+            let is_stuck = self.paces.get(&request.partition) == Some(&Pace::Stuck);
+            request.is_void = is_stuck && request.permit.take().is_some();
+            if let Some(queue) = self.queues.get_mut(&request.queue).filter(|_| request.is_void) {
+                queue.held_until = Millis(0);
+            }
             let Some(id) = request.poll.take() else { continue };
             let Some(poll) = self.polls.get_mut(&id) else { continue };
             poll.forget(request);

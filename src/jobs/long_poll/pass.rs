@@ -152,6 +152,7 @@ impl LongPolls {
             epoch: queue.epoch_of(partition),
             at: now,
             permit,
+            is_void: false,
             reservation: Some(reservation),
         };
         let activation = ActivationId(self.next());

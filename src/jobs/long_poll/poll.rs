@@ -101,6 +101,8 @@ pub(super) struct Request {
     pub(super) at: Millis,
     /// Its bounds, if a rule applies.
     pub(super) permit: Option<Box<Permit>>,
+    /// Whether it has given up its permit, so that its jobs must go back.
+    pub(super) is_void: bool,
     /// The memory for its response, until the caller takes it.
     pub(super) reservation: Option<Reservation>,
 }

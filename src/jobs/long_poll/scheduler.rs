@@ -280,6 +280,7 @@ impl LongPolls {
         let Some(mut request) = self.requests.remove(&request) else { return Vec::new() };
         self.release(&request);
         self.record_pace(&request, response, now);
+        let response = if request.is_void { PartitionResponse::NotSent } else { response };
         self.record_response(&request, response, now);
         // Unused tokens and bytes must be back before the next request.
         request.permit = None;
