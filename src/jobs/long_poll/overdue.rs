@@ -41,10 +41,9 @@ impl LongPolls {
         // While the whole cluster is silent, asking elsewhere would only activate too many jobs.
         let others_work = has_jobs || self.last_heard > request.at + STUCK_PARTITION_WAIT;
         match self.paces.get(&request.partition) {
-            _ if age < STUCK_PARTITION_WAIT => false,
+            Some(Pace::Stuck) => age >= STUCK_PARTITION_WAIT,
             // The client's deadline is near, and would make it drop the jobs.
-            _ if has_jobs && now >= poll.ends_by => true,
-            Some(Pace::Stuck) => true,
+            _ if has_jobs && now >= poll.ends_by => age.0 >= PARTITION_WAIT.0 / 2,
             Some(Pace::Slow) => false,
             None => age >= PARTITION_WAIT && others_work,
         }
