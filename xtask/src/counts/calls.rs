@@ -119,7 +119,9 @@ fn read_profile(profile: &str) -> Result<[f64; COUNTED.len()]> {
             .filter_map(|(_, count)| count.split(' ').next()?.parse::<f64>().ok())
             .fold(0.0, |a, b| a + b)
     };
-    let allocations = calls_of(&["mi_malloc_aligned", "mi_zalloc_aligned", "mi_realloc_aligned"]);
+    let allocations = calls_of(&["mi_wmalloc_small", "mi_malloc", "mi_malloc_aligned"])
+        + calls_of(&["mi_wzalloc_small", "mi_zalloc", "mi_zalloc_aligned"])
+        + calls_of(&["mi_realloc", "mi_realloc_aligned"]);
     // Reading the clock is a system call only under valgrind.
     let system_calls = total("sysCount")? - calls_of(&["clock_gettime"]);
     // Sockets use `send`; a thread is woken by a `write` to its eventfd.
