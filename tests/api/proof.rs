@@ -4,6 +4,8 @@
 mod relay;
 
 use std::collections::BTreeMap;
+use std::iter::StepBy;
+use std::ops::Range;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -179,9 +181,9 @@ async fn at_least_95_percent_of_dropped_or_altered_fields_are_noticed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_lost_response_leaves_an_instance_without_its_process() {
     let names = std::env::var("VERIFY_SCENARIOS").unwrap_or("instances,expressions".to_owned());
-    let lose_each = async |(scenario, commands): (&str, usize)| {
+    let lose_each = async |(scenario, commands): (&str, StepBy<Range<usize>>)| {
         let (broker, mut leftovers) = (start_broker(), 0);
-        for lost in 1..=commands {
+        for lost in commands {
             // A new one each time, because a gateway reconnects ever more slowly.
             let gateway = Relayed::start(&broker).await;
             gateway.state.lock().unwrap().lost = Some(lost);
@@ -190,15 +192,17 @@ async fn no_lost_response_leaves_an_instance_without_its_process() {
             leftovers += gateway.take_leftovers(&report).await;
             if state.commands < lost {
                 assert_eq!(report["ok"], true, "{report:#}");
-                println!("{scenario}: {} responses lost, {leftovers} instances left", lost - 1);
+                println!("{scenario} has {} commands", state.commands);
                 break;
             }
         }
         broker.stop();
         leftovers
     };
+    // Runs mostly wait, so four brokers share the commands of a scenario.
+    let quarters = |name| (1..=4).map(move |first| (name, (first..usize::MAX).step_by(4)));
     // The first eight commands of a whole run take its own process to the end.
-    let runs = names.split(',').map(|name| (name, usize::MAX)).chain([(WHOLE_RUN, 8)]);
+    let runs = names.split(',').flat_map(quarters).chain([(WHOLE_RUN, (1..9).step_by(1))]);
     let leftovers = futures::future::join_all(runs.map(lose_each)).await;
     assert_eq!(leftovers.last(), Some(&1), "only the instance whose key was lost stays");
 }
