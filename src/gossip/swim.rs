@@ -258,7 +258,7 @@ impl Swim {
     /// refute a rumour that we have failed, or one about an earlier process with our id.
     fn apply_update_about_self(&mut self, now: Millis, rumour: Member) {
         if rumour.address != self.own.address {
-            // Each synchronisation reports it again, which tells a twin from a predecessor.
+            // Each synchronisation reports it again, which a predecessor would not cause.
             if now >= self.next_conflict_report {
                 self.next_conflict_report = now + Millis(self.config.sync_interval.0 / 2);
                 self.members.events.push_back(Event::IdentityConflict(rumour));

@@ -78,7 +78,7 @@ impl Gauges {
     fn write(self, out: &mut String) {
         let mut first = self.created.first.lock();
         let unseen = if first.is_empty() { self.created.started } else { self.now };
-        // Series that have disappeared are forgotten.
+        // Series that have disappeared are removed.
         let earlier = std::mem::take(&mut *first);
         for (family, help, series) in self.found {
             // Writing to a string cannot fail.

@@ -25,7 +25,7 @@ pub(crate) fn charge(gateway: &Gateway, bytes: usize) -> Result<Option<Arc<Charg
     is_large(bytes).then(|| gateway.response_bytes(bytes).map(Arc::new).ok_or(dropped)).transpose()
 }
 
-/// Resolves when a response must give up its memory. Start it anew whenever a piece has left.
+/// Resolves when a response must give up its memory. Restart it whenever a piece has left.
 pub(crate) async fn stalled(charge: &Charge, connection: &Activity) {
     let (mut seconds, mut last_progress) = (0, 0);
     while seconds < SHARED_GRACE.min(last_progress + GRACE) || !charge.is_contended() {

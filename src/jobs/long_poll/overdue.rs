@@ -28,7 +28,7 @@ impl LongPolls {
             }
             let Some(id) = request.poll.take() else { continue };
             let Some(poll) = self.polls.get_mut(&id) else { continue };
-            poll.forget(request);
+            poll.release(request);
             let queue = request.queue.clone();
             self.step(id, now, out);
             self.wake(&queue, now, out);

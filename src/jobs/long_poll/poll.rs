@@ -66,7 +66,7 @@ impl Poll {
     }
 
     /// Stops waiting for one of its requests.
-    pub(super) fn forget(&mut self, request: &Request) {
+    pub(super) fn release(&mut self, request: &Request) {
         self.requests = self.requests.saturating_sub(1);
         self.requested = self.requested.saturating_sub(request.max_jobs);
     }

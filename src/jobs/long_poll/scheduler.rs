@@ -313,7 +313,7 @@ impl LongPolls {
             state.in_flight = state.in_flight.saturating_sub(1);
         }
         if let Some(poll) = request.poll.and_then(|id| self.polls.get_mut(&id)) {
-            poll.forget(request);
+            poll.release(request);
         }
     }
 

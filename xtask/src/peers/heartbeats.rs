@@ -24,11 +24,11 @@ const IDLE: Duration = Duration::from_secs(20);
 #[derive(Default)]
 struct Flow {
     /// Whether the firewall drops all its packets.
-    is_forgotten: AtomicBool,
+    is_dropped: AtomicBool,
     is_closed_by_broker: AtomicBool,
 }
 
-/// A broker keeps an idle connection, and replaces one that a firewall has forgotten.
+/// A broker keeps an idle connection, and replaces one that a firewall has dropped.
 pub fn check(version: &Version, peers: &mut Peers, binary: &Path, short: bool) -> Result<()> {
     let (ports, listener) = (Ports::free()?, TcpListener::bind(harness::ports::address())?);
     let advertised = format!("cluster.advertised_port={}", listener.local_addr()?.port());
@@ -45,7 +45,7 @@ pub fn check(version: &Version, peers: &mut Peers, binary: &Path, short: bool) -
         thread::sleep(IDLE);
     }
     ensure!(!is_closed(), "a working connection was closed");
-    flow.is_forgotten.store(true, Relaxed);
+    flow.is_dropped.store(true, Relaxed);
     xtask::until("the broker closes the dead connection", TIMEOUT, || Ok(is_closed()))?;
     super::jobs_are_pushed(peers, &client, "after-firewall")?;
     gateway.stop().map(drop)
@@ -86,9 +86,9 @@ fn relay(
         if bytes.windows(PUSH_SUBJECT.len()).any(|window| window == PUSH_SUBJECT) {
             pushes.send(Arc::clone(flow)).map_err(io::Error::other)?;
         }
-        if !flow.is_forgotten.load(Relaxed) {
+        if !flow.is_dropped.load(Relaxed) {
             to.write_all(bytes)?;
         }
     }
-    if flow.is_forgotten.load(Relaxed) { Ok(()) } else { to.shutdown(Shutdown::Write) }
+    if flow.is_dropped.load(Relaxed) { Ok(()) } else { to.shutdown(Shutdown::Write) }
 }

@@ -91,7 +91,7 @@ pub fn ticks(history: &History) -> usize {
 }
 
 /// Whether the partitions that have a process agree with the response to its deployment.
-pub fn is_deployed_as_told(call: &Call, partitions: &BTreeSet<i32>) -> bool {
+pub fn is_deployed_as_reported(call: &Call, partitions: &BTreeSet<i32>) -> bool {
     match partitions.len() {
         0 => !is_accepted(call),
         count => count == usize::from(PARTITIONS) && !call.response.outcome.denies_effect(),
@@ -284,7 +284,7 @@ impl Checker<'_> {
         let History { faults, calls, log, ending, .. } = self.history;
         for call in calls {
             if let Some(partitions) = ending.deployed.get(&call.id)
-                && !is_deployed_as_told(call, partitions)
+                && !is_deployed_as_reported(call, partitions)
             {
                 self.violated(Guarantee::Deployment, (call, partitions));
             }

@@ -12,7 +12,7 @@ use tokio_util::task::TaskTracker;
 use xtask::cluster::Shape;
 
 use super::calls::{Api, Clients};
-use super::checks::{is_deployed_as_told, ticks};
+use super::checks::{is_deployed_as_reported, ticks};
 use super::cluster::{Cluster, Port};
 use super::history::{
     BROKERS, Command, Ending, Fault, GATEWAYS, History, Outcome, PARTITIONS, SLOTS, Span, TICKS,
@@ -100,7 +100,7 @@ async fn finish(clients: &Clients, tasks: &TaskTracker) -> Result<Ending> {
     for call in calls.iter().filter(|call| call.command == Command::Deploy).skip(PROCESSES.len()) {
         eventually(async || {
             let partitions = partitions_with(clients, 0, &call.id).await;
-            let is_settled = is_deployed_as_told(call, &partitions);
+            let is_settled = is_deployed_as_reported(call, &partitions);
             ending.deployed.insert(call.id.clone(), partitions);
             is_settled
         })
