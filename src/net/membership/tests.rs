@@ -71,6 +71,27 @@ impl Node {
         };
         tokio::time::timeout(Duration::from_secs(10), found).await.expect("takes too long")
     }
+
+    /// Waits for a state of the member list. Events about several members come in no fixed order.
+    async fn wait_until(&mut self, holds: impl Fn(&Members) -> bool) -> Arc<Members> {
+        loop {
+            let members = self.membership.members();
+            if holds(&members) {
+                return members;
+            }
+            self.wait_for(|_| true).await;
+        }
+    }
+}
+
+/// Whether the member `id` is alive, and has this name among its properties.
+fn knows(id: &'static str, name: &'static str) -> impl Fn(&Members) -> bool {
+    move |members| {
+        members.by_id(&MemberId::new(id)).is_some_and(|known| {
+            known.member.state == Some(MemberState::Alive)
+                && known.member.properties["name"] == name
+        })
+    }
 }
 
 fn added(id: &'static str) -> impl Fn(&Event) -> bool {
@@ -83,29 +104,21 @@ async fn members_join_through_a_contact_point_and_are_removed_when_they_die() {
     let contact = vec![broker.address.clone()];
     let mut one = start("gateway-1", contact.clone()).await;
     let mut two = start("gateway-2", contact).await;
-    broker.wait_for(added("gateway-1")).await;
-    one.wait_for(added("0")).await;
+    broker.wait_until(knows("gateway-1", "gateway-1")).await;
+    one.wait_until(knows("0", "0")).await;
+    two.wait_until(knows("0", "0")).await;
     // The gateways only know the broker; they learn of each other by gossip or synchronisation.
-    one.wait_for(added("gateway-2")).await;
-    two.wait_for(added("gateway-1")).await;
-    let members = two.membership.members();
+    one.wait_until(knows("gateway-2", "gateway-2")).await;
+    let members = two.wait_until(knows("gateway-1", "gateway-1")).await;
     assert_eq!(members.own.as_ref().unwrap().id.as_str(), "gateway-2");
-    let known = members.by_address(&one.address).unwrap();
-    assert_eq!(known.member.id.as_str(), "gateway-1");
-    assert_eq!(known.member.state, Some(MemberState::Alive));
-    assert_eq!(members.by_id(&MemberId::new("0")).unwrap().member.properties["name"], "0");
+    assert_eq!(members.by_address(&one.address).unwrap().member.id.as_str(), "gateway-1");
 
     broker.membership.set_property("name", Some("renamed".to_owned()));
-    let renamed = two.wait_for(|event| matches!(event, Event::MetadataChanged(_))).await;
-    let Event::MetadataChanged(member) = renamed else { unreachable!() };
-    assert_eq!(member.properties["name"], "renamed");
+    two.wait_until(knows("0", "renamed")).await;
 
     let address = one.address.clone();
     drop(one);
-    let gone =
-        |event: &Event| matches!(event, Event::MemberRemoved(member) if member.address == address);
-    broker.wait_for(gone).await;
-    assert!(broker.membership.members().by_address(&address).is_none());
+    broker.wait_until(|members| members.by_address(&address).is_none()).await;
 }
 
 #[tokio::test]
