@@ -7,5 +7,6 @@ pub mod permits;
 pub mod queue_time;
 pub mod quota;
 pub mod quotas;
+mod request_bytes;
 pub mod response_bytes;
 pub mod usage;

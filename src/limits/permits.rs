@@ -7,13 +7,15 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
 use crate::budget::{Budget, LimitUsage, Permit, Purpose};
 use crate::overflow::{Overflow, Sender};
+use crate::request_bytes::RequestBudgets;
+pub use crate::request_bytes::RequestBytes;
 use crate::response_bytes::ResponseBytes;
 use beegate_config::{Compatibility, Limits};
 use beegate_error::limit::{LIMITS, Scope};
@@ -22,198 +24,12 @@ use beegate_metrics::{Local, PerThread};
 use beegate_model::BrokerId;
 use beegate_routing::concurrency::Entered;
 
-/// How long a body may pause while its memory is needed.
-pub const GRACE: Duration = Duration::from_secs(10);
-
 /// The budgets that every command needs, with the caches of one thread.
 #[derive(Debug)]
 struct Budgets {
     in_flight: Budget,
     bytes: Budget,
-    requests: Budget,
-    results: Budget,
-    session_bytes: Budget,
-    state: Arc<State>,
-}
-
-#[derive(Debug, Default)]
-struct State {
-    stopping: AtomicBool,
-    slow_bodies: AtomicU64,
-    overflow: Overflow,
-}
-
-/// The bytes that a request holds while it is read, translated and executed. It grows as more of
-/// the request is known, and is released on drop.
-#[derive(Debug)]
-pub struct RequestBytes {
-    budgets: Local<Budgets>,
-    purpose: Purpose,
-    held: AtomicUsize,
-    sender: Option<Arc<Sender>>,
-    /// Set if it may borrow, and wait for this long.
-    timeout: Option<Duration>,
-    /// What it holds of its sender's share.
-    shared: AtomicUsize,
-    borrowed: AtomicUsize,
-    /// What it has borrowed, until its body is complete.
-    unread: AtomicUsize,
-}
-
-impl RequestBytes {
-    fn budget(&self) -> &Budget {
-        if self.purpose == Purpose::JobResult {
-            &self.budgets.results
-        } else {
-            &self.budgets.requests
-        }
-    }
-
-    /// The part of the budget for its connection, which may announce bodies and then stall.
-    fn share(&self) -> Option<&Budget> {
-        let share = &self.sender.as_ref()?.shares[usize::from(self.purpose == Purpose::JobResult)];
-        Some(share.get_or_init(|| self.budgets.session_bytes.another()))
-    }
-
-    fn claim(&self, more: usize, total: usize) -> Result<(), GatewayError> {
-        let budget = self.budget();
-        // A request that no share could take has only the budget to pass.
-        let needs_share = !budget.is_small(total) && total <= self.budgets.session_bytes.limit();
-        let Some(share) = needs_share.then(|| self.share()).flatten() else {
-            return budget.claim(more, total, self.purpose);
-        };
-        share.claim(more, total, self.purpose)?;
-        budget.claim(more, total, self.purpose).inspect_err(|_| share.release(more))?;
-        self.shared.fetch_add(more, Ordering::AcqRel);
-        Ok(())
-    }
-
-    /// Resolves when the body has paused for `timeout` (zero is for ever), or for [`GRACE`] while it
-    /// blocks others. While other large bodies arrive on its connection, it may only be queued.
-    pub async fn paused(&self, timeout: Duration) {
-        let chunks = || self.sender.as_ref().map(|sender| sender.chunks.load(Ordering::Relaxed));
-        let timeout = if timeout.is_zero() { Duration::MAX } else { timeout };
-        let mut paused = Duration::ZERO;
-        while paused < timeout && (paused.is_zero() || !self.blocks_others()) {
-            let (before, step) = (chunks(), GRACE.min(timeout - paused));
-            tokio::time::sleep(step).await;
-            paused = if chunks() == before { paused + step } else { Duration::ZERO };
-        }
-        self.budgets.state.slow_bodies.fetch_add(1, Ordering::Relaxed);
-    }
-
-    /// Waiting results fill the window of their connection, so then the pause is not the client's.
-    fn blocks_others(&self) -> bool {
-        let overflow = &self.budgets.state.overflow;
-        !self.budget().is_small(self.held())
-            && self.budget().usage().is_reached
-            && !self.sender.as_ref().is_some_and(|sender| overflow.has_waiting(sender.session))
-    }
-
-    /// Counts a body of which `arrived` of `total` bytes are there. If it returns false, call
-    /// [`Self::reserve`] for all of it.
-    ///
-    /// Reserving the rest spares it a late refusal. But the rest may never come, so that is done
-    /// only in the first half of the budget.
-    pub fn receive(&self, arrived: usize, total: usize) -> bool {
-        let budget = self.budget();
-        if budget.is_small(total) {
-            return self.hold(total).is_ok();
-        }
-        if let Some(sender) = &self.sender {
-            sender.chunks.fetch_add(1, Ordering::Relaxed);
-        }
-        let rest = total.saturating_sub(self.held());
-        if rest == 0 || budget.used() + rest <= budget.limit() / 2 {
-            return self.hold(total).is_ok();
-        }
-        rest <= budget.free(total, self.purpose) && self.hold(arrived).is_ok()
-    }
-
-    /// Records that the body is complete.
-    pub fn complete(&self) {
-        self.budgets.state.overflow.settle(self.unread.swap(0, Ordering::AcqRel), 0);
-    }
-
-    /// Bytes held.
-    #[must_use]
-    pub fn held(&self) -> usize {
-        self.held.load(Ordering::Acquire)
-    }
-
-    /// Grows to at least `total` bytes. Only one thread at a time may call this.
-    ///
-    /// # Errors
-    /// [`GatewayError::Overloaded`] if they are not available; the bytes held before stay held.
-    pub fn hold(&self, total: usize) -> Result<(), GatewayError> {
-        let more = total.saturating_sub(self.held());
-        if more == 0 {
-            return Ok(());
-        }
-        let (budget, overflow) = (self.budget(), &self.budgets.state.overflow);
-        if let Err(refusal) = self.claim(more, total) {
-            let borrows = |sender: &&Sender| overflow.borrow(sender.session, more, budget.limit());
-            self.timeout.and(self.sender.as_deref()).filter(borrows).ok_or(refusal)?;
-            self.borrowed.fetch_add(more, Ordering::AcqRel);
-            self.unread.fetch_add(more, Ordering::AcqRel);
-        }
-        self.held.fetch_add(more, Ordering::AcqRel);
-        Ok(())
-    }
-
-    /// Like [`Self::hold`], but a job's result waits for room.
-    ///
-    /// # Errors
-    /// [`GatewayError::Overloaded`] if the request may not wait, or has waited in vain.
-    pub async fn reserve(&self, total: usize) -> Result<(), GatewayError> {
-        if self.hold(total).is_ok() {
-            return Ok(());
-        }
-        // Boxed, so that other requests do not carry its state.
-        Box::pin(self.wait_for(total)).await;
-        self.hold(total).inspect_err(|refusal| match refusal {
-            GatewayError::Overloaded { limit: Limit::SessionBytes, .. } => {
-                self.budgets.session_bytes.count_refusal(refusal)
-            }
-            _ => self.budget().count_refusal(refusal),
-        })
-    }
-
-    async fn wait_for(&self, total: usize) {
-        let (budget, overflow) = (self.budget(), &self.budgets.state.overflow);
-        let (Some(sender), Some(timeout)) = (&self.sender, self.timeout) else { return };
-        let Some(_unread) = overflow.wait(sender.session, total, budget.limit()) else { return };
-        let succeeds = || self.hold(total).is_ok();
-        let lacks_share = || self.share().is_some_and(|it| it.free(total, self.purpose) < total);
-        let in_turn = async {
-            while self.held() < total {
-                // It leaves the queue while only its own connection can make room.
-                budget.wait_until(|| succeeds() || lacks_share()).await;
-                let _waiter = budget.waiter();
-                budget.follow_releases(|| succeeds() || !lacks_share()).await;
-            }
-        };
-        tokio::select! {
-            biased;
-            () = in_turn => {}
-            // The borrower must not wait behind connections that wait for it.
-            () = overflow.wait_until(sender, succeeds) => {}
-            () = tokio::time::sleep(timeout) => {}
-        }
-    }
-}
-
-impl Drop for RequestBytes {
-    fn drop(&mut self) {
-        let borrowed = *self.borrowed.get_mut();
-        self.budgets.state.overflow.settle(*self.unread.get_mut(), borrowed);
-        if let shared @ 1.. = *self.shared.get_mut()
-            && let Some(share) = self.share()
-        {
-            share.release(shared);
-        }
-        self.budget().release(self.held() - borrowed);
-    }
+    stopping: Arc<AtomicBool>,
 }
 
 /// The permits that one command holds.
@@ -251,7 +67,7 @@ impl Permits {
 
     /// Whether the gateway that issued them is stopping.
     pub fn is_stopping(&self) -> bool {
-        self.budgets.state.stopping.load(Ordering::Acquire)
+        self.budgets.stopping.load(Ordering::Acquire)
     }
 }
 
@@ -301,8 +117,11 @@ pub struct Admission {
     /// By limit.
     budgets: Vec<Budget>,
     brokers: Mutex<BTreeMap<BrokerId, Budget>>,
-    cached: PerThread<Budgets>,
-    state: Arc<State>,
+    for_commands: PerThread<Budgets>,
+    for_requests: PerThread<RequestBudgets>,
+    overflow: Arc<Overflow>,
+    slow_bodies: Arc<AtomicU64>,
+    stopping: Arc<AtomicBool>,
     adaptive: bool,
 }
 
@@ -316,8 +135,11 @@ impl Admission {
             responses: ResponseBytes::of(budgets[Limit::ResponseBytes as usize].clone()),
             budgets,
             brokers: Mutex::default(),
-            cached: PerThread::default(),
-            state: Arc::default(),
+            for_commands: PerThread::default(),
+            for_requests: PerThread::default(),
+            overflow: Arc::default(),
+            slow_bodies: Arc::default(),
+            stopping: Arc::default(),
             adaptive: limits.adaptive_concurrency && !compatibility.exact,
         }
     }
@@ -329,13 +151,10 @@ impl Admission {
     }
 
     fn local(&self) -> Local<Budgets> {
-        Arc::clone(self.cached.local_or(|| Budgets {
+        Arc::clone(self.for_commands.local_or(|| Budgets {
             in_flight: self.budget(Limit::InFlight).with_cache(),
             bytes: self.budget(Limit::CommandBytes).with_cache(),
-            requests: self.budget(Limit::RequestBytes).with_cache(),
-            results: self.budget(Limit::ResultBytes).with_cache(),
-            session_bytes: self.budget(Limit::SessionBytes).clone(),
-            state: Arc::clone(&self.state),
+            stopping: Arc::clone(&self.stopping),
         }))
     }
 
@@ -361,22 +180,19 @@ impl Admission {
         sender: Option<Arc<Sender>>,
         timeout: Option<Duration>,
     ) -> RequestBytes {
-        let (held, shared, borrowed, unread) = Default::default();
-        RequestBytes {
-            budgets: self.local(),
-            purpose,
-            held,
-            sender,
-            timeout,
-            shared,
-            borrowed,
-            unread,
-        }
+        let budgets = self.for_requests.local_or(|| RequestBudgets {
+            requests: self.budget(Limit::RequestBytes).with_cache(),
+            results: self.budget(Limit::ResultBytes).with_cache(),
+            session_bytes: self.budget(Limit::SessionBytes).clone(),
+            overflow: Arc::clone(&self.overflow),
+            slow_bodies: Arc::clone(&self.slow_bodies),
+        });
+        RequestBytes::new(Arc::clone(budgets), purpose, sender, timeout)
     }
 
     /// The number of requests whose body timed out.
     pub fn slow_bodies(&self) -> u64 {
-        self.state.slow_bodies.load(Ordering::Relaxed)
+        self.slow_bodies.load(Ordering::Relaxed)
     }
 
     /// Admits a client's command of this size.
@@ -505,25 +321,23 @@ impl Admission {
 
     /// Rejects everything from now on.
     pub fn stop(&self) {
-        self.state.stopping.store(true, Ordering::Release);
+        self.stopping.store(true, Ordering::Release);
     }
 
     /// Whether everything is rejected.
     #[must_use]
     pub fn is_stopping(&self) -> bool {
-        self.state.stopping.load(Ordering::Acquire)
+        self.stopping.load(Ordering::Acquire)
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use tokio::time::{Instant, sleep};
-
+pub(crate) mod tests {
     use super::*;
     use beegate_config::Config;
     use beegate_model::CommandKind;
 
-    fn admission(change: impl FnOnce(&mut Limits)) -> Admission {
+    pub fn admission(change: impl FnOnce(&mut Limits)) -> Admission {
         let mut limits = Config::defaults().limits;
         change(&mut limits);
         Admission::new(&limits, Compatibility { exact: false })
@@ -587,46 +401,6 @@ mod tests {
     }
 
     #[test]
-    fn a_request_holds_its_known_size_until_it_is_dropped() {
-        let tight = admission(|l| l.request_bytes = 80);
-        let request = tight.request(ORDINARY, None, None);
-        assert_eq!(request.hold(30), Ok(()));
-        assert_eq!(request.hold(20), Ok(()), "it does not shrink");
-        assert_eq!(tight.bytes(), 30);
-        assert_eq!(request.hold(70), Ok(()));
-        let other = tight.request(ORDINARY, None, None);
-        let refused = other.hold(2).expect_err("over the limit").to_string();
-        assert!(refused.ends_with(
-            "70 of 80 bytes in use, 2 more requested, 10 reserved for workers and small requests"
-        ));
-        assert!(other.hold(1).is_ok());
-        drop((request, other));
-        assert_eq!(tight.bytes(), 0);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_result_waits_for_room_unless_only_its_own_connection_can_free_it() {
-        let tight = admission(|l| l.request_bytes = 100);
-        let result = async |session| {
-            let timeout = Duration::from_secs(15);
-            let bytes =
-                tight.request(Purpose::JobResult, Some(tight.sender(session)), Some(timeout));
-            let began = Instant::now();
-            let is_admitted = bytes.reserve(80).await.is_ok();
-            (is_admitted.then_some(bytes), began.elapsed().as_secs())
-        };
-        let (_admitted, borrowed) = (result(1).await.0.unwrap(), result(1).await.0.unwrap());
-        assert!(matches!(result(1).await, (None, 2)));
-        assert!(matches!(result(2).await, (None, 15)));
-        let repay = async move {
-            sleep(Duration::from_secs(3)).await;
-            drop(borrowed);
-        };
-        assert!(matches!(tokio::join!(result(2), repay).0, (Some(_), 3)));
-        assert_eq!(tight.budget(Limit::ResultBytes).usage().refused, 2);
-    }
-
-    #[test]
     fn one_connection_and_one_broker_leave_room_for_the_large_payloads_of_others() {
         let admission = admission(|l| l.request_bytes = 64 << 20);
         let senders = [1, 2].map(|session| admission.sender(session));
@@ -645,32 +419,6 @@ mod tests {
         };
         let unanswered = Vec::from_iter((0..).map_while(|_| send(0).ok()));
         assert_eq!((unanswered.len(), send(1).is_ok()), (32, true));
-    }
-
-    #[test]
-    fn bodies_that_are_only_announced_take_at_most_half() {
-        let admission = admission(|l| l.request_bytes = 64 << 20);
-        let requests = [(); 100].map(|()| admission.request(ORDINARY, None, None));
-        assert!(requests.iter().all(|request| request.receive(500, 1 << 20)));
-        assert_eq!(admission.bytes(), (32 << 20) + 68 * 500);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_body_does_not_time_out_behind_another_of_its_connection() {
-        let admission = admission(|_| ());
-        let sender = admission.sender(1);
-        let [queued, moving] =
-            [(); 2].map(|()| admission.request(ORDINARY, Some(sender.clone()), None));
-        let began = Instant::now();
-        tokio::join!(queued.paused(Duration::from_secs(60)), async {
-            sleep(Duration::from_secs(55)).await;
-            assert!(moving.receive(500, 1 << 20));
-        });
-        assert_eq!((began.elapsed().as_secs(), admission.slow_bodies()), (120, 1));
-
-        let _others = admission.budget(Limit::RequestBytes).take_always(64 << 20);
-        moving.paused(Duration::from_secs(60)).await;
-        assert_eq!(began.elapsed().as_secs(), 130, "sooner while its memory is needed");
     }
 
     #[test]
