@@ -11,6 +11,7 @@ use std::io;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use futures::FutureExt as _;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::compression::{Compressor, Decompressor, detect};
@@ -237,6 +238,10 @@ impl<W: AsyncWrite + Unpin> FramedWriter<W> {
     /// # Errors
     /// The connection is unusable after any error.
     pub async fn flush_within(&mut self, stall_timeout: Duration) -> Result<(), ConnectionError> {
+        // Most writes finish at once and need no timer.
+        if let Some(result) = self.flush().now_or_never() {
+            return result;
+        }
         loop {
             let before = self.buffered();
             if let Ok(result) = tokio::time::timeout(stall_timeout, self.flush()).await {

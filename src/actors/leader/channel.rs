@@ -229,11 +229,10 @@ impl State {
         while self.ended.get().is_none() {
             self.fill(&mut writer);
             if writer.buffered() > 0 {
-                match tokio::time::timeout(HEARTBEAT_TIMEOUT, writer.flush()).await {
-                    Ok(Ok(())) => self.keep_alive.borrow_mut().wrote(instant()),
-                    Ok(Err(error)) => return error,
-                    Err(_) => return ConnectionError::Stalled(HEARTBEAT_TIMEOUT),
+                if let Err(error) = writer.flush_within(HEARTBEAT_TIMEOUT).await {
+                    return error;
                 }
+                self.keep_alive.borrow_mut().wrote(instant());
                 continue;
             }
             match self.due() {
