@@ -241,7 +241,9 @@ async fn serve(
                     return response;
                 }
             };
-            let respond = respond(request, payload, frontend, caller, physical_tenant, found);
+            // Boxed, because each wrapper below would copy its state.
+            let respond =
+                Box::pin(respond(request, payload, frontend, caller, physical_tenant, found));
             (found.index, found.endpoint.operation(), Either::Right(respond))
         }
     };
