@@ -200,8 +200,12 @@ async fn each_kind_of_actor_can_be_crashed_in_one_gateway() {
     crashed.remove("session");
     assert_eq!(Vec::from_iter(crashed), ["crashed-sessions"]);
 
-    let has_ended = || try_fault(&dev, "panic dispatcher").2.contains("gateway 0 is not running");
-    eventually("the supervisor gives up", has_ended).await;
+    let words =
+        ["fault", "panic", "dispatcher", "--gateway=1", "--address", dev.address("control")];
+    for _ in 0..4 {
+        assert_has(&run(beegate().args(words)).1, "its supervisor restarted it");
+    }
+    assert_has(&run(beegate().args(words)).1, "the gateway exited");
     dev.process.err.until("failed 5 times within 60 s");
 }
 

@@ -185,7 +185,7 @@ impl Gateway {
         self.common.sessions.send(id, Message::Terminate)
     }
 
-    /// Makes all actors of a kind panic, and waits until they have. No port may offer this.
+    /// Makes all actors of a kind panic, and waits for their supervisors. No port may offer this.
     ///
     /// # Errors
     /// There is none. The error has the kinds that exist.

@@ -364,7 +364,8 @@ impl Registry {
         total.panicked(String::clone(&message));
     }
 
-    /// Makes all actors of a kind panic, and waits until they have.
+    /// Makes all actors of a kind panic, and waits for their restart, or the end of a session. It
+    /// never returns if a supervisor gives up, which ends the process.
     ///
     /// # Errors
     /// There is none. The error has the kinds that exist.
@@ -375,10 +376,15 @@ impl Registry {
             return Err(others.iter().map(|cell| cell.kind).collect());
         }
         let crashes = victims.iter().map(async |cell| {
-            let before = cell.panics.load(Relaxed);
+            let (panics, started) = (cell.panics.load(Relaxed), cell.started.load(Relaxed));
+            let is_over = || match cell.state() {
+                ActorState::Stopped => true,
+                ActorState::Failed => kind == "session",
+                _ => cell.panics.load(Relaxed) > panics && cell.started.load(Relaxed) > started,
+            };
             cell.must_panic.store(true, Relaxed);
             cell.waker.wake();
-            while cell.panics.load(Relaxed) == before && !cell.has_ended() {
+            while !is_over() {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         });

@@ -7,7 +7,7 @@ use clap::Args;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
 
-use crate::dev_cluster::messages::{Fault, Status, control_address};
+use crate::dev_cluster::messages::{Fault, State, Status, control_address};
 use crate::error::{CallError, execute};
 use crate::output::{json_line, print_result};
 use beegate_config::Loader;
@@ -39,9 +39,24 @@ pub(crate) fn run(arguments: &FaultArguments, loader: &Loader) -> ExitCode {
                 .to_string(),
         };
         let status = apply(&address, &arguments.fault).await?;
-        print_result(arguments.json, &status, status.tables().trim_start());
+        let text = match &arguments.fault {
+            Fault::Panic { kind, gateway } => describe_panic(kind, *gateway, &status),
+            _ => status.tables(),
+        };
+        print_result(arguments.json, &status, text.trim_start());
         Ok(ExitCode::SUCCESS)
     })
+}
+
+fn describe_panic(kind: &str, gateway: u16, status: &Status) -> String {
+    let outcome = if status.gateways.iter().any(|it| it.id == gateway && it.state == State::Down) {
+        "the gateway exited, because that happened too often"
+    } else if kind == "session" {
+        "its connection was closed"
+    } else {
+        "its supervisor restarted it"
+    };
+    format!("Each `{kind}` actor of gateway {gateway} panicked, and {outcome}.\n")
 }
 
 /// Has the supervisor at this address cause a fault, and returns its processes.
