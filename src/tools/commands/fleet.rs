@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::client::Client;
 use crate::error::CallError;
-use crate::output::{listed, print_result, table};
+use crate::output::{counted, listed, print_result, table};
 use beegate_proto::fleet::fleet_client::FleetClient;
 use beegate_proto::fleet::{self as pb, GatewaysRequest, GatewaysResponse};
 use beegate_rest_model::{Object, object};
@@ -107,7 +107,8 @@ impl Fleet {
         });
         let tables =
             table(self.gateways.iter().map(Gateway::row)) + &table(mapping) + &table(peers);
-        format!("fleet  {} gateways, as seen by {}\n{tables}", self.gateways.len(), self.address)
+        let size = counted(self.gateways.len(), "gateway");
+        format!("fleet  {size}, as seen by {}\n{tables}", self.address)
     }
 }
 
