@@ -311,7 +311,9 @@ impl Checker<'_> {
             self.violated_unless(is_exception, Guarantee::FaultsApply, fault);
         }
         for (_, line) in log {
-            if line.contains("panicked") && !line.contains(ORDERED_PANIC) {
+            // A problem only repeats an earlier line, and may leave out its message.
+            let is_panic = line.contains("panicked") && !line.contains("event=problem_");
+            if is_panic && !line.contains(ORDERED_PANIC) {
                 self.violated(Guarantee::NoPanic, line);
             }
         }

@@ -132,6 +132,7 @@ const DEFECTS: &[(Guarantee, Defect)] = &[
 #[test]
 fn each_defect_violates_its_guarantee_and_no_other() {
     assert_eq!(violations(|it| it.logs(6, &format!("panicked: {ORDERED_PANIC}"))), []);
+    assert_eq!(violations(|it| it.logs(6, "event=problem_ended subject=actor_panicked")), []);
     for (row, (guarantee, defect)) in DEFECTS.iter().enumerate() {
         assert_eq!(violations(defect), [*guarantee], "row {row}");
     }
