@@ -38,6 +38,8 @@ pub struct Counters {
     pub suspicions: u64,
     /// Members declared dead by the local member.
     pub deaths: u64,
+    /// Member lists received in scheduled synchronisations.
+    pub syncs: u64,
 }
 
 /// The origin of an update.

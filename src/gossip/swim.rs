@@ -350,6 +350,7 @@ impl Swim {
                 let agrees =
                     members.len() == self.members.len() + 1 && members.iter().all(is_known);
                 self.agreed = agrees.then_some(now);
+                self.members.counters.syncs += 1;
                 self.apply_updates(now, members);
                 self.end_sync(now);
             }

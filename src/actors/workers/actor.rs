@@ -120,7 +120,11 @@ impl WorkersActor {
             let has_slots = rules.active().any(|rule| rule.concurrent.is_some());
             self.collect_after = if has_slots { COLLECT_SOON } else { COLLECT_AFTER };
             rules.set_name(self.peers.own_name().unwrap_or_default());
-            if self.membership.as_ref().is_some_and(|it| shows_outage(&it.members(), now)) {
+            let gossip = self.membership.as_ref().map(Membership::members);
+            if gossip.as_ref().is_some_and(|members| members.counters.syncs == 0) {
+                rules.await_member_list(now);
+            }
+            if gossip.is_some_and(|members| shows_outage(&members, now)) {
                 // One interval for a peer to probe a broker, and one for the news to get here.
                 let interval = self.shared.config().cluster.membership.sync_interval;
                 rules.expect_peers_within(Millis(whole_millis(interval.saturating_mul(2))));

@@ -20,7 +20,7 @@ const SYNC_INTERVAL: Millis = Millis(1_000);
 const SYNC_INTERVAL_PER_PEER: i64 = 20;
 /// After it has found the brokers, a new gateway gives gossip this long to reveal its peers.
 const DISCOVERY: Millis = Millis(1_000);
-/// It waits this long for peers that do not respond.
+/// It waits this long for the member list, and for peers that do not respond.
 const LOAD_TIMEOUT: Millis = Millis(5_000);
 /// A smaller change of the wall clock is not a step, but the delay between reading two clocks.
 const STEP_MIN: Millis = Millis(500);
@@ -88,6 +88,8 @@ pub struct JobRules {
     peers: BTreeMap<String, Peer>,
     loaded: bool,
     brokers_found: Option<Millis>,
+    /// When it last lacked the cluster's member list.
+    lacked_members_at: Millis,
     /// Whether it has waited for the rules as long as an ordinary start does.
     has_waited: bool,
     /// How long its peers may need to rejoin the brokers, if it started during an outage.
@@ -126,6 +128,11 @@ impl JobRules {
     /// until those have rejoined, so it gives them this long before it takes itself to be alone.
     pub fn expect_peers_within(&mut self, rejoin_time: Millis) {
         self.rejoin_time = rejoin_time;
+    }
+
+    /// Records that no member has sent its member list yet, so there may be unknown peers.
+    pub fn await_member_list(&mut self, now: Millis) {
+        self.lacked_members_at = now;
     }
 
     /// The rules in effect.
@@ -331,7 +338,8 @@ impl JobRules {
     /// Derives the rules in effect. Returns their changes, or `None` if the gates stay the same.
     pub fn refresh(&mut self, now: Millis) -> Option<Vec<RuleChange>> {
         let heard_all = self.peers.values().all(|peer| peer.revision.is_some() || peer.unsupported);
-        let wait = if heard_all { DISCOVERY } else { LOAD_TIMEOUT };
+        let is_complete = heard_all && now >= self.lacked_members_at + DISCOVERY;
+        let wait = if is_complete { DISCOVERY } else { LOAD_TIMEOUT };
         if let Some(found) = self.brokers_found {
             self.has_waited |= now >= found + wait;
             self.loaded |= now >= found + wait.max(self.rejoin_time);

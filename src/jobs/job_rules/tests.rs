@@ -172,6 +172,22 @@ fn a_gateway_that_started_in_an_outage_waits_for_its_peers_to_rejoin() {
 }
 
 #[test]
+fn a_new_gateway_waits_for_a_late_member_list_but_not_for_ever() {
+    for (listed_at, expected) in [(10, 1_000), (1_300, 2_250), (i64::MAX, 5_000)] {
+        let mut rules = JobRules::new(true, Millis(0));
+        let opens_at = (0..10_000).step_by(250).find(|&now| {
+            if now < listed_at {
+                rules.await_member_list(Millis(now));
+            }
+            rules.set_peers(&[], true, Millis(now));
+            rules.refresh(Millis(now));
+            matches!(admit(&rules, &[], now), Admission::Free)
+        });
+        assert_eq!(opens_at, Some(expected));
+    }
+}
+
+#[test]
 fn a_configured_pause_holds_if_its_gateway_calls_before_gossip_reveals_it() {
     let (mut old, mut new) = (alone(&[]), JobRules::new(true, Millis(0)));
     old.configure(vec![Rule { source: Source::Configuration, ..rule(None, None) }]);

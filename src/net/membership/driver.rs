@@ -175,7 +175,8 @@ impl Driver {
             self.swim.handle(self.clock.now(), input);
             self.invite_probe(&outbound);
             let new_events = self.emit(&outbound);
-            if !new_events.is_empty() || Instant::now() >= stale_at {
+            let has_synced = members.borrow().counters.syncs < self.swim.counters().syncs;
+            if !new_events.is_empty() || has_synced || Instant::now() >= stale_at {
                 members.send_replace(Arc::new(self.snapshot()));
                 let settled = self.swim.has_contacted_all();
                 stale_at = Instant::now()

@@ -113,6 +113,9 @@ async fn members_join_through_a_contact_point_and_are_removed_when_they_die() {
     assert_eq!(members.own.as_ref().unwrap().id.as_str(), "gateway-2");
     assert_eq!(members.by_address(&one.address).unwrap().member.id.as_str(), "gateway-1");
 
+    harness::eventually("a member list arrives", || two.membership.members().counters.syncs > 0)
+        .await;
+
     broker.membership.set_property("name", Some("renamed".to_owned()));
     two.wait_until(knows("0", "renamed")).await;
 
