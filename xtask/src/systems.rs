@@ -25,7 +25,7 @@ fn lint(target: &str, selection: &[&str]) -> Result<()> {
     let mut clippy = cargo();
     if target != WINDOWS {
         // Apple's headers are not here, and a type check links no C code.
-        clippy.env(format!("CC_{target}"), "true").env(format!("AR_{target}"), "true");
+        clippy.envs(["CC", "CXX", "AR"].map(|tool| (format!("{tool}_{target}"), "true")));
     }
     clippy.args(["clippy", "--locked", "--target", target]).args(selection);
     run(clippy.args(["--", "-D", "warnings"]))
