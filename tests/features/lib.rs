@@ -1,7 +1,8 @@
-//! Lets `cargo test` reuse everything that `cargo run` has compiled.
+//! Gives each dependency the same features, whichever crates of the workspace are selected.
 //!
 //! Cargo compiles a crate and all its dependents again when its features differ. It gives each
-//! crate the features that any default member asks for, so this member asks for those of the tests.
-//! `cargo xtask checks` reports one that is missing.
+//! crate the features that any selected crate asks for, so this one asks for those of the whole
+//! workspace. It is a default member, a dependency of `xtask`, and a dev-dependency of every other
+//! crate. `cargo xtask checks` reports a feature that is missing.
 //!
-//! `cargo install` and `--package beegate` leave this member out, and so get no test features.
+//! `cargo install` and `cargo build --package beegate` leave it out, and so get no test features.

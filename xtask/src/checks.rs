@@ -12,6 +12,8 @@ use crate::interop::tours::environment;
 use crate::{cargo, skipped};
 
 const WORKFLOWS: [&str; 2] = [".github/workflows/ci.yml", ".github/workflows/release.yml"];
+/// Their features depend on the crate under test, so that it does not wait for larger ones.
+const TEST_HELPERS: [&str; 2] = ["harness", "test-features"];
 
 /// Checks formatting, lints, documentation and dependencies.
 pub fn run() -> Result<()> {
@@ -77,18 +79,42 @@ fn dependencies(bin: &Path) -> Result<()> {
     crate::run(Command::new(bin.join("cargo-deny")).args(check))
 }
 
-/// Checks that the tests can reuse what `cargo run` compiles, and that packages get no test features.
+/// Checks that no selection of crates compiles a dependency again, and that packages get no test
+/// features.
 fn features() -> Result<()> {
-    let crates = |options: &[&str]| -> Result<BTreeSet<String>> {
-        let mut tree = cargo();
-        tree.args(["tree", "--locked", "--prefix", "none", "--format", "{p} {f}"]).args(options);
-        let tree = output(tree.current_dir(root()))?;
-        Ok(tree.lines().map(|line| line.trim_end_matches("(*)").trim_end().to_owned()).collect())
-    };
-    let twice = &crates(&["--edges", "no-dev"])? - &crates(&[])?;
-    ensure!(twice.is_empty(), "add the tests' features of these to tests/features: {twice:#?}");
-    let mut shipped = crates(&["--edges", "no-dev", "--package", "beegate"])?;
+    let workspace = crates_with_features(&["--workspace"])?;
+    let members = crates_with_features(&["--workspace", "--depth", "0"])?;
+    let mut selections = vec![vec!["--edges", "no-dev"], vec![]];
+    selections.extend(members.iter().map(|member| vec!["--package", name_of(member)]));
+    for selection in selections {
+        let mut twice = &crates_with_features(&selection)? - &workspace;
+        twice.retain(|line| {
+            !selection.contains(&name_of(line)) && !TEST_HELPERS.contains(&name_of(line))
+        });
+        let wanted: Vec<&String> = workspace
+            .iter()
+            .filter(|line| twice.iter().any(|other| name_of(other) == name_of(line)))
+            .collect();
+        ensure!(
+            twice.is_empty(),
+            "{selection:?} compiles these again; add their features to tests/features: {wanted:#?}"
+        );
+    }
+    let mut shipped = crates_with_features(&["--edges", "no-dev", "--package", "beegate"])?;
     shipped.retain(|line| line.contains("test-util") || line.contains("test-hooks"));
     ensure!(shipped.is_empty(), "these are shipped with test features: {shipped:#?}");
     Ok(())
+}
+
+/// The name, version and features of each crate that `cargo tree` lists with these options.
+fn crates_with_features(options: &[&str]) -> Result<BTreeSet<String>> {
+    let mut tree = cargo();
+    tree.args(["tree", "--locked", "--prefix", "none", "--format", "{p} {f}"]).args(options);
+    let tree = output(tree.current_dir(root()))?;
+    let lines = tree.lines().filter(|line| !line.is_empty());
+    Ok(lines.map(|line| line.trim_end_matches("(*)").trim_end().to_owned()).collect())
+}
+
+fn name_of(line: &str) -> &str {
+    line.split_once(' ').map_or(line, |(name, _)| name)
 }
