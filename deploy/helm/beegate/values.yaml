@@ -141,8 +141,9 @@ verify:
   # the provider needs them, CAMUNDA_TOKEN_AUDIENCE and CAMUNDA_TOKEN_SCOPE.
   existingSecret: ""
   # Also run test processes, and compare the responses with those of Camunda's own gateway.
+  # This writes to the cluster, so use it only on a test cluster.
   compare: false
-  # For example --run-process, or --tls.
+  # For example --tls, or on a test cluster --run-process.
   extraArgs: []
 
 # The limit covers the default budgets when they are full (docs/reference/limits.md#memory).

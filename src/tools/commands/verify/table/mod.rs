@@ -125,4 +125,6 @@ pub(super) struct LeftOut {
 }
 
 #[cfg(test)]
+mod storable;
+#[cfg(test)]
 mod tests;
