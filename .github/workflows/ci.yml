@@ -23,9 +23,10 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [core, clients, pages, packages, install, systems]
-        # It compiles beegate twice more, so it runs only weekly and for a release.
+        group: [core, clients, pages, packages, counts, install, systems]
+        # These compile beegate again, so they run only weekly and for a release.
         exclude:
+          - group: ${{ (github.event_name == 'pull_request' || (github.event_name == 'push' && github.ref_type == 'branch')) && 'counts' || '' }}
           - group: ${{ (github.event_name == 'pull_request' || (github.event_name == 'push' && github.ref_type == 'branch')) && 'install' || '' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 120
