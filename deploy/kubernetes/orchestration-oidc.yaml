@@ -31,7 +31,7 @@ data:
     client_id_claim = "client_id"
     prefer_username_claim = false
 
-    # A dead worker raises an alert only with [workers.backlog]: see docs/concepts/backlog.md.
+    # A dead worker raises an alert only with [workers.backlog]: see docs/concepts/workers.md.
 
     [drain]
     delay = "5s"

@@ -23,7 +23,7 @@ pub struct JobType {
     pub rules: Vec<RuleReport>,
 }
 
-/// The state of a job type. `docs/concepts/backlog.md` explains them to operators.
+/// The state of a job type. `docs/concepts/workers.md` explains them to operators.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum State {
