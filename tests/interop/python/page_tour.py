@@ -93,6 +93,15 @@ TABLES = [
     "limits", "map", "members", "partition-rows", "actor-rows", "session-rows", "stream-rows",
     "level-rows", "config-rows", "slow-rows", "fleet-rows", "mapping-rows",
 ]
+# The sections of each tab.
+VIEWS = {
+    "Map": ["live-map", "problems"], "Overview": ["overview"], "Workers": ["workers"],
+    "Cluster": ["cluster", "partitions"], "Fleet": ["fleet"], "Actors": ["actors"], "Sessions": ["sessions"],
+    "Requests": ["requests"], "Settings": ["config", "levels"],
+}
+SHOWN = "return [...document.querySelectorAll('section')].filter((one) => one.checkVisibility()).map((one) => one.id)"
+ON_SCREEN = """const { top, height } = document.getElementById(arguments[0]).getBoundingClientRect();
+return height > 0 && top >= document.querySelector('header').getBoundingClientRect().bottom && top < innerHeight"""
 
 
 def filled(page: Page) -> None:
@@ -117,7 +126,38 @@ def filled(page: Page) -> None:
     page.quiet("after loading")
 
 
+def views(page: Page) -> None:
+    browser = page.browser
+    check(browser.run(SHOWN) == VIEWS["Map"], "the page opens with the map")
+    for label, sections in VIEWS.items():
+        page.tab(label)
+        check(browser.run(SHOWN) == sections, "it shows only its sections", browser.run(SHOWN))
+        check(browser.run(ON_SCREEN, "problem-line"), "below the line of problems")
+    browser.run("history.back()")
+    eventually("Back returns to the previous view", lambda: browser.run(SHOWN) == VIEWS["Requests"])
+    for label, sections in VIEWS.items():
+        for section in sections:
+            browser.open(f"{ADMIN}/#{section}")
+            is_open = lambda: page.current_tab() == label and browser.run(ON_SCREEN, f"{section}-h")
+            eventually(f"a link to #{section} opens {label}", is_open)
+    for fragment, label in (("partitions", "Cluster"), ("no-such-view", "Map")):
+        browser.open("about:blank")
+        browser.open(f"{ADMIN}/#{fragment}")
+        page.live()
+        check(browser.run(SHOWN) == VIEWS[label], f"from another page, #{fragment} opens {label}")
+
+
+def admin_link(page: Page) -> None:
+    page.browser.open(f"{REST}/")
+    address = "const link = document.getElementById('admin-page'); return link.checkVisibility() && link.href"
+    eventually("the page with processes links back", lambda: page.browser.run(address) == f"{ADMIN}/")
+    eventually("and counts the incident on its tab", lambda: page.text("incident-count") == "1")
+    tunnelled = fetch(f"{REST}/page/links.json", Host="127.0.0.1:1")
+    check(tunnelled == (200, {"admin": None}), "there is no link through a tunnel from another port", tunnelled)
+
+
 def tap(page: Page, load: Load) -> None:
+    page.tab("Requests")
     page.focus("#tap-start")
     page.browser.press("ENTER")
     eventually("Enter on Watch opens a tap", lambda: "watching" == page.text("tap-state"))
@@ -139,6 +179,7 @@ def tap(page: Page, load: Load) -> None:
 
 
 def levels(page: Page) -> None:
+    page.tab("Settings")
     page.focus("#level-module")
     page.browser.write("beegate::net")
     page.browser.press("TAB")
@@ -157,6 +198,7 @@ def levels(page: Page) -> None:
 
 
 def end_session(page: Page) -> None:
+    page.tab("Sessions")
     options = [("grpc.primary_user_agent", "to-be-ended")]
     with grpc.insecure_channel(os.environ["BEEGATE_TOUR_GRPC"], options) as channel:
         request = pb.StreamActivatedJobsRequest(type="ended", worker="ended", timeout=1000)
@@ -179,20 +221,11 @@ def end_session(page: Page) -> None:
         check(HOSTILE in page.text("session-rows"), "other sessions stay")
 
 
-def keyboard(page: Page) -> None:
+def tab_stops(page: Page) -> None:
     browser = page.browser
-    browser.open(f"{ADMIN}/")
-    page.live()
-    eventually("the configuration is there", lambda: page.rows("config-rows") > 0)
-    browser.press("TAB")
-    skip = "return document.activeElement.className + ' ' + document.activeElement.offsetLeft"
-    check(browser.run(skip).startswith("skip"), "the first stop is the link that skips")
-    check(int(browser.run(skip).split()[1]) >= 0, "which is visible then")
-    # Problems come and go with their links, so the page must not update during the count.
-    toggle_updates = "document.getElementById('pause').click()"
-    browser.run(toggle_updates)
-    page.live("paused")
+    browser.run("for (const one of document.querySelectorAll('[data-stop]')) delete one.dataset.stop")
     count = browser.run(FOCUSABLE)
+    page.focus(".skip")
     reached = set()
     for _ in range(count + 2):
         number = browser.run("return Number(document.activeElement.dataset.stop ?? -1)")
@@ -207,10 +240,30 @@ def keyboard(page: Page) -> None:
     named = "return arguments[0].map((n) => document.querySelector(`[data-stop='${n}']`).outerHTML)"
     left_out = browser.run(named, list(missing)) if missing else []
     check(not missing, f"Tab reaches all {count} controls, each with a visible focus", left_out)
+
+
+def keyboard(page: Page) -> None:
+    browser = page.browser
+    browser.open(f"{ADMIN}/")
+    page.live()
+    eventually("the configuration is there", lambda: page.rows("config-rows") > 0)
+    browser.press("TAB")
+    skip = "return document.activeElement.className + ' ' + document.activeElement.offsetLeft"
+    check(browser.run(skip).startswith("skip"), "the first stop is the link that skips")
+    check(int(browser.run(skip).split()[1]) >= 0, "which is visible then")
+    # Problems come and go with their links, so the page must not update during the count.
+    toggle_updates = "document.getElementById('pause').click()"
     browser.run(toggle_updates)
+    page.live("paused")
+    for label in VIEWS:
+        page.tab(label)
+        tab_stops(page)
+    browser.run(toggle_updates)
+    page.tab("Actors")
     page.focus(".skip")
     browser.press("ENTER")
     eventually("the skip link leads to the content", lambda: page.focused() == "main")
+    check(page.current_tab() == "Actors", "of the same view")
     page.focus("#actor-rows button")
     before = page.rows("actor-rows")
     browser.press("ENTER")
@@ -221,6 +274,7 @@ def keyboard(page: Page) -> None:
 
 def refreshes(page: Page) -> None:
     browser = page.browser
+    page.tab("Settings")
     page.focus("#config-filter")
     browser.write("limits.")
     keys = "return [...document.querySelectorAll('#config-rows th')].map((cell) => cell.textContent)"
@@ -228,21 +282,17 @@ def refreshes(page: Page) -> None:
     row = "const r = document.querySelector('#partition-rows tr'); return r === (window.row ??= r)"
     browser.run(row)
     browser.run("document.querySelector('#config .scroll').scrollTop = 20")
-    top = "return document.getElementById('config-filter').getBoundingClientRect().top"
-    before = browser.run(top)
-    with grpc.insecure_channel(os.environ["BEEGATE_TOUR_GRPC"]) as channel:
-        request = pb.StreamActivatedJobsRequest(type="added-above", worker="added-above", timeout=1000)
-        stream = GatewayStub(channel).StreamActivatedJobs(request, timeout=120)
-        eventually("a refresh adds rows above the field", lambda: "added-above" in page.text("stream-rows"))
-        after = browser.run(top)
-        stream.cancel()
-    # Rows have fractional heights, and the browser compensates for them in whole pixels.
-    check(abs(after - before) < 2, "the field stays where it is", [before, after])
+    level = urllib.request.Request(
+        f"{ADMIN}/loggers/added_meanwhile", b'{"configuredLevel": "WARN"}', {"Content-Type": "application/json"},
+    )
+    urllib.request.urlopen(level, timeout=10).close()
+    eventually("a refresh redraws the view", lambda: "added_meanwhile" in page.text("level-rows"))
     state = """return [document.activeElement.id, document.activeElement.value,
         document.querySelector('#config .scroll').scrollTop]"""
     kept = browser.run(state)
     check(kept == ["config-filter", "limits.", 20], "focus, text and the table's scroll position stay", kept)
     check(browser.run(row), "rows keep their elements")
+    page.tab("Overview")
     page.focus("#pause")
     browser.press("ENTER")
     page.live("paused")
@@ -251,6 +301,25 @@ def refreshes(page: Page) -> None:
     check(page.text("facts") == uptime, "paused, nothing changes")
     browser.press("ENTER")
     page.live()
+
+
+def anchoring(page: Page) -> None:
+    browser = page.browser
+    page.tab("Workers")
+    # Browsers keep the content in place only on a page that is scrolled.
+    browser.size(1400, 500)
+    page.focus("#rule-type")
+    top = "return document.getElementById('rule-type').getBoundingClientRect().top"
+    before = browser.run(top)
+    with grpc.insecure_channel(os.environ["BEEGATE_TOUR_GRPC"]) as channel:
+        request = pb.StreamActivatedJobsRequest(type="added-above", worker="added-above", timeout=1000)
+        stream = GatewayStub(channel).StreamActivatedJobs(request, timeout=120)
+        eventually("a refresh adds rows above the field", lambda: "added-above" in page.text("type-rows"))
+        after = browser.run(top)
+        stream.cancel()
+    # Rows have fractional heights, and the browser compensates for them in whole pixels.
+    check(abs(after - before) < 2, "the field stays where it is", [before, after])
+    browser.size(1400, 900)
 
 
 def away(page: Page) -> None:
@@ -277,9 +346,11 @@ def themes(page: Page) -> None:
         grounds[scheme] = browser.run(ground)
         # Controls may still be in the transition from the previous theme.
         browser.run("for (const one of document.getAnimations()) if (one instanceof CSSTransition) one.finish()")
-        poor = browser.run(CONTRAST)
-        check(not poor, f"every text has contrast enough in the {scheme} theme", poor[:5])
-        page.shoot(scheme)
+        for label in VIEWS:
+            page.tab(label)
+            poor = browser.run(CONTRAST, 30)
+            check(not poor, f"every text has contrast enough in the {scheme} theme", poor[:5])
+            page.shoot(f"{label.lower()}-{scheme}")
     check(grounds["light"] != grounds["dark"], "the system's theme is followed")
     page.focus("#theme")
     browser.write("L")
@@ -296,7 +367,10 @@ def themes(page: Page) -> None:
 def accessible(page: Page) -> None:
     wrong = page.browser.run(STRUCTURE)
     check(not wrong, "headings, landmarks, tables and ids are in order", wrong)
-    nodes = page.browser.devtools("Accessibility.getFullAXTree")["nodes"]
+    nodes = []
+    for label in VIEWS:
+        page.tab(label)
+        nodes += page.browser.devtools("Accessibility.getFullAXTree")["nodes"]
     mute, roles = [], set()
     for node in nodes:
         role = node.get("role", {}).get("value", "")
@@ -309,11 +383,13 @@ def accessible(page: Page) -> None:
 
 
 def sizes(page: Page) -> None:
-    for name, width, height in (("narrow", 360, 740), ("4k", 3840, 2160)):
+    for name, width, height in (("narrow", 360, 740), ("half", 700, 900), ("4k", 3840, 2160)):
         page.browser.size(width, height)
-        wide = page.browser.run(OVERFLOW)
-        check(not wide, f"nothing is wider than {width} px", wide)
-        page.browser.prefer(color_scheme="light" if name == "4k" else "dark")
+        page.browser.prefer(color_scheme="dark" if name == "narrow" else "light")
+        for label in VIEWS:
+            page.tab(label)
+            wide = page.browser.run(OVERFLOW)
+            check(not wide, f"nothing is wider than {width} px", wide)
         page.shoot(name)
     page.browser.size(1400, 900)
 
@@ -354,10 +430,12 @@ def main() -> None:
         browser.open(f"{ADMIN}/")
         try:
             filled(page)
-            for step in (lambda p: tap(p, load), levels, end_session, keyboard, refreshes, accessible, themes, sizes):
+            steps = (levels, end_session, keyboard, refreshes, anchoring, accessible, themes, sizes)
+            for step in (views, lambda p: tap(p, load), *steps):
                 step(page)
                 page.quiet("after this step")
             away(page)
+            admin_link(page)
             guarded(page)
         except Exception:
             browser.screenshot(ARTIFACTS / "page-failed.png", whole=False)

@@ -53,6 +53,16 @@ class Page:
     def focused(self) -> str:
         return self.browser.run("const e = document.activeElement; return e.id || e.tagName")
 
+    def tab(self, label: str) -> None:
+        """Opens a view with the keyboard."""
+        find = "[...document.querySelectorAll('nav a')].find((tab) => tab.innerText === arguments[0]).focus()"
+        self.browser.run(find, label)
+        self.browser.press("ENTER")
+        eventually(f"the tab {label} opens", lambda: self.current_tab() == label)
+
+    def current_tab(self) -> str:
+        return self.browser.run("return document.querySelector('nav [aria-current]')?.innerText")
+
     def live(self, word: str = "live") -> None:
         eventually(f"the page says '{word}'", lambda: self.text("link") == word)
 

@@ -3,10 +3,7 @@
 BEEGATE_BINARY is the binary to start. Screenshots go to BEEGATE_ARTIFACTS.
 """
 
-import json
-import os
 import signal
-import subprocess
 import threading
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -52,6 +49,7 @@ def workers(page: Page, other: Gateway, stub: GatewayStub) -> None:
 
 def rules(page: Page, other: Gateway) -> None:
     kinds = lambda: [(rule["kind"], rule["jobs_per_second"]) for rule in request(f"{other.admin}/job-types")["rules"]]
+    page.tab("Workers")
     page.focus("#type-rows button")
     page.browser.press("ENTER")
     page.browser.dialog("accept")
@@ -65,7 +63,6 @@ def rules(page: Page, other: Gateway) -> None:
     page.browser.write(JOB)
     page.browser.press("TAB", "L", "TAB", "2", ".", "5", "ENTER")
     shows(page, "rule-rows", "limited to 2.5/s")
-    page.browser.run("document.getElementById('workers').scrollIntoView({ behavior: 'instant' })")
     page.browser.screenshot(ARTIFACTS / "trouble-workers.png", whole=False)
     shows(page, "rule-state", "is limited.")
     for left, done in (([("limit", 2.5)], "is resumed."), ([], "no longer has this limit.")):
@@ -88,6 +85,9 @@ def figures(page: Page) -> None:
 def frozen(page: Page, broker: Gateway) -> None:
     broker.process.send_signal(signal.SIGSTOP)
     shows(page, "problems", "Broker 0 does not respond")
+    page.focus("#problem-line")
+    page.browser.press("ENTER")
+    eventually("the line of problems leads to their list", lambda: page.current_tab() == "Map")
     check("Next: Check the broker's process" in page.text("problems"), "with the next step", page.text("problems"))
     page.browser.run("window.scrollTo({ top: 0, behavior: 'instant' })")
     bottom = page.browser.run("return document.querySelector('#problem-line').getBoundingClientRect().bottom")
@@ -98,7 +98,7 @@ def frozen(page: Page, broker: Gateway) -> None:
     page.browser.screenshot(ARTIFACTS / "trouble-frozen.png", whole=False)
     for scheme in ("dark", "light"):
         page.browser.prefer(color_scheme=scheme)
-        check(not (poor := page.browser.run(CONTRAST)), f"problems are legible in the {scheme} theme", poor[:5])
+        check(not (poor := page.browser.run(CONTRAST, 50)), f"problems are legible in the {scheme} theme", poor[:5])
         page.browser.screenshot(ARTIFACTS / f"trouble-failing-{scheme}.png", whole=False)
     check(not (wrong := page.browser.run(STRUCTURE)), "the structure is in order", wrong)
     page.browser.size(360, 740)
@@ -106,25 +106,6 @@ def frozen(page: Page, broker: Gateway) -> None:
     broker.process.send_signal(signal.SIGCONT)
     shows(page, "facts", f"{PARTITIONS} of {PARTITIONS}")
     eventually("the problem goes away", lambda: "does not respond" not in page.text("problems"), TIMEOUT)
-
-
-def folded_for_dev(page: Page) -> None:
-    command = [os.environ["BEEGATE_BINARY"], "dev", "--ephemeral"]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env={}) as dev:
-        assert dev.stdout
-        admin = json.loads(dev.stdout.readline())["admin"]
-        page.browser.open(admin)
-        is_folded = lambda: page.browser.run("return document.getElementById('fleet').hidden")
-        eventually("dev hides the fleet", is_folded, TIMEOUT)
-        page.browser.run("document.getElementById('all-sections').click()")
-        check(not is_folded(), "a button shows it")
-        page.browser.run("document.getElementById('all-sections').click()")
-        top = lambda: page.browser.run("return document.getElementById('actors').getBoundingClientRect().top")
-        for origin in ("this page", "another page"):
-            page.browser.open(f"{admin}/#actors")
-            page.live()
-            eventually(f"a link from {origin} opens a section", lambda: not is_folded() and 0 < top() < 200, TIMEOUT)
-            page.browser.open("about:blank")
 
 
 def main() -> None:
@@ -148,7 +129,6 @@ def main() -> None:
         figures(page)
         frozen(page, broker)
         page.quiet("at the end")
-        folded_for_dev(page)
 
 
 if __name__ == "__main__":

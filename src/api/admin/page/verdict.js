@@ -1,4 +1,4 @@
-// Shows the list of /problems below the map, and their summaries in one line above it.
+// Shows the list of /problems below the map, and their summaries in one line above every view.
 
 import { $, fill, make, text, tone } from './dom.js';
 import { show } from './gateway.js';
