@@ -122,7 +122,7 @@ async fn guarded(
         return response;
     }
     if !frontend.emulate_8_6
-        && let Some(page) = page::handle(request, &frontend.base)
+        && let Some(page) = page::handle(request, &frontend.base, &frontend.gateway)
     {
         return page;
     }

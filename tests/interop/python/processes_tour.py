@@ -125,10 +125,13 @@ def resolves_an_incident(page: Page) -> None:
     press(page, "dialog", "Fail the job")
     eventually("a job that failed is an incident", lambda: marked(page, "pay", "incidents"))
     eventually("whose message is shown", lambda: "the bank is closed" in page.text("waits-rows"))
+    eventually("and counted on its tab", lambda: page.text("incident-count") == "1")
     page.quiet("after an incident")
     looks(page)
     press(page, "waits-rows", "Retry")
     eventually("a retry resolves it", lambda: not marked(page, "pay", "incidents"))
+    is_hidden = "return document.getElementById('incident-count').hidden"
+    eventually("the tab has no number then", lambda: page.browser.run(is_hidden))
     press(page, "waits-rows", "Complete…")
     press(page, "dialog", "Complete")
     eventually("the instance is completed", lambda: "completed" in page.text("instance-state"))

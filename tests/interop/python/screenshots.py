@@ -60,7 +60,7 @@ def orders(page: Page, broker: Gateway) -> None:
     failed = start(broker, "order", orderId="o-1043", amount=480)
     work(broker, "charge-card")
     work(broker, "insure-parcel", "failure", retries=0, errorMessage="the insurer is closed")
-    shown = {"waits-rows": "the insurer is closed", "instance-diagram": "Charge card"}
+    shown = {"waits-rows": "the insurer is closed", "instance-diagram": "Charge card", "incident-count": "1"}
     shoot(page, "incident", f"{broker.rest}/#instances/{failed}", shown, "#instance")
 
 

@@ -2,6 +2,7 @@
 //! from the REST API like any client, so the page itself is public and shows nothing to unauthenticated
 //! users.
 
+mod admin_link;
 pub(super) mod links;
 pub(super) mod markdown;
 pub(super) mod operations;
@@ -10,14 +11,15 @@ use actix_web::http::Method;
 use actix_web::{HttpRequest, HttpResponse};
 
 use crate::assets::{Page, files, respond};
+use beegate_actors::gateway::Gateway;
 use beegate_config::BasePath;
 
 const PAGE: Page = Page(files!(
     "assets": "page.html", "main.js", "processes.css",
     "client/api.js", "client/embedded.js", "client/feel.js", "client/job-types.js",
     "client/models.js", "client/user-tasks.js",
-    "ui/address.js", "ui/blocks.js", "ui/dialog.js", "ui/heading.js", "ui/json.js", "ui/live.js",
-    "ui/notice.js", "ui/pager.js", "ui/states.js", "ui/times.js",
+    "ui/address.js", "ui/blocks.js", "ui/dialog.js", "ui/header.js", "ui/heading.js", "ui/json.js",
+    "ui/live.js", "ui/notice.js", "ui/pager.js", "ui/states.js", "ui/times.js",
     "model/bpmn.js", "model/events.js", "model/layout.js", "model/reads.js",
     "diagram/badges.js", "diagram/diagram.js", "diagram/diagram.css", "diagram/icons.js",
     "diagram/shapes.js", "diagram/viewport.js",
@@ -36,11 +38,18 @@ const PAGE: Page = Page(files!(
 ));
 
 /// The page or one of its files; `None` for any other request.
-pub(super) fn handle(request: &HttpRequest, base: &BasePath) -> Option<HttpResponse> {
+pub(super) fn handle(
+    request: &HttpRequest,
+    base: &BasePath,
+    gateway: &Gateway,
+) -> Option<HttpResponse> {
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
         return None;
     }
     let path = base.within(request.path())?;
+    if path == admin_link::PATH {
+        return Some(admin_link::respond(request, &gateway.config()));
+    }
     PAGE.find(path, request.headers()).map(|file| respond(file, request))
 }
 
