@@ -110,7 +110,8 @@ pub(crate) fn check(page: &Page, size_max: usize) {
             assert!(!body.contains(foreign), "{name} has {foreign}");
         }
     }
-    let is_route = |name: &str| name.starts_with("../v2") || name.starts_with("page/");
+    let is_route =
+        |name: &str| name.starts_with("../v2") || name.starts_with("page/") || name == "links.json";
     let named = files.iter().flat_map(|file| {
         let folder = &file.name[..file.name.find('/').map_or(0, |slash| slash + 1)];
         file.body.split(['"', '\'']).filter_map(move |word| {

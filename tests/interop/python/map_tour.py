@@ -53,7 +53,8 @@ def lane(page: Page, broker: int, pattern: str) -> None:
 def legible(page: Page, name: str) -> None:
     for scheme in ("dark", "light"):
         page.browser.prefer(color_scheme=scheme, reduced_motion="reduce")
-        check(not (poor := page.browser.run(CONTRAST, 50)), f"the {name} map has contrast in the {scheme} theme", poor[:5])
+        poor = page.browser.run(CONTRAST, 50)
+        check(not poor, f"the {name} map has contrast in the {scheme} theme", poor[:5])
         page.browser.screenshot(ARTIFACTS / f"map-{name}-{scheme}.png", whole=False)
     check(not (wrong := page.browser.run(CLIPPED) + page.browser.run(OVERFLOW)), "nothing is cut off", wrong)
 
