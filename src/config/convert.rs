@@ -5,8 +5,9 @@
 use std::fmt::Write as _;
 
 use crate::error::{ConfigError, Source};
-use crate::jvm::names;
-use crate::jvm::yaml::{self, Document, Placeholder, YamlError};
+use crate::jvm::document::{Document, Kind, Setting};
+use crate::jvm::yaml::{self, YamlError};
+use crate::jvm::{files, names, placeholders, spelling};
 use crate::secret::printable;
 use crate::sources::merge::Merge;
 
@@ -19,7 +20,7 @@ pub struct Converted {
     pub refused: Vec<String>,
     /// Omitted settings that may be relevant, each with the reason.
     pub left_out: Vec<String>,
-    /// Settings that have no effect here, or whose placeholder default was used, each with the
+    /// Settings that have no effect here, or whose placeholders were resolved, each with the
     /// reason.
     pub without_effect: Vec<String>,
 }
@@ -30,8 +31,14 @@ pub struct Converted {
 /// [`YamlError`]. Problems with individual settings are reported in the result.
 pub fn convert(name: &str, text: &str) -> Result<Converted, YamlError> {
     let mut conversion = Conversion::new(name);
-    for document in yaml::documents(text)? {
-        conversion.document(&document);
+    let setting =
+        |(name, text): (String, _)| Setting { at: Source::Converted(name.clone()), name, text };
+    let document = |pairs: Vec<_>| Document::new(Kind::File, pairs.into_iter().map(setting));
+    let documents: Vec<_> = yaml::documents(text)?.into_iter().map(document).collect();
+    let general = documents.iter().rev().filter(|one| one.get(files::ON_PROFILE).is_none());
+    let general: Vec<_> = general.collect();
+    for document in &documents {
+        conversion.document(document, &general);
     }
     Ok(conversion.finish())
 }
@@ -55,29 +62,32 @@ impl Conversion {
         }
     }
 
-    fn document(&mut self, document: &Document) {
-        if let Some(profile) = &document.profile {
+    fn document(&mut self, document: &Document, general: &[&Document]) {
+        if let Some(Setting { text: profile, .. }) = document.get(files::ON_PROFILE) {
             let note = format!("a document for the profile `{profile}`; convert it separately");
             self.left_out.push(note);
             return;
         }
-        document.settings.iter().for_each(|(name, text)| self.setting(name, text));
+        for setting @ Setting { name, text, .. } in &document.settings {
+            match placeholders::resolve(setting, general) {
+                Ok(resolved) if resolved.text != *text => {
+                    let text = printable(name, text);
+                    self.without_effect
+                        .push(format!("{name}: resolved `{text}` without variables"));
+                    self.setting(name, &resolved.text);
+                }
+                Err(error) if files::matters(name) => self.refuse(&error),
+                _ => self.setting(name, text),
+            }
+        }
     }
 
     fn setting(&mut self, name: &str, text: &str) {
-        let text = match yaml::placeholder(text) {
-            Placeholder::None => text,
-            Placeholder::Of(_, Some(default)) => {
-                let note = format!("{name}: used the default of `{}`", printable(name, text));
-                self.without_effect.push(note);
-                default
-            }
-            Placeholder::Of(_, None) | Placeholder::Unsupported => {
-                let text = printable(name, text);
-                self.refused.push(format!("{name}: beegate does not resolve `{text}`"));
-                return;
-            }
-        };
+        if spelling::same(name, files::IMPORT) {
+            let text = printable(name, text);
+            self.refused.push(format!("{name}: convert `{text}` separately"));
+            return;
+        }
         if names::jvm(name).is_none() {
             let text = printable(name, text);
             self.left_out.push(format!("{name} = {text}: unknown setting"));
@@ -191,7 +201,7 @@ server.port: 1
         #   a document for the profile `dev`; convert it separately
         #
         # Without effect:
-        #   zeebe.gateway.multi-tenancy.enabled: used the default of `${TENANTS:false}`
+        #   zeebe.gateway.multi-tenancy.enabled: resolved `${TENANTS:false}` without variables
         #   camunda.rest.query.enabled has no effect: beegate has no secondary storage to query
         #   management.endpoints.web.exposure.include has no effect: the monitoring endpoints are fixed, except for `monitoring.management`
         #   zeebe.gateway.threads.managementThreads has no effect: beegate has no JVM threads; see [threads]

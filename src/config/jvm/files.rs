@@ -1,283 +1,313 @@
-//! Finds and reads the files that a JVM gateway would read.
+//! Reads the files that a JVM gateway would read, and finds the setting that wins for each name.
 //!
 //! A migrated chart or installation keeps its `application.yaml`. Reading only the variables would
-//! yield a different gateway, possibly without authentication. These files have lower precedence
-//! than beegate's own file and than all variables (config §1).
+//! yield a different gateway, possibly without authentication. Like Spring Boot, this follows all
+//! imports twice: first to learn the profiles, and then for the files and documents of those.
 
-use std::path::PathBuf;
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
 
-use super::spelling;
-use super::yaml::{self, Document, Placeholder};
+use super::document::{Document, Kind, Setting};
+use super::locations::{File, Search};
+use super::names::{self, JvmName};
+use super::profiles::{self, Profiles};
+use super::spelling::{canonical, same};
+use super::{placeholders, properties, spring, yaml};
 use crate::error::{ConfigError, Source};
-use crate::secret::printable;
 
-/// Where the JVM gateway's image has its file, and where charts mount theirs.
-const INSTALLED: &str = "/usr/local/zeebe/config/application.yaml";
-/// Makes the Zeebe image run as a standalone gateway.
-const STANDALONE: &str = "zeebe.standalone.gateway";
-/// Profiles that are always active in a JVM gateway.
-const DEFAULT_PROFILES: [&str; 2] = ["gateway", "standalone"];
+/// Where the images of Zeebe and Camunda have their files, and where charts mount theirs.
+const INSTALLED: [&str; 2] = ["/usr/local/zeebe/config/", "/usr/local/camunda/config/"];
+const WORKING_DIRECTORY: &str = "optional:./;optional:./config/;optional:./config/*/";
+pub(crate) const IMPORT: &str = "spring.config.import";
+pub(crate) const ON_PROFILE: &str = "spring.config.activate.on-profile";
 
-/// A file to read.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Location {
-    pub(crate) path: PathBuf,
-    /// Whether it may be missing.
-    pub(crate) optional: bool,
+/// Reads and decodes a file.
+pub(crate) type Read = fn(&Path) -> std::io::Result<String>;
+
+/// The settings that apply, with placeholders resolved, lowest precedence first.
+pub(crate) struct Settings {
+    pub(crate) of_files: Vec<Setting>,
+    /// These end with the active profiles, wherever they were stated.
+    pub(crate) of_environment: Vec<Setting>,
 }
 
-/// The files that the environment names, lowest precedence first.
-///
-/// # Errors
-/// A location is of an unsupported kind.
-pub(crate) fn locations(environment: &[(String, String)]) -> Result<Vec<Location>, ConfigError> {
-    let mut found = Vec::new();
-    match variable(environment, "spring.config.location") {
-        Some((name, text)) => found.append(&mut listed(name, text)?),
-        None => {
-            let standalone = variable(environment, STANDALONE);
-            if standalone.is_some_and(|(_, text)| text.trim().eq_ignore_ascii_case("true")) {
-                found.push(Location { path: PathBuf::from(INSTALLED), optional: true });
+/// A document, or a location that the environment names.
+#[derive(Default)]
+struct Node {
+    document: Document,
+    imports: Option<Setting>,
+    /// The base of relative imports.
+    folder: PathBuf,
+    /// How many imports lead here.
+    depth: usize,
+    is_active: bool,
+    /// Whether its imports were followed in the current pass.
+    is_followed: bool,
+    /// Whether it is from a profile's file, and has not yet overtaken its importer's siblings.
+    is_of_profile: bool,
+}
+
+/// The environment and the files that were read so far.
+pub(crate) struct Files {
+    /// In order of falling precedence. What a node imports comes directly before it.
+    nodes: Vec<Node>,
+    /// Each file is read only once.
+    paths: HashSet<PathBuf>,
+    profiles: Option<Profiles>,
+    read: Read,
+}
+
+impl Files {
+    pub(crate) fn new(environment: &[(String, String)], read: Read) -> Result<Self, ConfigError> {
+        let node = |document| Node { document, is_active: true, ..Node::default() };
+        let nodes = spring::documents(environment)?.into_iter().map(node).collect();
+        Ok(Self { nodes, paths: HashSet::new(), profiles: None, read })
+    }
+
+    /// The settings with these files, given by name and contents, lowest precedence first.
+    pub(crate) fn given(mut self, files: &[(String, String)]) -> Result<Settings, ConfigError> {
+        for (name, text) in files.iter().rev() {
+            let extension = name.rsplit('.').next().unwrap_or_default().to_owned();
+            let folder = Path::new(name).parent().map(Path::to_owned).unwrap_or_default();
+            let file = File { path: name.into(), folder, extension, is_of_profile: false };
+            self.nodes.append(&mut self.parse(&file, text, 0)?);
+        }
+        self.load()?;
+        self.settings()
+    }
+
+    /// The settings with the files that the environment names, and with `defaults` also with those
+    /// in Spring's default locations.
+    pub(crate) fn found(mut self, defaults: bool) -> Result<Settings, ConfigError> {
+        self.search(defaults)?;
+        self.settings()
+    }
+
+    /// Whether the environment says that this process is a standalone gateway.
+    pub(crate) fn is_standalone(&self) -> bool {
+        let standalone = self.get("zeebe.standalone.gateway");
+        standalone.is_some_and(|setting| setting.text.trim().eq_ignore_ascii_case("true"))
+    }
+
+    /// Whether the files in the default locations are a gateway's. The working directory may as
+    /// well belong to a Spring application, whose files must neither apply nor cause errors.
+    pub(crate) fn are_a_gateways(mut self, fronts_cluster: impl FnOnce() -> bool) -> bool {
+        let has_import = self.get(IMPORT).is_some();
+        let has_failed = self.search(true).is_err();
+        let mut is_camundas = false;
+        for Document { kind, settings } in self.nodes.iter().map(|node| &node.document) {
+            for Setting { name, text, .. } in settings {
+                let (Some(meaning), name) = (names::jvm(name), canonical(name)) else { continue };
+                let is_in_file = |prefix| *kind == Kind::File && name.starts_with(prefix);
+                let joins = meaning == JvmName::Key("cluster.initial_contact_points");
+                if (joins && !text.is_empty()) || is_in_file("zeebegateway") {
+                    return true;
+                }
+                is_camundas |= is_in_file("zeebe") || is_in_file("camunda");
             }
         }
+        INSTALLED.iter().any(|folder| Path::new(folder).is_dir())
+            || (is_camundas && has_import)
+            || ((is_camundas || has_failed) && fronts_cluster())
     }
-    if let Some((name, text)) = variable(environment, "spring.config.additional-location") {
-        found.append(&mut listed(name, text)?);
-    }
-    Ok(found)
-}
 
-/// A file's settings in order, with placeholders resolved from the environment.
-///
-/// # Errors
-/// The file is not YAML, or has a placeholder that cannot be resolved.
-pub(crate) fn settings(
-    name: &str,
-    text: &str,
-    environment: &[(String, String)],
-) -> Result<Vec<(Source, String, String)>, ConfigError> {
-    let documents = yaml::documents(text).map_err(|error| ConfigError::Unreadable {
-        name: name.to_owned(),
-        cause: error.to_string(),
-    })?;
-    let mut profiles: Vec<&str> = DEFAULT_PROFILES.to_vec();
-    let active = variable(environment, "spring.profiles.active");
-    profiles.extend(active.iter().flat_map(|(_, text)| text.split(',').map(str::trim)));
-    let mut settings = Vec::new();
-    for Document { profile, settings: of_document } in documents {
-        if profile.is_some_and(|profile| !profiles.contains(&profile.trim())) {
-            continue;
+    fn search(&mut self, defaults: bool) -> Result<(), ConfigError> {
+        let named = |name| self.get(name).filter(|setting| setting.items().next().is_some());
+        let installed = INSTALLED.map(|folder| format!("optional:{folder}")).join(";");
+        let default = Setting {
+            at: Source::Default,
+            name: "spring.config.location".to_owned(),
+            text: format!("{installed},{WORKING_DIRECTORY}"),
+        };
+        let lists = [
+            named(IMPORT).filter(|_| defaults),
+            named("spring.config.additional-location"),
+            named(&default.name).or(defaults.then_some(&default)),
+        ];
+        let lists = lists.into_iter().flatten().map(|list| self.resolve(list));
+        for list in lists.collect::<Result<Vec<_>, _>>()? {
+            self.nodes.extend(list.items().rev().map(|text| {
+                let imports = Some(Setting { text: text.to_owned(), ..list.clone() });
+                Node { imports, is_active: true, ..Node::default() }
+            }));
         }
-        for (key, value) in of_document {
-            let at = Source::Converted(format!("{name} ({key})"));
-            let value = match yaml::placeholder(&value) {
-                Placeholder::None => value,
-                Placeholder::Of(wanted, default) => {
-                    match (variable(environment, wanted), default) {
-                        (Some((_, text)), _) => text.to_owned(),
-                        (None, Some(default)) => default.to_owned(),
-                        (None, None) => return Err(unresolved(at, key, &value)),
-                    }
+        self.load()
+    }
+
+    fn load(&mut self) -> Result<(), ConfigError> {
+        let names = match self.get("spring.config.name").filter(|name| !name.text.is_empty()) {
+            Some(names) => self.resolve(names)?.items().map(str::to_owned).collect(),
+            None => vec!["application".to_owned()],
+        };
+        self.follow_imports(&names)?;
+        self.profiles = Some(Profiles::of(&self.active())?);
+        for at in 0..self.nodes.len() {
+            self.nodes[at].is_active = self.applies(&self.nodes[at].document)?;
+            self.nodes[at].is_followed = false;
+        }
+        self.follow_imports(&names)
+    }
+
+    fn follow_imports(&mut self, names: &[String]) -> Result<(), ConfigError> {
+        while let Some(at) = self.nodes.iter().position(|one| one.is_active && !one.is_followed) {
+            self.nodes[at].is_followed = true;
+            let Some(imports) = &self.nodes[at].imports else { continue };
+            let imports = self.resolve(imports)?;
+            let profiles = self.profiles.as_ref().map(|profiles| profiles.names.as_slice());
+            let search = Search { folder: &self.nodes[at].folder, names, profiles };
+            let groups = imports.items().map(|group| search.files(group));
+            let groups = groups.collect::<Result<Vec<_>, _>>().map_err(|e| imports.refuse(&e))?;
+            let mut imported = Vec::new();
+            for file in groups.iter().flatten().rev() {
+                let name = file.path.display().to_string();
+                let unreadable = |e: std::io::Error| ConfigError::Unreadable {
+                    name: name.clone(),
+                    cause: e.to_string(),
+                };
+                if self.paths.insert(file.path.canonicalize().map_err(unreadable)?) {
+                    let text = (self.read)(&file.path).map_err(unreadable)?;
+                    imported.append(&mut self.parse(file, &text, self.nodes[at].depth + 1)?);
                 }
-                Placeholder::Unsupported => return Err(unresolved(at, key, &value)),
-            };
-            settings.push((at, key, value));
+            }
+            self.nodes[at].imports = Some(imports);
+            self.insert(at, imported);
         }
-    }
-    Ok(settings)
-}
-
-fn unresolved(at: Source, key: String, value: &str) -> ConfigError {
-    let cause = format!("= `{}`: the placeholder cannot be resolved", printable(&key, value));
-    ConfigError::BadValue { at, key, cause }
-}
-
-fn variable<'e>(environment: &'e [(String, String)], name: &str) -> Option<(&'e str, &'e str)> {
-    let found = environment.iter().find(|(other, _)| spelling::same(other, name));
-    found.map(|(name, text)| (name.as_str(), text.as_str())).filter(|(_, text)| !text.is_empty())
-}
-
-fn listed(name: &str, text: &str) -> Result<Vec<Location>, ConfigError> {
-    let parts = text.split([',', ';']).map(str::trim).filter(|part| !part.is_empty());
-    parts.map(|part| location(name, part)).collect()
-}
-
-fn location(name: &str, text: &str) -> Result<Location, ConfigError> {
-    let (optional, rest) = match text.strip_prefix("optional:") {
-        Some(rest) => (true, rest),
-        None => (false, text),
-    };
-    let path = rest.strip_prefix("file:").unwrap_or(rest);
-    let refuse = |cause: &str| ConfigError::BadValue {
-        at: Source::Environment(name.to_owned()),
-        key: name.to_owned(),
-        cause: format!("= `{}` cannot be honoured: {cause}", printable(name, text)),
-    };
-    if path.contains(':') || path.contains('*') {
-        return Err(refuse("only files are supported"));
-    }
-    let path = match path.strip_prefix("//").unwrap_or(path) {
-        folder if folder.ends_with('/') => PathBuf::from(folder).join("application.yaml"),
-        file => PathBuf::from(file),
-    };
-    match path.extension().and_then(|extension| extension.to_str()) {
-        Some("yaml" | "yml") => Ok(Location { path, optional }),
-        _ => Err(refuse("only YAML is supported")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{AuthenticationMode, Layers, Loaded};
-
-    /// The file that the official chart 11 (8.6) mounts for gateways with Identity and
-    /// multi-tenancy.
-    const CHART: &str = "
-spring:
-  profiles:
-    active: \"identity-auth\"
-camunda.database:
-  type: elasticsearch
-  clusterName: elasticsearch
-  url: \"http://camunda-elasticsearch:9200\"
-management:
-  server:
-    base-path: \"/zeebe\"
-server:
-  address: \"0.0.0.0\"
-  port: \"8081\"
-  servlet:
-    context-path: \"/zeebe\"
-camunda:
-  identity:
-    type: \"KEYCLOAK\"
-    issuerBackendUrl: \"http://keycloak:80/auth/realms/camunda-platform\"
-    audience: \"zeebe-api\"
-    baseUrl: \"http://camunda-identity:80\"
-zeebe:
-  gateway:
-    enable: true
-    security:
-      authentication:
-        mode: identity
-    monitoring:
-      host: 0.0.0.0
-      port: \"9600\"
-    cluster:
-      clusterName: camunda-zeebe
-      port: \"26502\"
-    network:
-      host: 0.0.0.0
-      port: \"26500\"
-    multitenancy:
-      enabled: true
-  broker:
-    gateway:
-      multitenancy:
-        enabled: true
-";
-
-    fn environment(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
-        pairs.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect()
+        Ok(())
     }
 
-    fn load(text: &str, pairs: &[(&str, &str)]) -> Result<Loaded, ConfigError> {
-        let jvm_files = vec![("application.yaml".to_owned(), text.to_owned())];
-        Layers { jvm_files, environment: environment(pairs), ..Layers::default() }.load()
+    /// Adds the imports of a node above those of the first pass. The profile files that the latter
+    /// have imported stay above both.
+    fn insert(&mut self, at: usize, imported: Vec<Node>) {
+        let depth = self.nodes[at].depth;
+        let start = self.nodes[..at].iter().rposition(|node| node.depth <= depth);
+        let start = start.map_or(0, |before| before + 1);
+        let (mut above, mut below, mut rises) = (Vec::new(), Vec::new(), false);
+        for mut node in self.nodes.drain(start..at).rev() {
+            if node.depth <= depth + 2 {
+                rises = node.depth == depth + 2 && std::mem::take(&mut node.is_of_profile);
+            }
+            node.depth -= usize::from(rises);
+            if rises { &mut above } else { &mut below }.push(node);
+        }
+        let ordered = above.into_iter().rev().chain(imported).chain(below.into_iter().rev());
+        self.nodes.splice(start..start, ordered);
     }
 
-    #[test]
-    fn the_official_charts_settings_yield_a_secured_gateway() {
-        let variables = [
-            ("CAMUNDA_LICENSE_KEY", ""),
-            ("ZEEBE_STANDALONE_GATEWAY", "true"),
-            ("ZEEBE_GATEWAY_CLUSTER_MEMBERID", "camunda-zeebe-gateway-0"),
-            ("ZEEBE_LOG_LEVEL", "debug"),
-            ("JAVA_TOOL_OPTIONS", "-XX:+ExitOnOutOfMemoryError"),
-            ("ZEEBE_GATEWAY_CLUSTER_INITIALCONTACTPOINTS", "camunda-zeebe:26502"),
-            ("ZEEBE_GATEWAY_CLUSTER_HOST", "10.0.0.7"),
-        ];
-        let Loaded { config, sources, .. } = load(CHART, &variables).expect("valid");
-        assert_eq!(config.validate(), Ok(()));
-        assert_eq!(config.authentication.mode, AuthenticationMode::Identity);
-        assert_eq!(config.authentication.identity_base_url.expose(), "http://camunda-identity:80");
-        assert!(config.multi_tenancy.enabled);
-        assert_eq!(config.cluster.name, "camunda-zeebe");
-        assert_eq!(config.cluster.initial_contact_points, ["camunda-zeebe:26502"]);
-        assert_eq!((config.rest.port, config.cluster.host.as_str()), (8081, "10.0.0.7"));
-        let bases = [&config.rest.base_path, &config.monitoring.base_path];
-        assert_eq!(bases.map(AsRef::as_ref), ["/zeebe"; 2]);
-        let from = "application.yaml (server.port)";
-        assert_eq!(sources["rest.port"].to_string(), from);
-    }
-
-    #[test]
-    fn variables_and_beegates_file_take_precedence() {
-        let loaded = load(CHART, &[("SERVER_PORT", "9")]).expect("valid");
-        assert_eq!(loaded.config.rest.port, 9);
-        let layers = Layers {
-            jvm_files: vec![("a.yaml".to_owned(), "server.port: 1".to_owned())],
-            file: Some(("gate.toml".to_owned(), "[rest]\nport = 2".to_owned())),
-            ..Layers::default()
+    /// The documents of a file, the last one first.
+    fn parse(&self, file: &File, text: &str, depth: usize) -> Result<Vec<Node>, ConfigError> {
+        let path = file.path.display().to_string();
+        let documents = match file.extension.as_str() {
+            "properties" => properties::documents(text),
+            "xml" => Err("XML is not supported; write it as YAML or .properties".to_owned()),
+            _ => yaml::documents(text).map_err(|error| error.to_string()),
         };
-        assert_eq!(layers.load().expect("valid").config.rest.port, 2);
-    }
-
-    #[test]
-    fn placeholders_are_resolved_and_profiles_select_documents() {
-        let file = "server.port: ${MY_PORT:7}\n---\nspring.config.activate.on-profile: dev\n\
-                    server.address: 1.2.3.4\n";
-        let port = |pairs: &[(&str, &str)]| load(file, pairs).expect("valid").config.rest;
-        assert_eq!(port(&[]).port, 7);
-        assert_eq!(port(&[("MY_PORT", "8")]).port, 8);
-        assert_eq!(port(&[]).host, "0.0.0.0");
-        assert_eq!(port(&[("SPRING_PROFILES_ACTIVE", "a, dev")]).host, "1.2.3.4");
-        for (unresolved, end) in
-            [("${MY_PORT}", "the placeholder cannot be resolved"), ("a${B}", "resolved")]
-        {
-            let error = load(&format!("server.port: {unresolved}"), &[])
-                .expect_err("unresolved")
-                .to_string();
-            assert!(error.starts_with("application.yaml (server.port): "), "{error}");
-            assert!(error.ends_with(end), "{error}");
-        }
-    }
-
-    #[test]
-    fn errors_name_the_file_and_the_setting() {
-        let error = load("server.port: x", &[]).expect_err("no port").to_string();
-        assert!(error.contains("application.yaml (server.port)"), "{error}");
-        let error = load("a: [", &[]).expect_err("no YAML").to_string();
-        assert!(error.starts_with("application.yaml: not YAML"), "{error}");
-        let error = load("spring.profiles.active: identity-auth", &[]).expect_err("open");
-        assert!(error.to_string().contains("authentication"), "{error}");
-    }
-
-    #[test]
-    fn locations_are_resolved_like_spring() {
-        let paths = |pairs: &[(&str, &str)]| -> Vec<(String, bool)> {
-            let found = locations(&environment(pairs)).expect("readable kinds").into_iter();
-            found.map(|one| (one.path.display().to_string(), one.optional)).collect()
+        let unreadable = |cause| ConfigError::Unreadable { name: path.clone(), cause };
+        let setting = |(name, text)| {
+            let at = Source::Converted(format!("{path} ({name})"));
+            Setting { at, name, text }
         };
-        assert_eq!(paths(&[]), []);
-        assert_eq!(paths(&[("ZEEBE_STANDALONE_GATEWAY", "false")]), []);
-        let installed = (INSTALLED.to_owned(), true);
-        assert_eq!(
-            paths(&[("ZEEBE_STANDALONE_GATEWAY", "true")]),
-            std::slice::from_ref(&installed)
-        );
-        let both = [
-            ("ZEEBE_STANDALONE_GATEWAY", "true"),
-            ("SPRING_CONFIG_ADDITIONALLOCATION", "optional:file:/a.yml, file:///b/"),
-        ];
-        let added = [("/a.yml".to_owned(), true), ("/b/application.yaml".to_owned(), false)];
-        assert_eq!(paths(&both), [installed, added[0].clone(), added[1].clone()]);
-        let instead = [("ZEEBE_STANDALONE_GATEWAY", "true"), ("SPRING_CONFIG_LOCATION", "x.yaml")];
-        assert_eq!(paths(&instead), [("x.yaml".to_owned(), false)]);
-        for unsupported in ["classpath:/a.yaml", "a.properties", "config/*/", "http://a/b.yaml"] {
-            let variables = environment(&[("SPRING_CONFIG_LOCATION", unsupported)]);
-            assert!(locations(&variables).is_err(), "{unsupported}");
+        let node = |pairs: Vec<_>| {
+            let document = Document::new(Kind::File, pairs.into_iter().map(setting));
+            self.check(&document)?;
+            Ok(Node {
+                is_active: self.applies(&document)?,
+                imports: document.get(IMPORT).cloned(),
+                folder: file.folder.clone(),
+                is_of_profile: file.is_of_profile,
+                is_followed: false,
+                document,
+                depth,
+            })
+        };
+        documents.map_err(unreadable)?.into_iter().rev().map(node).collect()
+    }
+
+    /// Refuses unsupported conditions, and the choice of profiles where Spring forbids it.
+    fn check(&self, document: &Document) -> Result<(), ConfigError> {
+        let needs_profile = self.profiles.is_some() || document.get(ON_PROFILE).is_some();
+        for setting in &document.settings {
+            let name = canonical(&setting.name);
+            let is_condition = name == "springprofiles" || name.starts_with("springconfigactivate");
+            if is_condition && !same(&name, ON_PROFILE) && !setting.text.is_empty() {
+                return Err(setting.refuse(&format!("the only condition is `{ON_PROFILE}`")));
+            }
+            if needs_profile && profiles::is_choice(setting) {
+                return Err(setting.refuse("move it to a document that depends on no profile"));
+            }
+        }
+        Ok(())
+    }
+
+    fn applies(&self, document: &Document) -> Result<bool, ConfigError> {
+        match (document.get(ON_PROFILE).filter(|_| document.kind == Kind::File), &self.profiles) {
+            (Some(condition), Some(profiles)) => profiles.select(&self.resolve(condition)?),
+            (condition, _) => Ok(condition.is_none_or(|condition| condition.text.is_empty())),
         }
     }
+
+    fn active(&self) -> Vec<&Document> {
+        self.nodes.iter().filter(|node| node.is_active).map(|node| &node.document).collect()
+    }
+
+    /// A setting of the environment.
+    fn get(&self, name: &str) -> Option<&Setting> {
+        let environment = self.nodes.iter().map(|node| &node.document);
+        environment.filter(|one| one.kind != Kind::File).find_map(|document| document.get(name))
+    }
+
+    fn resolve(&self, setting: &Setting) -> Result<Setting, ConfigError> {
+        placeholders::resolve(setting, &self.active())
+    }
+
+    fn settings(self) -> Result<Settings, ConfigError> {
+        let (mut of_files, mut of_environment) = (Vec::new(), Vec::new());
+        let mut overridden = HashSet::new();
+        for document in self.active() {
+            let is_file = document.kind == Kind::File;
+            for setting in document.settings.iter().rev() {
+                if overridden.contains(&canonical(&setting.name)) || is_used_up(setting, is_file) {
+                    continue;
+                }
+                let value = self.value(document, setting)?;
+                if is_file { &mut of_files } else { &mut of_environment }.push(value);
+            }
+            overridden.extend(document.settings.iter().map(|setting| canonical(&setting.name)));
+        }
+        of_files.reverse();
+        of_environment.reverse();
+        of_environment.extend(self.profiles.and_then(|profiles| profiles.stated));
+        Ok(Settings { of_files, of_environment })
+    }
+
+    /// A setting with its final value. If beegate does not use that, it may stay unresolved.
+    fn value(&self, document: &Document, setting: &Setting) -> Result<Setting, ConfigError> {
+        if !matters(&setting.name) {
+            return Ok(self.resolve(setting).unwrap_or_else(|_| setting.clone()));
+        }
+        let last = document.get(&setting.name).filter(|_| document.kind == Kind::File);
+        if let Some(other) = last.filter(|other| other.text != setting.text) {
+            let why = format!("the same document also sets `{}`; remove one", other.name);
+            return Err(setting.refuse(&why));
+        }
+        self.resolve(setting)
+    }
+}
+
+/// Whether a setting has selected files or profiles, and has no other effect.
+fn is_used_up(setting: &Setting, is_in_file: bool) -> bool {
+    let selects =
+        canonical(&setting.name).starts_with("springconfig") || profiles::is_choice(setting);
+    match names::jvm(&setting.name) {
+        None | Some(JvmName::Profiles) => selects,
+        // Only the environment can name locations, so a file that tries is refused later.
+        Some(JvmName::Files) => selects && !is_in_file,
+        Some(_) => false,
+    }
+}
+
+/// Whether beegate acts on the value of a setting, other than by refusing it.
+pub(crate) fn matters(name: &str) -> bool {
+    let canonical = canonical(name);
+    matches!(names::jvm(name), Some(JvmName::Key(_) | JvmName::Unprotected | JvmName::Profiles))
+        || (canonical.starts_with("camundasecurity") && canonical.ends_with("enabled"))
 }

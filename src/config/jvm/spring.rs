@@ -3,72 +3,76 @@
 
 use serde_json::Value;
 
+use super::document::{Document, Kind, Setting};
 use super::names;
+use super::spelling::canonical;
 use crate::error::{ConfigError, Source};
 
 /// Variables that hold JVM options, lowest precedence first.
-const JVM_OPTIONS: [&str; 3] = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "JAVA_OPTS"];
+const JVM_OPTIONS: [&str; 4] =
+    ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "JAVA_OPTS", "_JAVA_OPTIONS"];
 const JSON: &str = "SPRING_APPLICATION_JSON";
 
-/// One option with its source.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Setting {
-    pub(crate) at: Source,
-    pub(crate) name: String,
-    pub(crate) text: String,
-}
-
-/// All options in the environment, lowest precedence first.
+/// The documents in the environment, highest precedence first.
 ///
 /// # Errors
 /// `SPRING_APPLICATION_JSON` is not a JSON object.
-pub(crate) fn settings(environment: &[(String, String)]) -> Result<Vec<Setting>, ConfigError> {
-    let mut found = Vec::new();
-    for (name, text) in names::sorted(environment) {
-        if name == JSON || (JVM_OPTIONS.contains(&name) && !other_than_properties(text)) {
-            continue;
-        }
-        let at = Source::Environment(name.to_owned());
-        found.push(Setting { at, name: name.to_owned(), text: text.to_owned() });
-    }
+pub(super) fn documents(environment: &[(String, String)]) -> Result<Vec<Document>, ConfigError> {
+    let setting = |at: String, name: &str, text: &str| Setting {
+        at: Source::Environment(at),
+        name: name.to_owned(),
+        text: text.to_owned(),
+    };
+    let variables = names::sorted(environment)
+        .into_iter()
+        .filter(|(name, text)| !JVM_OPTIONS.contains(name) || other_than_properties(text))
+        .map(|(name, text)| setting(name.to_owned(), name, text));
+    let mut found = vec![Document::new(Kind::Variables, variables)];
     for variable in JVM_OPTIONS {
         let Some((_, text)) = environment.iter().find(|(name, _)| name == variable) else {
             continue;
         };
-        for (name, text) in properties(text) {
-            let at = Source::Environment(format!("{variable} (-D{name})"));
-            found.push(Setting { at, name: name.to_owned(), text: text.to_owned() });
-        }
+        let words = words(text);
+        let options = words.iter().filter_map(|word| property(word));
+        let options =
+            options.map(|(name, text)| setting(format!("{variable} (-D{name})"), name, text));
+        found.insert(0, Document::new(Kind::Options, options));
     }
-    if let Some((_, text)) = environment.iter().find(|(name, _)| name == JSON) {
-        let bad = |cause: String| ConfigError::BadValue {
-            at: Source::Environment(JSON.to_owned()),
-            key: JSON.to_owned(),
-            cause,
-        };
+    if let Some(Setting { at, name, text }) = found.iter().find_map(|one| one.get(JSON)) {
+        let bad = |cause| ConfigError::BadValue { at: at.clone(), key: name.clone(), cause };
         let value: Value = serde_json::from_str(text).map_err(|e| bad(e.to_string()))?;
         if !value.is_object() {
             return Err(bad("must be a JSON object".to_owned()));
         }
-        for (name, text) in flat(&value) {
-            let at = Source::Environment(format!("{JSON} ({name})"));
-            found.push(Setting { at, name, text });
-        }
+        let options = flat(&value).into_iter();
+        let options = options.map(|(name, text)| setting(format!("{JSON} ({name})"), &name, &text));
+        found.insert(0, Document::new(Kind::Options, options));
     }
     Ok(found)
 }
 
-fn properties(text: &str) -> impl Iterator<Item = (&str, &str)> {
-    text.split_whitespace().filter_map(|word| word.strip_prefix("-D")?.split_once('='))
+/// Splits options as a JVM does: at white space outside of quotes.
+fn words(text: &str) -> Vec<String> {
+    let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
+    for c in text.chars() {
+        match quote {
+            None if c == '"' || c == '\'' => quote = Some(c),
+            None if c.is_whitespace() => words.push(std::mem::take(&mut word)),
+            Some(open) if c == open => quote = None,
+            _ => word.push(c),
+        }
+    }
+    words.into_iter().chain([word]).filter(|word| !word.is_empty()).collect()
+}
+
+fn property(word: &str) -> Option<(&str, &str)> {
+    word.strip_prefix("-D")?.split_once('=')
 }
 
 /// Whether the variable has anything besides known `-D` options, which are reported individually.
 fn other_than_properties(text: &str) -> bool {
-    let known = |word: &str| {
-        let name = word.strip_prefix("-D").and_then(|rest| rest.split_once('='));
-        name.is_some_and(|(name, _)| names::jvm(name).is_some())
-    };
-    text.split_whitespace().any(|word| !known(word))
+    let known = |name: &str| names::jvm(name).is_some() || canonical(name).starts_with("spring");
+    words(text).iter().any(|word| !property(word).is_some_and(|(name, _)| known(name)))
 }
 
 /// Flattens a tree into the names and values of a properties file. A list of scalars becomes one
@@ -117,8 +121,10 @@ mod tests {
     }
 
     fn collected(pairs: &[(&str, &str)]) -> Vec<(String, String, String)> {
-        let settings = settings(&environment(pairs)).expect("readable");
-        settings.into_iter().map(|one| (one.at.to_string(), one.name, one.text)).collect()
+        let documents = documents(&environment(pairs)).expect("readable");
+        let settings = documents.into_iter().rev().flat_map(|document| document.settings);
+        let settings = settings.filter(|setting| setting.name != JSON);
+        settings.map(|one| (one.at.to_string(), one.name, one.text)).collect()
     }
 
     #[test]
@@ -157,7 +163,7 @@ mod tests {
     #[test]
     fn invalid_json_is_refused() {
         for text in ["", "[]", "{", "1"] {
-            assert!(settings(&environment(&[(JSON, text)])).is_err(), "{text}");
+            assert!(documents(&environment(&[(JSON, text)])).is_err(), "{text}");
         }
     }
 }

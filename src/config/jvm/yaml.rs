@@ -3,7 +3,7 @@
 use saphyr::{LoadableYamlNode as _, Scalar, Yaml};
 use serde_json::{Map, Number, Value};
 
-use super::{spelling, spring};
+use super::spring;
 
 /// Maximum nesting depth; the deepest real option has six levels.
 const DEPTH_MAX: usize = 32;
@@ -19,58 +19,33 @@ pub enum YamlError {
     TooDeep,
 }
 
-/// One document of a file.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Document {
-    /// The profile that activates it; `None` if it always applies.
-    pub(crate) profile: Option<String>,
-    /// Names and values.
-    pub(crate) settings: Vec<(String, String)>,
-}
-
-/// The documents of a file.
+/// The names and values of each document of a file.
 ///
 /// # Errors
 /// [`YamlError`]
-pub(crate) fn documents(text: &str) -> Result<Vec<Document>, YamlError> {
+pub(crate) fn documents(text: &str) -> Result<Vec<Vec<(String, String)>>, YamlError> {
     let documents =
         Yaml::load_from_str(text).map_err(|error| YamlError::Syntax(error.to_string()))?;
-    let read = |document: &Yaml<'_>| {
-        let mut settings = spring::flat(&json(document, 0)?);
-        let on_profile = |(name, _): &(String, String)| {
-            spelling::same(name, "spring.config.activate.on-profile")
+    documents.iter().map(|document| Ok(spring::flat(&json(document, 0)?))).collect()
+}
+
+/// Applies the merge key `<<`. A mapping's own keys win, and then the earlier merged mappings.
+fn merge(object: &mut Map<String, Value>, value: Value, is_top: bool) -> Result<(), YamlError> {
+    let others = if let Value::Array(others) = value { others } else { vec![value] };
+    let own: Vec<String> = object.keys().cloned().collect();
+    for other in others {
+        let Value::Object(fields) = other else {
+            return Err(YamlError::Syntax("`<<` needs a mapping or a list of them".to_owned()));
         };
-        let profile = settings.iter().position(on_profile).map(|at| settings.remove(at).1);
-        Ok(Document { profile, settings })
-    };
-    documents.iter().map(read).collect()
-}
-
-/// The `${…}` placeholder in a value.
-pub(crate) enum Placeholder<'t> {
-    /// There is none.
-    None,
-    /// The whole value is one placeholder: its name and optional default.
-    Of(&'t str, Option<&'t str>),
-    /// Nested placeholders, or one within other text.
-    Unsupported,
-}
-
-/// Classifies a value's Spring placeholder.
-pub(crate) fn placeholder(text: &str) -> Placeholder<'_> {
-    if !text.contains("${") {
-        return Placeholder::None;
-    }
-    let whole = text.trim().strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
-    match whole {
-        Some(inner) if !inner.contains("${") && !inner.contains('}') => {
-            match inner.split_once(':') {
-                Some((name, default)) => Placeholder::Of(name, Some(default)),
-                None => Placeholder::Of(inner, None),
+        for (key, value) in fields {
+            // Contrary to YAML's rule, Spring would take the merged value here.
+            if is_top && own.contains(&key) {
+                return Err(YamlError::Syntax(format!("`<<` also sets `{key}`; put `<<` first")));
             }
+            object.entry(key).or_insert(value);
         }
-        _ => Placeholder::Unsupported,
     }
+    Ok(())
 }
 
 fn json(node: &Yaml<'_>, depth: usize) -> Result<Value, YamlError> {
@@ -91,7 +66,12 @@ fn json(node: &Yaml<'_>, depth: usize) -> Result<Value, YamlError> {
                     Value::String(text) => text,
                     other => other.to_string(),
                 };
-                object.insert(key, json(value, depth + 1)?);
+                let value = json(value, depth + 1)?;
+                if key == "<<" {
+                    merge(&mut object, value, depth == 0)?;
+                } else {
+                    object.insert(key, value);
+                }
             }
             Value::Object(object)
         }

@@ -5,8 +5,8 @@ use toml::Value;
 use super::merge::{Merge, slot};
 use crate::config::Config;
 use crate::error::{ConfigError, Source, did_you_mean};
+use crate::jvm::document::Setting;
 use crate::jvm::names::{self, JvmName};
-use crate::jvm::spring::{self, Setting};
 use crate::secret::printable;
 use crate::sections::authentication::AuthenticationMode;
 
@@ -19,11 +19,8 @@ const OF_CLIENTS: [&str; 4] = [
 ];
 
 impl Merge {
-    pub(crate) fn jvm_environment(
-        &mut self,
-        environment: &[(String, String)],
-    ) -> Result<(), ConfigError> {
-        for Setting { at, name, text } in spring::settings(environment)? {
+    pub(crate) fn jvm_environment(&mut self, settings: Vec<Setting>) -> Result<(), ConfigError> {
+        for Setting { at, name, text } in settings {
             if !OF_CLIENTS.contains(&name.as_str()) {
                 self.jvm(at, &name, &text)?;
             }

@@ -4,10 +4,11 @@
 
 use std::collections::BTreeMap;
 
+use super::encoding;
 use super::merge::Merge;
 use crate::config::Config;
 use crate::error::{ConfigError, Source};
-use crate::jvm;
+use crate::jvm::files::{Files, Settings};
 use beegate_model::Behaviour;
 
 /// The effective configuration, with the source of each value.
@@ -65,19 +66,22 @@ impl Layers {
     /// # Errors
     /// The first [`ConfigError`], lowest layer first.
     pub fn load(&self) -> Result<Loaded, ConfigError> {
+        self.load_with(Files::new(&self.environment, encoding::read)?.given(&self.jvm_files)?)
+    }
+
+    /// Merges the layers, with these settings of the JVM gateway.
+    pub(super) fn load_with(&self, jvm: Settings) -> Result<Loaded, ConfigError> {
         let mut merge = Merge::new();
         for (key, text) in &self.preset.defaults {
             merge.text(key, text, Source::Preset)?;
         }
-        for (name, text) in &self.jvm_files {
-            for (at, name, text) in jvm::files::settings(name, text, &self.environment)? {
-                merge.jvm(at, &name, &text)?;
-            }
+        for setting in jvm.of_files {
+            merge.jvm(setting.at, &setting.name, &setting.text)?;
         }
         if let Some((name, text)) = &self.file {
             merge.file(name, text)?;
         }
-        merge.jvm_environment(&self.environment)?;
+        merge.jvm_environment(jvm.of_environment)?;
         merge.otel_environment(&self.environment)?;
         merge.beegate_environment(&self.environment)?;
         if self.preset.is_ephemeral {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::encoding;
 use super::layers::{Layers, Loaded, Preset};
 use crate::error::ConfigError;
-use crate::jvm;
+use crate::jvm::files::Files;
 
 /// The file that is read, if it exists, when none is named.
 const DEFAULT_FILE: &str = "config.toml";
@@ -31,7 +31,6 @@ impl Loader {
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value)))
             .map(|(name, value)| (name, value.to_string_lossy().into_owned()))
             .collect();
-        let jvm_files = jvm_files(&environment)?;
         let ignored = self.file.is_none() && self.preset.ignores_default_file;
         let file = if ignored { Ok(None) } else { read(&self.path(), self.file.is_none()) };
         let (file, unreadable) = match file {
@@ -40,8 +39,8 @@ impl Loader {
             file => (file?, None),
         };
         let (command_line, preset) = (self.overrides.clone(), self.preset.clone());
-        let layers = Layers { jvm_files, file, environment, command_line, preset };
-        let mut loaded = layers.load()?;
+        let layers = Layers { jvm_files: Vec::new(), file, environment, command_line, preset };
+        let mut loaded = load_with_jvm_files(&layers)?;
         if let Some(error) = unreadable {
             let warning = "the file is skipped because it was not named with --config";
             loaded.warnings.insert(0, format!("{error}: {warning}"));
@@ -56,12 +55,15 @@ impl Loader {
     }
 }
 
-/// The files that a JVM gateway in this environment would read.
-fn jvm_files(environment: &[(String, String)]) -> Result<Vec<(String, String)>, ConfigError> {
-    let locations = jvm::files::locations(environment)?;
-    let read =
-        |location: &jvm::files::Location| read(&location.path, location.optional).transpose();
-    locations.iter().filter_map(read).collect()
+/// Merges the layers with the files that a JVM gateway in this environment would read.
+fn load_with_jvm_files(layers: &Layers) -> Result<Loaded, ConfigError> {
+    let files = || Files::new(&layers.environment, encoding::read);
+    let load = |defaults| layers.load_with(files()?.found(defaults)?);
+    let fronts_cluster = || load(false).is_ok_and(|loaded| !loaded.config.embedded_broker());
+    // `beegate dev` replaces no gateway, and runs in the folder of an application.
+    let is_dev = !layers.preset.fixed.is_empty();
+    let probe = files()?;
+    load(probe.is_standalone() || (!is_dev && probe.are_a_gateways(fronts_cluster)))
 }
 
 /// The name and content of a file.
