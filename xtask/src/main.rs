@@ -18,6 +18,7 @@ mod page;
 mod peers;
 mod pgo;
 mod shipping;
+mod spring;
 mod storage;
 mod systems;
 
@@ -83,6 +84,8 @@ cargo xtask <command>
                             Maven, Python and Node
   differential [--all]      compare models, expressions and decisions with the libraries of Camunda
                             8.6 to 8.10; needs Java 21, Maven and Python
+  spring [FIRST-LAST]       compare how generated layouts of Spring's files are read with Spring Boot;
+                            needs Java, Maven and Python
   faults [--short] [--only NAME] [--seeds 1-6] [--parallel 3] [--set KEY=VALUE] [--ports 30000]
                             kill, suspend and move brokers under load, and check requests and jobs;
                             the case `histories` draws overlapping faults from each seed, and passes
@@ -119,6 +122,7 @@ fn main() -> ExitCode {
         ["page"] => page::run_tour(),
         ["peers", options @ ..] => peers::run(options),
         ["differential", options @ ..] => differential::run(options),
+        ["spring", seeds @ ..] => spring::run(seeds),
         ["package", options @ ..] => package::run_task(options),
         ["manual", folder] => manual::build(folder.as_ref()),
         ["systems"] => systems::check(),

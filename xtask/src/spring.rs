@@ -1,0 +1,24 @@
+//! Compares how beegate and Spring Boot read the same files, variables and options.
+
+use std::process::Command;
+
+use anyhow::Result;
+use xtask::skipped;
+
+use crate::interop::{compiled, require_program};
+use crate::{gateway, java};
+
+const SOURCES: &str = "tests/interop/spring-config";
+
+/// Runs the layouts of a range of seeds, or the default ones.
+pub fn run(seeds: &[&str]) -> Result<()> {
+    if skipped(java::home().and(require_program("mvn", "--version")))? {
+        return Ok(());
+    }
+    let (home, binary) = (java::home()?, gateway::build()?);
+    let oracle = compiled(&format!("{SOURCES}/oracle"), "spring-oracle", &[], None)?;
+    let mut script = Command::new("python3");
+    script.args(["-B", &format!("{SOURCES}/compare.py")]).arg("--beegate").arg(binary);
+    script.arg("--java").arg(home.join("bin/java")).arg("--oracle").arg(oracle);
+    crate::run(script.args(seeds))
+}
