@@ -33,7 +33,8 @@ fn variables_are_propagated_in_both_directions() {
             r#"propagateAllParentVariables="false""#,
             own.as_str(),
             json!({"b": 2}),
-            json!({"a": 1, "c": 3}),
+            // The child returns the local `b` unchanged.
+            json!({"a": 1, "b": 2, "c": 3}),
         ),
         (r#"propagateAllChildVariables="false""#, "", json!({"a": 1}), json!({"a": 1})),
         (

@@ -120,6 +120,8 @@ fn only_a_changed_value_triggers_and_once_per_command() {
         (json!({"x": 2, "other": 1}), 0),
         // `x` belongs to the process and `y` to the sub-process.
         (json!({"x": 3, "y": 3}), 1),
+        // Unchanged, it passes the sub-process and is created in the process.
+        (json!({"x": 3, "y": 3}), 1),
         (json!({"x": 3, "y": 3}), 0),
     ] {
         cluster.set_variables(sub, variables, false);

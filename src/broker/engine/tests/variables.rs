@@ -64,3 +64,49 @@ fn variables_of_an_unknown_element_cannot_be_set() {
                   such element was found";
     assert_eq!(rejected(&response), (RejectionType::NotFound, reason));
 }
+
+/// The expected values follow Camunda's `VariableBehavior.mergeDocument`.
+#[test]
+fn an_unchanged_local_value_passes_its_scope() {
+    let locals = io(&[("=1", "same"), ("=2", "changed")], &[]);
+    let outputs = io(&[], &[("=1", "same"), ("=3", "changed")]);
+    let results = json!({"same": 1, "changed": 3});
+    for (mapping, by_worker, by_command) in [
+        ("", results.clone(), json!({})),
+        (&*locals, results.clone(), json!({})),
+        (&*outputs, json!({}), json!({})),
+        ("", json!({}), results.clone()),
+    ] {
+        let mut cluster = Cluster::new(1);
+        let extensions = format!("<bpmn:extensionElements>{locals}</bpmn:extensionElements>");
+        let inner = [extensions, start("is"), mapped_task("t", "work", mapping), flows("is>t")];
+        let body = [start("s"), sub_process("sub", &inner.concat()), end("e"), flows("s>sub>e")];
+        cluster.deploy(&process("p", &body.concat()));
+        let request = cluster.start(1, "p", json!({}));
+        let (job, record) = cluster.take(1, "work");
+        cluster.set_variables(Key(record.element_instance_key), by_command, false);
+        cluster.complete(job, by_worker);
+        assert_eq!(cluster.result(request), json!({"same": 1}), "{mapping}");
+    }
+}
+
+#[test]
+fn an_unchanged_local_value_stops_at_the_next_scope_that_has_another() {
+    let mut cluster = Cluster::new(1);
+    let inner = [
+        format!("<bpmn:extensionElements>{}</bpmn:extensionElements>", io(&[("=1", "x")], &[])),
+        start("is"),
+        mapped_task("t", "work", &io(&[("=2", "x")], &[])),
+        task("next", "next"),
+        flows("is>t>next"),
+    ];
+    let body = [start("s"), sub_process("sub", &inner.concat()), end("e"), flows("s>sub>e")];
+    cluster.deploy(&process("p", &body.concat()));
+    let request = cluster.start(1, "p", json!({"x": 0}));
+    let (job, _) = cluster.take(1, "work");
+    cluster.complete(job, json!({"x": 2}));
+    let (job, record) = cluster.take(1, "next");
+    assert_eq!(to_json(&record.variables), json!({"x": 2}));
+    cluster.complete(job, json!({}));
+    assert_eq!(cluster.result(request), json!({"x": 0}));
+}

@@ -89,7 +89,9 @@ pub fn set_local(tx: &mut Transaction<'_>, scope: Key, entries: Entries) {
     condition::check(tx, affected);
 }
 
-/// Sets each variable in the innermost enclosing scope that defines it, or else in the process.
+/// Sets each variable in the innermost enclosing scope that has it with another value, or else in
+/// the process. That an unchanged value passes a scope is a bug of Camunda from 8.2 to 8.10, on
+/// which models rely.
 pub fn propagate(tx: &mut Transaction<'_>, scope: Key, entries: Entries) {
     propagate_from(tx, scope, scope, entries);
 }
@@ -99,8 +101,10 @@ pub fn propagate_from(tx: &mut Transaction<'_>, by: Key, scope: Key, mut entries
     let mut current = scope;
     let mut affected = Vec::new();
     while let Some(parent) = tx.state.elements.get(current).and_then(|element| element.scope) {
-        let (here, above) =
-            entries.into_iter().partition(|(name, _)| tx.state.has_local(current, name));
+        let (here, above) = entries.into_iter().partition(|(name, new)| {
+            tx.state.has_local(current, name)
+                && value(tx.state, current, name).as_deref() != Some(&**new)
+        });
         affected.extend(set(tx, by, current, here));
         entries = above;
         current = parent;
