@@ -51,6 +51,23 @@ pub fn decode(xml: &[u8]) -> Result<Cow<'_, str>, XmlError> {
     text.ok_or_else(|| fatal(1, format!("Invalid byte in the {} text.", encoding.name())))
 }
 
+/// A resource as text that may be saved or served as UTF-8: another encoding is converted, and
+/// replaced in the XML declaration. Invalid bytes become U+FFFD.
+#[must_use]
+pub fn to_utf8(xml: &[u8]) -> Cow<'_, str> {
+    let Ok(Cow::Owned(mut text)) = decode(xml) else { return String::from_utf8_lossy(xml) };
+    if let Some(name) = encoding_name(&text).filter(|name| !name.is_empty()) {
+        text = text.replacen(name, "UTF-8", 1);
+    }
+    Cow::Owned(text)
+}
+
+/// The encoding that the XML declaration names.
+fn encoding_name(text: &str) -> Option<&str> {
+    let (_, value) = text.strip_prefix("<?xml")?.split('>').next()?.split_once("encoding")?;
+    Some(value.split(['"', '\'']).nth(1).unwrap_or_default())
+}
+
 /// Detects the encoding of a resource without a byte order mark.
 fn declared(xml: &[u8]) -> Result<&'static Encoding, XmlError> {
     match xml {
@@ -58,11 +75,9 @@ fn declared(xml: &[u8]) -> Result<&'static Encoding, XmlError> {
         [0, b'<', ..] => return Ok(UTF_16BE),
         _ => {}
     }
-    let prolog =
-        xml.strip_prefix(b"<?xml").and_then(|rest| rest.split(|byte| *byte == b'>').next());
-    let prolog = String::from_utf8_lossy(prolog.unwrap_or_default());
-    let Some((_, value)) = prolog.split_once("encoding") else { return Ok(UTF_8) };
-    let name = value.split(['"', '\'']).nth(1).unwrap_or_default();
+    let first_tag = xml.split(|byte| *byte == b'>').next().unwrap_or_default();
+    let first_tag = String::from_utf8_lossy(first_tag);
+    let Some(name) = encoding_name(&first_tag) else { return Ok(UTF_8) };
     match Encoding::for_label(name.as_bytes()) {
         Some(encoding) if encoding.is_ascii_compatible() => Ok(encoding),
         // The declaration was readable as ASCII, so the encoding it names is wrong.
@@ -139,4 +154,39 @@ fn unbound_root(text: &str) -> Option<XmlError> {
     let line = text.get(..start)?.matches('\n').count() as u32 + 1;
     let message = format!("The prefix \"{prefix}\" for element \"{name}\" is not bound.");
     Some(fatal(line, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn model(encoding: &str) -> String {
+        format!("<?xml version='1.0' encoding='{encoding}'?><a name='Prüfung'/>")
+    }
+
+    #[test]
+    fn other_encodings_become_utf8_and_say_so() {
+        let latin = Vec::from_iter(model("ISO-8859-1").chars().map(|c| c as u8));
+        let utf16 = |text: &str, unit: fn(u16) -> [u8; 2]| {
+            Vec::from_iter(text.encode_utf16().flat_map(unit))
+        };
+        for xml in [
+            latin,
+            utf16(&model("utf-16"), u16::to_be_bytes),
+            utf16(&format!("\u{feff}{}", model("UTF-16")), u16::to_le_bytes),
+            // As a redirection in Windows PowerShell writes it.
+            utf16(&format!("\u{feff}{}", model("UTF-8")), u16::to_le_bytes),
+        ] {
+            assert_eq!(to_utf8(&xml), model("UTF-8"));
+        }
+        assert_eq!(to_utf8(&utf16("<a encoding='b'/>", u16::to_le_bytes)), "<a encoding='b'/>");
+    }
+
+    #[test]
+    fn utf8_stays_as_it_is() {
+        for text in [model("utf-8"), format!("\u{feff}{}", model("UTF-8"))] {
+            assert_eq!(to_utf8(text.as_bytes()), text);
+        }
+        assert_eq!(to_utf8(b"<a>\xfc</a>"), "<a>\u{fffd}</a>");
+    }
 }

@@ -1,6 +1,8 @@
 //! Indexing of what is deployed: processes with their agents and start subscriptions, decisions,
 //! forms and other resources.
 
+use std::borrow::Cow;
+
 use roxmltree::Node;
 use rusqlite::{Connection, params};
 use serde_json::{Map, Value as Json};
@@ -10,8 +12,9 @@ use super::tables::{
     AGENT_DEFINITIONS, DECISION_DEFINITIONS, DECISION_REQUIREMENTS, FORMS, MESSAGE_SUBSCRIPTIONS,
     PROCESS_DEFINITIONS, RESOURCES,
 };
-use beegate_engine::{Definition, Resource, ResourceKind, StartStep, derived_key};
+use beegate_engine::{Change, Definition, Record, Resource, ResourceKind, StartStep, derived_key};
 use beegate_model::{Key, Millis};
+use beegate_xml::to_utf8;
 
 const BPMN: &str = "http://www.omg.org/spec/BPMN/20100524/MODEL";
 
@@ -19,8 +22,8 @@ type Written = rusqlite::Result<()>;
 
 /// Indexes a process. What the engine does not execute is read from its XML.
 pub fn process(database: &Connection, it: &Definition) -> Written {
-    let text = beegate_xml::decode(&it.resource).ok();
-    let document = text.as_deref().and_then(|text| beegate_xml::parse(text).ok());
+    let text = to_utf8(&it.resource);
+    let document = beegate_xml::parse(&text).ok();
     let node = document.iter().flat_map(|document| document.descendants()).find(|node| {
         node.has_tag_name((BPMN, "process")) && node.attribute("id") == Some(it.process_id())
     });
@@ -36,7 +39,7 @@ pub fn process(database: &Connection, it: &Definition) -> Written {
         .set("startForm", start_form)
         .set("elementProperties", node.map(element_properties))
         .set("state", "ACTIVE")
-        .set("xml", String::from_utf8_lossy(&it.resource).into_owned())
+        .set("xml", &*text)
         .put(database)?;
     node.iter().flat_map(Node::descendants).try_for_each(|element| agent(database, it, element))
 }
@@ -141,12 +144,11 @@ pub fn resource(database: &Connection, it: &Resource) -> Written {
             .set("tenantId", &*it.tenant)
             .put(database);
     }
-    let content = String::from_utf8_lossy(&it.content).into_owned();
     if it.kind == ResourceKind::Form {
         return Row::new(&FORMS, it.key)
             .set("formId", &*it.id)
             .set("version", it.version)
-            .set("schema", content)
+            .set("schema", &*String::from_utf8_lossy(&it.content))
             .set("tenantId", &*it.tenant)
             .put(database);
     }
@@ -157,7 +159,7 @@ pub fn resource(database: &Connection, it: &Resource) -> Written {
         .set("version", it.version)
         .set("resourceName", &*it.resource_name)
         .set("tenantId", &*it.tenant)
-        .set("xml", content)
+        .set("xml", &*to_utf8(&it.content))
         .put(database)?;
     for (decision, (key, version)) in graph.decisions.iter().zip(&it.decisions) {
         Row::new(&DECISION_DEFINITIONS, *key)
@@ -172,4 +174,32 @@ pub fn resource(database: &Connection, it: &Resource) -> Written {
             .put(database)?;
     }
     Ok(())
+}
+
+/// Whether a model was indexed as UTF-8 although it has another encoding, as earlier releases did.
+pub fn has_garbled_model(database: &Connection) -> rusqlite::Result<bool> {
+    let sql = r#"SELECT xml FROM "process-definitions" UNION ALL
+        SELECT xml FROM "decision-requirements""#;
+    let mut select = database.prepare(sql)?;
+    let mut rows = select.query([])?;
+    while let Some(row) = rows.next()? {
+        let xml = row.get_ref(0)?.as_bytes().unwrap_or_default();
+        if xml.contains(&0) || to_utf8(xml).as_bytes() != xml {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Replaces the indexed XML of the model that a record deploys, unless that is UTF-8.
+pub fn convert_model(database: &Connection, record: &Record) -> Written {
+    let (row, xml) = match &record.change {
+        Change::ProcessDeployed(it) => (Row::new(&PROCESS_DEFINITIONS, it.key), &it.resource),
+        Change::ResourceDeployed(it) => (Row::new(&DECISION_REQUIREMENTS, it.key), &it.content),
+        _ => return Ok(()),
+    };
+    match to_utf8(xml) {
+        Cow::Owned(text) => row.set("xml", text).change(database),
+        Cow::Borrowed(_) => Ok(()),
+    }
 }

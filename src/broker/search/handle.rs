@@ -10,7 +10,7 @@ use tokio::sync::{Notify, oneshot, watch};
 use super::database::Database;
 use super::readers::{FOR_LOOKUPS, Readers};
 use super::writer::{DAMAGED, ENOUGH, Retention, Shared, Task, Write, Writer};
-use super::{mirror, schema};
+use super::{deployments, mirror, schema};
 use crate::backlog::Backlog;
 use crate::metadata::{Directory, Metadata};
 use crate::partition::Replay;
@@ -222,6 +222,13 @@ fn catch_up(database: &Database, replays: Vec<Replay>) -> Result<Vec<Write>, Sto
                 [(replay.partition, &snapshot[..]), (replay.partition, &replay.records[..known])]
             });
             schema::fill(path, all).map_err(failed)?;
+        }
+        if deployments::has_garbled_model(&database.writer).map_err(failed)? {
+            for replay in &replays {
+                for record in (replay.snapshot)()?.iter().chain(&replay.records) {
+                    deployments::convert_model(&database.writer, record).map_err(failed)?;
+                }
+            }
         }
     }
     for mut replay in replays {

@@ -7,6 +7,7 @@ mod compatibility;
 mod damage;
 mod deletions;
 mod directory;
+mod encodings;
 mod exports;
 mod limits;
 mod members;

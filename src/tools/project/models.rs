@@ -318,7 +318,7 @@ fn xml_error(line: &str, model: &Model) -> Option<String> {
 
 /// The line on which the element with this id starts.
 fn line_of(xml: &[u8], id: &str) -> Option<usize> {
-    let xml = String::from_utf8_lossy(xml);
+    let xml = beegate_xml::to_utf8(xml);
     let at = [format!("id=\"{id}\""), format!("id='{id}'")].iter().find_map(|attribute| {
         let mut found = xml.match_indices(attribute.as_str()).map(|(at, _)| at);
         found.find(|at| xml[..*at].ends_with(char::is_whitespace))

@@ -199,6 +199,23 @@ fn each_file_gets_its_nearest_model_and_a_broken_model_fails_only_its_cases() {
 
 /// Some of Camunda's tutorials have public start forms, which 8.10 no longer accepts.
 #[test]
+fn a_model_in_utf16_is_covered_and_its_errors_have_lines() {
+    let folder = Folder::new();
+    let write = |model: String| {
+        let bytes =
+            Vec::from_iter(format!("\u{feff}{model}").encode_utf16().flat_map(u16::to_le_bytes));
+        std::fs::write(format!("{}/p.bpmn", folder.path()), bytes).expect("written");
+    };
+    write(script("p", "1"));
+    folder.write("p.json", &case("a case", &[create("p"), has_result(1)]));
+    let (code, out, err) = run(&mut test_in(folder.path(), &["--strict", "--min-coverage=100"]));
+    assert_eq!(code, 0, "{out}{err}");
+    write(script("p", "1 +"));
+    let (_, out, err) = run(beegate().current_dir(folder.path()).args(["check", "p.bpmn"]));
+    assert_has(&(out + &err), &["step (line 5)"]);
+}
+
+#[test]
 fn the_release_decides_which_models_are_accepted() {
     let folder = Folder::new();
     let public = r#"<startEvent id="start"><extensionElements><zeebe:properties>

@@ -57,7 +57,7 @@ pub fn is_bpmn(file: &DeploymentResource) -> bool {
     let name = &file.resource_name;
     name.ends_with(".bpmn")
         || name.ends_with(".bpmn20.xml")
-        || (name.ends_with(".xml") && String::from_utf8_lossy(&file.resource.0).contains(NAMESPACE))
+        || (name.ends_with(".xml") && beegate_bpmn::to_utf8(&file.resource.0).contains(NAMESPACE))
 }
 
 /// Reads a DMN file, a form, a script or, from 8.10 on, any other file, whose name is then its id.

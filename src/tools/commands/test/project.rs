@@ -160,7 +160,7 @@ impl Project {
         let mentions = [format!(" id=\"{}\"", id.1), format!(" id='{}'", id.1)];
         let damaged = self.damaged.iter().map(|index| &self.models[*index]);
         let damaged = damaged.filter(|ModelFile { model, .. }| {
-            let text = String::from_utf8_lossy(&model.content);
+            let text = beegate_xml::to_utf8(&model.content);
             model.name == id.1
                 || mentions.iter().any(|mention| text.contains(mention))
                 || self
