@@ -197,6 +197,42 @@ fn the_clusters_own_address_is_replaced_in_redirects_and_metadata() {
 }
 
 #[test]
+fn the_port_and_prefix_of_a_trusted_proxy_reach_the_cluster_and_its_redirects() {
+    run(async {
+        let cluster = Cluster::with(|request| {
+            let host = request.lines().find_map(|line| line.strip_prefix("host: "))?;
+            Some(format!(
+                "HTTP/1.1 302 Found\r\nLocation: http://{host}/operate/login\r\n\
+                 Connection: close\r\nContent-Length: 0\r\n\r\n"
+            ))
+        })
+        .await;
+        let proxy = "127.0.0.1/32";
+        for (trusted, (port, prefix), received, public) in [
+            (proxy, ("8443", "/c8/"), ("8443", Some("/c8")), "https://apps.test:8443/c8"),
+            (proxy, ("443, 81", "/a, /b"), ("443", Some("/a/b")), "https://apps.test/a/b"),
+            (proxy, ("none", ".other.test"), ("443", None), "https://apps.test"),
+            ("10.0.0.0/8", ("8443", "/c8"), ("80", None), "http://localhost"),
+        ] {
+            let mut config = forwarding_to(&[cluster.base()]);
+            config.rest.forward_paths = prefixes(["/operate"]);
+            config.proxies.trusted = vec![trusted.to_owned()];
+            let request = request("GET /operate")
+                .header("X-Forwarded-Proto", "https")
+                .header("X-Forwarded-Host", "apps.test")
+                .header("X-Forwarded-Port", port)
+                .header("X-Forwarded-Prefix", prefix);
+            let response = send(config, request).await;
+            assert_eq!(response.header("location"), Some(&*format!("{public}/operate/login")));
+            let last = cluster.last();
+            let header = |name: &str| last.lines().find_map(|line| line.strip_prefix(name));
+            assert_eq!(header("x-forwarded-port: "), Some(received.0), "{last}");
+            assert_eq!(header("x-forwarded-prefix: "), received.1, "{last}");
+        }
+    });
+}
+
+#[test]
 fn documents_go_to_the_cluster_unless_a_store_is_chosen() {
     run(async {
         let cluster = Cluster::start(FOUND).await;

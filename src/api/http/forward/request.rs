@@ -1,6 +1,7 @@
 //! Builds the upstream request: its headers, and its buffered or streamed body.
 
 use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU16;
 use std::time::Duration;
 
 use actix_web::HttpRequest;
@@ -25,15 +26,20 @@ const REPLACED: [&str; 5] = ["origin", "forwarded", "x-real-ip", "cookie", calle
 const FORWARDED_PROTO: http::HeaderName = http::HeaderName::from_static("x-forwarded-proto");
 const FORWARDED_HOST: http::HeaderName = http::HeaderName::from_static("x-forwarded-host");
 const FORWARDED_PORT: http::HeaderName = http::HeaderName::from_static("x-forwarded-port");
+const FORWARDED_PREFIX: http::HeaderName = http::HeaderName::from_static("x-forwarded-prefix");
 const FORWARDED_FOR: http::HeaderName = http::HeaderName::from_static("x-forwarded-for");
-/// How many headers the gateway adds at most: those four, the caller, the host and the length.
-const ADDED_MAX: usize = 7;
+/// How many headers the gateway adds at most: those five, the caller, the host and the length.
+const ADDED_MAX: usize = 8;
 
 /// The gateway as the client addressed it. The cluster needs it to build redirects and metadata.
 #[derive(Debug)]
 pub(super) struct PublicAddress {
     https: bool,
     authority: Option<Authority>,
+    /// The port that a proxy states. It takes precedence over that of `authority`.
+    port: Option<u16>,
+    /// The path under which a proxy offers the gateway.
+    prefix: Option<String>,
     client: Option<IpAddr>,
 }
 
@@ -47,16 +53,16 @@ impl PublicAddress {
     ) -> Self {
         let headers = request.headers();
         let trusted = peer.is_some_and(|peer| proxies.trusts(peer.ip()));
-        let forwarded = |name: &str| {
-            let line = trusted.then(|| headers.get(name))??.to_str().ok()?;
-            line.split(',').next().map(str::trim)
-        };
+        let line = |name: &str| trusted.then(|| headers.get(name))??.to_str().ok();
+        let forwarded = |name: &str| line(name)?.split(',').next().map(str::trim);
         let host = forwarded("x-forwarded-host").or_else(|| headers.get(HOST)?.to_str().ok());
         let host = host.or_else(|| request.uri().authority().map(|authority| authority.as_str()));
         let lines = |name| headers.get_all(name).map(HeaderValue::as_bytes).collect();
         Self {
             https: forwarded("x-forwarded-proto").map_or(tls, |scheme| scheme == "https"),
             authority: host.and_then(|host| host.parse().ok()),
+            port: forwarded("x-forwarded-port").and_then(|it| it.parse().ok()).map(NonZeroU16::get),
+            prefix: line("x-forwarded-prefix").and_then(joined_prefix),
             client: proxies.client_of(peer, lines).or(peer.map(|peer| peer.ip().to_canonical())),
         }
     }
@@ -65,10 +71,26 @@ impl PublicAddress {
         if self.https { "https" } else { "http" }
     }
 
-    /// Scheme, host and port.
-    pub(super) fn origin(&self) -> Option<String> {
-        Some(format!("{}://{}", self.scheme(), self.authority.as_ref()?))
+    fn default_port(&self) -> u16 {
+        if self.https { 443 } else { 80 }
     }
+
+    /// The gateway's URL. A prefix replaces the base path, as it does a cluster's context path.
+    pub(super) fn url(&self, base_path: &str) -> Option<String> {
+        let (scheme, authority) = (self.scheme(), self.authority.as_ref()?);
+        let (host, path) = (authority.host(), self.prefix.as_deref().unwrap_or(base_path));
+        Some(match self.port {
+            None => format!("{scheme}://{authority}{path}"),
+            Some(port) if port == self.default_port() => format!("{scheme}://{host}{path}"),
+            Some(port) => format!("{scheme}://{host}:{port}{path}"),
+        })
+    }
+}
+
+/// The path in `X-Forwarded-Prefix`, to which each proxy adds the part that it has removed.
+fn joined_prefix(line: &str) -> Option<String> {
+    let path: String = line.split(',').map(|part| part.trim().trim_end_matches('/')).collect();
+    (path.starts_with('/') && !path.contains(['?', '#', '"', ' '])).then_some(path)
 }
 
 /// The end-to-end headers of the client's request, plus `X-Forwarded-*`.
@@ -94,8 +116,11 @@ pub(super) fn headers(
     if let Some(authority) = &public.authority {
         built.insert(FORWARDED_HOST, authority.as_str().try_into()?);
         // Tomcat ignores the port in `X-Forwarded-Host`.
-        let port = authority.port_u16().unwrap_or(if public.https { 443 } else { 80 });
+        let port = public.port.or(authority.port_u16()).unwrap_or(public.default_port());
         built.insert(FORWARDED_PORT, port.into());
+    }
+    if let Some(prefix) = &public.prefix {
+        built.insert(FORWARDED_PREFIX, prefix.try_into()?);
     }
     if let Some(client) = public.client {
         built.insert(FORWARDED_FOR, client.to_string().try_into()?);

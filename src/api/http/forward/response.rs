@@ -47,7 +47,7 @@ impl Rewriter<'_> {
         let rest = url.strip_prefix(self.upstream)?;
         let path = rest.split(['?', '#', '"']).next().unwrap_or_default();
         let ours = matches!(path, "" | "/") || self.routes.prefix(path).is_some();
-        Some(format!("{}{}{rest}", self.public.origin().filter(|_| ours)?, self.base_path))
+        Some(self.public.url(self.base_path).filter(|_| ours)? + rest)
     }
 
     fn header(&self, name: &str, value: &http::HeaderValue) -> Option<String> {
