@@ -2,6 +2,7 @@
 
 use crate::config::Config;
 use crate::secret::SecretUrl;
+use crate::url::HttpUrl;
 
 impl Config {
     pub(super) fn validate_origins(&self, errors: &mut Vec<String>) {
@@ -17,6 +18,19 @@ impl Config {
                  https://ops.example.com"
             ));
         }
+    }
+
+    /// A warning for each address that already has the path which requests add to it.
+    pub(super) fn doubled_api_paths(&self) -> impl Iterator<Item = String> {
+        self.rest.reads_from.iter().filter_map(|address| {
+            let uri = HttpUrl::base(address).ok()?.uri;
+            let version = uri.path().split('/').find(|part| matches!(*part, "v1" | "v2"))?;
+            let path = uri.path().trim_end_matches('/');
+            Some(format!(
+                "rest.reads_from has `{uri}`, so searches go to {path}/v2/…: end the address \
+                 before /{version}"
+            ))
+        })
     }
 
     pub(super) fn validate_reads(&self, errors: &mut Vec<String>) {
@@ -77,6 +91,21 @@ mod tests {
             config.rest.reads_from = vec![invalid.to_owned()];
             let errors = config.validate().expect_err(invalid);
             assert!(errors[0].starts_with("`rest.reads_from` has `"), "{errors:?}");
+        }
+    }
+
+    #[test]
+    fn an_upstream_with_the_path_of_the_api_causes_a_warning() {
+        let mut config = Config::defaults();
+        for (address, warns) in [
+            ("http://a:8080/v2", true),
+            ("http://a/camunda/v2/", true),
+            ("http://a/v2/topology", true),
+            ("http://a/v1", true),
+            ("http://v2/camunda-v2", false),
+        ] {
+            config.rest.reads_from = vec!["http://b".to_owned(), address.to_owned()];
+            assert_eq!(config.cautions().concat().contains(address), warns, "{address}");
         }
     }
 

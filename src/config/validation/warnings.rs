@@ -12,6 +12,7 @@ impl Config {
     pub(crate) fn cautions(&self) -> Vec<String> {
         let mut cautions = self.unused_credentials();
         cautions.extend(self.authentication_warning());
+        cautions.extend(self.doubled_api_paths());
         let open =
             !is_loopback(&self.grpc.host) || (self.rest.enabled && !is_loopback(&self.rest.host));
         let fleet = &self.fleet;

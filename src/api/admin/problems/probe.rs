@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use http::{Request, Uri};
+use http::header::CONTENT_TYPE;
+use http::{Request, Response, StatusCode, Uri};
 use parking_lot::Mutex;
 
 use beegate_config::{AuthenticationMode, Config};
@@ -20,11 +21,20 @@ const RESPONSE_MAX: usize = 8 << 20;
 pub(super) struct Probe {
     /// The service is up if any of them responds. Without one, nothing is probed.
     urls: Vec<Uri>,
+    /// Whether they name the topology of a REST API, which no cluster lacks.
+    is_rest_api: bool,
     /// The configuration key of the trusted certificates, and its value.
     ca_file: (&'static str, String),
     egress: Egress,
     /// Set while the last two probes have failed.
     pub(super) error: Mutex<Option<String>>,
+}
+
+/// Why an address failed its probe.
+enum Failure {
+    Down(String),
+    /// Such an address stays in the rotation, so the others do not make up for it.
+    WrongPath(String),
 }
 
 /// Invalid addresses have stopped the start.
@@ -37,7 +47,7 @@ impl Probe {
         let addresses = rest.reads_from.iter().filter(|_| !rest.reads_embedded);
         let urls = addresses.filter_map(|address| url(address, "/v2/topology")).collect();
         let ca_file = ("rest.reads_ca_file", rest.reads_ca_file.clone());
-        Self { urls, ca_file, egress: Egress::Direct, error: Mutex::default() }
+        Self { urls, is_rest_api: true, ca_file, egress: Egress::Direct, error: Mutex::default() }
     }
 
     pub(super) fn identity_provider(Config { authentication: settings, .. }: &Config) -> Self {
@@ -57,6 +67,7 @@ impl Probe {
         let ca_file = ("authentication.ca_file", settings.ca_file.clone());
         Self {
             urls: Vec::from_iter(url),
+            is_rest_api: false,
             ca_file,
             egress: Egress::Environment,
             error: Mutex::default(),
@@ -74,28 +85,94 @@ impl Probe {
         };
         let mut has_failed = false;
         loop {
-            let results = join_all(self.urls.iter().map(|url| get(&client, url))).await;
-            let is_up = results.iter().any(Result::is_ok);
-            let mut error = results.into_iter().find_map(Result::err);
-            if let Some(cause) = error.take_if(|_| is_up) {
-                event!(Warn, "reads_address_down", cause = quoted(cause));
-            }
+            let error = self.round(&client).await;
             let is_repeated = std::mem::replace(&mut has_failed, error.is_some());
             *self.error.lock() = error.filter(|_| is_repeated);
             tokio::time::sleep(if has_failed { INTERVAL_AFTER_FAILURE } else { INTERVAL }).await;
         }
     }
+
+    /// Probes all addresses, and returns the error that callers of the service would notice.
+    async fn round(&self, client: &HttpClient) -> Option<String> {
+        let (mut is_up, mut error) = (false, None);
+        for result in join_all(self.urls.iter().map(|url| self.get(client, url))).await {
+            match result {
+                Ok(()) => is_up = true,
+                Err(Failure::Down(cause)) => error = error.or(Some(cause)),
+                Err(Failure::WrongPath(cause)) => return Some(cause),
+            }
+        }
+        if let Some(cause) = error.take_if(|_| is_up) {
+            event!(Warn, "reads_address_down", cause = quoted(cause));
+        }
+        error
+    }
+
+    async fn get(&self, client: &HttpClient, url: &Uri) -> Result<(), Failure> {
+        // The rest of an identity provider's URL may hold a secret.
+        let address = url.authority().and_then(|authority| authority.as_str().rsplit('@').next());
+        let address = address.unwrap_or_default();
+        let mut request = Request::default();
+        *request.uri_mut() = url.clone();
+        let response = client.fetch(request, TIMEOUT, RESPONSE_MAX).await;
+        let response = response.map_err(|cause| Failure::Down(format!("{address}: {cause}")))?;
+        let (status, path) = (response.status(), url.path());
+        if status.is_server_error() {
+            Err(Failure::Down(format!("{address}: status {status}")))
+        } else if self.is_rest_api && is_no_api(&response) {
+            Err(Failure::WrongPath(format!(
+                "{address} has no API at {path} (status {status}), so rest.reads_from probably has \
+                 the wrong path or port."
+            )))
+        } else {
+            Ok(())
+        }
+    }
 }
 
-async fn get(client: &HttpClient, url: &Uri) -> Result<(), String> {
-    let mut request = Request::default();
-    *request.uri_mut() = url.clone();
-    let cause = match client.fetch(request, TIMEOUT, RESPONSE_MAX).await {
-        Ok(response) if !response.status().is_server_error() => return Ok(()),
-        Ok(response) => format!("status {}", response.status()),
-        Err(cause) => cause,
-    };
-    // The rest of the URL may hold a secret.
-    let address = url.authority().and_then(|authority| authority.as_str().rsplit('@').next());
-    Err(format!("{}: {cause}", address.unwrap_or_default()))
+/// Web applications respond to any path below them with their page.
+fn is_no_api<Body>(response: &Response<Body>) -> bool {
+    let kind = response.headers().get(CONTENT_TYPE);
+    let is_page = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"));
+    response.status() == StatusCode::NOT_FOUND || (response.status().is_success() && is_page)
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    /// The error of a round over addresses that respond with these statuses and content types.
+    async fn error(responses: &[(u16, &'static str)]) -> Option<String> {
+        let mut config = Config::defaults();
+        for &(status, kind) in responses {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            config.rest.reads_from.push(format!("http://{}/c8", listener.local_addr().unwrap()));
+            tokio::spawn(async move {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                assert!(stream.read(&mut [0; 4096]).await.unwrap() > 0);
+                let head = format!(
+                    "HTTP/1.1 {status} \r\ncontent-type: {kind}\r\ncontent-length: 0\r\n\r\n"
+                );
+                stream.write_all(head.as_bytes()).await.unwrap();
+            });
+        }
+        let tls = beegate_tls::client("rest.reads_ca_file", "").unwrap();
+        Probe::rest_api(&config).round(&HttpClient::with_egress(tls, TIMEOUT, Egress::Direct)).await
+    }
+
+    #[tokio::test]
+    async fn one_wrong_path_is_an_error_but_one_outage_or_a_login_is_not() {
+        let (json, html) = ("application/json", "text/html;charset=UTF-8");
+        for fine in [[(200, json), (503, html)], [(401, html), (302, html)]] {
+            assert_eq!(error(&fine).await, None);
+        }
+        assert!(error(&[(503, html)]).await.unwrap().contains("status 503"));
+        for wrong in [(404, json), (200, html)] {
+            let error = error(&[(200, json), wrong]).await.unwrap();
+            assert!(error.contains("has no API at /c8/v2/topology"), "{error}");
+        }
+    }
 }
