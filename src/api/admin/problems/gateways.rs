@@ -45,7 +45,8 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
             found.push(finding.harmful_if((end - facts.wall).0 < (end - start).0 / 4));
         }
     }
-    found.extend(facts.actors.iter().filter_map(actor));
+    found.extend(facts.actors.iter().filter_map(stuck));
+    found.extend(restarted(&facts.actors));
     found.extend(facts.gateways.iter().filter_map(unreachable));
     found.extend(skew(&facts.gateways));
     found.extend(facts.fleet.unauthenticated.iter().map(unauthenticated));
@@ -60,18 +61,30 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
     }
 }
 
-fn actor(actor: &ActorSnapshot) -> Option<Finding> {
-    let name = &actor.name;
-    if actor.stalled || actor.state == ActorState::Failed {
-        let summary = "A part of the gateway is stuck".into();
-        return Some(Finding::new(Kind::ActorStuck, "", summary, format!("{name} does not run.")));
+fn stuck(actor: &ActorSnapshot) -> Option<Finding> {
+    let evidence = || format!("{} does not run.", actor.name);
+    let summary = || "A part of the gateway is stuck".into();
+    is_stuck(actor).then(|| Finding::new(Kind::ActorStuck, "", summary(), evidence()))
+}
+
+fn is_stuck(actor: &ActorSnapshot) -> bool {
+    actor.stalled || actor.state == ActorState::Failed
+}
+
+/// One finding for each kind of actor, because every thread or partition has its own.
+fn restarted(actors: &[ActorSnapshot]) -> impl Iterator<Item = Finding> {
+    let mut kinds = BTreeMap::new();
+    for actor in actors.iter().filter(|actor| actor.age_ms < PANIC_MS && !is_stuck(actor)) {
+        let Some(panic) = &actor.last_panic else { continue };
+        let (restarts, latest) = kinds.entry(actor.kind).or_insert((0, (actor.age_ms, panic)));
+        *restarts += actor.restarts.panic;
+        *latest = (*latest).min((actor.age_ms, panic));
     }
-    let panic = actor.last_panic.clone().filter(|_| actor.age_ms < PANIC_MS)?;
-    let summary = match actor.state {
-        ActorState::Stopped => "A session failed and its connection was closed".to_owned(),
-        _ => format!("{name} failed and was restarted"),
-    };
-    Some(Finding::new(Kind::ActorRestarted, name, summary, panic))
+    kinds.into_iter().map(|(kind, (restarts, (_, panic)))| {
+        let summary = format!("{kind} failed and was restarted");
+        let evidence = format!("Restarts: {restarts}. Last panic: {panic}");
+        Finding::new(Kind::ActorRestarted, kind, summary, evidence)
+    })
 }
 
 fn unreachable(MemberOutcome { member_id, error, .. }: &MemberOutcome) -> Option<Finding> {

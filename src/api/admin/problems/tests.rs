@@ -382,6 +382,18 @@ fn each_incident_is_one_problem_within_a_minute_and_clears() {
 }
 
 #[test]
+fn a_crash_on_every_thread_is_one_problem() {
+    let problems = Gateway::new().after(5, |stage| {
+        (0..8).for_each(|_| stage.actor(false, Some("overflow".into())));
+        for (thread, actor) in stage.facts.actors.iter_mut().enumerate() {
+            (actor.name, actor.restarts.panic) = (format!("dispatcher[thread={thread}]"), 1);
+        }
+    });
+    assert_eq!(kinds(&problems), ["actor_restarted"]);
+    assert_eq!(problems[0].evidence, "Restarts: 8. Last panic: overflow");
+}
+
+#[test]
 fn every_kind_is_staged_and_documented() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/guides/troubleshoot.md");
     let manual = std::fs::read_to_string(path).unwrap();
