@@ -124,4 +124,5 @@ fn observe_gateway(gateway: &Gateway, report: &mut Report) {
     report.leaders = partitions.filter_map(|it| Some((it.id.0, it.leader?.0))).collect();
     let usable = fleet.members.iter().filter(|member| member.is_usable());
     report.peers = usable.map(|member| member.announcement.member_id.clone()).collect();
+    report.peers.extend(view.brokers.iter().map(|broker| broker.id.to_string()));
 }

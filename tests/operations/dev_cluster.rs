@@ -34,7 +34,7 @@ fn pids(status: &Value) -> BTreeSet<u64> {
 }
 
 /// The state that `ps` shows, such as `T` for frozen; `None` if the process has ended.
-fn state(pid: u64) -> Option<char> {
+pub fn state(pid: u64) -> Option<char> {
     let ps =
         std::process::Command::new("ps").args(["-o", "stat=", "-p", &pid.to_string()]).output();
     let stat = String::from_utf8(ps.expect("ps is installed").stdout).expect("text");
@@ -95,6 +95,23 @@ async fn acknowledged_instances_survive_every_fault_and_a_smaller_cluster() {
     })
     .await;
     assert_eq!(jobs, 8);
+}
+
+#[tokio::test]
+async fn a_killed_broker_is_missing_when_the_fault_returns() {
+    for failover in ["--set=broker.failover=true", "--set=broker.failover=false"] {
+        let dev = Dev::start(&["--brokers=3", failover]);
+        fault(&dev, "kill broker 1");
+        assert_has(&run(&mut dev.command("status")).1, "2 of 3 brokers");
+        let doctor = format!("doctor --address {}", dev.address("admin"));
+        assert_has(&run(&mut dev.command(&doctor)).1, "2 of 3 brokers are up");
+        if failover.ends_with("false") {
+            let is_critical = || run(&mut dev.command(&doctor)).1.contains("[no_leader]");
+            eventually("its partition has no leader", is_critical).await;
+        }
+        fault(&dev, "start broker 1");
+        assert_has(&dev.ok("status"), "3 of 3 brokers");
+    }
 }
 
 #[tokio::test]

@@ -13,10 +13,11 @@ use serde::Deserialize;
 use crate::{cache, gateway};
 
 /// The defaults of a real cluster, which `dev` relaxes.
-const REAL_GOSSIP: [&str; 3] = [
+const REAL_GOSSIP: [&str; 4] = [
     "--set=cluster.membership.probe_timeout=100ms",
     "--set=cluster.membership.probe_interval=1s",
     "--set=cluster.membership.gossip_fanout=2",
+    "--set=cluster.membership.failure_timeout=10s",
 ];
 
 /// The size and ports of a cluster.

@@ -187,7 +187,15 @@ impl<'a> Cluster<'a> {
         if name.role == Role::Broker && settings::has_failover(self.loaded) {
             self.wait_for("all members to know the new leaders", Self::agrees).await?;
         }
-        Ok(())
+        // Whoever sets this timeout wants to rehearse the time before it ends.
+        if self.loaded.is_set(settings::FAILURE_TIMEOUT) {
+            return Ok(());
+        }
+        let id = settings::member_id(name);
+        let lists_it =
+            |it: &Member| it.state() == State::Running && it.report().peers.contains(&id);
+        self.wait_for("the gateways to miss it", |cluster| !cluster.of(Role::Gateway).any(lists_it))
+            .await
     }
 
     async fn panic(&mut self, name: Name, kind: String) -> Result {

@@ -146,7 +146,7 @@ pub struct Report {
     pub ports: BTreeMap<String, u16>,
     /// The leader of each partition, as far as it knows.
     pub leaders: BTreeMap<u16, i32>,
-    /// The member ids of the others that it knows: of a broker's cluster, or of a gateway's fleet.
+    /// The member ids of the others that it knows. For a gateway, those are its fleet and the brokers.
     pub peers: BTreeSet<String>,
     /// The Camunda version of the brokers.
     pub version: String,

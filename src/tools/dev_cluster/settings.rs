@@ -16,10 +16,13 @@ const PROBE_TIMEOUT: (&str, &str) = ("cluster.membership.probe_timeout", "2s");
 /// With the usual fanout of 2, the news of a leader can miss a gateway until its next sync.
 const BROKER_DEFAULTS: [(&str, &str); 2] =
     [PROBE_TIMEOUT, ("cluster.membership.gossip_fanout", "12")];
-/// The short intervals let the map show a fault within seconds.
-const GATEWAY_DEFAULTS: [(&str, &str); 5] = [
+/// How long a gateway still lists a member that does not respond.
+pub(super) const FAILURE_TIMEOUT: &str = "cluster.membership.failure_timeout";
+/// The short intervals let the map and `beegate status` show a fault within seconds.
+const GATEWAY_DEFAULTS: [(&str, &str); 6] = [
     PROBE_TIMEOUT,
-    ("cluster.membership.probe_interval", "200ms"),
+    ("cluster.membership.probe_interval", "100ms"),
+    (FAILURE_TIMEOUT, "1s"),
     ("fleet.cluster_id", "dev"),
     ("fleet.load_interval", "1s"),
     ("drain.delay", "1s"),

@@ -151,6 +151,7 @@ impl Diagnosis {
                 .into_iter()
                 .filter_map(|name| self.cluster(name))
                 .collect(),
+            is_rehearsal: gateway.config().broker.dev_cluster.is_some(),
             contact_errors: gateway.unreachable_contact_points(),
             failures: gateway.failures().recent(now),
             calls: self.history.recent_calls(),

@@ -21,6 +21,8 @@ pub(super) struct Facts {
     pub(super) now: Millis,
     pub(super) wall: Millis,
     pub(super) clusters: Vec<Cluster>,
+    /// Whether the brokers are those of `beegate dev --brokers`.
+    pub(super) is_rehearsal: bool,
     /// The contact points that do not respond, each with the cause.
     pub(super) contact_errors: Vec<String>,
     pub(super) failures: Vec<Failure>,

@@ -120,6 +120,15 @@ kinds! {
 }
 
 impl Kind {
+    /// How long it must last. A rehearsal has no elections or restarts to wait for.
+    pub(super) fn delay(self, is_rehearsal: bool) -> Millis {
+        match self {
+            Self::BrokersMissing if is_rehearsal => Millis(0),
+            Self::NoLeader if is_rehearsal => Millis(1_000),
+            _ => self.definition().delay,
+        }
+    }
+
     /// Whether an ordinary restart causes it.
     pub(super) fn follows_restart(self) -> bool {
         matches!(self, Self::BrokersMissing | Self::PartitionUnhealthy | Self::GatewayUnreachable)
@@ -138,6 +147,7 @@ impl Kind {
             Backpressure => is_outage || self == EmbeddedBroker,
             GatewayLimit | JobsTimingOut | SlotsHeld | BacklogOvertaken => is_outage,
             CallerRefused => self == IdentityProviderDown,
+            CallsRejected => self == RestApiDown,
             ErrorsLogged => is_outage || is_dependency || self == EmbeddedBroker,
             CallsAbandoned | CallsSlow => is_outage,
             CallsFailing => is_outage || is_overload || is_dependency,

@@ -67,7 +67,7 @@ impl Tracker {
             let start = (now - finding.age).max(self.hidden_at[&kind]);
             let known = earlier.remove(&key).map(|entry| (entry.since, entry.since_wall));
             let (since, since_wall) = known.unwrap_or((start, wall - (now - start)));
-            let is_reported = now - since >= kind.definition().delay;
+            let is_reported = now - since >= kind.delay(facts.is_rehearsal);
             let finding = finding.harmful_if(!kind.follows_restart() || now - since >= RESTART);
             let entry = Tracked { finding, since, since_wall, found_at: now, is_reported };
             self.tracked.entry(key).or_insert(entry);
