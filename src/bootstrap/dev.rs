@@ -1,7 +1,8 @@
 //! What `beegate dev` adds to serving: it announces its addresses once every partition is usable,
-//! deploys watched models, prints incidents, and with `--ephemeral` exits with its parent.
+//! deploys watched models, prints incidents, and exits with its terminal or, with `--ephemeral`,
+//! with its parent.
 
-use std::io;
+use std::io::{self, IsTerminal as _};
 use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
@@ -14,6 +15,7 @@ use beegate_broker::BrokerHandle;
 use beegate_config::Config;
 use beegate_error::GatewayError;
 use beegate_model::PartitionId;
+use beegate_runtime::os::{Signal, Signals};
 use beegate_tools::dev::{Addresses, DevArguments};
 use beegate_tools::events::describe_incident;
 use beegate_tools::models::{Deployed, Model, ModelError};
@@ -22,6 +24,8 @@ use beegate_tools::watch::{DeployError, Watcher};
 
 /// How long the gateway may take to find the broker's partitions.
 const LEADERS_TIMEOUT: Duration = Duration::from_secs(60);
+/// Some terminals send SIGHUP just before they close.
+const CLOSING: Duration = Duration::from_millis(500);
 
 /// Why `beegate dev` cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -32,6 +36,9 @@ pub enum DevError {
     /// The gateway refused a session.
     #[error("gateway: {0}")]
     Session(#[from] GatewayError),
+    /// SIGHUP cannot be received.
+    #[error("cannot listen for signals: {0}")]
+    Signals(io::Error),
     /// The broker's partitions did not appear.
     #[error("the embedded broker's partitions have no leader after {LEADERS_TIMEOUT:?}")]
     NoLeaders,
@@ -43,6 +50,8 @@ pub(super) struct Dev {
     watcher: Option<Watcher>,
     /// The session that deploys watched models. It bypasses authentication and TLS.
     session: Option<SessionHandle>,
+    /// Set if it was started in a terminal.
+    hangups: Option<Signals>,
 }
 
 impl Dev {
@@ -51,7 +60,7 @@ impl Dev {
         // In a cluster, one broker deploys for all.
         let deploys = !arguments.is_member() || config.broker.node_id == 0;
         let watcher = (deploys && !watch.is_empty()).then(|| Watcher::new(watch)).transpose()?;
-        Ok(Self { arguments: arguments.clone(), watcher, session: None })
+        Ok(Self { arguments: arguments.clone(), watcher, session: None, hangups: None })
     }
 
     /// Waits for the leaders and deploys the watched models, before any client can connect.
@@ -60,6 +69,9 @@ impl Dev {
         config: &Config,
         gateway: &Gateway,
     ) -> Result<(), DevError> {
+        if has_terminal() {
+            self.hangups = Some(Signals::watch(&[Signal::Hangup]).map_err(DevError::Signals)?);
+        }
         let started = Instant::now();
         let has_leaders =
             || (1..=config.broker.partitions).all(|id| gateway.view().has_leader(PartitionId(id)));
@@ -99,6 +111,9 @@ impl Dev {
         let view = gateway.view();
         let version = view.oldest_leader().map_or("8", |(_, broker)| &broker.version);
         print(self.arguments.announcement(config, addresses, version));
+        if let Some(hangups) = self.hangups {
+            actix_rt::spawn(end_with_terminal(hangups, lifecycle.clone()));
+        }
         if self.arguments.ephemeral {
             std::thread::spawn(move || {
                 // An error, such as a closed descriptor, also means that the parent is gone.
@@ -107,6 +122,22 @@ impl Dev {
             });
         }
     }
+}
+
+/// Whether a standard stream is a terminal that is still open. Under `nohup` none is, except on
+/// macOS, where it leaves the input alone.
+fn has_terminal() -> bool {
+    let has_input = io::stdin().is_terminal() && !cfg!(target_os = "macos");
+    has_input || io::stdout().is_terminal() || io::stderr().is_terminal()
+}
+
+/// While the terminal is open, SIGHUP only reloads the configuration.
+async fn end_with_terminal(mut hangups: Signals, lifecycle: Lifecycle) {
+    while has_terminal() {
+        hangups.next().await;
+        tokio::time::sleep(CLOSING).await;
+    }
+    lifecycle.request_shutdown("the closing of its terminal");
 }
 
 async fn deploy(session: &SessionHandle, models: &[Model]) -> Result<(), DeployError> {

@@ -62,8 +62,10 @@ async fn ephemeral_brokers_are_isolated_and_end_with_their_input() {
 fn the_banner_is_followed_only_by_what_needs_attention() {
     let folder = Folder::new();
     folder.write("a.bpmn", &failing("a"));
-    let mut dev = Running::start(on_free_ports().args(["dev", "--seed", folder.path()]));
+    let mut dev =
+        Running::start(on_free_ports().args(["dev", "--port-offset=1", "--seed", folder.path()]));
     let banner = dev.out.until("Ctrl-C");
+    assert_has(&banner, "Give other commands --port-offset 1 too.");
     assert!(banner.starts_with("beegate dev is ready, with the API of Camunda 8.10"), "{banner}");
     assert!(banner.contains("  Page        http://127.0.0.1:"), "{banner}");
     assert!(banner.contains("/actuator\n"), "the monitoring port has no page at /: {banner}");
@@ -76,6 +78,29 @@ fn the_banner_is_followed_only_by_what_needs_attention() {
     );
     let log = dev.err.until(" a: incident ");
     assert!(!log.contains(" INFO ") && !log.contains('?'), "{log}");
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn sighup_ends_dev_only_once_its_terminal_is_closed() {
+    let dev = on_free_ports();
+    let line = format!("echo $$; exec '{}' dev --set log.level=info", dev.get_program().display());
+    let mut script = Command::new("script");
+    script.env_clear().envs(dev.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    script.env("PATH", std::env::var_os("PATH").expect("a PATH"));
+    let terminal = Running::start(script.args(["--quiet", "--command", &line, "/dev/null"]));
+    let pid: u64 = terminal.out.until("").trim().parse().expect("a process id");
+    terminal.out.until("Ctrl-C");
+    for _ in 0..2 {
+        assert_eq!(run(Command::new("kill").args(["-HUP", &pid.to_string()])).0, 0);
+        terminal.out.until("cause=SIGHUP");
+        // Longer than it waits for the terminal to close.
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    }
+    let has_ended = || crate::dev_cluster::state(pid).is_none();
+    assert!(!has_ended());
+    drop(terminal);
+    harness::eventually("dev has ended", has_ended).await;
 }
 
 #[test]

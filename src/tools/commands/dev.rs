@@ -76,6 +76,9 @@ pub struct DevArguments {
     /// Prints the addresses as one line of JSON instead of a banner.
     #[arg(long)]
     json: bool,
+
+    #[arg(from_global)]
+    port_offset: Option<i64>,
 }
 
 /// The addresses that a gateway listens on.
@@ -180,6 +183,13 @@ impl DevArguments {
         }
     }
 
+    /// The end of a banner. Without the offset, commands would reach another `dev`.
+    pub(crate) fn advice(&self) -> String {
+        let offset =
+            self.port_offset.map(|n| format!("Give other commands --port-offset {n} too. "));
+        offset.unwrap_or_default() + "Press Ctrl-C to stop."
+    }
+
     /// The banner, or the line of JSON.
     #[must_use]
     pub fn announcement(&self, config: &Config, addresses: Addresses, version: &str) -> String {
@@ -206,7 +216,8 @@ impl DevArguments {
             rows.into_iter().filter_map(|(name, value)| Some(format!("  {name:<11} {}\n", value?)));
         let rows: String = rows.collect();
         format!(
-            "beegate dev is ready, with the API of Camunda {version}\n\n{rows}\nPress Ctrl-C to stop."
+            "beegate dev is ready, with the API of Camunda {version}\n\n{rows}\n{}",
+            self.advice()
         )
     }
 }

@@ -49,7 +49,7 @@ async fn supervise(arguments: &DevArguments, loaded: &Loaded) -> Result<(), Clus
         cluster.start().await?;
         print(match arguments.prints_json() {
             true => json(&cluster.status(), listener.local_addr()?),
-            false => banner(&cluster, &loaded.config),
+            false => banner(&cluster, &loaded.config) + &arguments.advice(),
         });
         tokio::select! {
             result = serve_faults(&listener, &mut cluster) => result,
@@ -128,7 +128,7 @@ fn banner(cluster: &Cluster<'_>, config: &Config) -> String {
          Live map  {map}\n\
          Faults    beegate fault kill broker {victim}\n\
          Data      {data}\n\n\
-         {limit}Press Ctrl-C to stop.",
+         {limit}",
         status.tables()
     )
 }
