@@ -34,6 +34,26 @@ fn jobs_says_why_it_did_nothing() {
 }
 
 #[test]
+fn every_command_suggests_the_job_type_that_was_misspelt() {
+    let (dev, _folder) = Dev::with(&[("a.bpmn", service("charge"))]);
+    let (instance, admin) = (dev.instance("charge", "{}"), dev.address("admin"));
+    for command in [
+        format!("doctor TYPE --address {admin}"),
+        format!("doctor TYPE --json --local --address {admin}"),
+        format!("workers TYPE --address {admin}"),
+        format!("workers TYPE --disconnect billing --address {admin}"),
+        "jobs TYPE --peek".to_owned(),
+        format!("jobs TYPE --instance {instance} --complete {{}}"),
+    ] {
+        let (_, out, err) = run(&mut dev.command(&command.replace("TYPE", "chrage")));
+        assert_has(&err, "; did you mean charge?");
+        assert!(!out.contains("No worker has asked"), "{out}");
+        let (_, _, err) = run(&mut dev.command(&command.replace("TYPE", "charge")));
+        assert!(!err.contains("did you mean") && !err.contains("is known"), "{command}: {err}");
+    }
+}
+
+#[test]
 fn resolve_needs_one_key_and_keeps_retries_that_are_left() {
     let (dev, _folder) = Dev::with(&[("a.bpmn", service("a"))]);
     dev.instance("a", "{}");

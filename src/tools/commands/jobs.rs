@@ -145,8 +145,15 @@ pub(crate) async fn run(arguments: &JobsArguments, client: &Client) -> Result<Ex
             work_on_selected(arguments, client, apply).await
         }
         (_, None) => {
-            let found = open(arguments, job_type, arguments.max.unsigned_abs() as usize, client);
-            Ok(print_list(client, &found.await?, "open jobs", |job| {
+            let limit = arguments.max.unsigned_abs() as usize;
+            let found = open(arguments, job_type, limit, client).await?;
+            if let Some(job_type) = job_type.filter(|_| found.items.is_empty()) {
+                let suggestion = suggestion(arguments, job_type, client).await;
+                if !suggestion.is_empty() {
+                    warn(format!("there is no open job of type {job_type}{suggestion}"));
+                }
+            }
+            Ok(print_list(client, &found, "open jobs", |job| {
                 object! {
                     "job": job.job_key,
                     "type": job.r#type,
@@ -207,6 +214,14 @@ async fn open(
     }
 }
 
+/// The end of a message about a type without jobs, if it resembles that of an open job.
+async fn suggestion(arguments: &JobsArguments, job_type: &str, client: &Client) -> String {
+    let others = open(arguments, None, EXAMINED_MAX, client).await;
+    let others = optional(others, "cannot search for similar job types");
+    let types = others.iter().flat_map(|found| &found.items).map(|job| job.r#type.clone());
+    did_you_mean(job_type, &Vec::from_iter(types))
+}
+
 /// Acts on jobs without activating them, because an activation cannot select any.
 async fn work_on_selected(
     arguments: &JobsArguments,
@@ -221,7 +236,11 @@ async fn work_on_selected(
             arguments.key.map(|key| format!(" with the key {key}")),
             arguments.instance.map(|key| format!(" in instance {key}")),
         ];
-        warn(format!("there is no open job{}", String::from_iter(selection.into_iter().flatten())));
+        let mut details = String::from_iter(selection.into_iter().flatten());
+        if let Some(job_type) = job_type {
+            details += &suggestion(arguments, job_type, client).await;
+        }
+        warn(format!("there is no open job{details}"));
         return Ok(ExitCode::FAILURE);
     }
     let (is_by_type, mut code) =
@@ -323,9 +342,8 @@ async fn why_none(
 ) -> Result<String, CallError> {
     let jobs = open(arguments, Some(job_type), EXAMINED_MAX, client).await?.items;
     let Some(oldest) = jobs.first() else {
-        let others = open(arguments, None, EXAMINED_MAX, client).await?.items;
-        let types: Vec<String> = others.iter().map(|job| job.r#type.clone()).collect();
-        return Ok(format!("there is no job of type {job_type}{}", did_you_mean(job_type, &types)));
+        let suggestion = suggestion(arguments, job_type, client).await;
+        return Ok(format!("there is no job of type {job_type}{suggestion}"));
     };
     let statuses = client.job_statuses(&[job_type], &oldest.tenant_id).await;
     let rule = statuses.iter().find(|rule| matches!(rule.state, Supply::Paused | Supply::Limited));

@@ -9,7 +9,8 @@ use http::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::client::{AdminClient, AdminOptions};
-use crate::error::CallError;
+use crate::error::{CallError, optional};
+use crate::features::did_you_mean;
 use crate::output::workers::{confirmed, text, warn_about};
 use crate::output::{cell, print_result, warn};
 use beegate_rest_model::admin::{Disconnection, Workers};
@@ -26,11 +27,29 @@ pub(crate) struct Selection {
 }
 
 impl Selection {
+    const fn scope(&self) -> &'static str {
+        if self.local { "local" } else { "fleet" }
+    }
+
     pub(crate) fn query(&self) -> String {
         let mut query = form_urlencoded::Serializer::new(String::new());
-        query.append_pair("scope", if self.local { "local" } else { "fleet" });
+        query.append_pair("scope", self.scope());
         query.extend_pairs(self.job_type.iter().map(|job_type| ("job_type", job_type)));
         query.finish()
+    }
+
+    /// Warns if the gateways do not know the job type, because a misspelt one has no problems.
+    pub(crate) async fn warn_if_unknown(&self, client: &AdminClient) {
+        let Some(job_type) = &self.job_type else { return };
+        let path = format!("/workers?scope={}", self.scope());
+        let listed = client.request::<Workers>(Method::GET, &path, None).await;
+        let Some(listed) = optional(listed, "cannot list the job types") else { return };
+        let known =
+            Vec::from_iter(listed.job_types.iter().map(|it| it.report.name.job_type.clone()));
+        if !known.contains(job_type) {
+            let suggestion = did_you_mean(job_type, &known);
+            warn(format!("no worker or job of the type {job_type} is known{suggestion}"));
+        }
     }
 }
 
@@ -55,6 +74,7 @@ pub(crate) async fn run(
 ) -> Result<ExitCode, CallError> {
     let query = arguments.selection.query();
     if let Some(worker) = &arguments.disconnect {
+        arguments.selection.warn_if_unknown(client).await;
         let path = format!("/workers/{}?{query}", utf8_percent_encode(worker, NON_ALPHANUMERIC));
         let body = client.request::<Disconnection>(Method::DELETE, &path, None).await?;
         let (worker, calls) = (cell(&body.worker), body.open_calls);
@@ -63,7 +83,13 @@ pub(crate) async fn run(
         return Ok(confirmed(&body.gateways));
     }
     let body = client.request::<Workers>(Method::GET, &format!("/workers?{query}"), None).await?;
-    print_result(client.json, &body, text(&body.job_types));
+    let is_unknown = body.job_types.is_empty() && arguments.selection.job_type.is_some();
+    if client.json || !is_unknown {
+        print_result(client.json, &body, text(&body.job_types));
+    }
+    if is_unknown {
+        arguments.selection.warn_if_unknown(client).await;
+    }
     warn_about(&body.gateways, "is missing from this list");
     if body.truncated {
         warn("there are more job types or workers than a gateway lists");

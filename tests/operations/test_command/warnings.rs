@@ -12,6 +12,7 @@ fn each_warning_is_in_every_report_and_fails_a_strict_run() {
     folder
         .write("p.bpmn", &service("p").replace(r#"id="step""#, r#"id="step" name="Pay&#10;back""#));
     folder.write("stuck.bpmn", &failing("stuck"));
+    folder.write("charge.bpmn", &service("charge"));
     let table = std::fs::read_to_string(format!("{CASES}/fee.dmn")).expect("a table");
     folder.write("fee.dmn", &table.replace("FIRST", "UNIQUE").replace("(100", "[100"));
     let fee = json!({"decisionDefinitionId": "fee"});
@@ -59,6 +60,13 @@ fn each_warning_is_in_every_report_and_fails_a_strict_run() {
         (
             "`a` is never used",
             vec![json!({"type": "MOCK_JOB_WORKER_COMPLETE_JOB", "jobType": "a"})],
+        ),
+        (
+            "`chrage` is never used; did you mean charge?",
+            vec![
+                json!({"type": "MOCK_JOB_WORKER_COMPLETE_JOB", "jobType": "chrage"}),
+                create("charge"),
+            ],
         ),
         (
             "`b` is never used",

@@ -40,6 +40,7 @@ pub(super) async fn of_step(
     step: &Instruction,
     models: &[&ModelFile],
 ) -> Result<Option<String>, CallError> {
+    let mut suggestion = String::new();
     let (name, is_used) = match step {
         Instruction::Assert(assertion) if is_empty(assertion) => {
             return Ok(Some("the assertion has nothing to check".to_owned()));
@@ -58,7 +59,14 @@ pub(super) async fn of_step(
         Instruction::Act(
             Action::MockJobWorkerCompleteJob { job_type, .. }
             | Action::MockJobWorkerThrowBpmnError { job_type, .. },
-        ) => (job_type, broker.client.first::<Job>(json!({"type": job_type})).await?.is_some()),
+        ) => {
+            let names = models.iter().flat_map(|file| &file.outline.names);
+            let types = Vec::from_iter(names.filter(|it| it.0 == "jobType").map(|it| it.1.clone()));
+            if !types.contains(job_type) {
+                suggestion = did_you_mean(job_type, &types);
+            }
+            (job_type, broker.client.first::<Job>(json!({"type": job_type})).await?.is_some())
+        }
         Instruction::Act(Action::MockChildProcess { process_definition_id: id, .. }) => {
             let filter = json!({"processDefinitionId": id, "elementId": "child-end"});
             (id, broker.client.first::<Element>(filter).await?.is_some())
@@ -69,7 +77,7 @@ pub(super) async fn of_step(
         }
         _ => return Ok(None),
     };
-    Ok((!is_used).then(|| format!("the mock of `{name}` is never used")))
+    Ok((!is_used).then(|| format!("the mock of `{name}` is never used{suggestion}")))
 }
 
 /// What a case that has ended overlooks.
