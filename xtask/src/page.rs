@@ -7,6 +7,7 @@ use std::process::Command;
 use anyhow::{Context, Result};
 
 use crate::gateway::{self, Backend, Gateway};
+use crate::interop::proxies::{Proxy, program};
 use crate::interop::tours::{Target, point, python, script, url};
 use crate::{cache, run, skipped};
 
@@ -41,6 +42,12 @@ pub fn run_tour() -> Result<()> {
         point(&mut tour, &Target::beegate(&guarded));
         tour.env("BEEGATE_PAGE_TOKEN", TOKEN).env("BEEGATE_BINARY", &binary);
         run(tour.env("BEEGATE_ARTIFACTS", &artifacts))?;
+    }
+    if !skipped(program("nginx"))? {
+        let (_nginx, [_, port]) = Proxy::nginx([&open, &open])?;
+        let mut tour = script(&python, "proxy_tour.py");
+        point(&mut tour, &Target::beegate(&open));
+        run(tour.env("BEEGATE_PROXY_PORT", port.to_string()).env("BEEGATE_ARTIFACTS", &artifacts))?;
     }
     guarded.stop()?;
     open.stop()?;

@@ -17,6 +17,7 @@ ARGUMENTS = [
     "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run",
     "--disable-background-networking", "--disable-component-update", "--disable-extensions",
     "--hide-scrollbars", "--force-device-scale-factor=1", "--lang=en-US",
+    "--host-resolver-rules=MAP *.test 127.0.0.1",
 ]
 KEYS = {"TAB": "\ue004", "ENTER": "\ue007", "SPACE": "\ue00d", "SHIFT": "\ue008", "NULL": "\ue000"}
 

@@ -12,7 +12,7 @@ mod load;
 mod newest;
 mod opensearch;
 mod process_test;
-mod proxies;
+pub mod proxies;
 mod recorded;
 mod restarts;
 mod rolling;

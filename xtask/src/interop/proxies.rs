@@ -114,7 +114,7 @@ fn seen(name: &str, frontend: &str, wanted: &str) -> Result<()> {
 }
 
 /// Locates a system program, which may not be on the user's `PATH`.
-pub(super) fn program(name: &str) -> Result<PathBuf> {
+pub(crate) fn program(name: &str) -> Result<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let folders = std::env::split_paths(&path).chain(["/usr/sbin".into()]);
     let found = folders.map(|folder| folder.join(name)).find(|file| file.is_file());
@@ -122,7 +122,7 @@ pub(super) fn program(name: &str) -> Result<PathBuf> {
 }
 
 /// A running proxy, stopped on drop.
-pub(super) struct Proxy(Child);
+pub(crate) struct Proxy(Child);
 
 impl Proxy {
     /// HAProxy in front of two gateways or more, and its ports for gRPC and REST.
@@ -153,7 +153,8 @@ impl Proxy {
         Ok((Self::start(command, &name, ports)?, ports))
     }
 
-    fn nginx(gateways: [&Gateway; 2]) -> Result<(Self, [u16; 2])> {
+    /// nginx in front of two gateways, and its ports for gRPC and REST.
+    pub(crate) fn nginx(gateways: [&Gateway; 2]) -> Result<(Self, [u16; 2])> {
         let ports = two_ports()?;
         let mut pairs = vec![
             ("listen 26500 http2;".to_owned(), format!("listen 127.0.0.1:{} http2;", ports[0])),
