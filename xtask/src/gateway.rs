@@ -146,11 +146,21 @@ impl Gateway {
         for pair in &set {
             start.args(["--set", pair]);
         }
+        // These variables are for xtask. To the gateway they are unknown settings.
+        for name in [
+            "ARTIFACTS",
+            "BINARY",
+            "CACHE",
+            "COMMIT",
+            "INTEROP_REQUIRE",
+            "OPENSEARCH",
+            "SOURCE_URL",
+        ] {
+            start.env_remove(format!("BEEGATE_{name}"));
+        }
         start.envs(environment.iter().copied());
         // Run outside the repository, so that its config.toml is not picked up.
         start.current_dir(std::env::temp_dir());
-        // This variable is for xtask. The gateway would warn about an unknown setting.
-        start.env_remove("BEEGATE_BINARY");
         start.stdin(Stdio::null()).stdout(out.try_clone()?).stderr(out);
         stop_leftover(&log);
         let began = Instant::now();
