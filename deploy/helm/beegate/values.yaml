@@ -45,7 +45,8 @@ camunda:
   brokerLabels: {}
 
 authentication:
-  # `cluster` lets Camunda check passwords and tokens. Other modes take their keys from `config`.
+  # `cluster` lets Camunda check passwords and tokens. Other modes take their keys from `config`,
+  # which must not name a different mode.
   mode: cluster
 
 fleet:

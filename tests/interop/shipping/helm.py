@@ -50,6 +50,8 @@ DERIVED = [
     ({"camunda": {"contextPath": "/core"}, "config": "rest.base_path = ''"}, "REST_BASE_PATH", None),
     ({"config": "limits.name_length = 256 # not max_body_size"}, "REST_MAX_BODY_SIZE", "10MB"),
     ({"config": "[rest]\nmax_body_size = '1MB'"}, "REST_MAX_BODY_SIZE", None),
+    ({"authentication": {"mode": "oidc"}, "config": "authentication.mode = 'oidc'"}, "AUTHENTICATION_MODE", "oidc"),
+    ({"config": "broker.mapping_mode = 'a' # mode = 'none'"}, "AUTHENTICATION_MODE", "cluster"),
     ({}, "PROXIES_TRUSTED", None),
     ({"ingress": INGRESS}, "PROXIES_TRUSTED", "10.1.0.0/16,10.2.0.1"),
     ({"ingress": INGRESS, "config": "[proxies]\ntrusted = []"}, "PROXIES_TRUSTED", None),
@@ -61,6 +63,7 @@ INVALID = [
     ({"camunda": {"contactPoints": ["broker"]}}, "contactPoints"),
     ({"ingress": {"rest": {"host": "rest.example"}}}, "ingress.tlsSecret"),
     ({"gatewayApi": {"grpc": {"host": "grpc.example"}}}, "gatewayApi.parentRefs"),
+    ({"config": '[authentication]\nmode = "certificate"'}, "authentication.mode"),
     ({"image": {"digest": "latest"}}, "digest"),
 ]
 

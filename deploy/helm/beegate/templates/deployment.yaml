@@ -1,6 +1,13 @@
 {{- $camunda := .Values.camunda }}
 {{- /* The chart's defaults yield to these, because a variable would override `config`. */}}
 {{- $settings := print (regexReplaceAll "#.*" .Values.config "") (toJson .Values.extraEnv) }}
+{{- $pattern := `(?m)(?:^|[\s{,.])mode\s*=\s*["'](\w+)` }}
+{{- with regexFind $pattern (regexReplaceAll "#.*" .Values.config "") }}
+{{- $mode := regexReplaceAll $pattern . "${1}" | lower }}
+{{- if not (has $mode (list "auto" $.Values.authentication.mode)) }}
+{{- fail (printf "`config` has mode %s, which authentication.mode = %s would override: set authentication.mode, or remove the mode from `config`" $mode $.Values.authentication.mode) }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
