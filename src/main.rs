@@ -65,6 +65,12 @@ fn load(arguments: &Arguments) -> Result<Loaded, Vec<String>> {
             let advice = "if that file is another tool's, pass --config FILE or --config";
             vec![error.to_string(), format!("{advice} {NULL_DEVICE}")]
         }
+        ConfigError::Unreadable { ref name, .. }
+            if arguments.config.is_none() && name == "config.toml" =>
+        {
+            let advice = "make that file readable, or pass --config FILE or --config";
+            vec![error.to_string(), format!("{advice} {NULL_DEVICE}")]
+        }
         _ => vec![error.to_string()],
     })?;
     if arguments.dev().is_some_and(|dev| !dev.is_member()) {

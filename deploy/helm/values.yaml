@@ -20,7 +20,8 @@ zeebeGateway:
     digest: ""
 
   # Backup scripts call /actuator/exporting and others on port 9600, where the JVM gateway serves them
-  # without credentials. Remove this line if nothing of yours does.
+  # without credentials. Remove this line if nothing of yours does. beegate does not start with it if
+  # your settings hide endpoints.
   command: [/usr/local/bin/beegate, --set, monitoring.management=true]
 
   # The JVM gateway requests 800Mi.

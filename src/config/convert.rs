@@ -110,17 +110,15 @@ impl Conversion {
     }
 
     fn finish(mut self) -> Converted {
-        if let Err(error) = self.merge.certificates_enable_tls() {
-            self.refuse(&error);
-        }
+        let implied =
+            [self.merge.certificates_enable_tls(), self.merge.disable_broker_of_gateway()];
+        let mut errors: Vec<_> = implied.into_iter().filter_map(Result::err).collect();
+        errors.extend(self.merge.warn_of_outranked().err());
         if let Ok(config) = self.merge.config() {
-            for result in [self.merge.check_profiles(&config), self.merge.check_extensions(&config)]
-            {
-                if let Err(error) = result {
-                    self.refuse(&error);
-                }
-            }
+            errors.extend(self.merge.check_profiles(&config).err());
+            errors.append(&mut self.merge.check_restrictions(&config));
         }
+        errors.iter().for_each(|error| self.refuse(error));
         self.without_effect.append(&mut self.merge.warnings);
         let mut toml = format!("# Converted from {}.\n", one_line(&self.file));
         let mut comments = |title: &str, notes: &[String]| {
@@ -203,7 +201,6 @@ server.port: 1
         # Without effect:
         #   zeebe.gateway.multi-tenancy.enabled: resolved `${TENANTS:false}` without variables
         #   camunda.rest.query.enabled has no effect: beegate has no secondary storage to query
-        #   management.endpoints.web.exposure.include has no effect: the monitoring endpoints are fixed, except for `monitoring.management`
         #   zeebe.gateway.threads.managementThreads has no effect: beegate has no JVM threads; see [threads]
 
         [cluster]

@@ -69,6 +69,7 @@ pub use sources::loader::Loader;
 pub use sources::ports::bind_error;
 pub use url::{HttpUrl, UrlError};
 pub use value::duration::parse as parse_duration;
+pub use value::lacks_unit;
 
 #[cfg(test)]
 mod manual_tests;

@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use crate::jvm::{aliases, names};
+use crate::jvm::{aliases, names, restrictions};
 
 const BEGIN: &str = "<!-- made by cargo test: begin -->\n";
 const END: &str = "<!-- made by cargo test: end -->\n";
@@ -19,20 +19,18 @@ fn tables() -> String {
     }
     out += "\n### Refused, because ignoring them would change behaviour\n\n\
             | option | unless it is | why |\n|---|---|---|\n";
-    for same_reason in names::REFUSED.chunk_by(|a, b| a.1 == b.1 && a.2 == b.2) {
-        let options: Vec<&str> = same_reason.iter().map(|row| row.0).collect();
-        let name = options.join("`, `");
-        let (_, unless, why) = same_reason[0];
-        let unless: Vec<&str> = unless.iter().copied().filter(|ok| !ok.is_empty()).collect();
-        let unless = if unless.is_empty() { "empty".to_owned() } else { unless.join(", ") };
-        let _ = writeln!(out, "| `{name}` | {unless} | {why} |");
-    }
-    for (name, why) in names::EXTENSIONS {
-        let _ = writeln!(out, "| `{name}` | `extensions.ignore_java` is true | {why} |");
+    for rows in restrictions::REFUSED.chunk_by(|a, b| a.1 == b.1 && a.2.why() == b.2.why()) {
+        let name = rows.iter().map(|row| row.0).collect::<Vec<_>>().join("`, `");
+        let (_, unless, rule) = rows[0];
+        let unless = unless.iter().map(|ok| if ok.is_empty() { "empty" } else { ok });
+        let unless = unless.collect::<Vec<_>>().join(", ").replace('*', "`*`");
+        let unless = if unless.is_empty() { "waived by `extensions.ignore_java`" } else { &unless };
+        let _ = writeln!(out, "| `{name}` | {unless} | {} |", rule.why());
     }
     out += "\n### Accepted without effect, with a warning\n\n| option | why |\n|---|---|\n";
-    for (name, why) in names::IGNORED {
-        let _ = writeln!(out, "| `{name}` | {why} |");
+    for rows in names::IGNORED.chunk_by(|a, b| a.1 == b.1) {
+        let name = rows.iter().map(|row| row.0).collect::<Vec<_>>().join("`, `");
+        let _ = writeln!(out, "| `{name}` | {} |", rows[0].1);
     }
     out.push('\n');
     out

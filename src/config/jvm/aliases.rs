@@ -9,14 +9,14 @@ pub(crate) const RENAMED: &[(&str, &str)] = &[
     ("zeebe.broker.cluster.initialContactPoints*", "zeebe.gateway.cluster.initialContactPoints*"),
     ("zeebe.broker.cluster.clusterName", "zeebe.gateway.cluster.clusterName"),
     ("zeebe.broker.cluster.messageCompression", "zeebe.gateway.cluster.messageCompression"),
+    ("zeebe.broker.network.security.*", "zeebe.gateway.cluster.security.*"),
     ("camunda.api.grpc.address", "zeebe.gateway.network.host"),
     ("camunda.api.grpc.port", "zeebe.gateway.network.port"),
     ("camunda.api.grpc.min-keep-alive-interval", "zeebe.gateway.network.minKeepAliveInterval"),
     ("camunda.api.grpc.max-message-size", "zeebe.gateway.network.maxMessageSize"),
-    ("camunda.api.grpc.ssl.enabled", "zeebe.gateway.security.enabled"),
     ("camunda.api.grpc.ssl.certificate", "zeebe.gateway.security.certificateChainPath"),
     ("camunda.api.grpc.ssl.certificate-private-key", "zeebe.gateway.security.privateKeyPath"),
-    ("camunda.api.grpc.ssl.key-store.*", "zeebe.gateway.security.keyStore.*"),
+    ("camunda.api.grpc.ssl.*", "zeebe.gateway.security.*"),
     ("camunda.api.grpc.interceptors*", "zeebe.gateway.interceptors*"),
     ("camunda.api.grpc.management-threads", "zeebe.gateway.threads.managementThreads"),
     ("camunda.api.rest.filters*", "zeebe.gateway.filters*"),
@@ -43,6 +43,11 @@ pub(crate) const RENAMED: &[(&str, &str)] = &[
     ("camunda.security.authentication.oidc.jwk-set-uri", "camunda.identity.jwksUrl"),
     ("camunda.security.authentication.oidc.audiences*", "camunda.identity.audience*"),
     ("camunda.security.multi-tenancy.checks-enabled", "zeebe.gateway.multiTenancy.enabled"),
+    (
+        "camunda.security.transport-layer-security.cluster.certificate-private-key-path",
+        "zeebe.gateway.cluster.security.privateKeyPath",
+    ),
+    ("camunda.security.transport-layer-security.cluster.*", "zeebe.gateway.cluster.security.*"),
 ];
 
 /// The standalone gateway's name for an alias, both in canonical spelling.
@@ -50,4 +55,12 @@ pub(crate) fn standalone(alias: &str) -> Option<String> {
     let (from, to) = RENAMED.iter().find(|(name, _)| matches(name, alias))?;
     let rest = from.strip_suffix('*').and_then(|start| alias.strip_prefix(&canonical(start)));
     Some(canonical(to.trim_end_matches('*')) + rest.unwrap_or_default())
+}
+
+/// The aliases of a standalone gateway's name, all in canonical spelling.
+pub(crate) fn of(standalone: &str) -> impl Iterator<Item = String> {
+    RENAMED.iter().filter(|(_, to)| matches(to, standalone)).map(|(from, to)| {
+        let rest = standalone.strip_prefix(&canonical(to.trim_end_matches('*')));
+        canonical(from.trim_end_matches('*')) + rest.unwrap_or_default()
+    })
 }

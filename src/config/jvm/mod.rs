@@ -10,6 +10,7 @@ pub(crate) mod names;
 pub(crate) mod placeholders;
 mod profiles;
 mod properties;
+pub(crate) mod restrictions;
 pub(crate) mod security;
 pub(crate) mod spelling;
 pub(crate) mod spring;

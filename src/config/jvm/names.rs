@@ -1,8 +1,11 @@
 //! How each option of the JVM gateway is handled (config §1–§3). Names use Spring's relaxed
 //! binding: case, `_` and `-` are ignored.
 
+use std::sync::LazyLock;
+
 use super::aliases;
-use super::spelling::{canonical, matches};
+use super::restrictions::{REFUSED, Rule};
+use super::spelling::{canonical, is_near, matches};
 
 /// The handling of a JVM option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,13 +18,8 @@ pub(crate) enum JvmName {
     Refused {
         /// Values that match beegate's behaviour.
         unless: &'static [&'static str],
-        /// Why it cannot be honoured.
-        why: &'static str,
-    },
-    /// It loads Java code into the gateway.
-    Extension {
-        /// Why it cannot be loaded.
-        why: &'static str,
+        /// What else lifts the refusal.
+        rule: Rule,
     },
     /// It disables authentication, whatever the method.
     Unprotected,
@@ -43,6 +41,8 @@ pub(crate) const KEYS: &[(&str, &str)] = &[
     ("zeebegatewaynetworkport", "grpc.port"),
     ("zeebegatewaynetworkminkeepaliveinterval", "grpc.min_keep_alive_interval"),
     ("zeebegatewaynetworkmaxmessagesize", "grpc.max_message_size"),
+    ("camundaapigrpcmaxconnectionage", "grpc.max_connection_age"),
+    ("camundaapigrpcmaxconnectionagegrace", "grpc.max_connection_age_grace"),
     ("zeebegatewayclustercontactpoint", "cluster.initial_contact_points"),
     ("zeebegatewayclusterinitialcontactpoints", "cluster.initial_contact_points"),
     ("zeebegatewayclusterrequesttimeout", "cluster.request_timeout"),
@@ -94,6 +94,7 @@ pub(crate) const KEYS: &[(&str, &str)] = &[
     ("serveraddress", "rest.host"),
     ("serverport", "rest.port"),
     ("serverservletcontextpath", "rest.base_path"),
+    ("springwebfluxbasepath", "rest.base_path"),
     ("camundarestenabled", "rest.enabled"),
     ("springservletmultipartmaxrequestsize", "rest.max_body_size"),
     ("springservletmultipartmaxfilesize", "documents.max_document_size"),
@@ -130,36 +131,13 @@ pub(crate) const KEYS: &[(&str, &str)] = &[
     ("managementserverssltrustcertificate", "monitoring.tls.client_ca_file"),
 ];
 
-const ON: &[&str] = &["", "true", "on", "yes", "1"];
-const NOTHING: &[&str] = &[""];
-const IN_MEMORY: &[&str] = &["", "in-memory", "inmemory"];
-const KEY_STORE: &str = "key stores (PKCS#12, JKS) are not supported, only PEM. Convert with openssl \
-                         pkcs12 -in STORE -nokeys -out chain.pem, openssl pkcs12 -in STORE -nocerts \
-                         -nodes -out key.pem (JKS first with keytool -importkeystore \
-                         -deststoretype PKCS12), and configure these files; see docs/concepts/tls.md";
-
-const DOCUMENTS: &str = "beegate has no such store: set rest.reads_from to use the cluster's, or \
-                         documents.store for memory, files or none";
-
-/// JVM options, in file notation, that request an unsupported feature: each with its acceptable
-/// values and the reason for refusing others.
-pub(crate) const REFUSED: &[(&str, &[&str], &str)] = &[
-    ("zeebe.gateway.security.keyStore.filePath", NOTHING, KEY_STORE),
-    ("zeebe.gateway.cluster.security.keyStore.filePath", NOTHING, KEY_STORE),
-    ("server.ssl.key-store", NOTHING, KEY_STORE),
-    ("server.ssl.trust-store", NOTHING, KEY_STORE),
-    ("server.ssl.bundle", NOTHING, KEY_STORE),
-    ("management.server.ssl.key-store", NOTHING, KEY_STORE),
-    ("management.server.ssl.trust-store", NOTHING, KEY_STORE),
-    ("management.server.ssl.bundle", NOTHING, KEY_STORE),
-    ("document.default.store.id", IN_MEMORY, DOCUMENTS),
-    ("camunda.document.default-store-id", IN_MEMORY, DOCUMENTS),
-    ("zeebe.broker.gateway.enable", ON, "REST is disabled with CAMUNDA_REST_ENABLED=false"),
-];
-
 /// JVM options that select configuration files.
 pub(crate) const FILES: &[&str] =
     &["spring.config.location", "spring.config.additional-location", "zeebe.standalone.gateway"];
+
+const KEY_STORE: &str = "key stores are not supported; see docs/concepts/tls.md";
+const LOGINS: &str = "it is for logins and browsers, which the cluster serves";
+const MONITORING: &str = "the monitoring endpoints are fixed, except for `monitoring.management`";
 
 /// JVM options without effect here, each with the reason. A trailing `*` matches any suffix.
 pub(crate) const IGNORED: &[(&str, &str)] = &[
@@ -167,13 +145,12 @@ pub(crate) const IGNORED: &[(&str, &str)] = &[
     ("zeebe.gateway.threads.*", "beegate has no JVM threads; see [threads]"),
     ("zeebe.gateway.monitoring.*", "the JVM gateway ignores it too; see [monitoring]"),
     ("zeebe.gateway.cluster.security.authentication.*", "the JVM gateway ignores it too"),
-    ("zeebe.gateway.security.keyStore.*", "key stores are not supported; see docs/concepts/tls.md"),
-    (
-        "zeebe.gateway.cluster.security.keyStore.*",
-        "key stores are not supported; see docs/concepts/tls.md",
-    ),
-    ("server.ssl.*", "beegate supports only the TLS options in docs/concepts/tls.md"),
-    ("management.server.ssl.*", "beegate supports only the TLS options in docs/concepts/tls.md"),
+    ("zeebe.gateway.security.keyStore.*", KEY_STORE),
+    ("zeebe.gateway.cluster.security.keyStore.*", KEY_STORE),
+    ("server.ssl.key-*", KEY_STORE),
+    ("server.ssl.trust-store-*", KEY_STORE),
+    ("management.server.ssl.key-*", KEY_STORE),
+    ("management.server.ssl.trust-store-*", KEY_STORE),
     ("zeebe.actor.idle.*", "beegate has no JVM actor scheduler"),
     (
         "zeebe.clock.controlled",
@@ -186,14 +163,31 @@ pub(crate) const IGNORED: &[(&str, &str)] = &[
     ("camunda.document.*", "documents are stored in memory or in files; see [documents]"),
     ("document.store.*", "documents are stored in memory or in files; see [documents]"),
     ("document.thread.pool.size", "beegate has no JVM threads"),
-    ("camunda.security.authentication.oidc.*", "beegate only verifies tokens"),
-    ("camunda.security.*", "the brokers manage users, roles and permissions"),
+    ("camunda.security.authentication.oidc.assertion.*", LOGINS),
+    ("camunda.security.authentication.oidc.authentication-refresh-interval", LOGINS),
+    ("camunda.security.authentication.oidc.authoriz*", LOGINS),
+    ("camunda.security.authentication.oidc.client-*", LOGINS),
+    ("camunda.security.authentication.oidc.diagnostics.*", LOGINS),
+    ("camunda.security.authentication.oidc.end-session-endpoint-uri", LOGINS),
+    ("camunda.security.authentication.oidc.grant-type", LOGINS),
+    ("camunda.security.authentication.oidc.id-token-algorithm", LOGINS),
+    ("camunda.security.authentication.oidc.idp-logout-enabled", LOGINS),
+    ("camunda.security.authentication.oidc.redirect-uri", LOGINS),
+    ("camunda.security.authentication.oidc.resource*", LOGINS),
+    ("camunda.security.authentication.oidc.scope*", LOGINS),
+    ("camunda.security.authentication.oidc.token-uri", LOGINS),
+    ("camunda.security.authentication.oidc.user-info-enabled", LOGINS),
+    ("camunda.security.authentication.authentication-refresh-interval", LOGINS),
+    ("camunda.security.csrf.*", LOGINS),
+    ("camunda.security.http-headers.*", LOGINS),
+    ("camunda.security.session.*", LOGINS),
+    ("camunda.security.authentication.basic.allow-*", "only `unprotected-api` opens the API"),
+    ("camunda.security.initialization.*", "the brokers manage users, roles and permissions"),
     ("camunda.api.*", "it configures JVM gateway internals"),
     ("camunda.cluster.*", "it is for brokers"),
     ("camunda.data.*", "it is for brokers"),
     ("camunda.processing.*", "it is for brokers"),
     ("camunda.system.*", "it is for brokers"),
-    ("camunda.physical-tenants.*", "it is for brokers"),
     ("zeebe.broker.*", "it is for brokers"),
     ("camunda.identity.client*", "beegate only verifies tokens and needs none of its own"),
     ("camunda.identity.authScopes", "beegate only verifies tokens and needs none of its own"),
@@ -203,10 +197,18 @@ pub(crate) const IGNORED: &[(&str, &str)] = &[
     ("server.compression.*", "REST responses are not compressed"),
     ("server.shutdown", "running requests always get time to finish"),
     ("server.max-http-request-header-size", "the HTTP library limits request headers"),
-    (
-        "management.endpoint*",
-        "the monitoring endpoints are fixed, except for `monitoring.management`",
-    ),
+    ("management.endpoint.configprops.show-*", MONITORING),
+    ("management.endpoint.env.*", MONITORING),
+    ("management.endpoint.health.*", MONITORING),
+    ("management.endpoint.heapdump.*", MONITORING),
+    ("management.endpoint.info.*", MONITORING),
+    ("management.endpoint.metrics.*", MONITORING),
+    ("management.endpoint.prometheus.*", MONITORING),
+    ("management.endpoint.shutdown.*", MONITORING),
+    ("management.endpoint.threaddump.*", MONITORING),
+    ("management.endpoints.configprops.*", MONITORING),
+    ("management.endpoints.jmx.*", MONITORING),
+    ("management.endpoints.web.base-path", MONITORING),
     ("management.health.diskspace.*", "beegate has no disk space check"),
     ("management.health.*", "all health components are always enabled"),
     ("management.sanitize.*", "secrets are always masked"),
@@ -215,28 +217,55 @@ pub(crate) const IGNORED: &[(&str, &str)] = &[
     ("jdk.java.options", "beegate needs no JVM; only -Dname=value options are read"),
 ];
 
-/// Options that load Java code into a JVM gateway, which may implement access control.
-pub(crate) const EXTENSIONS: &[(&str, &str)] = &[
-    ("zeebe.gateway.interceptors.*", "Java interceptors cannot run in beegate"),
-    ("zeebe.gateway.filters.*", "Java servlet filters cannot run in beegate"),
-];
+/// Whether a key decides who may call, or whether connections are encrypted.
+pub(crate) fn protects(key: &str) -> bool {
+    key.starts_with("authentication.")
+        || key == "multi_tenancy.enabled"
+        || (key.contains(".tls.") && !key.ends_with("_file"))
+}
+
+/// The names whose loss may leave the gateway open, in canonical spelling, each with a readable name.
+static VITAL: LazyLock<Vec<(String, &str)>> = LazyLock::new(|| {
+    let others = [
+        "camunda.security.authentication.unprotected-api",
+        "camunda.security.authorizations.enabled",
+        "spring.profiles.active",
+    ];
+    let mut vital: Vec<_> =
+        others.iter().chain(FILES).map(|name| (canonical(name), *name)).collect();
+    for &(jvm, key) in KEYS {
+        if protects(key) || key.contains(".tls.") || key.ends_with("contact_points") {
+            vital.extend(aliases::of(jvm).chain([jvm.to_owned()]).map(|name| (name, key)));
+        }
+    }
+    vital
+});
 
 /// The handling of an option, or `None` if it is not one of the JVM gateway's.
 pub(crate) fn jvm(name: &str) -> Option<JvmName> {
     let canonical = canonical(name);
-    let link = ["_SERVICE_HOST", "_SERVICE_PORT", "_TCP_ADDR", "_TCP_PORT", "_TCP_PROTO"];
-    if link.iter().any(|part| name.contains(part)) {
+    if is_service_link(name, "") {
         return None;
     }
-    // A refused option takes precedence over an alias pattern that also matches it.
-    match aliases::standalone(&canonical) {
-        Some(standalone) if !is_refused(&canonical) => meaning(name, &standalone),
+    // An option that is refused by name takes precedence over an alias pattern that matches it.
+    let is_refused =
+        REFUSED.iter().any(|(jvm, ..)| !jvm.ends_with('*') && matches(jvm, &canonical));
+    let meaning = match aliases::standalone(&canonical) {
+        Some(standalone) if !is_refused => meaning(name, &standalone),
         _ => meaning(name, &canonical),
+    };
+    if !is_refused
+        && matches!(meaning, None | Some(JvmName::Ignored { .. } | JvmName::Refused { .. }))
+        && let Some(near) = misspelt(&canonical)
+    {
+        return Some(JvmName::Refused { unless: &[], rule: Rule::Misspelt(near) });
     }
+    meaning
 }
 
-fn is_refused(canonical: &str) -> bool {
-    REFUSED.iter().any(|(jvm, ..)| matches(jvm, canonical))
+fn misspelt(canonical: &str) -> Option<&'static str> {
+    let name = canonical.trim_end_matches(|c: char| c.is_ascii_digit());
+    VITAL.iter().find(|(vital, _)| vital != name && is_near(vital, name)).map(|(_, near)| *near)
 }
 
 /// Looks up `name` by its canonical spelling, after resolving aliases.
@@ -260,21 +289,28 @@ fn meaning(name: &str, canonical: &str) -> Option<JvmName> {
     if FILES.iter().any(|jvm| matches(jvm, canonical)) {
         return Some(JvmName::Files);
     }
-    if let Some((_, unless, why)) = REFUSED.iter().find(|(jvm, ..)| matches(jvm, canonical)) {
-        return Some(JvmName::Refused { unless, why });
+    let ignored = IGNORED.iter().find(|(jvm, _)| matches(jvm, canonical));
+    match REFUSED.iter().find(|(jvm, ..)| matches(jvm, canonical)) {
+        // A catch-all leaves out the options that are known to be harmless.
+        Some(&(jvm, unless, rule)) if ignored.is_none() || !jvm.ends_with('*') => {
+            Some(JvmName::Refused { unless, rule })
+        }
+        _ => ignored.map(|(_, why)| JvmName::Ignored { why }),
     }
-    if let Some((_, why)) = EXTENSIONS.iter().find(|(jvm, _)| matches(jvm, canonical)) {
-        return Some(JvmName::Extension { why });
-    }
-    IGNORED.iter().find(|(jvm, _)| matches(jvm, canonical)).map(|(_, why)| JvmName::Ignored { why })
 }
 
-/// Whether the name is in the gateway's namespace, and so probably a mistyped option. Kubernetes
-/// service links are excluded.
+/// Whether Kubernetes has set this variable, as it does for each service of the namespace.
+pub(crate) fn is_service_link(name: &str, text: &str) -> bool {
+    let parts = ["_SERVICE_HOST", "_SERVICE_PORT", "_TCP_", "_UDP_"];
+    parts.iter().any(|part| name.contains(part))
+        || text.starts_with("tcp://")
+        || text.starts_with("udp://")
+}
+
+/// Whether the name is in the gateway's namespace, and so probably a mistyped option.
 pub(crate) fn looks_like_ours(name: &str, text: &str) -> bool {
-    let link = ["_SERVICE_HOST", "_SERVICE_PORT", "_TCP", "_UDP"];
     canonical(name).starts_with("zeebegateway")
-        && !link.iter().any(|part| name.contains(part))
+        && !is_service_link(name, text)
         && !text.contains("://")
 }
 

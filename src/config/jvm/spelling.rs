@@ -20,3 +20,8 @@ pub(crate) fn matches(pattern: &str, name: &str) -> bool {
 pub(crate) fn same(left: &str, right: &str) -> bool {
     canonical(left) == canonical(right)
 }
+
+/// Whether two canonical names differ by at most two typing errors.
+pub(crate) fn is_near(left: &str, right: &str) -> bool {
+    left.len().abs_diff(right.len()) <= 2 && beegate_model::text::distance(left, right) <= 2
+}

@@ -2,12 +2,16 @@
 
 use toml::Value;
 
-use super::merge::{Merge, slot};
+use super::merge::Merge;
+use super::ranks::{Claim, Rank};
+use super::refusals::Restriction;
+use super::security::MODE;
 use crate::config::Config;
 use crate::error::{ConfigError, Source, did_you_mean};
 use crate::jvm::document::Setting;
 use crate::jvm::names::{self, JvmName};
-use crate::secret::printable;
+use crate::jvm::restrictions::is_harmless;
+use crate::jvm::spelling::{canonical, same};
 use crate::sections::authentication::AuthenticationMode;
 
 /// Variables of clients whose names look like a gateway's options.
@@ -31,38 +35,45 @@ impl Merge {
 
     /// Applies one of the JVM gateway's options.
     pub(crate) fn jvm(&mut self, at: Source, name: &str, text: &str) -> Result<(), ConfigError> {
-        if names::jvm(name).is_some() {
+        let meaning = names::jvm(name);
+        if meaning.is_some() {
             self.security.observe(&at, name, text);
         }
-        match names::jvm(name) {
+        let claim = |key, at, text: &str| Claim { key, at, name: name.into(), text: text.into() };
+        match meaning {
             None if names::looks_like_ours(name, text) => {
                 let near = names::nearest_key(name).map(str::to_owned);
                 let near = did_you_mean(&near);
                 self.warnings.push(format!("{name} is not a gateway option; ignored{near}"));
+                self.skip(at, name, "is not a gateway option");
             }
             None | Some(JvmName::Unprotected) => {}
             // Spring accepts a `file:` prefix on paths.
             Some(JvmName::Key(key)) if key.ends_with("_file") => {
                 let text = text.trim();
-                self.text(key, text.strip_prefix("file:").unwrap_or(text), at)?;
+                self.claim(claim(key, at, text.strip_prefix("file:").unwrap_or(text)))?;
             }
-            Some(JvmName::Key(key)) => self.text(key, text, at)?,
-            Some(JvmName::Item(key)) => self.item(key, text, at)?,
-            Some(JvmName::Refused { unless, .. })
-                if unless.iter().any(|ok| ok.eq_ignore_ascii_case(text.trim())) => {}
-            Some(JvmName::Refused { why, .. }) => {
-                let cause = format!("= `{}` cannot be honoured: {why}", printable(name, text));
-                return Err(ConfigError::BadValue { at, key: name.to_owned(), cause });
+            Some(JvmName::Key(key)) => self.claim(claim(key, at, text))?,
+            Some(JvmName::Item(key)) => self.claim(claim(key, at, &self.list(name, text)))?,
+            Some(JvmName::Refused { unless, .. }) if is_harmless(text, unless) => {
+                self.restrictions.remove(&canonical(name));
             }
-            Some(JvmName::Extension { why }) => {
-                self.extension.get_or_insert((at, name.to_owned(), why));
+            Some(JvmName::Refused { rule, .. }) => {
+                let restriction = Restriction { at, name: name.to_owned(), rule };
+                self.restrictions.insert(canonical(name), restriction);
             }
             // An empty variable does not cancel the profiles that a file activates.
             Some(JvmName::Profiles) if text.trim().is_empty() => {}
             Some(JvmName::Profiles) => {
                 self.profiles = Some((at, name.to_owned(), text.to_owned()));
             }
-            Some(JvmName::Files) if at == Source::Environment(name.to_owned()) => {}
+            Some(JvmName::Files) if at == Source::Environment(name.to_owned()) => {
+                if same(name, "zeebe.standalone.gateway")
+                    && text.trim().eq_ignore_ascii_case("true")
+                {
+                    self.standalone = Some(at);
+                }
+            }
             Some(JvmName::Files) => {
                 let cause = "must be set as a separate environment variable".to_owned();
                 return Err(ConfigError::BadValue { at, key: name.to_owned(), cause });
@@ -90,34 +101,44 @@ impl Merge {
         Ok(())
     }
 
-    /// Refuses Java extensions unless `extensions.ignore_java` is set.
-    pub(crate) fn check_extensions(&mut self, config: &Config) -> Result<(), ConfigError> {
-        let Some((at, name, why)) = self.extension.take() else { return Ok(()) };
-        if config.extensions.ignore_java {
-            self.warnings.push(format!("{name} has no effect: {why}"));
-            return Ok(());
+    /// Turns the embedded broker off for a standalone gateway, where it would take the commands
+    /// that are meant for the cluster. So does a template that leaves the contact points empty.
+    pub(crate) fn disable_broker_of_gateway(&mut self) -> Result<(), ConfigError> {
+        const POINTS: &str = "cluster.initial_contact_points";
+        let is_variable = |at: &&Source| matches!(at, Source::Environment(_));
+        let is_empty = self.value(POINTS).and_then(Value::as_array).is_some_and(Vec::is_empty);
+        let emptied = self.sources.get(POINTS).filter(is_variable);
+        let profile = self.profiles.as_ref().map(|(at, ..)| at);
+        let profile =
+            profile.filter(|_| self.has_profile("gateway") && !self.has_profile("broker"));
+        let is_chosen = self.sources.get("broker.enabled").filter(is_variable).is_some();
+        match self.standalone.as_ref().or(profile).or(emptied).cloned() {
+            Some(at) if is_empty && !is_chosen => {
+                self.set("broker.enabled", Value::Boolean(false), at)
+            }
+            _ => Ok(()),
         }
-        let cause = format!(
-            "cannot be honoured: {why}, and they may implement access control; set \
-             `extensions.ignore_java` = true to start without them"
-        );
-        Err(ConfigError::BadValue { at, key: name, cause })
+    }
+
+    fn has_profile(&self, profile: &str) -> bool {
+        self.profiles.iter().any(|(.., text)| text.split(',').any(|one| one.trim() == profile))
     }
 
     /// Refuses Spring profiles that require an authentication mode that is not configured, because
     /// the gateway would be open to everyone.
     pub(crate) fn check_profiles(&self, config: &Config) -> Result<(), ConfigError> {
+        use AuthenticationMode::{Auto, Basic, Cluster};
         let Some((at, name, text)) = &self.profiles else { return Ok(()) };
-        let has = |profile| text.split(',').any(|one| one.trim() == profile);
         let mode = config.authentication.mode;
-        let open = !mode.is_enforced();
-        let cause = if has("auth-basic")
-            && !matches!(mode, AuthenticationMode::Basic | AuthenticationMode::Cluster)
-        {
-            "asks for HTTP basic authentication, but `authentication.mode` is not basic; the users \
-             of the JVM gateway are in its database, those of beegate in `authentication.users`"
-        } else if has("identity-auth") && open {
-            "asks for authentication over REST, but `authentication.mode` is none"
+        // The JVM gateway's own mode `none` turns off `identity-auth`, but not `auth-basic`.
+        let is_waived = mode == AuthenticationMode::None && self.rank(MODE) == Some(Rank::Own);
+        let lacks_passwords = !matches!(mode, Basic | Cluster) && !is_waived;
+        let cause = if self.has_profile("auth-basic") && lacks_passwords {
+            "asks for HTTP basic authentication; set `authentication.mode` to cluster for the users \
+             in the cluster's database, or to basic for those in `authentication.users`"
+        } else if self.has_profile("identity-auth") && mode == Auto {
+            "asks for authentication over REST; set `authentication.mode` to identity, or to none \
+             to accept everybody"
         } else {
             return Ok(());
         };
@@ -125,14 +146,15 @@ impl Merge {
         Err(ConfigError::BadValue { at: at.clone(), key: name.clone(), cause })
     }
 
-    /// Appends one element of a list given as `NAME_0`, `NAME_1`.
-    fn item(&mut self, path: &str, text: &str, at: Source) -> Result<(), ConfigError> {
-        let mut items = match (self.sources.get(path), slot(&mut self.table, path)) {
-            (Some(Source::Environment(_)), Some(Value::Array(items))) => items.clone(),
-            _ => Vec::new(),
-        };
-        items.push(Value::String(text.trim().to_owned()));
-        self.set(path, Value::Array(items), at)
+    /// The list that ends with this element, which is given as `NAME_0`, `NAME_1` and so on.
+    fn list(&self, name: &str, text: &str) -> String {
+        let stem = |name| canonical(name).trim_end_matches(|c: char| c.is_ascii_digit()).to_owned();
+        let is_first = canonical(name) == stem(name) + "0";
+        let is_element = |other| stem(other) == stem(name) && canonical(other) != stem(name);
+        match self.claims.iter().rfind(|claim| is_element(&claim.name)) {
+            Some(before) if !is_first => format!("{},{text}", before.text),
+            _ => text.to_owned(),
+        }
     }
 }
 

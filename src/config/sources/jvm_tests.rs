@@ -1,6 +1,7 @@
 //! Checks that every option of the JVM gateway is either supported or has a documented reason.
 
 use crate::jvm::names::{self, JvmName};
+use crate::jvm::restrictions::Rule;
 use crate::{Config, ConfigError, Layers, Loaded};
 
 /// The options, each with a value that is not the default.
@@ -58,8 +59,12 @@ fn every_option_changes_something_warns_once_or_is_refused() {
                 assert_eq!(loaded.warnings, [format!("{spelled} has no effect: {why}")]);
                 assert_eq!(loaded.config, Config::defaults(), "{name}");
             }
-            (Some(JvmName::Refused { .. } | JvmName::Extension { .. }), Err(error)) => {
+            (Some(JvmName::Refused { .. }), Err(error)) => {
                 assert!(error.to_string().contains(&spelled), "{error}");
+            }
+            (Some(JvmName::Refused { rule: Rule::Endpoints, .. }), Ok(_)) => {
+                let served = load(&[(&spelled, value), ("BEEGATE_MONITORING_MANAGEMENT", "true")]);
+                assert_eq!(served.is_ok(), value == "*", "{name}");
             }
             // File locations are handled earlier; see `jvm::files`.
             (Some(JvmName::Profiles), Err(_)) | (Some(JvmName::Files), Ok(_)) => {}
@@ -73,11 +78,12 @@ fn java_extensions_are_dropped_only_on_request() {
     let name = "ZEEBE_GATEWAY_INTERCEPTORS_0_CLASSNAME";
     let refused = load(&[(name, "Guard")]).expect_err("refused").to_string();
     assert!(refused.contains("extensions.ignore_java"), "{refused}");
+    assert!(refused.contains("docs/guides/interceptors.md"), "{refused}");
     let class = (name, "Guard");
     let loaded = load(&[class, ("BEEGATE_EXTENSIONS_IGNORE_JAVA", "true")]).expect("valid");
     assert_eq!(
         loaded.warnings,
-        [format!("{name} has no effect: Java interceptors cannot run in beegate")]
+        [format!("{name} has no effect: Java interceptors and filters cannot run in beegate")]
     );
 }
 

@@ -1,6 +1,6 @@
 //! The order in which sources apply: defaults, the JVM gateway's files, the configuration file, JVM
 //! variables, `OTEL_*`, `BEEGATE_*`, the command line. Later sources win. A [`Preset`] adds a layer
-//! after the defaults and one before the command line.
+//! after the defaults and one before the command line. `ranks` has the exception.
 
 use std::collections::BTreeMap;
 
@@ -27,6 +27,14 @@ impl Loaded {
     #[must_use]
     pub fn is_set(&self, key: &str) -> bool {
         self.sources.contains_key(key)
+    }
+
+    /// The setting that chose the effective authentication mode.
+    #[must_use]
+    pub fn mode_source(&self) -> &Source {
+        let has_stored_users = self.config.broker.callers.stored_users;
+        let key = if has_stored_users { "broker.authorizations" } else { "authentication.mode" };
+        self.sources.get(key).unwrap_or(&Source::Default)
     }
 }
 
@@ -84,6 +92,7 @@ impl Layers {
         merge.jvm_environment(jvm.of_environment)?;
         merge.otel_environment(&self.environment)?;
         merge.beegate_environment(&self.environment)?;
+        merge.disable_broker_of_gateway()?;
         if self.preset.is_ephemeral {
             merge.clear_lasting()?;
         }
@@ -94,6 +103,8 @@ impl Layers {
             merge.text(key, text, Source::CommandLine)?;
         }
         merge.move_ports()?;
+        merge.warn_of_outranked()?;
+        merge.warn_of_bare_numbers();
         let mut config = merge.config().expect("every override was checked when it was applied");
         merge.resolve_authentication(&mut config)?;
         config.resolve_broker_callers();
@@ -112,7 +123,10 @@ impl Layers {
             config.authentication.nbf_skew = config.authentication.clock_skew;
         }
         merge.check_profiles(&config)?;
-        merge.check_extensions(&config)?;
+        if let Some(error) = merge.check_restrictions(&config).into_iter().next() {
+            return Err(error);
+        }
+        merge.check_skipped(&config)?;
         merge.warnings.extend(config.cautions());
         Ok(Loaded { config, sources: merge.sources, warnings: merge.warnings })
     }

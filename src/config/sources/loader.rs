@@ -32,20 +32,10 @@ impl Loader {
             .map(|(name, value)| (name, value.to_string_lossy().into_owned()))
             .collect();
         let ignored = self.file.is_none() && self.preset.ignores_default_file;
-        let file = if ignored { Ok(None) } else { read(&self.path(), self.file.is_none()) };
-        let (file, unreadable) = match file {
-            // The user may not know that the working directory has such a file.
-            Err(error) if self.file.is_none() => (None, Some(error)),
-            file => (file?, None),
-        };
+        let file = if ignored { None } else { read(&self.path(), self.file.is_none())? };
         let (command_line, preset) = (self.overrides.clone(), self.preset.clone());
         let layers = Layers { jvm_files: Vec::new(), file, environment, command_line, preset };
-        let mut loaded = load_with_jvm_files(&layers)?;
-        if let Some(error) = unreadable {
-            let warning = "the file is skipped because it was not named with --config";
-            loaded.warnings.insert(0, format!("{error}: {warning}"));
-        }
-        Ok(loaded)
+        load_with_jvm_files(&layers)
     }
 
     /// The path of the configuration file, which need not exist.

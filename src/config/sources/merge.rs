@@ -9,25 +9,35 @@ use toml::{Table, Value};
 
 use super::key_aliases::{self, KEY_ALIASES};
 use super::non_empty;
+use super::ranks::{Claim, Rank};
+use super::refusals::Restriction;
 use crate::config::{Config, DEFAULTS};
 use crate::error::{ConfigError, Source};
 use crate::jvm::names;
 use crate::jvm::security::SecuritySettings;
+use crate::jvm::spelling::{canonical, is_near};
 use crate::outgoing::{OutgoingProxies, USE_PROXY};
 use crate::secret::{mask_quoted, printable};
-use crate::value::{duration, size};
-use beegate_model::text::similar;
+use crate::value::{duration, lacks_unit, size};
+use beegate_model::text::{distance, similar};
 
 /// The merged configuration so far. Each setting is checked when it is applied.
 pub(crate) struct Merge {
     pub(super) table: Table,
+    pub(super) defaults: Table,
     pub(super) keys: Vec<String>,
     pub(crate) sources: BTreeMap<String, Source>,
     pub(crate) warnings: Vec<String>,
     /// Spring profiles: their source, the variable's name and value.
     pub(super) profiles: Option<(Source, String, String)>,
-    /// The first Java extension: its source, its name, and why it cannot run.
-    pub(super) extension: Option<(Source, String, &'static str)>,
+    /// The values of the JVM gateway's names, in order.
+    pub(super) claims: Vec<Claim>,
+    /// By canonical name.
+    pub(super) restrictions: BTreeMap<String, Restriction>,
+    /// The first input without effect: its source, its name, and what is wrong with it.
+    pub(super) skipped: Option<(Source, String, &'static str)>,
+    /// The source of `ZEEBE_STANDALONE_GATEWAY=true`.
+    pub(super) standalone: Option<Source>,
     pub(super) security: SecuritySettings,
 }
 
@@ -38,12 +48,16 @@ impl Merge {
         let mut keys = Vec::new();
         leaves(&table, "", &mut keys);
         Self {
+            defaults: table.clone(),
             table,
             keys,
             sources: BTreeMap::new(),
             warnings: Vec::new(),
             profiles: None,
-            extension: None,
+            claims: Vec::new(),
+            restrictions: BTreeMap::new(),
+            skipped: None,
+            standalone: None,
             security: SecuritySettings::default(),
         }
     }
@@ -61,9 +75,7 @@ impl Merge {
 
     /// The value of a key.
     pub(crate) fn value(&self, path: &str) -> Option<&Value> {
-        let mut parts = path.split('.');
-        let first = self.table.get(parts.next()?)?;
-        parts.try_fold(first, |value, part| value.get(part))
+        find(&self.table, path)
     }
 
     pub(super) fn file(&mut self, name: &str, text: &str) -> Result<(), ConfigError> {
@@ -171,7 +183,12 @@ impl Merge {
         {
             return Err(self.empty_value(path, at, consequence));
         }
-        match parse_as(slot, path, text) {
+        let value = parse_as(slot, path, text);
+        // Mode `auto` asks the API at `rest.reads_from` whether it must check callers.
+        if text.trim().is_empty() && (names::protects(path) || path == "rest.reads_from") {
+            self.skip(at.clone(), path, "is empty");
+        }
+        match value {
             Ok(value) => self.set(path, value, at),
             Err(cause) => Err(ConfigError::BadValue { at, key: path.to_owned(), cause }),
         }
@@ -194,17 +211,17 @@ impl Merge {
         environment: &[(String, String)],
     ) -> Result<(), ConfigError> {
         for (name, text) in names::sorted(environment) {
-            let Some(rest) = name.strip_prefix("BEEGATE_") else { continue };
             if name == USE_PROXY {
                 let variable = |name: &str| environment.iter().find(|(other, _)| other == name);
                 OutgoingProxies::read(|name| Some(variable(name)?.1.clone()))?;
                 continue;
             }
+            let rest = name.strip_prefix("BEEGATE_").unwrap_or_default();
             let wanted = |key: &&str| key.replace('.', "_").eq_ignore_ascii_case(rest);
             let keys = self.keys.iter().map(String::as_str);
             let mut keys = keys.chain(KEY_ALIASES.iter().map(|(alias, _)| *alias));
             let Some(key) = keys.find(wanted).map(str::to_owned) else {
-                self.warnings.push(format!("{name} is not a configuration key; it has no effect"));
+                self.unknown_variable(name, text)?;
                 continue;
             };
             // Kubernetes sets <SERVICE>_PORT=tcp://… for a service that happens to be named so.
@@ -215,6 +232,43 @@ impl Merge {
             self.text(&key, text, Source::Environment(name.to_owned()))?;
         }
         Ok(())
+    }
+
+    /// Refuses a variable that nearly spells a key, and warns of any other with beegate's prefix.
+    fn unknown_variable(&mut self, name: &str, text: &str) -> Result<(), ConfigError> {
+        let (at, spelling) = (Source::Environment(name.to_owned()), canonical(name));
+        let is_link = names::is_service_link(name, text);
+        let may_be_ours = spelling.get(..7).is_some_and(|start| is_near(start, "beegate"));
+        if may_be_ours && !is_link {
+            let variables = self.keys.iter().map(|key| Config::variable(key));
+            let near = variables.filter(|variable| is_near(&canonical(variable), &spelling));
+            if let nearest @ Some(_) = near.min_by_key(|variable| distance(variable, name)) {
+                return Err(ConfigError::UnknownKey { at, key: name.to_owned(), nearest });
+            }
+        }
+        if name.starts_with("BEEGATE_") {
+            self.warnings.push(format!("{name} is not a configuration key; it has no effect"));
+            if !is_link {
+                self.skip(at, name, "is not a configuration key");
+            }
+        }
+        Ok(())
+    }
+
+    /// Warns of small numbers without a unit. The JVM gateway's names usually have none.
+    pub(super) fn warn_of_bare_numbers(&mut self) {
+        for (key, at) in &self.sources {
+            let unit = match find(&self.defaults, key).and_then(Value::as_str) {
+                Some(default) if duration::parse(default).is_ok() => "ms",
+                Some(default) if size::parse(default).is_ok() => "B",
+                _ => continue,
+            };
+            if self.rank(key) == Some(Rank::Own)
+                && let Some(warning) = self.value(key).and_then(|it| lacks_unit(it.as_str()?, unit))
+            {
+                self.warnings.push(format!("{at}: `{key}` = {warning}"));
+            }
+        }
     }
 }
 
@@ -230,6 +284,13 @@ fn leaves(table: &Table, prefix: &str, keys: &mut Vec<String>) {
             _ => keys.push(path),
         }
     }
+}
+
+/// The value of a key in a table.
+pub(super) fn find<'t>(table: &'t Table, path: &str) -> Option<&'t Value> {
+    let mut parts = path.split('.');
+    let first = table.get(parts.next()?)?;
+    parts.try_fold(first, |value, part| value.get(part))
 }
 
 /// The value of a key, for changing it.
@@ -293,7 +354,7 @@ fn begins_with_ipv6(text: &str) -> bool {
     inside.is_some_and(|(inside, _)| inside.parse::<std::net::Ipv6Addr>().is_ok())
 }
 
-fn parse_as(current: &Value, path: &str, text: &str) -> Result<Value, String> {
+pub(super) fn parse_as(current: &Value, path: &str, text: &str) -> Result<Value, String> {
     let text = text.trim();
     match current {
         Value::Integer(_) => text

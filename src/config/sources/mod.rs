@@ -10,9 +10,15 @@ pub(crate) mod merge;
 pub(crate) mod non_empty;
 mod otel;
 pub(crate) mod ports;
+mod ranks;
+mod refusals;
 mod security;
 
 #[cfg(test)]
+mod damage_tests;
+#[cfg(test)]
 mod jvm_tests;
+#[cfg(test)]
+mod refusal_tests;
 #[cfg(test)]
 mod tests;

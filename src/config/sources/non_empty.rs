@@ -161,10 +161,12 @@ mod tests {
             "environment variable BEEGATE_ADMIN_TOKEN: `admin.token` is empty, but gate.toml:4 sets \
              it: without a value no token is required. Set a value, or remove this override"
         );
-        let mode = load("ZEEBE_GATEWAY_SECURITY_AUTHENTICATION_MODE", " ").expect_err("opens");
-        assert!(
-            mode.contains("AUTHENTICATION_MODE: `authentication.mode` is empty, but gate.toml:2")
-        );
+        let jvm = "ZEEBE_GATEWAY_SECURITY_AUTHENTICATION_MODE";
+        let mode = load(jvm, " ").expect("outranked").config.authentication.mode;
+        assert_eq!(mode, AuthenticationMode::Basic);
+        let environment = vec![(jvm.to_owned(), " ".to_owned())];
+        let error = Layers { environment, ..Layers::default() }.load().expect_err("opens");
+        assert!(error.to_string().contains("_MODE: `authentication.mode` is empty"), "{error}");
         for (key, what) in OPENS {
             let error = load(&Config::variable(key), "").expect_err(key);
             assert!(error.contains(&Config::variable(key)) && error.contains(what), "{error}");

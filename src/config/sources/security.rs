@@ -2,22 +2,47 @@
 //! beegate is not open in front of a cluster that is known to be secured.
 
 use super::merge::Merge;
+use super::ranks::{Claim, Rank};
 use crate::config::Config;
 use crate::error::{ConfigError, Source};
-use crate::jvm::security::{METHOD, SecuritySettings};
+use crate::jvm::restrictions::Rule;
+use crate::jvm::security::{METHOD, SecuritySettings, UNPROTECTED};
 use crate::sections::authentication::AuthenticationMode;
 
-const MODE: &str = "authentication.mode";
+pub(super) const MODE: &str = "authentication.mode";
 
 impl Merge {
     /// From 8.8 on, the authentication method has no effect if the API is unprotected.
     pub(super) fn apply_unprotected_api(&mut self) -> Result<(), ConfigError> {
-        match self.security.unprotected.clone() {
-            Some(at) if !matches!(self.sources.get(MODE), Some(Source::File { .. })) => {
-                self.text(MODE, "none", at)
-            }
-            _ => Ok(()),
+        let Some((at, name)) = self.security.unprotected.clone() else { return Ok(()) };
+        let claim = Claim { key: MODE, at, name, text: "none".to_owned() };
+        if self.rank(MODE) == Some(Rank::Own) {
+            self.claims.push(claim);
+            return Ok(());
         }
+        self.claim(claim)
+    }
+
+    /// Whether the mode comes from the cluster's `authentication.method`.
+    pub(super) fn has_mode_of_cluster(&self) -> bool {
+        self.security.secured.get(METHOD).is_some_and(|(at, _)| self.sources.get(MODE) == Some(at))
+    }
+
+    /// The setting for which beegate cannot apply the cluster's method itself.
+    fn needs_cluster(&self, config: &Config) -> Option<(Source, String)> {
+        let has_api = !config.rest.reads_from.is_empty();
+        let settings = &config.authentication;
+        // Without audiences the cluster accepts any, and beegate would demand its default.
+        let lacks_audience = settings.mode == AuthenticationMode::Oidc
+            && (settings.audience.is_empty() || self.rank("authentication.audience").is_none());
+        if !config.can_authenticate_locally() || (has_api && lacks_audience) {
+            return self.security.secured.get(METHOD).cloned();
+        }
+        let about_callers = [Rule::Permissions, Rule::Providers, Rule::Callers];
+        let mut unmet = self.restrictions.values().filter(|one| {
+            has_api && about_callers.contains(&one.rule) && !self.is_satisfied(one.rule, config)
+        });
+        unmet.next().map(|one| (one.at.clone(), one.name.clone()))
     }
 
     /// Chooses mode `cluster` if the cluster is secured and no usable mode was chosen. Without the
@@ -26,35 +51,42 @@ impl Merge {
         &mut self,
         config: &mut Config,
     ) -> Result<(), ConfigError> {
-        let SecuritySettings { secured, unprotected, secured_by_default } =
-            std::mem::take(&mut self.security);
-        // The cluster's method, without the users or keys that beegate would need to apply it.
-        let method_only = secured.get(METHOD).is_some_and(|(at, _)| {
-            self.sources.get(MODE) == Some(at) && !config.can_authenticate_locally()
-        });
-        let undecided = method_only || config.authentication.mode == AuthenticationMode::Auto;
+        let SecuritySettings { secured, unprotected, secured_by_default, of_newer_cluster } =
+            &self.security;
+        let mode = config.authentication.mode;
+        let needs_cluster = self.needs_cluster(config).filter(|_| self.has_mode_of_cluster());
+        // From 8.8 on, a gateway does not read the older names of the mode.
+        let is_old_none = mode == AuthenticationMode::None && self.rank(MODE) < Some(Rank::Unified);
+        let undecided = needs_cluster.is_some() || is_old_none || mode == AuthenticationMode::Auto;
         if !undecided || unprotected.is_some() {
             return Ok(());
         }
         let has_api = !config.rest.reads_from.is_empty();
         let has_cluster = has_api || !config.embedded_broker();
-        // `beegate dev` replaces no gateway, and runs in the environment of an application.
-        let is_dev = self.sources.get("broker.enabled") == Some(&Source::Preset);
-        let (at, name) = match (secured.values().next(), secured_by_default) {
+        let is_dev = self.is_dev();
+        let implied = match has_cluster {
+            true => of_newer_cluster.as_ref().filter(|_| !is_dev),
+            false => secured.get(UNPROTECTED).filter(|_| !config.broker.authorizations),
+        };
+        let stated = needs_cluster.as_ref().or(secured.values().next());
+        let (at, name) = match (stated, secured_by_default.as_ref().or(implied)) {
             (Some(setting), _) if has_cluster => setting.clone(),
-            (_, Some(setting)) if has_api => setting,
+            (_, Some(setting)) if has_api => setting.clone(),
             (_, Some((at, key))) if !is_dev => {
-                let cause = "configures a gateway that requires a password or token by default; set \
-                             `rest.reads_from` to have the cluster check them, or choose an \
-                             `authentication.mode` (`none` accepts everybody)";
-                return Err(ConfigError::BadValue { at, key, cause: cause.to_owned() });
+                let old = self.sources.get(MODE).filter(|_| is_old_none);
+                let old = old.map(|old| format!(", whatever {old} says")).unwrap_or_default();
+                let cause = format!(
+                    "configures a gateway that requires a password or token by default{old}; set \
+                     `rest.reads_from` to have the cluster check them, or choose an \
+                     `authentication.mode` (`none` accepts everybody)"
+                );
+                return Err(ConfigError::BadValue { at: at.clone(), key: key.clone(), cause });
             }
             _ => return Ok(()),
         };
-        for (_, name) in secured.values() {
-            self.warnings.retain(|warning| !warning.starts_with(&format!("{name} has no effect")));
+        if let Some(old) = self.sources.insert(MODE.to_owned(), at).filter(|_| is_old_none) {
+            self.warnings.push(format!("{old} has no effect: {name} shows a secured cluster"));
         }
-        self.sources.insert(MODE.to_owned(), at);
         config.authentication.secured_by = Some(name);
         config.authentication.mode =
             if has_api { AuthenticationMode::Cluster } else { AuthenticationMode::Auto };
@@ -100,7 +132,7 @@ mod tests {
             assert_eq!(mode(&[BROKERS, secured]), (Auto, true), "{secured:?}");
             assert_eq!(mode(&[BROKERS, API, secured, NONE]), (AuthenticationMode::None, false));
         }
-        assert_eq!(mode(&[BROKERS, API, (authorizations.0, "false")]), (Auto, false));
+        assert_eq!(mode(&[BROKERS, API, (authorizations.0, "false")]), (Cluster, true));
         assert_eq!(mode(&[TENANTS]), (Auto, false), "the embedded broker is not that cluster");
         let open = [BROKERS, API, BASIC, authorizations, UNPROTECTED];
         assert_eq!(mode(&open), (AuthenticationMode::None, false));
@@ -109,8 +141,23 @@ mod tests {
     #[test]
     fn a_method_that_beegate_can_apply_itself_is_kept() {
         let issuer = ("CAMUNDA_SECURITY_AUTHENTICATION_OIDC_ISSUERURI", "https://idp.example");
-        assert_eq!(mode(&[BROKERS, API, OIDC, issuer]), (Oidc, false));
-        assert_eq!(mode(&[BROKERS, API, OIDC, issuer, TENANTS]), (Cluster, true));
+        let audience = ("CAMUNDA_SECURITY_AUTHENTICATION_OIDC_AUDIENCES", "orchestration");
+        let local = [BROKERS, API, OIDC, issuer, audience];
+        assert_eq!(mode(&local), (Oidc, false));
+        assert_eq!(mode(&local[..4]), (Cluster, true), "the cluster accepts any audience");
+        assert_eq!(mode(&[BROKERS, OIDC, issuer]), (Oidc, false));
+        let authorizations = ("CAMUNDA_SECURITY_AUTHORIZATIONS_ENABLED", "true");
+        assert_eq!(mode(&[&local[..], &[authorizations]].concat()), (Oidc, false));
+        for beyond in [
+            TENANTS,
+            ("CAMUNDA_SECURITY_AUTHENTICATION_PROVIDERS_OIDC_B_ISSUERURI", "https://b.example"),
+            ("CAMUNDA_SECURITY_AUTHENTICATION_OIDC_ADDITIONALJWKSETURIS_0", "https://b.example"),
+            ("CAMUNDA_SECURITY_AUTHENTICATION_OIDC_ORGANIZATIONID", "acme"),
+            ("CAMUNDA_SECURITY_MULTITENANCY_APIENABLED", "false"),
+            ("CAMUNDA_PHYSICALTENANTS_B_SECURITY_AUTHENTICATION_OIDC_AUDIENCES", "b"),
+        ] {
+            assert_eq!(mode(&[&local[..], &[beyond]].concat()), (Cluster, true), "{beyond:?}");
+        }
         let chosen = load(&[BROKERS, API, BASIC, (NONE.0, "basic")]).expect_err("no users");
         assert!(chosen.contains("`authentication.users`"), "{chosen}");
     }

@@ -165,8 +165,8 @@ fn profiles_that_ask_for_authentication_need_it() {
     assert_eq!(
         message(&environment(&guarded[..1])),
         "environment variable SPRING_PROFILES_ACTIVE: `SPRING_PROFILES_ACTIVE` = \
-         `gateway,identity-auth` asks for authentication over REST, but \
-         `authentication.mode` is none"
+         `gateway,identity-auth` asks for authentication over REST; set \
+         `authentication.mode` to identity, or to none to accept everybody"
     );
     let basic = environment(&[("SPRING_PROFILES_ACTIVE", "auth-basic")]);
     assert!(message(&basic).contains("HTTP basic"));

@@ -14,6 +14,10 @@ impl Config {
         self.validate_callers(errors);
         self.validate_certificates(errors);
         self.validate_authorizations(errors);
+        if self.may_open_cluster() {
+            let advice = "choose an `authentication.mode` (`none` accepts everybody)";
+            errors.extend(self.unused_credentials().iter().map(|it| format!("{it}; {advice}")));
+        }
         let settings = &self.authentication;
         match settings.mode {
             AuthenticationMode::None => return,
@@ -40,6 +44,14 @@ impl Config {
                 errors.push(format!("`authentication.{key}` must be greater than 0"));
             }
         }
+    }
+
+    /// Whether anonymous callers may reach a cluster although no setting says that they should.
+    pub(crate) fn may_open_cluster(&self) -> bool {
+        let settings = &self.authentication;
+        settings.mode == AuthenticationMode::Auto
+            && settings.secured_by.is_none()
+            && !self.has_own_brokers()
     }
 
     /// Describes the consequence of not choosing a mode in front of a cluster.

@@ -45,7 +45,10 @@ impl Config {
     fn validate_broker(&self, errors: &mut Vec<String>) {
         if !self.broker.enabled && self.cluster.initial_contact_points.is_empty() {
             errors.push(
-                "`cluster.initial_contact_points` is empty and `broker.enabled` is false: there is no broker to connect to"
+                "`cluster.initial_contact_points` is empty and `broker.enabled` is false: there is \
+                 no broker to connect to. Name the brokers, or set BEEGATE_BROKER_ENABLED=true for \
+                 the embedded one, which ZEEBE_STANDALONE_GATEWAY, the profile `gateway` and an empty \
+                 variable for the contact points turn off"
                     .to_owned(),
             );
         }

@@ -100,7 +100,7 @@ impl Config {
     }
 
     /// Warnings about credentials that are unused because their feature is disabled.
-    fn unused_credentials(&self) -> Vec<String> {
+    pub(super) fn unused_credentials(&self) -> Vec<String> {
         let mut unused = Vec::new();
         let settings = &self.authentication;
         let callers = [

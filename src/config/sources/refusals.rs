@@ -1,0 +1,107 @@
+//! Refuses to start where the gateway would be less protected than its settings say.
+//!
+//! These checks run after all sources are merged, so that beegate's own keys can lift a refusal.
+
+use super::merge::Merge;
+use crate::config::Config;
+use crate::error::{ConfigError, Source};
+use crate::jvm::restrictions::Rule;
+use crate::sections::authentication::AuthenticationMode;
+use crate::sections::documents::DocumentStore;
+
+/// An option of the JVM gateway whose value restricts something.
+pub(crate) struct Restriction {
+    pub(super) at: Source,
+    pub(super) name: String,
+    pub(super) rule: Rule,
+}
+
+impl Merge {
+    /// An error for each restriction that does not hold. The others become warnings.
+    pub(crate) fn check_restrictions(&mut self, config: &Config) -> Vec<ConfigError> {
+        let mut errors = Vec::new();
+        for Restriction { at, name, rule } in std::mem::take(&mut self.restrictions).into_values() {
+            let mode = config.authentication.mode;
+            if !self.is_satisfied(rule, config) {
+                let cause = format!("cannot be honoured: {}; {}", rule.why(), rule.advice());
+                errors.push(ConfigError::BadValue { at, key: name, cause });
+            } else if rule != Rule::Permissions || self.is_dev() || mode == AuthenticationMode::None
+            {
+                self.warnings.push(format!("{name} has no effect: {}", rule.why()));
+            }
+        }
+        errors
+    }
+
+    /// Whether the restriction holds in another way, or the operator has waived it.
+    pub(super) fn is_satisfied(&self, rule: Rule, config: &Config) -> bool {
+        let is_set = |key: &str| self.sources.contains_key(key);
+        let value = |table: &str, key: &str| self.value(&format!("{table}.{key}"));
+        let has = |table, key| value(table, key).is_some_and(|file| file.as_str() != Some(""));
+        let is_on = |table| value(table, "enabled").and_then(toml::Value::as_bool) == Some(true);
+        let is_turned_off = |table| !is_on(table) && is_set(&format!("{table}.enabled"));
+        let (settings, store) = (&config.authentication, config.documents.store);
+        let has_api = !config.rest.reads_from.is_empty();
+        let is_waived = settings.mode == AuthenticationMode::None;
+        // With `secured_by` and no API, every call is refused.
+        let asks_cluster = settings.secured_by.is_some()
+            || (settings.mode == AuthenticationMode::Cluster && has_api);
+        match rule {
+            Rule::KeyStore(table) => {
+                is_turned_off(table) || (is_on(table) && has(table, "certificate_chain_file"))
+            }
+            Rule::TrustStore(table) => is_turned_off(table) || has(table, "client_ca_file"),
+            Rule::Documents => has_api || store != DocumentStore::Auto,
+            Rule::Rest => is_set("rest.enabled"),
+            Rule::Extension => config.extensions.ignore_java,
+            _ if self.is_dev() => true,
+            Rule::Tls(table) => is_turned_off(table),
+            Rule::JvmTrustStore => !settings.ca_file.is_empty() || !calls_provider_by_tls(config),
+            Rule::Endpoints => !config.monitoring.management,
+            Rule::Permissions if is_waived || asks_cluster => true,
+            Rule::Permissions if config.embedded_broker() => config.broker.authorizations,
+            // Brokers check the permissions for commands, but know nothing of our documents.
+            Rule::Permissions => {
+                !config.rest.enabled
+                    || store == DocumentStore::None
+                    || (store == DocumentStore::Auto && has_api)
+            }
+            Rule::Providers => is_waived || asks_cluster || !self.has_mode_of_cluster(),
+            Rule::Callers => is_waived || asks_cluster,
+            Rule::Unknown | Rule::Misspelt(_) => false,
+        }
+    }
+
+    /// Notes an input that has no effect, and that may have been meant to protect the gateway.
+    pub(super) fn skip(&mut self, at: Source, name: &str, problem: &'static str) {
+        self.skipped.get_or_insert((at, name.to_owned(), problem));
+    }
+
+    /// Refuses to serve anonymous callers without a chosen mode if an input was skipped.
+    pub(super) fn check_skipped(&mut self, config: &Config) -> Result<(), ConfigError> {
+        match self.skipped.take() {
+            Some((at, key, problem)) if config.may_open_cluster() && !self.is_dev() => {
+                let cause = format!(
+                    "{problem}, and without an `authentication.mode` everybody may be let into the \
+                     cluster; correct or remove it, or choose a mode (`none` accepts everybody)"
+                );
+                Err(ConfigError::BadValue { at, key, cause })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// `beegate dev` replaces no gateway, and runs in the environment of an application.
+    pub(super) fn is_dev(&self) -> bool {
+        self.sources.get("broker.enabled") == Some(&Source::Preset)
+    }
+}
+
+fn calls_provider_by_tls(config: &Config) -> bool {
+    let settings = &config.authentication;
+    let keys = [settings.jwks_url.expose(), settings.issuer_backend_url.expose(), &settings.issuer];
+    let keys = keys.into_iter().find(|url| !url.is_empty());
+    let tenants = config.multi_tenancy.enabled.then(|| settings.identity_base_url.expose());
+    matches!(settings.mode, AuthenticationMode::Identity | AuthenticationMode::Oidc)
+        && keys.into_iter().chain(tenants).any(|url| url.starts_with("https:"))
+}
