@@ -15,13 +15,15 @@ fn file(text: &str) -> tempfile::NamedTempFile {
 
 #[test]
 fn check_reports_errors_and_has_exit_codes() {
-    let good = file("[grpc]\nport = 1\n");
+    let good = file("[authentication]\nmode = 'none'\n");
     let (code, out, err) = run(beegate().arg("check").arg("--config").arg(good.path()));
-    assert_eq!((code, out.as_str(), err.as_str()), (0, "configuration is valid\n", ""));
+    let mode = format!("authentication mode: none, chosen by {}:2", good.path().display());
+    assert_eq!((code, out, err.as_str()), (0, format!("configuration is valid\n{mode}\n"), ""));
 
     let odd = "ZEEBE_GATEWAY_THREADS_MANAGEMENTTHREADS";
     let (code, out, err) = run(beegate().arg("check").env(odd, "4"));
-    assert_eq!((code, out.as_str()), (0, "configuration is valid, with 1 warning\n"));
+    let valid = "configuration is valid, with 1 warning\nauthentication mode: auto, the default\n";
+    assert_eq!((code, out.as_str()), (0, valid));
     assert!(err.contains("has no effect: beegate has no JVM threads"), "{err}");
     assert_eq!(run(beegate().args(["check", "--strict"]).env(odd, "4")).0, 1);
 
@@ -33,6 +35,27 @@ fn check_reports_errors_and_has_exit_codes() {
     let rule = file("[limits]\nin_flight = 0\n");
     let (code, _, err) = run(beegate().arg("check").arg("--config").arg(rule.path()));
     assert_eq!((code, err.as_str()), (78, "beegate: `limits.in_flight` must be greater than 0\n"));
+}
+
+#[test]
+fn an_unreadable_default_file_is_an_error() {
+    let folder = tempfile::tempdir().expect("a folder");
+    std::fs::create_dir(folder.path().join("config.toml")).expect("a folder in place of the file");
+    let (code, _, err) = run(beegate().arg("check").current_dir(folder.path()));
+    assert!(code == 78 && err.contains("config.toml: ") && err.contains("--config FILE"), "{err}");
+    let other = file("");
+    let mut advised = beegate();
+    advised.args(["check", "--config"]).arg(other.path()).current_dir(folder.path());
+    assert_eq!(run(&mut advised).0, 0);
+}
+
+#[test]
+fn an_option_with_a_small_bare_number_gets_a_warning() {
+    for (timeout, warnings) in [("60", 1), ("60ms", 0)] {
+        let (.., err) =
+            run(beegate().args(["health", "--timeout", timeout, "--set", "grpc.prot=1"]));
+        assert_eq!(err.matches("warning: 60 means 60ms").count(), warnings, "{err}");
+    }
 }
 
 #[test]

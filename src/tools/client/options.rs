@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 
 use super::environment::{Environment, TENANT};
-use beegate_config::parse_duration;
+use crate::output::hints::duration_option;
 
 pub(super) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -27,7 +27,7 @@ pub(crate) struct GatewayOptions {
     pub(super) rest_address: Option<String>,
 
     /// Timeout for a call [default: 5s].
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration, help_heading = "Connection")]
+    #[arg(long, value_name = "DURATION", value_parser = duration_option, help_heading = "Connection")]
     pub(crate) timeout: Option<Duration>,
 
     #[command(flatten)]
@@ -55,7 +55,7 @@ pub(crate) struct AdminOptions {
     pub(super) address: Option<String>,
 
     /// Timeout for a call [default: 5s].
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration, help_heading = "Connection")]
+    #[arg(long, value_name = "DURATION", value_parser = duration_option, help_heading = "Connection")]
     pub(super) timeout: Option<Duration>,
 
     /// File with the gateway's admin token [default: `admin.token` of the configuration].

@@ -13,7 +13,7 @@ use crate::features::{DRY_RUN, feel_error, needs_broker, unknown_functions};
 use crate::output::hints::file_hint;
 use crate::output::{print, print_json, printable, warn};
 use crate::project::models::{self, Model};
-use beegate_config::{CamundaVersion, Loaded, Loader};
+use beegate_config::{CamundaVersion, Loaded, Loader, Source};
 use beegate_model::Release;
 use beegate_operations::outline::{ConnectorExpression, Outline};
 use beegate_runtime::clock::Clock;
@@ -38,8 +38,8 @@ pub struct CheckArguments {
     json: bool,
 }
 
-/// Prints warnings and certificate errors, or confirms that the configuration is valid. The caller
-/// has already checked the rules between keys.
+/// Prints warnings and certificate errors, or confirms that the configuration is valid and names
+/// its authentication mode. The caller has already checked the rules between keys.
 #[must_use]
 pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
     for warning in &loaded.warnings {
@@ -50,11 +50,22 @@ pub fn configuration(arguments: &CheckArguments, loaded: &Loaded) -> ExitCode {
         return ExitCode::from(BAD_CONFIGURATION);
     }
     let ok = !arguments.strict || loaded.warnings.is_empty();
-    match loaded.warnings.len() {
-        _ if arguments.json => print_json(&json!({"ok": ok, "warnings": loaded.warnings})),
-        0 => print("configuration is valid"),
-        1 => print("configuration is valid, with 1 warning"),
-        count => print(format!("configuration is valid, with {count} warnings")),
+    let (mode, source) = (json!(loaded.config.authentication.mode), loaded.mode_source());
+    if arguments.json {
+        let authentication = json!({"mode": mode, "source": source.to_string()});
+        let warnings = &loaded.warnings;
+        print_json(&json!({"ok": ok, "warnings": warnings, "authentication": authentication}));
+    } else {
+        match loaded.warnings.len() {
+            0 => print("configuration is valid"),
+            1 => print("configuration is valid, with 1 warning"),
+            count => print(format!("configuration is valid, with {count} warnings")),
+        }
+        let mode = mode.as_str().unwrap_or_default();
+        print(match source {
+            Source::Default => format!("authentication mode: {mode}, the default"),
+            _ => printable(&format!("authentication mode: {mode}, chosen by {source}")),
+        });
     }
     if ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

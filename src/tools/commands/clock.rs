@@ -10,8 +10,9 @@ use serde_json::json;
 
 use crate::client::{Client, GatewayOptions};
 use crate::error::CallError;
+use crate::output::hints::duration_option;
 use crate::output::print_result;
-use beegate_config::{Loader, parse_duration};
+use beegate_config::Loader;
 use beegate_operations::Rest as _;
 use beegate_rest_model::explanation::ExpressionResult;
 
@@ -29,7 +30,7 @@ pub enum Action {
 #[derive(Args, Debug)]
 pub struct AdvanceArguments {
     /// A duration such as 2h.
-    #[arg(value_parser = parse_duration)]
+    #[arg(value_parser = duration_option)]
     duration: Duration,
 
     #[command(flatten)]
@@ -53,7 +54,7 @@ pub struct ResetArguments {
 }
 
 fn time(given: &str) -> Result<Timestamp, &'static str> {
-    let later = || Timestamp::now().checked_add(parse_duration(given).ok()?).ok();
+    let later = || Timestamp::now().checked_add(duration_option(given).ok()?).ok();
     let time = given.parse().ok().or_else(later);
     time.ok_or("is neither a time such as 2030-01-31T12:00:00Z nor a duration such as 2h")
 }

@@ -13,8 +13,9 @@ use http::header::ACCEPT;
 use super::dev::reachable;
 use crate::client::HttpClient;
 use crate::error::{CallError, execute};
+use crate::output::hints::duration_option;
 use crate::output::warn;
-use beegate_config::{Config, parse_duration};
+use beegate_config::Config;
 
 /// Arguments of `beegate health`.
 #[derive(Args, Debug)]
@@ -27,7 +28,7 @@ pub struct HealthArguments {
     path: String,
 
     /// Timeout for connecting, and again for the response.
-    #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = duration_option)]
     timeout: Duration,
 }
 

@@ -15,8 +15,8 @@ use super::{job_secrets, variables};
 use crate::client::{Client, GatewayOptions, TenantOption, not_ended};
 use crate::error::{CallError, optional};
 use crate::features::did_you_mean;
+use crate::output::hints::duration_option;
 use crate::output::{cell, counted, json_line, print, printable, warn};
-use beegate_config::parse_duration;
 use beegate_operations::waits::is_locked;
 use beegate_operations::{Failure as _, Rest as _, stand_in};
 use beegate_proto::gateway::activated_job::JobKind;
@@ -85,7 +85,7 @@ pub struct JobsArguments {
     tool: Vec<String>,
 
     /// The job timeout: how long other workers cannot activate the jobs [default: 1m].
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration, requires = "job_type")]
+    #[arg(long, value_name = "DURATION", value_parser = duration_option, requires = "job_type")]
     #[arg(conflicts_with_all = ["key", "instance"])]
     hold: Option<Duration>,
 

@@ -9,8 +9,8 @@ use serde_json::json;
 use super::variables;
 use crate::client::{Client, GatewayOptions, TenantOption};
 use crate::error::{CallError, optional};
+use crate::output::hints::duration_option;
 use crate::output::{cell, print_result, warn};
-use beegate_config::parse_duration;
 use beegate_operations::Rest as _;
 use beegate_proto::gateway::PublishMessageRequest;
 use beegate_rest_model::items::PublishedMessage;
@@ -31,7 +31,7 @@ pub struct PublishArguments {
     variables: String,
 
     /// How long the message is buffered for correlation.
-    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration_option)]
     ttl: Duration,
 
     #[command(flatten)]

@@ -1,14 +1,23 @@
 //! Argument errors, with hints for unknown arguments.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use super::terminal::{printable, warn};
-use beegate_config::Config;
+use beegate_config::{Config, lacks_unit, parse_duration};
 
 /// The maximum number of alternative keys that a hint lists.
 const ALTERNATIVES_MAX: usize = 4;
+
+/// Parses a duration on the command line, and warns if it probably lacks its unit.
+pub(crate) fn duration_option(text: &str) -> Result<Duration, String> {
+    if let Some(warning) = lacks_unit(text, "ms") {
+        warn(format!("warning: {warning}"));
+    }
+    parse_duration(text)
+}
 
 /// Prints the help, the version, or an argument error with a hint.
 #[must_use]

@@ -39,8 +39,9 @@ use serde_json::json;
 
 use super::dev::CAMUNDA_VERSIONS;
 use crate::error::{CallError, execute, optional};
+use crate::output::hints::duration_option;
 use crate::output::{print, print_json, printable, warn};
-use beegate_config::{Loader, parse_duration};
+use beegate_config::Loader;
 use broker::Broker;
 use cases::Case;
 use coverage::Coverage;
@@ -75,7 +76,7 @@ pub struct TestArguments {
     worker: Vec<String>,
 
     /// How long a worker may take to start, and how long a step is repeated beside workers.
-    #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "60s")]
+    #[arg(long, value_name = "DURATION", value_parser = duration_option, default_value = "60s")]
     worker_timeout: Duration,
 
     /// Leaves models out of the coverage, by a pattern as in .gitignore. Can be repeated.

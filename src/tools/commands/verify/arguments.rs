@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::table::{Scenario, TABLE};
 use crate::client::{GatewayOptions, TenantOption};
-use beegate_config::parse_duration;
+use crate::output::hints::duration_option;
 
 /// Arguments of `beegate verify`.
 #[derive(Args, Debug)]
@@ -40,7 +40,7 @@ pub struct VerifyArguments {
     pub(super) may_delete: bool,
 
     /// How long --run-process waits for instances, jobs and messages at each step.
-    #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = parse_duration)]
+    #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = duration_option)]
     pub(super) wait: Duration,
 
     #[command(flatten)]
