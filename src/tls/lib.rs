@@ -29,6 +29,7 @@ mod tests;
 pub use cluster::ClusterTls;
 pub use http_client::HttpClient;
 pub use material::Problem;
+pub use pem::{PemError, certificates, private_key};
 pub use principal::principal;
 pub use proxy::{Egress, connect};
 pub use refused::{Refused, refused};

@@ -9,7 +9,7 @@ use x509_parser::prelude::{FromDer as _, X509Certificate, X509Version};
 use x509_parser::revocation_list::CertificateRevocationList;
 
 use super::crypto::provider;
-use super::pem::{self, PemError};
+use super::pem::{self, PemError, SUPPORTED_KEYS};
 
 /// A problem with a file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -24,7 +24,7 @@ pub enum Problem {
     #[error(transparent)]
     Pem(#[from] PemError),
     /// A certificate in it is damaged or of an unknown kind.
-    #[error("holds a certificate that cannot be used: {0}")]
+    #[error("holds a certificate that cannot be used: {0}; supported is X.509 version 3")]
     Certificate(String),
     /// A revocation list in it is damaged or of an unknown kind.
     #[error("holds a revocation list that cannot be used: {0}")]
@@ -36,7 +36,7 @@ pub enum Problem {
     )]
     Version,
     /// The key in it is damaged or of an unknown kind.
-    #[error("holds a private key that cannot be used: {0}")]
+    #[error("holds a private key that cannot be used: {0}; {SUPPORTED_KEYS}")]
     Key(String),
     /// The first certificate has expired.
     #[error("holds a certificate that expired at {0}")]

@@ -30,11 +30,17 @@ pub enum PemError {
     /// It contains no certificate.
     #[error("holds no certificate (-----BEGIN CERTIFICATE-----)")]
     NoCertificate,
+    /// It contains certificates in a PKCS#7 bundle, which is how Windows exports a chain.
+    #[error(
+        "is a PKCS#7 bundle, not a list of certificates (-----BEGIN CERTIFICATE-----); convert it: \
+         openssl pkcs7 -print_certs -in FILE -out chain.pem"
+    )]
+    Pkcs7,
     /// It contains no revocation list.
     #[error("holds no revocation list (-----BEGIN X509 CRL-----)")]
     NoList,
     /// It contains no private key.
-    #[error("holds no private key (-----BEGIN PRIVATE KEY-----)")]
+    #[error("holds no private key (-----BEGIN PRIVATE KEY-----); {SUPPORTED_KEYS}")]
     NoKey,
     /// The key needs a password.
     #[error(
@@ -48,15 +54,23 @@ pub enum PemError {
 pub const PKCS12: &str = "openssl pkcs12 -in store.p12 -nokeys -out chain.pem, and openssl pkcs12 \
                           -in store.p12 -nocerts -nodes -out key.pem";
 
+/// The keys with which the TLS library can sign.
+pub const SUPPORTED_KEYS: &str = "supported are RSA with 2048, 3072 or 4096 bits, ECDSA with the \
+                                  named curve P-256 or P-384, and Ed25519, as PKCS#8, PKCS#1 or SEC1";
+
 /// All certificates of a file, in order.
 ///
 /// # Errors
 /// [`PemError`], also if there is none.
 pub fn certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, PemError> {
-    is_pem(text)?;
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text).collect();
+    let text = pem_text(text)?;
+    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
     let found = found.map_err(damaged)?;
-    if found.is_empty() { Err(PemError::NoCertificate) } else { Ok(found) }
+    match found.is_empty() {
+        true if contains(&text, b"BEGIN PKCS7") => Err(PemError::Pkcs7),
+        true => Err(PemError::NoCertificate),
+        false => Ok(found),
+    }
 }
 
 /// All revocation lists of a file.
@@ -66,8 +80,8 @@ pub fn certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, PemErro
 pub fn revocation_lists(
     text: &[u8],
 ) -> Result<Vec<CertificateRevocationListDer<'static>>, PemError> {
-    is_pem(text)?;
-    let found: Result<Vec<_>, _> = CertificateRevocationListDer::pem_slice_iter(text).collect();
+    let text = pem_text(text)?;
+    let found: Result<Vec<_>, _> = CertificateRevocationListDer::pem_slice_iter(&text).collect();
     let found = found.map_err(damaged)?;
     if found.is_empty() { Err(PemError::NoList) } else { Ok(found) }
 }
@@ -77,7 +91,7 @@ pub fn revocation_lists(
 /// # Errors
 /// [`PemError`].
 pub fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, PemError> {
-    is_pem(text)?;
+    let text = &pem_text(text)?;
     // PKCS#8 marks encryption in its label, the older formats in a header.
     if [&b"BEGIN ENCRYPTED PRIVATE KEY"[..], b"Proc-Type: 4,ENCRYPTED"]
         .iter()
@@ -91,12 +105,15 @@ pub fn private_key(text: &[u8]) -> Result<PrivateKeyDer<'static>, PemError> {
     })
 }
 
-fn is_pem(text: &[u8]) -> Result<(), PemError> {
+/// The ASCII characters of a PEM file. That drops the byte order marks of Windows tools, also in the
+/// middle of a chain, and decodes UTF-16.
+fn pem_text(text: &[u8]) -> Result<Vec<u8>, PemError> {
     if text.trim_ascii().is_empty() {
         return Err(PemError::Empty);
     }
-    if contains(text, b"-----BEGIN ") {
-        return Ok(());
+    let ascii: Vec<u8> = text.iter().copied().filter(|byte| (1..0x80).contains(byte)).collect();
+    if contains(&ascii, b"-----BEGIN ") {
+        return Ok(ascii);
     }
     Err(match text {
         [0xfe, 0xed, 0xfe, 0xed, ..] => PemError::Jks,

@@ -83,6 +83,25 @@ fn a_matching_certificate_and_key_are_accepted() {
 }
 
 #[test]
+fn byte_order_marks_are_accepted_and_hide_no_certificate() {
+    let authority = Authority::new("authority");
+    let issued = authority.issue("gateway");
+    let encodings: [fn(&str) -> Vec<u8>; 3] = [
+        |text| text.into(),
+        |text| text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        |text| text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+    ];
+    for encode in encodings {
+        let chain = encode(&format!("\u{feff}{}\u{feff}{}", issued.chain, authority.certificate));
+        assert_eq!(super::certificates(&chain).expect("PEM").len(), 2);
+        let folder = Folder::new(&issued);
+        folder.write("chain.pem", chain);
+        folder.write("key.pem", encode(&format!("\u{feff}{}", issued.key)));
+        check(&folder.config).expect("accepted");
+    }
+}
+
+#[test]
 fn missing_and_malformed_files_are_refused() {
     let folder = Folder::new(&valid());
     fs::remove_file(folder.path("key.pem")).expect("removed");
@@ -104,9 +123,11 @@ fn missing_and_malformed_files_are_refused() {
     let damaged = valid().chain.replace("-----END", "--END");
     insta::assert_snapshot!(refused("chain.pem", damaged.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is damaged PEM: a section has no end");
     let nonsense = "-----BEGIN CERTIFICATE-----\nMAA=\n-----END CERTIFICATE-----\n";
-    insta::assert_snapshot!(refused("chain.pem", nonsense.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds a certificate that cannot be used: Parsing requires 1 bytes/chars");
+    insta::assert_snapshot!(refused("chain.pem", nonsense.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds a certificate that cannot be used: Parsing requires 1 bytes/chars; supported is X.509 version 3");
     insta::assert_snapshot!(refused("chain.pem", valid().key.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds no certificate (-----BEGIN CERTIFICATE-----)");
-    insta::assert_snapshot!(refused("key.pem", valid().chain.as_bytes()), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file holds no private key (-----BEGIN PRIVATE KEY-----)");
+    insta::assert_snapshot!(refused("key.pem", valid().chain.as_bytes()), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file holds no private key (-----BEGIN PRIVATE KEY-----); supported are RSA with 2048, 3072 or 4096 bits, ECDSA with the named curve P-256 or P-384, and Ed25519, as PKCS#8, PKCS#1 or SEC1");
+    let bundle = nonsense.replace("CERTIFICATE", "PKCS7");
+    insta::assert_snapshot!(refused("chain.pem", bundle.as_bytes()), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file is a PKCS#7 bundle, not a list of certificates (-----BEGIN CERTIFICATE-----); convert it: openssl pkcs7 -print_certs -in FILE -out chain.pem");
     let large = vec![b'a'; (1 << 20) + 1];
     insta::assert_snapshot!(refused("key.pem", &large), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file is longer than 1048576 bytes");
 }
@@ -125,7 +146,7 @@ fn keys_that_cannot_be_used_are_refused() {
                MAA=\n-----END RSA PRIVATE KEY-----\n";
     assert_eq!(refused(old), refused(&encrypted));
     let nonsense = "-----BEGIN PRIVATE KEY-----\nMAA=\n-----END PRIVATE KEY-----\n";
-    insta::assert_snapshot!(refused(nonsense), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file holds a private key that cannot be used: failed to parse private key as RSA, ECDSA, or EdDSA");
+    insta::assert_snapshot!(refused(nonsense), @"`grpc.tls.private_key_file` = `DIR/key.pem`: the file holds a private key that cannot be used: failed to parse private key as RSA, ECDSA, or EdDSA; supported are RSA with 2048, 3072 or 4096 bits, ECDSA with the named curve P-256 or P-384, and Ed25519, as PKCS#8, PKCS#1 or SEC1");
     insta::assert_snapshot!(refused(&valid().key), @"`grpc.tls.certificate_chain_file` = `DIR/chain.pem`: the file holds a certificate for another private key than the one configured");
 }
 

@@ -11,8 +11,6 @@ use http::{HeaderValue, Method, Request, Response, request};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
 use rustls::ClientConfig;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -160,9 +158,10 @@ pub(super) fn tls_config(
                 ));
             }
         };
-    let certificates = CertificateDer::pem_file_iter(&chain).and_then(Iterator::collect);
+    let read = |file: &Path| std::fs::read(file).map_err(|error| CallError::file(file, error));
+    let certificates = tls::certificates(&read(&chain)?);
     let certificates = certificates.map_err(|error| CallError::file(&chain, error))?;
-    let key = PrivateKeyDer::from_pem_file(&key).map_err(|error| CallError::file(&key, error))?;
+    let key = tls::private_key(&read(&key)?).map_err(|error| CallError::file(&key, error))?;
     let certified = CertifiedKey::from_der(certificates, key, config.crypto_provider());
     let certified = certified.map_err(|error| CallError::file(&chain, error))?;
     config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(certified));
