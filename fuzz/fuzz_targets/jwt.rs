@@ -26,6 +26,7 @@ static RULES: LazyLock<Rules> = LazyLock::new(|| Rules {
         username: "sub".parse().expect("a path"),
         ..PrincipalClaims::default()
     },
+    needs_principal: true,
     skew: Millis(60_000),
     nbf_skew: Millis(60_000),
 });

@@ -151,6 +151,7 @@ impl Tokens {
                 issuer: oidc.then(|| settings.issuer.clone()),
                 tenants_claim: claim.then(|| settings.tenants_claim.clone()),
                 principal: PrincipalClaims::new(settings),
+                needs_principal: oidc,
                 skew: millis(settings.clock_skew),
                 nbf_skew: millis(settings.nbf_skew),
             },

@@ -173,6 +173,42 @@ fn the_scheme_and_the_key_id_are_optional() {
 }
 
 #[test]
+fn a_token_may_be_as_long_as_the_headers_allow() {
+    let oidc = |config: &mut Config, provider: &Provider| provider.oidc(config);
+    with_fixture(false, oidc, |fixture, provider| async move {
+        let mut claims = claims("good");
+        claims["iss"] = json!(format!("{}/realm", provider.url));
+        claims["tenants"] = json!(["t1"]);
+        claims["groups"] = json!(vec!["5c1f0c0e-0000-4000-8000-000000000000"; 580]);
+        let token = signer().token(&claims);
+        assert!(token.len() > 30_000, "{}", token.len());
+        fixture.topology(&token).await.expect("passes");
+        assert_eq!(fixture.activation(&token, &json!(["t1"])).await.status, 200);
+    });
+}
+
+#[test]
+fn in_mode_oidc_a_token_must_name_a_user_or_a_client() {
+    let oidc = |config: &mut Config, provider: &Provider| {
+        provider.oidc(config);
+        config.authentication.username_claim = "user".parse().expect("a claim");
+        config.authentication.client_id_claim = "client".parse().expect("a claim");
+    };
+    with_fixture(false, oidc, |fixture, provider| async move {
+        for (claim, value, status) in
+            [("user", "a", 200), ("client", "a", 200), ("other", "a", 401), ("user", "", 401)]
+        {
+            let mut claims = claims("good");
+            claims["iss"] = json!(format!("{}/realm", provider.url));
+            claims[claim] = json!(value);
+            let token = signer().token(&claims);
+            assert_eq!(fixture.get("/v2/topology", &token).await.status, status, "{claims}");
+            assert_eq!(fixture.topology(&token).await.is_ok(), status == 200, "{claims}");
+        }
+    });
+}
+
+#[test]
 fn tenants_are_fetched_once_and_outlast_an_outage() {
     with_fixture(
         false,

@@ -13,7 +13,7 @@ use beegate_config::ClaimPath;
 use beegate_model::Millis;
 
 /// Maximum length of a token, in bytes.
-const TOKEN_MAX: usize = 16 * 1024;
+const TOKEN_MAX: usize = 32 * 1024;
 
 /// The relevant header fields. Embedded or linked keys (`jwk`, `jku`, `x5u`) are ignored.
 #[derive(Deserialize)]

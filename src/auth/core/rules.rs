@@ -17,6 +17,8 @@ pub struct Rules {
     pub tenants_claim: Option<ClaimPath>,
     /// The claims that identify the caller to brokers.
     pub principal: PrincipalClaims,
+    /// Whether a token must name a user or a client, as from 8.8 on.
+    pub needs_principal: bool,
     /// How long a token is accepted after its `exp`.
     pub skew: Millis,
     /// How long a token is accepted before its `nbf`.
@@ -67,6 +69,10 @@ impl Rules {
         });
         let name = claims.string("preferred_username").or_else(|| claims.string("sub"));
         let subject = self.principal.subject(claims)?;
+        let principal = subject.client_id.as_ref().or(subject.username.as_ref());
+        if self.needs_principal && principal.is_none_or(String::is_empty) {
+            return Err(Refusal::Claims("of username_claim or client_id_claim is missing"));
+        }
         Ok(Verified { expires, name: name.map(str::to_owned), subject, tenants })
     }
 }

@@ -137,7 +137,7 @@ fn a_token_changed_after_signing_is_refused() {
 fn malformed_tokens_are_refused() {
     let part = encoded("{}");
     let text = encoded("\"text\"");
-    let long = "a".repeat(20_000);
+    let long = token(&json!({"alg": "RS256"}), &json!({"a": "a".repeat(24_600)}), |_| Vec::new());
     let critical = token(&json!({"alg": "RS256", "crit": ["b64"]}), &claims(), |_| Vec::new());
     for token in [
         "",
@@ -149,7 +149,7 @@ fn malformed_tokens_are_refused() {
         &format!("{part}.{part}.!"),
         &format!("{text}.{part}.{part}"),
         &format!("{part}.{text}.{part}"),
-        &format!("{long}.{part}.{part}"),
+        &long,
         &critical,
     ] {
         let refused = Token::parse(token).map(|_| ()).unwrap_err();
