@@ -52,12 +52,6 @@ pub fn note(write: impl FnOnce(&mut Note)) {
     });
 }
 
-/// The current call's principal, if it has been recorded.
-#[must_use]
-pub fn principal() -> Option<Arc<str>> {
-    CURRENT.with_borrow(|current| current.as_ref()?.note.principal.clone())
-}
-
 /// Reads the current call's entry; `None` outside a call.
 pub fn current<T>(read: impl FnOnce(Option<&Entry>) -> T) -> T {
     CURRENT.with_borrow(|current| read(current.as_deref()))

@@ -22,9 +22,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-pub use call::{
-    Call, Detached, During, Headers, about, current, note, principal, tenant, trace_context,
-};
+pub use call::{Call, Detached, During, Headers, about, current, note, tenant, trace_context};
 pub use entry::{About, Blame, Client, Entry, Note, Operation, Status};
 pub use jobs::JobSpan;
 pub use lines::Lines;

@@ -196,12 +196,12 @@ impl SessionHandle {
         }
     }
 
-    /// Executes a creation at most once per idempotency key. Without `idempotency.enabled` the key
-    /// is ignored.
+    /// Executes a creation at most once per idempotency key of `owner`. Without
+    /// `idempotency.enabled` the key is ignored.
     pub async fn execute_once(
         &self,
         key: &[u8],
-        principal: Option<&str>,
+        owner: Option<&str>,
         mut command: Command,
         tenant: Option<&str>,
     ) -> (Result<Reply, GatewayError>, DispatchInfo) {
@@ -212,10 +212,7 @@ impl SessionHandle {
         // A retry has another trace context, and is still the same creation.
         let fingerprint = Fingerprint::of(&command);
         self.store_trace_context(&mut command);
-        // Gateways that share keys must derive them alike, and earlier releases use only the name.
-        let is_apart = self.is_client && self.path().shared.config().fleet.secret.is_empty();
-        let client = principal.filter(|_| is_apart).map(|name| format!("client\0{name}"));
-        let admitted = IdempotencyKey::new(client.as_deref().or(principal), key)
+        let admitted = IdempotencyKey::new(owner, key)
             .and_then(|key| Ok((key, self.admit(&command, tenant)?)));
         let response = match admitted {
             Ok((key, (_held, permits))) => {
@@ -319,14 +316,13 @@ impl SessionHandle {
         })
     }
 
-    /// Admits a call that no broker receives. It counts against the quotas of its caller and of the
-    /// tenant that it has named, until the returned guard is dropped.
+    /// Admits a call that no broker receives. It counts against the quotas of its caller and of
+    /// `tenant`, until the returned guard is dropped.
     ///
     /// # Errors
     /// [`GatewayError::QuotaExceeded`].
-    pub fn enter(&self) -> Result<OpenCall, GatewayError> {
-        let tenant = current(|call| call?.note.tenant);
-        let held = self.quota(QuotaUse::Work(Use::Call), tenant.iter().map(|it| it.as_str()))?;
+    pub fn enter(&self, tenant: Option<&str>) -> Result<OpenCall, GatewayError> {
+        let held = self.quota(QuotaUse::Work(Use::Call), tenant.into_iter())?;
         Ok(OpenCall { _held: held })
     }
 

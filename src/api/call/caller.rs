@@ -161,9 +161,19 @@ impl Caller {
         Self { cluster, ..self.clone() }
     }
 
-    /// Records a tenant for the logs and quotas, if the caller has it. The brokers check it.
+    /// Whether tenants exist for it.
+    pub(super) fn has_multi_tenancy(&self) -> bool {
+        self.multi_tenancy
+    }
+
+    /// Whether it is known to belong to this tenant. Brokers may know of more.
+    pub(super) fn has_tenant(&self, tenant: &str) -> bool {
+        self.multi_tenancy && (self.any_tenant || self.tenants().any(|one| one == tenant))
+    }
+
+    /// Records a tenant for the logs, if the caller has it. The brokers check it.
     pub(crate) fn record_tenant(&self, tenant: &str) {
-        if self.multi_tenancy && (self.any_tenant || self.tenants().any(|one| one == tenant)) {
+        if self.has_tenant(tenant) {
             request_log::tenant(tenant);
         }
     }
@@ -191,7 +201,20 @@ impl Caller {
         Self { any_tenant: true, authorization, ..Self::anonymous(frontend, true) }
     }
 
-    /// The caller's name, if known.
+    /// Distinguishes it from all other callers, as the brokers do; `None` if it is anonymous.
+    /// The gateways of a fleet must agree on this, because they derive idempotency keys from it.
+    #[must_use]
+    pub fn id(&self) -> Option<String> {
+        match &*self.subject {
+            Subject { anonymous: true, .. } => None,
+            Subject { client_id: Some(id), .. } => Some(format!("client\0{id}")),
+            Subject { username: Some(name), .. } if !name.contains('\0') => Some(name.clone()),
+            // Mode `identity` accepts tokens that name nobody.
+            Subject { token, .. } => Some(format!("claims\0{}", serde_json::json!(token))),
+        }
+    }
+
+    /// The caller's name in logs and quotas, if known. Several callers may have the same.
     #[must_use]
     pub fn name(&self) -> Option<&Arc<str>> {
         self.name.as_ref()
@@ -349,7 +372,6 @@ impl Caller {
             return Err(TenantError::Unauthenticated);
         }
         if !self.tenants().any(|one| one == tenant) {
-            // Not recorded, so that a caller cannot use up the quota of a tenant it lacks.
             let deferred = self.cluster.is_some_and(|cluster| cluster.defers_to_brokers(tenant));
             return if deferred { Ok(()) } else { Err(TenantError::NotGranted) };
         }

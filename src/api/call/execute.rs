@@ -1,11 +1,14 @@
 //! Executes the commands of the current call, and records their outcome in the request log.
 
+use super::caller::Caller;
 use beegate_actors::gateway::SessionHandle;
 use beegate_auth::Lease;
 use beegate_error::GatewayError;
-use beegate_model::{Command, CommandKind, ErrorCode, Key, RejectionType, Reply};
-use beegate_request_log::{Payload, note, principal};
+use beegate_model::{Command, CommandKind, ErrorCode, Key, RejectionType, Reply, ValueType};
+use beegate_request_log::{Payload, Short, note};
 use beegate_runtime::clock::instant;
+use beegate_wire::DecodeError;
+use beegate_wire::msgpack::Reader;
 use beegate_wire::record::{ProcessInstanceCreationRecord, Record as _};
 
 /// The headers and metadata keys that carry an idempotency key. Both frontends accept both.
@@ -18,12 +21,13 @@ pub(crate) const IDEMPOTENCY_HEADERS: [&str; 2] = ["idempotency-key", "x-idempot
 pub(crate) async fn execute(
     session: &SessionHandle,
     command: Command,
+    caller: &Caller,
 ) -> Result<Reply, GatewayError> {
-    execute_with_key(session, command, None, None).await
+    execute_with_key(session, command, None, caller).await
 }
 
 /// Like [`execute`], with an optional idempotency key. The key applies only to creations, whose
-/// response is checked against the present rights of `lease`.
+/// response is checked against the present rights of `caller`.
 ///
 /// # Errors
 /// As [`SessionHandle::execute_once`].
@@ -31,12 +35,11 @@ pub(crate) async fn execute_with_key(
     session: &SessionHandle,
     command: Command,
     idempotency_key: Option<&[u8]>,
-    lease: Option<&Lease>,
+    caller: &Caller,
 ) -> Result<Reply, GatewayError> {
     let (key, kind) = (command.key, command.kind);
-    let mut tenant = None;
+    let tenant = quota_tenant(&command, caller)?;
     note(|note| {
-        tenant = note.tenant;
         note.waits |= kind == CommandKind::CreateProcessInstanceWithResult;
         if key != Key::NONE {
             note.key = Some(key);
@@ -58,8 +61,8 @@ pub(crate) async fn execute_with_key(
         Some(name) => {
             Box::pin(async {
                 let (result, dispatch) =
-                    session.execute_once(name, principal().as_deref(), command, tenant).await;
-                match (result, lease) {
+                    session.execute_once(name, caller.id().as_deref(), command, tenant).await;
+                match (result, caller.lease()) {
                     (Ok(reply), Some(lease)) => {
                         (if_still_permitted(lease, kind, reply).await, dispatch)
                     }
@@ -80,6 +83,46 @@ pub(crate) async fn execute_with_key(
         session.record_error(error);
     }
     result
+}
+
+/// The tenant whose quota a command counts against: the one in its record, if the caller chose it
+/// and belongs to it. So nobody can use up the quota of another tenant.
+///
+/// # Errors
+/// [`GatewayError::Internal`] if the record cannot be read.
+pub(crate) fn quota_tenant(
+    command: &Command,
+    caller: &Caller,
+) -> Result<Option<Short<31>>, GatewayError> {
+    // Other commands address an entity by its key, and their records have a default.
+    let caller_chooses = matches!(
+        command.kind.value_type(),
+        ValueType::ClusterVariable
+            | ValueType::ConditionalEvaluation
+            | ValueType::DecisionEvaluation
+            | ValueType::Deployment
+            | ValueType::Expression
+            | ValueType::Message
+            | ValueType::MessageCorrelation
+            | ValueType::ProcessInstanceCreation
+            | ValueType::Signal
+    );
+    if !caller.has_multi_tenancy() || !caller_chooses {
+        return Ok(None);
+    }
+    let tenant = tenant_of(Reader::new(&command.value))
+        .map_err(|error| GatewayError::Internal(format!("unreadable command: {error}")))?;
+    Ok((!tenant.is_empty() && caller.has_tenant(tenant)).then(|| Short::new(tenant)))
+}
+
+fn tenant_of(mut record: Reader<'_>) -> Result<&str, DecodeError> {
+    for _ in 0..record.map()? {
+        if record.str_bytes()? == b"tenantId" {
+            return record.str();
+        }
+        record.skip()?;
+    }
+    Ok("")
 }
 
 /// Returns the reply of a creation if its caller may still start that process. A stored reply has

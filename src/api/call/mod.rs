@@ -35,7 +35,7 @@ mod user_task;
 mod versioned;
 
 pub(crate) use caller::{Caller, is_blank};
-pub(crate) use execute::{IDEMPOTENCY_HEADERS, created, execute, execute_with_key};
+pub(crate) use execute::{IDEMPOTENCY_HEADERS, created, execute, execute_with_key, quota_tenant};
 pub(crate) use guard::Guard;
 pub(crate) use kind::CallKind;
 pub(crate) use large::{is_large, job_bytes, offload, offload_if_large, reply_bytes};

@@ -197,7 +197,7 @@ impl Connection {
                 let command = input.translate(translate).await?;
                 self.common.name_limit.check(&command, gateway).map_err(|e| self.status(&e))?;
                 let key = call.head.idempotency_key();
-                let reply = call::execute_with_key(session, command, key, caller.lease()).await;
+                let reply = call::execute_with_key(session, command, key, caller).await;
                 let reply = reply.map_err(|e| self.status(&e))?;
                 let bytes = call::reply_bytes(&reply);
                 let charge = unread::charge(gateway, bytes).map_err(Status::aborted)?;

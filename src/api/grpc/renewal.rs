@@ -27,15 +27,14 @@ const TOKEN_WAIT: Duration = Duration::from_secs(120);
 /// Whose tokens may continue a stream.
 #[derive(PartialEq, Eq, Hash)]
 pub struct Owner {
-    name: Arc<str>,
-    is_client: bool,
+    caller: String,
     address: Option<IpAddr>,
 }
 
 impl Owner {
-    /// `None` for a caller without a name.
+    /// `None` for an anonymous caller.
     pub fn of(caller: &Caller, address: Option<IpAddr>) -> Option<Self> {
-        Some(Self { name: Arc::clone(caller.name()?), is_client: caller.is_client(), address })
+        Some(Self { caller: caller.id()?, address })
     }
 }
 

@@ -38,6 +38,7 @@ use beegate_auth::Lease;
 use beegate_config::KeyForm;
 use beegate_error::GatewayError;
 use beegate_model::{self as model, Command, CommandKind, Key, Reply, Route, event};
+use beegate_request_log::Short;
 use beegate_wire::DecodeError;
 
 static IDEMPOTENCY_KEYS: [HeaderName; 2] = {
@@ -116,17 +117,41 @@ impl Call<'_> {
         })
     }
 
-    /// Like [`Call::read`], but a large request is translated on another thread, and unknown fields
-    /// are checked. They come first, because they may explain why the translation failed.
+    /// Translates the request and checks its unknown fields. They come first, because they may
+    /// explain why the translation failed.
     async fn translate<T: Send + 'static>(
         &self,
         kind: CommandKind,
         translate: impl FnOnce(&Input<'_>) -> Result<T, Problem> + Send + 'static,
     ) -> Result<T, Problem> {
+        let (translated, unknown) = self.translate_known(kind, translate).await?;
+        self.check_unknown(kind, &unknown).and(translated)
+    }
+
+    /// The tenant whose quota counts a command that is left to the cluster's REST API.
+    pub(super) async fn quota_tenant(&self) -> Result<Option<Short<31>>, Problem> {
+        let (Action::Command { kind, translate, .. }
+        | Action::Create { kind, translate, .. }
+        | Action::CommandOf89 { kind, translate, .. }) = self.action
+        else {
+            return Ok(None);
+        };
+        // The cluster may understand a request that beegate cannot translate.
+        let (Ok(command), _) = self.translate_known(kind, translate).await? else {
+            return Ok(None);
+        };
+        Ok(call::quota_tenant(&command, self.caller)?)
+    }
+
+    /// Like [`Call::read`], but a large request is translated on another thread.
+    async fn translate_known<T: Send + 'static>(
+        &self,
+        kind: CommandKind,
+        translate: impl FnOnce(&Input<'_>) -> T + Send + 'static,
+    ) -> Result<(T, Unknown), GatewayError> {
         let translate = |input: &Input<'_>| (translate(input), input.unknown.take());
         if !is_large(self.body.len()) {
-            let (translated, unknown) = self.read(kind, translate);
-            return self.check_unknown(kind, &unknown).and(translated);
+            return Ok(self.read(kind, translate));
         }
         let (key, path, caller) = (self.key, self.named.clone(), self.caller.clone());
         let (body, parts, gateway) =
@@ -149,8 +174,7 @@ impl Call<'_> {
             })
         };
         // Boxed, so that small requests do not carry its state.
-        let (translated, unknown) = Box::pin(offload(work)).await?;
-        self.check_unknown(kind, &unknown).and(translated)
+        Box::pin(offload(work)).await
     }
 
     fn check_unknown(&self, kind: CommandKind, Unknown(fields): &Unknown) -> Result<(), Problem> {
@@ -313,7 +337,7 @@ impl Call<'_> {
         let command = self.translate(kind, translate).await?;
         self.frontend.name_limit.check(&command, self.gateway())?;
         let key = self.idempotency_key();
-        let reply = execute_with_key(&self.session()?, command, key, self.caller.lease()).await?;
+        let reply = execute_with_key(&self.session()?, command, key, self.caller).await?;
         match respond {
             Some(respond) => self.json_of(reply, respond).await,
             None => Ok(HttpResponse::NoContent().finish()),
@@ -322,7 +346,7 @@ impl Call<'_> {
 
     async fn plain(&self, plain: Plain) -> Result<HttpResponse, Problem> {
         let command = self.translate(plain.kind, move |input| plain.translate(input)).await?;
-        let reply = execute(&self.session()?, command).await?;
+        let reply = execute(&self.session()?, command, self.caller).await?;
         let Some((status, fields)) = plain.response else {
             return Ok(HttpResponse::NoContent().finish());
         };
@@ -336,7 +360,7 @@ impl Call<'_> {
         let command = self.read(CommandKind::FetchResource, |input| {
             input.raw(Route::Key(self.key), self.key, v2::resources::fetch(self.key))
         });
-        let reply = execute(&self.session()?, command).await?;
+        let reply = execute(&self.session()?, command, self.caller).await?;
         let (name, content) = v2::resources::content(&reply)?;
         let media_type = match (binary, name.ends_with(".rpa")) {
             (true, _) => OCTETS,
@@ -355,13 +379,13 @@ impl Call<'_> {
     async fn everywhere(&self, command: Command) -> Result<(), Problem> {
         let view = self.gateway().view();
         if self.frontend.emulate_8_6 || view.partitions.is_empty() {
-            execute(&self.session()?, command).await?;
+            execute(&self.session()?, command, self.caller).await?;
             return Ok(());
         }
         let session = self.session()?;
         let commands = view.partitions.iter().map(|partition| {
             let route = Route::Partition(partition.id);
-            execute(&session, Command { route, ..command.clone() })
+            execute(&session, Command { route, ..command.clone() }, self.caller)
         });
         // Every partition is tried, even if others fail.
         for outcome in join_all(commands).await {

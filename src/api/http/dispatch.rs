@@ -297,7 +297,7 @@ async fn forward(
             note(|note| note.operation.changes = false);
             return Ok(mcp::respond(&Api { request, frontend, caller }, body).await);
         }
-        let open = session.enter().map_err(Problem::from)?;
+        let open = session.enter(None).map_err(Problem::from)?;
         let peer = client(request, frontend).peer;
         let forwarded = Forwarded { request, target: &target, caller, peer, body, open };
         let response = forwarder.forward(forwarded).await?;

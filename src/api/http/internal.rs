@@ -90,7 +90,7 @@ impl Api<'_> {
     /// Gets a path from the embedded broker, although the gateway serves that path itself.
     pub(super) async fn get_from_broker(&self, path: &str) -> Outcome {
         let response =
-            self.forward(Target::internal(Method::GET, path, None), None, Bytes::new()).await;
+            self.forward(Target::internal(Method::GET, path, None), None, None, Bytes::new()).await;
         read(response.unwrap_or_else(|problem| problem.response(path)), path).await
     }
 
@@ -133,7 +133,7 @@ impl Api<'_> {
     ) -> Result<HttpResponse, Problem> {
         let (key, named) = named(found.variables)?;
         if found.endpoint.is_forwarded() {
-            return self.forward(target, None, body).await;
+            return self.forward(target, None, None, body).await;
         }
         let call = Call {
             request: self.request,
@@ -154,12 +154,13 @@ impl Api<'_> {
         &self,
         target: Target,
         physical_tenant: Option<&Gateway>,
+        tenant: Option<&str>,
         body: Bytes,
     ) -> Result<HttpResponse, Problem> {
         let Self { request, frontend, caller } = *self;
         let missing = || forward::not_configured(&frontend.gateway.config());
         let forwarder = frontend.forwarder.as_ref().ok_or_else(missing)?;
-        let open = session(request, caller, physical_tenant)?.enter()?;
+        let open = session(request, caller, physical_tenant)?.enter(tenant)?;
         let peer = request.conn_data::<Connection>().and_then(|connection| connection.client.peer);
         let body = RequestBody::Buffered(body);
         let forwarded = Forwarded { request, target: &target, caller, peer, body, open };
@@ -189,8 +190,10 @@ pub(super) async fn forward_command(call: &Call<'_>) -> Result<HttpResponse, Pro
     let path = frontend.base.within(request.path()).unwrap_or_default();
     let target = Target::of_command(request, path)?;
     note(|note| note.key = Some(call.key).filter(|key| *key != Key::NONE));
+    let tenant = call.quota_tenant().await?;
+    let tenant = tenant.as_ref().map(|name| name.as_str());
     Api { request, frontend, caller }
-        .forward(target, call.physical_tenant.as_ref(), call.body.clone())
+        .forward(target, call.physical_tenant.as_ref(), tenant, call.body.clone())
         .await
 }
 

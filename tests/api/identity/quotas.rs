@@ -145,6 +145,47 @@ fn a_user_and_a_client_of_one_name_share_no_quota_and_no_idempotency_key() {
 }
 
 #[test]
+fn idempotency_keys_belong_to_the_subject_whatever_its_name_in_the_log() {
+    let configure = |config: &mut Config, provider: &Provider| {
+        provider.identity(config);
+        config.authentication.client_id_claim = "client_id".parse().expect("a claim");
+        (config.multi_tenancy.enabled, config.idempotency.enabled) = (false, true);
+        config.fleet.secret = "a secret of the whole fleet".to_owned().into();
+    };
+    with_fixture(false, configure, |fixture, _| async move {
+        let token = |mut claims: Value| {
+            (claims["aud"], claims["exp"]) = (json!("zeebe-api"), json!(now() + 3600));
+            signer().token(&claims)
+        };
+        let content = crate::fixture::empty_process("p").into();
+        let resources = vec![pb::Resource { name: "p.bpmn".into(), content }];
+        let deployment = pb::DeployResourceRequest { resources, ..Default::default() };
+        let deployment = with(&token(claims("first")), deployment);
+        fixture.client().deploy_resource(deployment).await.expect("deployed");
+        let create = async |claims: Value| {
+            let mut creation = with(&token(claims), crate::fixture::creation("p", "{}"));
+            creation.metadata_mut().insert("idempotency-key", "k".parse().expect("a key"));
+            let created = fixture.client().create_process_instance(creation).await;
+            created.expect("created").into_inner().process_instance_key
+        };
+        let mut keys = Vec::new();
+        for claims in [
+            json!({"sub": "first", "preferred_username": "sam"}),
+            json!({"sub": "second", "preferred_username": "sam"}),
+            json!({"client_id": "first"}),
+            json!({"client_id": "second"}),
+            json!({"azp": "first"}),
+            json!({"azp": "second"}),
+        ] {
+            let key = create(claims.clone()).await;
+            assert!(!keys.contains(&key), "{claims} got the instance of another caller");
+            keys.push(key);
+        }
+        assert_eq!(create(json!({"sub": "first", "preferred_username": "renamed"})).await, keys[0]);
+    });
+}
+
+#[test]
 fn a_rate_limit_affects_only_its_caller() {
     let quotas = |config: &mut Config| {
         (config.quotas.client.rate, config.quotas.client.burst) = (1, 2);
