@@ -10,6 +10,7 @@ use std::time::Instant;
 use tokio::sync::watch;
 
 use beegate_auth::Authenticator;
+use beegate_model::ClusterView;
 
 /// The phases of the lifecycle, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,8 +85,8 @@ impl Lifecycle {
     }
 
     /// Why the gateway has never been able to check credentials.
-    pub(crate) fn authentication_obstacle(&self) -> Option<String> {
-        self.0.authenticator.as_ref()?.obstacle()
+    pub(crate) fn authentication_obstacle(&self, view: &ClusterView) -> Option<String> {
+        self.0.authenticator.as_ref()?.obstacle_with(view)
     }
 
     /// Marks all frontends as listening. Has no effect once the shutdown has begun.

@@ -14,7 +14,7 @@ use super::identity::{Identity, StartError, union};
 use super::passwords::Passwords;
 use super::tokens::{LastToken, Tokens};
 use beegate_config::{AuthenticationMode, CertificateSource, Config, TenantRule};
-use beegate_model::{Principal, PrincipalSource, Subject};
+use beegate_model::{ClusterView, Principal, PrincipalSource, Release, Subject};
 
 /// Authenticates calls. Clones share their state.
 #[derive(Clone)]
@@ -35,8 +35,10 @@ pub enum Access {
     Local(Identity),
     /// The cluster verified the credentials or knows the caller. Its brokers check tenants and permissions.
     Cluster(Identity, Lease),
-    /// No mode is configured, and the cluster is not known to be secured.
+    /// No mode is configured, and the cluster's REST API is unprotected.
     Anonymous(Lease),
+    /// No mode is configured, and no probe was conclusive. See [`Authenticator::admit_undecided`].
+    Undecided(Lease),
 }
 
 struct Shared {
@@ -74,7 +76,7 @@ struct Decisions {
 impl Decisions {
     fn count(&self, decision: &Result<Access, Refusal>) {
         let counter = match decision {
-            Ok(Access::Anonymous(_)) => None,
+            Ok(Access::Anonymous(_) | Access::Undecided(_)) => None,
             Ok(_) => Some(&self.accepted),
             Err(refusal) => {
                 let index = Refusal::REASONS.iter().position(|reason| *reason == refusal.reason());
@@ -150,7 +152,10 @@ impl Authenticator {
     ) -> Result<Access, Refusal> {
         let shared = &self.shared;
         let decision = match &shared.method {
-            Method::Auto(cluster) if !cluster.is_secured().await => {
+            Method::Auto(cluster) if cluster.probed().await == Protection::Unknown => {
+                Ok(Access::Undecided(Lease::anonymous(cluster)))
+            }
+            Method::Auto(cluster) if cluster.protection() == Some(Protection::Open) => {
                 Ok(Access::Anonymous(Lease::anonymous(cluster)))
             }
             Method::Auto(cluster) | Method::Cluster(cluster) => {
@@ -174,6 +179,32 @@ impl Authenticator {
         };
         shared.decisions.count(&decision);
         decision
+    }
+
+    /// Decides on a call with [`Access::Undecided`].
+    ///
+    /// # Errors
+    /// [`Refusal::Undecided`], unless the brokers are too old to have users of their own.
+    pub fn admit_undecided(&self, lease: Lease, view: &ClusterView) -> Result<Access, Refusal> {
+        let decision = match may_be_secured(view) {
+            true => Err(Refusal::Undecided),
+            false => Ok(Access::Anonymous(lease)),
+        };
+        self.shared.decisions.count(&decision);
+        decision
+    }
+
+    /// Like [`Self::obstacle`], but includes that mode `auto` is undecided in front of these brokers.
+    #[must_use]
+    pub fn obstacle_with(&self, view: &ClusterView) -> Option<String> {
+        match &self.shared.method {
+            Method::Auto(cluster)
+                if cluster.protection() < Some(Protection::Open) && may_be_secured(view) =>
+            {
+                cluster.obstacle().map(str::to_owned)
+            }
+            _ => self.obstacle(),
+        }
     }
 
     /// Whether calls currently need credentials.
@@ -209,7 +240,7 @@ impl Authenticator {
         tokens.keys.error.lock().clone()
     }
 
-    /// What the latest probe of the cluster's REST API found; `None` if there has been none.
+    /// What the probes of the cluster's REST API have found; `None` if there has been none.
     #[must_use]
     pub fn protection(&self) -> Option<Protection> {
         match &self.shared.method {
@@ -261,6 +292,12 @@ impl Shared {
         let name = Some(Arc::clone(&principal.name));
         Ok(Access::Local(Identity { name, subject, tenants, expires: None }))
     }
+}
+
+/// Whether the cluster may have users and permissions, which exist from 8.8 on. While no broker is
+/// known, it may: an anonymous command would be held for whichever leader appears.
+fn may_be_secured(view: &ClusterView) -> bool {
+    view.brokers.is_empty() || view.brokers.iter().any(|broker| broker.release() >= Release::V8_8)
 }
 
 /// Converts the configured rules. Validation has ensured that each matches one kind of caller.

@@ -308,7 +308,7 @@ impl Monitoring {
             phase: self.lifecycle.phase(),
             view: &view,
             memory_free,
-            authentication_obstacle: self.lifecycle.authentication_obstacle(),
+            authentication_obstacle: self.lifecycle.authentication_obstacle(&view),
             has_job_rules: self.gateway.workers().has_rules(),
             unreachable: match view.brokers.is_empty() {
                 true => self.gateway.unreachable_contact_points(),

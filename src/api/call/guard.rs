@@ -54,6 +54,9 @@ impl Guard {
         let access = match access.await {
             // Its poll or stream would end at once. After a refusal, a client renews its token.
             Ok(Access::Cluster(it, _)) if takes_jobs && it.has_expired() => Err(Refusal::Expired),
+            Ok(Access::Undecided(lease)) => {
+                self.authenticator.admit_undecided(lease, &self.gateway.view())
+            }
             other => other,
         };
         let access = access.inspect_err(|refusal| {
@@ -68,7 +71,7 @@ impl Guard {
             );
         })?;
         Ok(Arc::new(match access {
-            Access::Anonymous(lease) => {
+            Access::Anonymous(lease) | Access::Undecided(lease) => {
                 Caller::unauthenticated(self.frontend, &self.tenancy).with_lease(lease)
             }
             Access::Local(mut identity) => {

@@ -22,7 +22,7 @@ const CLOSED: &str = "The cluster's REST API has begun to demand credentials, so
 /// How the cluster's REST API treats a request without credentials.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Protection {
-    /// No address gave a conclusive response.
+    /// No address has given a conclusive response yet.
     Unknown,
     /// It serves the request.
     Open,
@@ -38,8 +38,9 @@ impl Protection {
             (_, Self::Secured) => None,
             (true, Self::Unknown) => Some(
                 "No authentication.mode is set and the cluster's REST API cannot be reached, so \
-                 beegate cannot tell whether the cluster is secured. Until it can, every caller \
-                 has all permissions. Set authentication.mode to cluster or none.",
+                 beegate cannot tell whether the cluster is secured. Until it can, calls get 503; \
+                 with brokers older than 8.8, every caller has all permissions. Correct \
+                 rest.reads_from, or set authentication.mode to cluster or none.",
             ),
             (true, Self::Open) => Some(
                 "No authentication.mode is set and the cluster's REST API is unprotected, so every \
@@ -68,7 +69,7 @@ impl fmt::Display for Protection {
 }
 
 /// Publishes the protection until it is [`Protection::Secured`]. That state is final, so that an
-/// outage or a misconfigured node cannot reopen the gateway.
+/// outage or a misconfigured node cannot reopen the gateway. Nor does an outage close an open one.
 pub(super) async fn run(
     api: Arc<Api>,
     state: watch::Sender<Option<Protection>>,
@@ -76,7 +77,7 @@ pub(super) async fn run(
 ) {
     let mut was_open = false;
     loop {
-        let found = probe(&api).await;
+        let found = probe(&api).await.max(state.borrow().unwrap_or(Protection::Unknown));
         was_open |= found == Protection::Open && mode == AuthenticationMode::Auto;
         if state.send_if_modified(|state| state.replace(found) != Some(found)) {
             match found.warning(mode).or(was_open.then_some(CLOSED)) {

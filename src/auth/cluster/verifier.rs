@@ -190,7 +190,7 @@ impl Cluster {
         }
     }
 
-    /// The result of the latest probe; `None` until the first one has finished.
+    /// What the probes have found; `None` until the first one has finished.
     pub(crate) fn protection(&self) -> Option<Protection> {
         *self.protection.borrow()
     }
@@ -207,15 +207,14 @@ impl Cluster {
         }
     }
 
-    /// Whether the cluster is known to be secured. Waits for the first probe, so that a secured
-    /// cluster is not open while beegate starts.
-    pub(crate) async fn is_secured(&self) -> bool {
+    /// Like [`Self::protection`], but waits for the first probe.
+    pub(crate) async fn probed(&self) -> Protection {
         if let Some(protection) = self.protection() {
-            return protection == Protection::Secured;
+            return protection;
         }
         let mut protection = self.protection.clone();
         let probed = protection.wait_for(Option::is_some).await;
-        probed.map_or(true, |found| *found == Some(Protection::Secured))
+        probed.ok().and_then(|found| *found).unwrap_or(Protection::Secured)
     }
 
     /// Returns the cached decision, or waits for a check.

@@ -67,6 +67,9 @@ pub enum Refusal {
     /// The cluster is secured, but its REST API is not configured.
     #[error("the cluster is secured and rest.reads_from is not set")]
     Unverifiable,
+    /// No mode is set, and the cluster's REST API has not yet shown whether it is secured.
+    #[error("it is not known whether the cluster is secured")]
+    Undecided,
 }
 
 impl Refusal {
@@ -117,7 +120,8 @@ impl Refusal {
             Self::ClusterUnavailable
             | Self::NoUserEndpoint
             | Self::Unprotected
-            | Self::Unverifiable => "unavailable",
+            | Self::Unverifiable
+            | Self::Undecided => "unavailable",
         }
     }
 
@@ -189,6 +193,11 @@ impl Refusal {
             Self::Unprotected => {
                 "Cannot verify credentials: the API at `rest.reads_from` accepts requests without \
                  any. Protect it, or choose another `authentication.mode`"
+            }
+            Self::Undecided => {
+                "The gateway cannot tell whether the cluster is secured, because it has not yet \
+                 found the REST API at `rest.reads_from`. Try again later; if this lasts, correct \
+                 that address or choose an `authentication.mode`"
             }
             Self::Unverifiable => {
                 "The cluster is secured, but the gateway cannot verify credentials: set \

@@ -72,7 +72,7 @@ impl Config {
             }
             None if has_api => {
                 "No authentication.mode is set. beegate demands credentials once the API at \
-                 rest.reads_from does. If that is down at startup or unprotected, every caller has \
+                 rest.reads_from does. If that is unprotected, every caller has \
                  all permissions. Set authentication.mode to cluster or none."
             }
             None if self.embedded_broker() => return None,

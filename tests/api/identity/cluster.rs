@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use beegate::auth::{Access, Protection, Refusal};
 use beegate::config::{AuthenticationMode, DocumentStore};
+use beegate::model::BrokerView;
 use harness::{eventually, soon};
 use tonic::Streaming;
 
@@ -511,11 +512,19 @@ fn without_a_mode_the_gateway_closes_once_the_cluster_turns_out_to_be_secured() 
     };
     with_fixture(false, down, |fixture, api| async move {
         let protection = || fixture.authenticator.protection();
-        assert_eq!(fixture.outcome(None).await, ACCEPTED);
+        let obstacle = || fixture.authenticator.obstacle_with(&fixture.gateway.view());
+        assert_eq!(fixture.outcome(None).await, UNAVAILABLE);
         assert_eq!(protection(), Some(Protection::Unknown));
+        assert!(obstacle().is_some_and(|why| why.contains("rest.reads_from")));
         api.down(false);
         eventually("an open API", || protection() == Some(Protection::Open)).await;
         assert_eq!(fixture.outcome(Some(&basic_header("any", "thing"))).await, ACCEPTED);
+
+        api.down(true);
+        let probes = api.requests("/v2/topology");
+        eventually("a probe has failed", || api.requests("/v2/topology") >= probes + 2).await;
+        assert_eq!((fixture.outcome(None).await, obstacle()), (ACCEPTED, None));
+        api.down(false);
 
         let stream = fixture.open_stream(None).await;
         api.cluster(|cluster| cluster.security = Security::Protected);
@@ -523,6 +532,33 @@ fn without_a_mode_the_gateway_closes_once_the_cluster_turns_out_to_be_secured() 
         assert_eq!(fixture.outcome(None).await, REFUSED);
         assert_eq!(fixture.outcome(Some(&demo())).await, ACCEPTED);
     });
+}
+
+#[test]
+fn without_a_conclusive_probe_only_brokers_older_than_8_8_are_open() {
+    for (versions, answer, status) in [
+        (&["8.7.9"][..], 404, 200),
+        (&["8.7.9", "8.8.0"], 404, 503),
+        (&["8.8.0"], 302, 503),
+        (&[], 503, 503),
+        (&[], 200, 200),
+    ] {
+        let api = harness::mock::serve(move |_| harness::mock::Response::new(answer));
+        let mut config = config();
+        config.rest.reads_from = vec![api];
+        let mut view = crate::rest_broker::view(1, "127.0.0.1:1");
+        let broker = view.brokers.remove(0);
+        let of = |version: &&str| BrokerView { version: (*version).to_owned(), ..broker.clone() };
+        view.brokers = versions.iter().map(of).collect();
+        actix_rt::System::new().block_on(async {
+            let (gateway, shutdown) = crate::rest::gateway(&config, view);
+            let frontends = Frontends::open(&config, &gateway);
+            let response = Request::new("GET", "/v2/topology").send(frontends.rest).await;
+            assert_eq!(response.status, status, "{versions:?}, {answer}");
+            frontends.close().await;
+            shutdown.stop(Duration::ZERO).await;
+        });
+    }
 }
 
 #[test]
