@@ -44,6 +44,11 @@ pub fn split(path: &str) -> (&str, &str) {
     named.unwrap_or((DEFAULT_GROUP, path))
 }
 
+/// The physical tenant at the start of any path, unless it is the default one.
+pub(crate) fn named_in(path: &str) -> Option<&str> {
+    path.strip_prefix(PATH)?.split('/').next().filter(|name| *name != DEFAULT_GROUP)
+}
+
 /// The path without a leading `/physical-tenants/{id}`, whatever follows it.
 pub(crate) fn strip_prefix(path: &str) -> &str {
     let is_id = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);

@@ -50,6 +50,8 @@ struct Shared {
     /// Whether a client certificate is enough for a call without an `authorization` header.
     accept_certificates: bool,
     multi_tenancy: bool,
+    /// `authentication.physical_tenants`.
+    physical_tenants: Vec<String>,
     mapping: Arc<ArcSwap<Mapping>>,
     decisions: Decisions,
 }
@@ -117,6 +119,7 @@ impl Authenticator {
             stored_users,
             accept_certificates: settings.accept_certificates,
             multi_tenancy: config.multi_tenancy.enabled,
+            physical_tenants: settings.physical_tenants.clone(),
             mapping,
             decisions: Decisions::default(),
         };
@@ -170,6 +173,14 @@ impl Authenticator {
             Method::Tokens(tokens) => tokens.identify(authorization, last).await.map(Access::Local),
             Method::Passwords(passwords) => shared.user(passwords, authorization, peer).await,
         };
+        let decision = match (decision, physical_tenant) {
+            (Ok(Access::Local(identity)), Some(name)) => {
+                let tenants = identity.tenants.as_deref().unwrap_or_default();
+                let granted = self.check_physical_tenant(name, tenants.iter().map(String::as_str));
+                granted.map(|()| Access::Local(identity))
+            }
+            (decision, _) => decision,
+        };
         let decision = match (decision, &shared.broker) {
             (Ok(Access::Local(identity)), Some(broker)) => {
                 let resolved = Lease::for_verified(broker, identity, peer).await;
@@ -179,6 +190,22 @@ impl Authenticator {
         };
         shared.decisions.count(&decision);
         decision
+    }
+
+    /// Checks that an accepted caller with these tenants may use a physical tenant other than the
+    /// default one. Each has its own users, issuers and audiences, which only the cluster knows.
+    ///
+    /// # Errors
+    /// [`Refusal::PhysicalTenant`].
+    pub fn check_physical_tenant<'t>(
+        &self,
+        name: &str,
+        mut tenants: impl Iterator<Item = &'t str>,
+    ) -> Result<(), Refusal> {
+        let is_granted = matches!(self.shared.method, Method::Auto(_) | Method::Cluster(_))
+            || self.shared.physical_tenants.iter().any(|granted| granted == name)
+            || tenants.any(|tenant| tenant.split_once('/').is_some_and(|(of, _)| of == name));
+        is_granted.then_some(()).ok_or(Refusal::PhysicalTenant)
     }
 
     /// Decides on a call with [`Access::Undecided`].

@@ -183,6 +183,35 @@ fn an_unknown_physical_tenant_is_reported_before_authentication() {
 }
 
 #[test]
+fn a_local_mode_serves_another_physical_tenant_only_if_it_is_granted() {
+    const DEMO: &str = "Basic ZGVtbzpkZW1v";
+    for (granted, code, status) in [("sales", Code::Unauthenticated, 401), (TENANT, Code::Ok, 204)]
+    {
+        let basic = |config: &mut Config| {
+            config.authentication.mode = AuthenticationMode::Basic;
+            config.authentication.physical_tenants = vec![granted.to_owned()];
+            let rounds = std::num::NonZeroU32::MIN;
+            let password_hash = beegate::auth::hashed(b"demo", rounds).expect("a hash");
+            config.authentication.users =
+                vec![User { name: "demo".to_owned(), password_hash, tenants: Vec::new() }];
+        };
+        with_two_tenants(basic, |mut stage| async move {
+            for (tenant, code, status) in [("default", Code::Ok, 204), (TENANT, code, status)] {
+                let mut call = to(tenant, failure(key(1)));
+                call.metadata_mut().insert("authorization", DEMO.parse().expect("ASCII"));
+                let grpc = stage.client.fail_job(call).await;
+                assert_eq!(grpc.map_or_else(|status| status.code(), |_| Code::Ok), code);
+                let path = format!("/physical-tenants/{tenant}/v2/jobs/{}/failure", key(2));
+                let request = Request::new("POST", &path).header("Authorization", DEMO);
+                assert_eq!(request.json("{}").send(stage.rest).await.status, status, "{tenant}");
+            }
+            assert_eq!(failed(&stage.billing).is_empty(), granted != TENANT);
+            stage
+        });
+    }
+}
+
+#[test]
 fn tenants_are_granted_per_physical_tenant() {
     let rights = |config: &mut Config| {
         config.multi_tenancy.enabled = true;

@@ -100,6 +100,24 @@ impl Guard {
         }))
     }
 
+    /// Checks the normalised path of a forwarded request. It may lead to another physical tenant
+    /// than `checked`, for which the caller was authenticated: one that no broker has announced yet,
+    /// or one in a path outside `/v2`.
+    ///
+    /// # Errors
+    /// [`Refusal::PhysicalTenant`].
+    pub fn check_forwarded(
+        &self,
+        caller: &Caller,
+        path: &str,
+        checked: Option<&Gateway>,
+    ) -> Result<(), Refusal> {
+        let is_other = |name: &&str| checked.is_none_or(|checked| **checked.group() != **name);
+        let other = physical_tenant::named_in(path).filter(is_other);
+        other
+            .map_or(Ok(()), |name| self.authenticator.check_physical_tenant(name, caller.tenants()))
+    }
+
     /// Whether calls currently need credentials.
     #[must_use]
     pub fn is_enforcing(&self) -> bool {

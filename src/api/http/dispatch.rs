@@ -167,6 +167,12 @@ async fn guarded(
             guard.caller(value, last, client, tenant, takes_jobs).await
         }
     };
+    let caller = caller.and_then(|caller| match &route {
+        Route::Forwarded(_, target) => {
+            guard.check_forwarded(&caller, &target.path, physical_tenant.as_ref()).map(|()| caller)
+        }
+        Route::Local(_) => Ok(caller),
+    });
     let mut response = match caller {
         Ok(caller) => serve(request, payload, frontend, &caller, physical_tenant, route).await,
         Err(refusal) if cluster_decides(&route, refusal).await => {

@@ -55,6 +55,9 @@ pub enum Refusal {
     /// The caller's name, groups or tenants changed while the call was open.
     #[error("the caller's groups or tenants have changed")]
     Changed,
+    /// The credentials are valid, but nobody has granted the caller this physical tenant.
+    #[error("the physical tenant is not granted")]
+    PhysicalTenant,
     /// The cluster's REST API did not respond.
     #[error("the cluster's REST API is unavailable")]
     ClusterUnavailable,
@@ -116,7 +119,7 @@ impl Refusal {
             Self::Tenants => "tenants",
             Self::Password => "password",
             Self::Busy => "busy",
-            Self::Rejected | Self::Changed => "rejected",
+            Self::Rejected | Self::Changed | Self::PhysicalTenant => "rejected",
             Self::ClusterUnavailable
             | Self::NoUserEndpoint
             | Self::Unprotected
@@ -182,6 +185,10 @@ impl Refusal {
                  `authentication.client_id_claim` to the cluster's client-id-claim"
             }
             Self::Changed => "The caller's groups or tenants have changed; repeat the call",
+            Self::PhysicalTenant => {
+                "These credentials are not valid for this physical tenant. Use `authentication.mode` \
+                 cluster, or grant it in the gateway's `authentication.physical_tenants`"
+            }
             Self::ClusterUnavailable => {
                 "Cannot verify credentials: the cluster's REST API is unavailable; try again later"
             }

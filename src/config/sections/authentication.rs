@@ -58,6 +58,7 @@ pub struct Authentication {
     #[serde(with = "value::duration")]
     pub password_cache: Duration,
     pub tenant_mapping: Vec<TenantRule>,
+    pub physical_tenants: Vec<String>,
     pub end_streams_at_expiry: bool,
 }
 

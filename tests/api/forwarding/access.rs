@@ -17,6 +17,7 @@ fn guarded(cluster: &Cluster) -> Config {
     let mut config = forwarding_to(&[cluster.base()]);
     config.rest.forward_paths = prefixes(["/login", "/operate", "/v1"]);
     config.authentication.mode = AuthenticationMode::Basic;
+    config.authentication.physical_tenants = vec!["a".to_owned()];
     let password_hash = DEMO_HASH.to_owned().try_into().expect("a hash");
     let tenants = Vec::new();
     config.authentication.users = vec![User { name: "demo".to_owned(), password_hash, tenants }];
@@ -76,6 +77,27 @@ fn an_unprotected_api_stays_behind_the_gateways_authentication() {
                 let known = request(line).header("Authorization", DEMO);
                 assert_eq!(known.send(to).await.status, 200, "{line}");
             }
+        })
+        .await;
+    });
+}
+
+#[test]
+fn only_granted_physical_tenants_are_forwarded_to() {
+    run(async {
+        let cluster = Cluster::start(FOUND).await;
+        with_gateway(guarded(&cluster), async |to| {
+            for (line, status) in [
+                ("GET /physical-tenants/a/v2/users/demo", 200),
+                ("GET /physical-tenants/default/v2/users/demo", 200),
+                ("GET /physical-tenants/b/v2/users/demo", 401),
+                ("POST /physical-tenants/b/mcp/cluster", 401),
+                ("GET /physical-tenants/a/../b/v2/users/demo", 401),
+            ] {
+                let response = request(line).header("Authorization", DEMO).send(to).await;
+                assert_eq!(response.status, status, "{line}");
+            }
+            assert_eq!(cluster.count(), 2);
         })
         .await;
     });
