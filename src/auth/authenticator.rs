@@ -6,14 +6,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
+use tokio::sync::watch;
 
 use super::cluster::{Cluster, Lease, Protection};
 use super::core::Refusal;
+use super::core::credentials::Credentials;
 use super::core::mapping::{Mapping, Matcher, Rule};
+use super::grant::{Grant, Holder, Rights};
 use super::identity::{Identity, StartError, union};
 use super::passwords::Passwords;
 use super::tokens::{LastToken, Tokens};
-use beegate_config::{AuthenticationMode, CertificateSource, Config, TenantRule};
+use beegate_config::{Authentication, AuthenticationMode, CertificateSource, Config, TenantRule};
 use beegate_model::{ClusterView, Principal, PrincipalSource, Release, Subject};
 
 /// Authenticates calls. Clones share their state.
@@ -53,6 +56,8 @@ struct Shared {
     /// `authentication.physical_tenants`.
     physical_tenants: Vec<String>,
     mapping: Arc<ArcSwap<Mapping>>,
+    /// Announces reloads to each [`Grant`].
+    rights: watch::Sender<Arc<Rights>>,
     decisions: Decisions,
 }
 
@@ -121,13 +126,14 @@ impl Authenticator {
             multi_tenancy: config.multi_tenancy.enabled,
             physical_tenants: settings.physical_tenants.clone(),
             mapping,
+            rights: watch::Sender::new(rights(settings)),
             decisions: Decisions::default(),
         };
         Ok(Some(Self { shared: Arc::new(shared) }))
     }
 
     /// Applies changed users and tenant mappings. Cached callers are checked again on their next
-    /// call.
+    /// call, and the open calls of those who lose rights end.
     pub fn reconfigure(&self, config: &Config) {
         let settings = &config.authentication;
         let new = mapping(&settings.tenant_mapping);
@@ -138,6 +144,31 @@ impl Authenticator {
             Method::Passwords(passwords) => passwords.reconfigure(&settings.users),
             _ => {}
         }
+        let rights = rights(settings);
+        if *self.shared.rights.borrow() != rights {
+            self.shared.rights.send_replace(rights);
+        }
+    }
+
+    /// Watches what the configuration grants these credentials; `None` if no reload can change that.
+    /// Call it before [`Self::authenticate`], so that no reload is missed in between.
+    #[must_use]
+    pub fn grant(
+        &self,
+        authorization: Option<&[u8]>,
+        certificate: Option<&Principal>,
+    ) -> Option<Grant> {
+        let shared = &self.shared;
+        let holder = match (&shared.method, authorization) {
+            (Method::Passwords(_), Some(value)) => {
+                Holder::User(Credentials::parse(value).ok()?.user)
+            }
+            _ if !shared.multi_tenancy => return None,
+            (Method::Auto(_) | Method::Cluster(_) | Method::Unverifiable, _) => return None,
+            (Method::Tokens(_), Some(value)) => Holder::Token(value.into()),
+            _ => Holder::Certificate(certificate?.clone()),
+        };
+        Some(Grant::new(holder, shared.rights.subscribe()))
     }
 
     /// Authenticates a call by its `authorization` header or its connection's client certificate.
@@ -325,6 +356,10 @@ impl Shared {
 /// known, it may: an anonymous command would be held for whichever leader appears.
 fn may_be_secured(view: &ClusterView) -> bool {
     view.brokers.is_empty() || view.brokers.iter().any(|broker| broker.release() >= Release::V8_8)
+}
+
+fn rights(settings: &Authentication) -> Arc<Rights> {
+    Arc::new(Rights { users: settings.users.clone(), mapping: mapping(&settings.tenant_mapping) })
 }
 
 /// Converts the configured rules. Validation has ensured that each matches one kind of caller.

@@ -8,6 +8,7 @@
 //! | `tokens`, `provider` | verify tokens with keys fetched from the identity provider |
 //! | `passwords` | checks passwords against configured hashes, on dedicated threads |
 //! | `cluster` | has the cluster's REST API check credentials |
+//! | `grant` | ends open calls whose rights a reload has reduced |
 //!
 //! Invariants: tokens and passwords are never logged. The number of concurrent password checks and
 //! of requests to other servers is bounded, whatever calls arrive. Cached keys and tenants remain
@@ -20,6 +21,7 @@ mod claimant;
 mod client;
 mod cluster;
 mod expiry;
+mod grant;
 mod identity;
 mod passwords;
 mod provider;
@@ -30,6 +32,7 @@ pub use authenticator::{Access, Authenticator};
 pub use claimant::Claimant;
 pub use cluster::{DocumentPermission, Lease, Protection, TenantChecks};
 pub use core::{Refusal, caller_header};
+pub use grant::Grant;
 pub use identity::{Identity, StartError};
 pub use passwords::{Passwords, hash_password, hashed};
 pub use subject::SharedSubject;

@@ -4,10 +4,10 @@
 use std::sync::{Arc, LazyLock};
 
 use futures::FutureExt as _;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, select};
 
 use beegate_actors::gateway::EndReason;
-use beegate_auth::{Identity, Lease, Refusal, SharedSubject, TenantChecks};
+use beegate_auth::{Grant, Identity, Lease, Refusal, SharedSubject, TenantChecks};
 use beegate_config::MultiTenancy;
 use beegate_error::GatewayError;
 use beegate_model::{
@@ -35,6 +35,7 @@ pub struct Caller {
     /// Set if the cluster verified the caller.
     cluster: Option<ClusterTenancy>,
     lease: Option<Lease>,
+    grant: Option<Grant>,
 }
 
 /// How the tenants of a caller that the cluster verified are checked.
@@ -132,6 +133,7 @@ impl Caller {
             expires,
             cluster: None,
             lease: None,
+            grant: None,
         }
     }
 
@@ -145,6 +147,12 @@ impl Caller {
     #[must_use]
     pub fn with_lease(self, lease: Lease) -> Self {
         Self { lease: Some(lease), ..self }
+    }
+
+    /// Lets a reload of the configuration end the caller's access.
+    #[must_use]
+    pub fn with_grant(self, grant: Option<Grant>) -> Self {
+        Self { grant, ..self }
     }
 
     /// The caller for data that beegate stores itself, where no broker checks the tenant.
@@ -184,14 +192,17 @@ impl Caller {
         self.lease.as_ref()
     }
 
-    /// Resolves when the cluster withdraws the caller's access; `None` if that cannot happen.
+    /// Resolves when the cluster or a reload withdraws the caller's access; `None` if neither can.
     #[must_use]
     pub fn revoked(&self) -> Option<BoxFuture<'static, EndReason>> {
         let reason = |refusal: Refusal| match refusal.is_unavailable() {
             true => EndReason::Unavailable(refusal.grpc_message().to_owned()),
             false => EndReason::Unauthenticated(refusal.grpc_message().to_owned()),
         };
-        self.lease.clone().map(|lease| lease.revoked().map(reason).boxed())
+        let lease = self.lease.clone().map(|lease| lease.revoked().map(reason).boxed());
+        let grant = self.grant.clone().map(|grant| grant.revoked().map(reason).boxed());
+        let first = |one, other| select(one, other).map(|it| it.factor_first().0).boxed();
+        lease.into_iter().chain(grant).reduce(first)
     }
 
     /// An unauthenticated caller in front of the embedded broker, who may use every tenant.

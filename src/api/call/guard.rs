@@ -50,6 +50,7 @@ impl Guard {
     ) -> Result<Arc<Caller>, Refusal> {
         let (certificate, peer) = (client.certificate.as_ref(), client.peer.map(|peer| peer.ip()));
         let group = physical_tenant.map(Gateway::group);
+        let grant = takes_jobs.then(|| self.authenticator.grant(authorization, certificate));
         let access = self.authenticator.authenticate(last, authorization, certificate, peer, group);
         let access = match access.await {
             // Its poll or stream would end at once. After a refusal, a client renews its token.
@@ -70,7 +71,7 @@ impl Guard {
                 "event={frontend}_unauthenticated cause=\"{refusal}\""
             );
         })?;
-        Ok(Arc::new(match access {
+        let caller = match access {
             Access::Anonymous(lease) | Access::Undecided(lease) => {
                 Caller::unauthenticated(self.frontend, &self.tenancy).with_lease(lease)
             }
@@ -97,7 +98,8 @@ impl Guard {
                 };
                 Caller::of_cluster(self.frontend, tenancy, identity).with_lease(lease)
             }
-        }))
+        };
+        Ok(Arc::new(caller.with_grant(grant.flatten())))
     }
 
     /// Checks the normalised path of a forwarded request. It may lead to another physical tenant

@@ -162,6 +162,76 @@ fn tenants_of_tokens_are_mapped_from_their_claims() {
     });
 }
 
+impl Fixture {
+    /// Opens a job stream for the tenant `t1`.
+    async fn stream_as(&self, value: &str) -> tonic::Streaming<pb::ActivatedJob> {
+        let mut call = Call::new(pb::StreamActivatedJobsRequest {
+            r#type: "t".to_owned(),
+            timeout: 1_000,
+            tenant_ids: vec!["t1".to_owned()],
+            ..pb::StreamActivatedJobsRequest::default()
+        });
+        call.metadata_mut().insert("authorization", value.parse().expect("a header"));
+        let mut client = GatewayClient::new(self.channel.clone());
+        client.stream_activated_jobs(call).await.expect("opens").into_inner()
+    }
+}
+
+async fn assert_ends(mut stream: tonic::Streaming<pb::ActivatedJob>, name: &str) {
+    let end = harness::soon(stream.message()).await.expect_err(name);
+    assert_eq!(end.code(), Code::Unauthenticated, "{name}: {end}");
+}
+
+#[test]
+fn a_reload_ends_the_streams_of_the_users_who_lose_something() {
+    const LOSERS: [&str; 4] = ["reduced", "unmapped", "new-password", "removed"];
+    let users = |config: &mut Config, provider: &Provider| {
+        basic(config, provider);
+        let names = LOSERS.into_iter().chain(["promoted"]);
+        config.authentication.users = names.map(|name| user(name, S3CRET, &["t1"])).collect();
+        config.authentication.tenant_mapping[0].user = "unmapped".to_owned();
+    };
+    with_fixture(false, users, |fixture, _| async move {
+        let mut streams = Vec::new();
+        for name in LOSERS {
+            streams.push(fixture.stream_as(&basic_header(name, "s3cret")).await);
+        }
+        let mut promoted = fixture.stream_as(&basic_header("promoted", "s3cret")).await;
+        let mut config = fixture.config.clone();
+        config.authentication.tenant_mapping.clear();
+        config.authentication.users = vec![
+            user("reduced", S3CRET, &["t2"]),
+            user("unmapped", S3CRET, &["t1"]),
+            user("new-password", OTHER, &["t1"]),
+            user("promoted", S3CRET, &["t2", "t1"]),
+        ];
+        fixture.authenticator.reconfigure(&config);
+        for (stream, name) in streams.into_iter().zip(LOSERS) {
+            assert_ends(stream, name).await;
+        }
+        let end = tokio::time::timeout(Duration::from_millis(300), promoted.message()).await;
+        assert!(end.is_err(), "{end:?}");
+    });
+}
+
+#[test]
+fn a_reload_ends_the_streams_of_a_token_that_loses_a_mapped_tenant() {
+    let mapped = |config: &mut Config, provider: &Provider| {
+        provider.oidc(config);
+        let (claim, value) = ("sub".parse().expect("a path"), "good".to_owned());
+        config.authentication.tenant_mapping = vec![TenantRule { claim, value, ..rule(&["t1"]) }];
+    };
+    with_fixture(false, mapped, |fixture, provider| async move {
+        let mut claims = claims("good");
+        claims["iss"] = json!(format!("{}/realm", provider.url));
+        let stream = fixture.stream_as(&format!("Bearer {}", signer().token(&claims))).await;
+        let mut config = fixture.config.clone();
+        config.authentication.tenant_mapping.clear();
+        fixture.authenticator.reconfigure(&config);
+        assert_ends(stream, "good").await;
+    });
+}
+
 #[test]
 fn configured_tenants_are_added_to_those_of_identity() {
     let mapped = |config: &mut Config, provider: &Provider| {

@@ -1,0 +1,85 @@
+//! Access that a reload of the configuration can withdraw while a call is still open.
+
+use std::fmt;
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+use super::core::Refusal;
+use super::core::jwt::Claims;
+use super::core::mapping::Mapping;
+use beegate_config::User;
+use beegate_model::Principal;
+
+/// The settings of authentication that can be reloaded.
+#[derive(PartialEq)]
+pub(super) struct Rights {
+    pub(super) users: Vec<User>,
+    pub(super) mapping: Mapping,
+}
+
+/// A caller, as those settings refer to it.
+pub(super) enum Holder {
+    User(String),
+    Token(Box<[u8]>),
+    Certificate(Principal),
+}
+
+impl Rights {
+    fn user(&self, holder: &Holder) -> Option<&User> {
+        let Holder::User(name) = holder else { return None };
+        self.users.iter().find(|user| user.name == *name)
+    }
+
+    fn tenants(&self, holder: &Holder) -> Vec<String> {
+        let mut tenants = match holder {
+            Holder::User(name) => self.mapping.for_user(name),
+            Holder::Certificate(principal) => self.mapping.for_certificate(principal),
+            Holder::Token(token) => Claims::verified_elsewhere(token)
+                .map_or_else(|_| Vec::new(), |claims| self.mapping.for_claims(&claims)),
+        };
+        tenants.extend(self.user(holder).iter().flat_map(|user| user.tenants.clone()));
+        tenants
+    }
+}
+
+/// What the configuration grants the caller of one poll or job stream.
+#[derive(Clone)]
+pub struct Grant {
+    holder: Arc<Holder>,
+    granted: Arc<Rights>,
+    reloads: watch::Receiver<Arc<Rights>>,
+}
+
+impl fmt::Debug for Grant {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Grant").finish_non_exhaustive()
+    }
+}
+
+impl Grant {
+    pub(super) fn new(holder: Holder, mut reloads: watch::Receiver<Arc<Rights>>) -> Self {
+        let granted = Arc::clone(&reloads.borrow_and_update());
+        Self { holder: Arc::new(holder), granted, reloads }
+    }
+
+    /// Resolves when a reload removes the user, changes its password or takes a tenant from the
+    /// caller. It compares settings, because checking all passwords again would take minutes.
+    pub async fn revoked(self) -> Refusal {
+        let Self { holder, mut granted, mut reloads } = self;
+        while reloads.changed().await.is_ok() {
+            let current = Arc::clone(&reloads.borrow_and_update());
+            let [before, after] =
+                [&granted, &current].map(|it| it.user(&holder).map(|user| &user.password_hash));
+            if before != after {
+                return Refusal::Password;
+            }
+            let tenants = current.tenants(&holder);
+            if granted.tenants(&holder).iter().any(|tenant| !tenants.contains(tenant)) {
+                return Refusal::Changed;
+            }
+            granted = current;
+        }
+        std::future::pending().await
+    }
+}
