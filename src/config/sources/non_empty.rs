@@ -52,6 +52,7 @@ mod tests {
         "authentication.issuer_backend_url",
         "authentication.jwks_url",
         "authentication.omitted_claims",
+        "authentication.physical_tenants",
         "authentication.provider",
         "authentication.tenant_mapping",
         "authentication.tenants_claim",

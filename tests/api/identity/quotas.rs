@@ -150,7 +150,7 @@ fn idempotency_keys_belong_to_the_subject_whatever_its_name_in_the_log() {
         provider.identity(config);
         config.authentication.client_id_claim = "client_id".parse().expect("a claim");
         (config.multi_tenancy.enabled, config.idempotency.enabled) = (false, true);
-        config.fleet.secret = "a secret of the whole fleet".to_owned().into();
+        config.fleet.secret = "a secret of the whole fleet".to_owned();
     };
     with_fixture(false, configure, |fixture, _| async move {
         let token = |mut claims: Value| {

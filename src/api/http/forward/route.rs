@@ -77,7 +77,7 @@ pub(in crate::http) enum Access {
 pub(in crate::http) struct Target {
     pub(super) method: Method,
     /// The normalised path, without `rest.base_path`.
-    pub(super) path: String,
+    pub(in crate::http) path: String,
     pub(super) query: Option<String>,
     pub(in crate::http) access: Access,
     /// Whether the request changes nothing and may therefore be sent twice.
