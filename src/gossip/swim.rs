@@ -565,10 +565,6 @@ impl Swim {
                     // Fetch the member list from the first known member right away.
                     self.next_sync = now;
                 }
-            } else if let Event::MemberRemoved(member) = &event
-                && !self.members.may_accuse(&member.id)
-            {
-                self.targets.lost(now, &member.address);
             }
             self.outputs.push_back(Output::Event(event));
         }

@@ -16,9 +16,6 @@ use beegate_wire::swim::{Address, Member};
 
 /// Bytes of a random member id.
 const ID_BYTES: usize = 16;
-/// How long a lost broker stands in for the contact points. Its address may pass to another cluster.
-const LOST_TTL: Millis = Millis(3_600_000);
-const LOST_MAX: usize = 64;
 
 /// A contact point's address and the placeholder id of the unknown member behind it.
 #[derive(Clone, Debug)]
@@ -46,11 +43,6 @@ fn max_silence(members: &Members, config: &SwimConfig) -> Millis {
     Millis(config.probe_interval.0.saturating_mul(probes)).min(config.sync_interval)
 }
 
-fn random_id(rng: &mut StdRng) -> MemberId {
-    let id = uuid::Builder::from_random_bytes(rng.random::<[u8; ID_BYTES]>());
-    MemberId::new(id.into_uuid().to_string())
-}
-
 /// When a member's silence began; `None` if it must be probed regardless.
 fn quiet_since(known: &KnownMember) -> Option<Millis> {
     known.last_heard.filter(|_| known.state() == MemberState::Alive)
@@ -60,8 +52,6 @@ fn quiet_since(known: &KnownMember) -> Option<Millis> {
 enum Target {
     Contact(Address),
     Member(MemberId),
-    /// A lost broker's address, with a placeholder id.
-    Lost(MemberId, Address),
 }
 
 /// The probe order. Each round visits all targets in a new random order, so that none waits longer
@@ -69,8 +59,6 @@ enum Target {
 #[derive(Debug)]
 pub(super) struct Targets {
     contacts: Vec<ContactPoint>,
-    /// The brokers that a gateway has lost, and when. It tries them in turn while it knows none.
-    lost: VecDeque<(Address, Millis)>,
     round: VecDeque<Target>,
     /// Whether the last probe went to a suspect out of turn.
     out_of_turn: bool,
@@ -84,9 +72,11 @@ impl Targets {
             if address == *own || contacts.iter().any(|contact| contact.address == address) {
                 continue;
             }
-            contacts.push(ContactPoint { address, placeholder: random_id(rng), probed: None });
+            let id = uuid::Builder::from_random_bytes(rng.random::<[u8; ID_BYTES]>());
+            let placeholder = MemberId::new(id.into_uuid().to_string());
+            contacts.push(ContactPoint { address, placeholder, probed: None });
         }
-        Self { contacts, lost: VecDeque::new(), round: VecDeque::new(), out_of_turn: false }
+        Self { contacts, round: VecDeque::new(), out_of_turn: false }
     }
 
     /// Adds a new member to the current round.
@@ -96,13 +86,6 @@ impl Targets {
             let index = rng.random_range(0..=self.round.len());
             self.round.insert(index, target);
         }
-    }
-
-    /// Remembers a broker that was removed, in case the contact points are gone too.
-    pub(super) fn lost(&mut self, now: Millis, address: &Address) {
-        self.lost.retain(|(other, _)| other != address);
-        self.lost.push_front((address.clone(), now));
-        self.lost.truncate(LOST_MAX);
     }
 
     /// When the next target is due for a probe, but not before `earliest`.
@@ -138,7 +121,7 @@ impl Targets {
         }
         let max_silence = max_silence(members, config);
         self.next_in_round(now, max_silence, members).or_else(|| {
-            self.begin_round(now, members, rng);
+            self.begin_round(members, rng);
             self.next_in_round(now, max_silence, members)
         })
     }
@@ -155,7 +138,6 @@ impl Targets {
                 let known = members.get(&id)?;
                 is_due(quiet_since(known)).then(|| known.member.clone())
             }
-            Target::Lost(id, address) => Some(Member::placeholder(id, address)),
             Target::Contact(address) => {
                 let contact = self.contacts.iter_mut().find(|one| one.address == address)?;
                 is_due(contact.quiet_since(members)).then(|| {
@@ -166,19 +148,11 @@ impl Targets {
         })
     }
 
-    fn begin_round(&mut self, now: Millis, members: &Members, rng: &mut StdRng) {
+    fn begin_round(&mut self, members: &Members, rng: &mut StdRng) {
         let mut shuffled: Vec<_> = members.ids().cloned().map(Target::Member).collect();
         shuffled.shuffle(rng);
         let contacts = self.contacts.iter().map(|contact| Target::Contact(contact.address.clone()));
         self.round.extend(contacts);
         self.round.extend(shuffled);
-        self.lost.retain(|(_, since)| now - *since <= LOST_TTL);
-        // One per round, so that many silent ones do not delay the contact points.
-        if let Some((address, _)) = self.lost.front()
-            && !members.ids().any(MemberId::is_of_broker)
-        {
-            self.round.push_back(Target::Lost(random_id(rng), address.clone()));
-            self.lost.rotate_left(1);
-        }
     }
 }

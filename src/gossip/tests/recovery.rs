@@ -14,22 +14,12 @@ fn recipients(outputs: Vec<Output>) -> BTreeSet<u16> {
 }
 
 #[test]
-fn lost_brokers_stand_in_for_the_contact_points_for_an_hour() {
+fn the_address_of_a_removed_member_is_never_called_again() {
     let mut fixture = Fixture::new(vec![address(9)]);
     fixture.input(Input::Gossip(vec![other("2", 2, 10), other("3", 3, 10), other("gw-4", 4, 10)]));
-    fixture.run_alone(Millis(600_000));
-    assert_eq!(recipients(fixture.run_alone(Millis(1_000))), [2, 3, 9].into());
-    fixture.run_alone(Millis(3_100_000));
-    assert_eq!(recipients(fixture.run_alone(Millis(1_000))), [9].into());
-}
-
-#[test]
-fn the_first_lost_broker_that_responds_ends_the_search() {
-    let mut fixture = Fixture::with_members(&["2", "3"]);
-    fixture.run_alone(Millis(120_000));
+    fixture.run_alone(Millis(30_000));
     assert_eq!(fixture.swim.members().count(), 0);
-    let probed = BTreeSet::from_iter(probed_in(&mut fixture, 60, &[]));
-    assert_eq!((probed.len(), fixture.swim.members().count()), (1, 1));
+    assert_eq!(recipients(fixture.run_alone(Millis(60_000))), [9].into());
 }
 
 #[test]
