@@ -11,8 +11,8 @@ pub struct SwimConfig {
     pub gossip_fanout: usize,
     /// Minimum interval between the end of one probe round and the next.
     pub probe_interval: Millis,
-    /// The probe interval while no member is known. It determines how fast a new gateway finds its
-    /// brokers.
+    /// The probe interval while no member is known, or a gateway searches for its brokers. It
+    /// determines how fast a gateway finds them.
     pub bootstrap_interval: Millis,
     /// Timeout of a probe or synchronisation. An indirect probe gets twice as long.
     pub probe_timeout: Millis,

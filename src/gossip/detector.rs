@@ -10,6 +10,8 @@ use beegate_model::{MemberId, Millis};
 pub(super) enum Purpose {
     /// A direct probe of the round's target.
     Probe,
+    /// A probe of a contact point outside the rounds.
+    Search,
     /// A request to another member to probe the round's target.
     Indirect,
     /// A request for the member list.

@@ -10,6 +10,7 @@
 //! grow has a limit; every request gets its response in the call that delivers it, except for
 //! indirect probes.
 
+mod batches;
 mod broker_directory;
 mod config;
 mod detector;

@@ -38,7 +38,7 @@ pub struct Counters {
     pub suspicions: u64,
     /// Members declared dead by the local member.
     pub deaths: u64,
-    /// Member lists received in scheduled synchronisations.
+    /// Member lists received in synchronisations.
     pub syncs: u64,
 }
 
@@ -63,7 +63,7 @@ struct Tombstone {
 pub(super) struct Members {
     limits: Limits,
     /// Whether the local member is a broker.
-    is_broker: bool,
+    pub(super) is_broker: bool,
     known: BTreeMap<MemberId, KnownMember>,
     dead: BTreeMap<MemberId, Tombstone>,
     /// The latest update of each member that has not been gossiped yet.

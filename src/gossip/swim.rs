@@ -6,6 +6,7 @@ use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 
+use super::batches::batches;
 use super::config::SwimConfig;
 use super::detector::{Outstanding, Purpose, Round};
 use super::io::{Event, Input, Output, ReplyToken, RequestToken, SwimIdentity};
@@ -37,6 +38,8 @@ pub struct Swim {
     agreed: Option<Millis>,
     next_gossip: Millis,
     next_probe: Millis,
+    /// The earliest time of the next probe of a search; `None` while one is in progress.
+    next_search: Option<Millis>,
     next_sync: Millis,
     next_conflict_report: Millis,
     next_extra_sync: Millis,
@@ -83,6 +86,7 @@ impl Swim {
             agreed: None,
             next_gossip: now + config.gossip_interval,
             next_probe: now,
+            next_search: Some(now),
             next_sync: now + config.probe_interval,
             next_conflict_report: now,
             next_extra_sync: now,
@@ -125,7 +129,8 @@ impl Swim {
     pub fn poll_timeout(&self) -> Millis {
         // Do not wake up to gossip when there are no updates.
         let gossip = self.has_updates().then_some(self.next_gossip);
-        let next = [gossip, self.probe_due(), self.sync_due(), self.outstanding.next_deadline()];
+        let deadline = self.outstanding.next_deadline();
+        let next = [gossip, self.probe_due(), self.search_due(), self.sync_due(), deadline];
         // A running round or synchronisation always has a deadline.
         next.into_iter().flatten().min().unwrap_or(self.next_gossip)
     }
@@ -133,6 +138,11 @@ impl Swim {
     /// When the next probe is due; `None` while one is in progress.
     fn probe_due(&self) -> Option<Millis> {
         self.round.is_none().then(|| self.targets.due(self.next_probe, &self.members, &self.config))
+    }
+
+    /// When the next probe of a search for the brokers is due.
+    fn search_due(&self) -> Option<Millis> {
+        Some(self.next_search?.max(self.targets.search_begins(&self.members, &self.config)?))
     }
 
     /// Whether there are updates to gossip.
@@ -167,6 +177,12 @@ impl Swim {
         }
         if self.probe_due().is_some_and(|due| now >= due) {
             self.probe(now);
+        }
+        if self.search_due().is_some_and(|due| now >= due)
+            && let Some(contact) = self.targets.next_contact(now)
+        {
+            self.next_search = None;
+            self.send_probe(now, contact, Purpose::Search);
         }
         // A change can make a synchronisation due.
         self.publish_events(now);
@@ -343,6 +359,10 @@ impl Swim {
         let Some(purpose) = self.outstanding.close(token) else { return };
         match (purpose, response) {
             (Purpose::Probe, Response::Member(member)) => self.probe_succeeded(now, *member),
+            (Purpose::Search, Response::Member(member)) => {
+                self.next_search = Some(now + self.config.probe_interval);
+                self.apply_update(now, *member, Source::FirstHand);
+            }
             (Purpose::Indirect, Response::Reachable(true)) => self.end_round(now),
             (Purpose::Sync, Response::Members(members)) => {
                 let is_known =
@@ -354,7 +374,10 @@ impl Swim {
                 self.apply_updates(now, members);
                 self.end_sync(now);
             }
-            (Purpose::ExtraSync, Response::Members(members)) => self.apply_updates(now, members),
+            (Purpose::ExtraSync, Response::Members(members)) => {
+                self.members.counters.syncs += 1;
+                self.apply_updates(now, members);
+            }
             (Purpose::Relay { reply, target }, Response::Member(member)) => {
                 self.relayed(reply, member.id == target);
             }
@@ -383,6 +406,7 @@ impl Swim {
     fn purpose_failed(&mut self, now: Millis, token: RequestToken, purpose: Purpose) {
         match purpose {
             Purpose::Probe => self.probe_failed(now),
+            Purpose::Search => self.next_search = Some(now + self.config.bootstrap_interval),
             Purpose::Indirect => self.indirect_failed(now, token),
             Purpose::Sync => self.end_sync(now),
             Purpose::ExtraSync => {}
@@ -569,28 +593,4 @@ impl Swim {
             self.outputs.push_back(Output::Event(event));
         }
     }
-}
-
-/// Splits updates into batches of one layout and about `bytes_max` bytes. No batch is empty.
-fn batches(updates: impl Iterator<Item = Member>, bytes_max: usize) -> Vec<Vec<Member>> {
-    /// Encoded size of a member without host, id and properties, including the class's field names.
-    const MEMBER_BYTES: usize = 200;
-    let (mut batches, mut used) = (Vec::<Vec<Member>>::new(), 0);
-    for update in updates {
-        let properties = update.properties.iter();
-        let property_bytes: usize = properties.map(|(name, value)| name.len() + value.len()).sum();
-        let extra_bytes = update.original.as_ref().map_or(0, |original| original.extra_bytes());
-        let bytes = MEMBER_BYTES + property_bytes + extra_bytes;
-        used += bytes;
-        match batches.last_mut() {
-            Some(batch) if used <= bytes_max && batch[0].has_layout_of(&update) => {
-                batch.push(update)
-            }
-            _ => {
-                batches.push(vec![update]);
-                used = bytes;
-            }
-        }
-    }
-    batches
 }

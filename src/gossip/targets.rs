@@ -2,6 +2,11 @@
 //!
 //! An incoming probe gives both sides the same information as an outgoing one, so only members that
 //! have been silent for a while are probed.
+//!
+//! Restarted brokers know a gateway only once it has called them. Until then, a new gateway can
+//! neither find it nor get the fleet's job rules from it. A round is too slow for that, because after
+//! an outage it is full of members that are gone. So a gateway that hears from no broker also
+//! searches: it probes its contact points as quickly as when it starts.
 
 use std::collections::VecDeque;
 
@@ -16,6 +21,8 @@ use beegate_wire::swim::{Address, Member};
 
 /// Bytes of a random member id.
 const ID_BYTES: usize = 16;
+/// After this many probe intervals without contact with any broker, a gateway begins to search.
+const BROKER_SILENCE: i64 = 3;
 
 /// A contact point's address and the placeholder id of the unknown member behind it.
 #[derive(Clone, Debug)]
@@ -26,6 +33,11 @@ struct ContactPoint {
 }
 
 impl ContactPoint {
+    fn probe(&mut self, now: Millis) -> Member {
+        self.probed = Some(now);
+        Member::placeholder(self.placeholder.clone(), self.address.clone())
+    }
+
     /// Like [`quiet_since`]. While no member is known, contact points are probed continuously.
     fn quiet_since(&self, members: &Members) -> Option<Millis> {
         match members.iter().find(|known| known.member.address == self.address) {
@@ -102,6 +114,23 @@ impl Targets {
         first.unwrap_or(earliest)
     }
 
+    /// When a gateway begins to search, unless it hears from a broker before. One that knows no
+    /// member has only contact points in its rounds, and needs no search.
+    pub(super) fn search_begins(&self, members: &Members, config: &SwimConfig) -> Option<Millis> {
+        if members.is_broker || members.len() == 0 || self.contacts.is_empty() {
+            return None;
+        }
+        let brokers = members.iter().filter(|known| known.member.id.is_of_broker());
+        let heard = brokers.filter_map(|known| known.last_heard).max().unwrap_or(Millis(0));
+        Some(heard + Millis(config.probe_interval.0.saturating_mul(BROKER_SILENCE)))
+    }
+
+    /// Returns the contact point whose turn it is in a search.
+    pub(super) fn next_contact(&mut self, now: Millis) -> Option<Member> {
+        let contact = self.contacts.iter_mut().min_by_key(|contact| contact.probed)?;
+        Some(contact.probe(now))
+    }
+
     /// Returns the next member to probe.
     pub(super) fn next(
         &mut self,
@@ -140,10 +169,7 @@ impl Targets {
             }
             Target::Contact(address) => {
                 let contact = self.contacts.iter_mut().find(|one| one.address == address)?;
-                is_due(contact.quiet_since(members)).then(|| {
-                    contact.probed = Some(now);
-                    Member::placeholder(contact.placeholder.clone(), address)
-                })
+                is_due(contact.quiet_since(members)).then(|| contact.probe(now))
             }
         })
     }

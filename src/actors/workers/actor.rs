@@ -11,11 +11,11 @@ use crate::runtime::mailbox::{Mail, Mailbox};
 use crate::runtime::policy::WORKERS;
 use crate::runtime::supervise;
 use crate::shared::Shared;
+use beegate_jobs::job_rules::JobRules;
 use beegate_jobs::job_timing::{COLLECT_AFTER, COLLECT_SOON};
 use beegate_jobs::workers::Urgency;
 use beegate_model::{Millis, event};
 use beegate_net::membership::{Members, Membership};
-use beegate_runtime::clock::whole_millis;
 use beegate_runtime::task;
 
 /// The kind of this actor.
@@ -109,6 +109,14 @@ impl WorkersActor {
         }
     }
 
+    /// Asks a broker for its member list, because gossip about a peer can miss this gateway.
+    fn ask_for_members(&self) {
+        let Some(membership) = &self.membership else { return };
+        let view = self.shared.view();
+        let brokers = view.brokers.iter().filter_map(|one| one.internal_address.parse().ok());
+        membership.sync_with(brokers.collect());
+    }
+
     /// Sends the requests that are due, and returns when the next ones are.
     fn exchange_rules(&mut self) -> Option<Millis> {
         let mut members = self.peers.others();
@@ -120,18 +128,18 @@ impl WorkersActor {
             let has_slots = rules.active().any(|rule| rule.concurrent.is_some());
             self.collect_after = if has_slots { COLLECT_SOON } else { COLLECT_AFTER };
             rules.set_name(self.peers.own_name().unwrap_or_default());
-            let gossip = self.membership.as_ref().map(Membership::members);
-            if gossip.as_ref().is_some_and(|members| members.counters.syncs == 0) {
-                rules.await_member_list(now);
-            }
-            if gossip.is_some_and(|members| shows_outage(&members, now)) {
-                // One interval for a peer to probe a broker, and one for the news to get here.
-                let interval = self.shared.config().cluster.membership.sync_interval;
-                rules.expect_peers_within(Millis(whole_millis(interval.saturating_mul(2))));
+            if let Some(members) = self.membership.as_ref().map(Membership::members) {
+                rules.count_member_lists(members.counters.syncs, now);
+                if shows_outage(&members, now) {
+                    rules.expect_peers();
+                }
             }
             rules.set_peers(&names, has_brokers, now);
             rules.requests(now)
         });
+        if !self.shared.job_rules().read(JobRules::is_loaded) {
+            self.ask_for_members();
+        }
         for (name, request) in requests {
             let member = members.iter().find(|one| one.announcement.member_id == name).cloned();
             let (Some(member), peers) = (member, self.peers.clone()) else { continue };

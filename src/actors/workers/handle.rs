@@ -205,10 +205,10 @@ impl Workers {
         })
     }
 
-    /// Whether the fleet's rules are known, or readiness has waited long enough for them.
+    /// Whether the fleet's rules are known, or the gateway has waited long enough for them.
     #[must_use]
     pub fn has_rules(&self) -> bool {
-        self.shared.job_rules().read(|rules| rules.is_ready())
+        self.shared.job_rules().read(|rules| rules.is_loaded())
     }
 
     /// Applies a change here and sends it to the other gateways. One that does not respond gets it

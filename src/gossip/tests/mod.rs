@@ -203,7 +203,7 @@ fn a_member_is_probed_after_a_round_of_silence_and_a_suspect_at_once() {
     let mut fixture = Fixture::new(vec![address(2)]);
     probed_in(&mut fixture, 2, &[2, 3, 4]);
     assert_eq!(probed_in(&mut fixture, 25, &[2, 3, 4]), [0; 0]);
-    assert_eq!(fixture.swim.poll_timeout(), fixture.now + Millis(7_000), "no earlier wake-up");
+    assert_eq!(fixture.swim.poll_timeout(), fixture.now + Millis(3_000), "no earlier wake-up");
     assert_eq!(probed_in(&mut fixture, 6, &[2, 4]), [0; 0]);
     assert_eq!(probed_in(&mut fixture, 1, &[2, 4]), [3]);
     assert_eq!(probed_in(&mut fixture, 14, &[2, 4]), [3, 3]);

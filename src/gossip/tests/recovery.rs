@@ -22,6 +22,40 @@ fn the_address_of_a_removed_member_is_never_called_again() {
     assert_eq!(recipients(fixture.run_alone(Millis(60_000))), [9].into());
 }
 
+/// The contact points among the targets of these probes.
+fn contacts_probed(outputs: &[Output]) -> Vec<u16> {
+    let port = |output: &Output| match output {
+        Output::Send { to, request: Request::Probe { target, .. }, .. } => {
+            target.state.is_none().then_some(to.port)
+        }
+        _ => None,
+    };
+    outputs.iter().filter_map(port).collect()
+}
+
+#[test]
+fn in_an_outage_each_contact_point_is_probed_often_however_many_members_are_gone() {
+    let mut fixture = Fixture::new([2, 3, 4].map(address).into());
+    let gateways = (10..40).map(|port| other(&format!("gw-{port}"), port, 10));
+    for member in (2..10).map(|port| other(&port.to_string(), port, 10)).chain(gateways) {
+        fixture.receive(probe_of(member, fixture.swim.own().clone()));
+    }
+    fixture.run_alone(Millis(200));
+    assert_eq!(contacts_probed(&fixture.run_alone(Millis(2_799))), [0; 0]);
+    for period in 0..100 {
+        let probed = contacts_probed(&fixture.run_alone(Millis(400)));
+        assert!(probed.len() <= 5, "period {period}: {probed:?}");
+        assert_eq!(BTreeSet::from_iter(probed), [2, 3, 4].into(), "period {period}");
+    }
+}
+
+#[test]
+fn a_quiet_broker_that_responds_is_probed_once_in_three_seconds() {
+    let mut fixture = Fixture::new(vec![address(2)]);
+    probed_in(&mut fixture, 2, &[2, 3, 4]);
+    assert_eq!(probed_in(&mut fixture, 6, &[]), [2, 2]);
+}
+
 #[test]
 fn extra_syncs_take_turns_at_a_bounded_rate_and_wait_for_no_response() {
     let (mut fixture, mut asked) = (Fixture::new(vec![]), Vec::new());

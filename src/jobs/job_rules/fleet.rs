@@ -22,6 +22,11 @@ const SYNC_INTERVAL_PER_PEER: i64 = 20;
 const DISCOVERY: Millis = Millis(1_000);
 /// It waits this long for the member list, and for peers that do not respond.
 const LOAD_TIMEOUT: Millis = Millis(5_000);
+/// The same two times after an outage, when its peers first have to find the brokers again.
+const DISCOVERY_AFTER_OUTAGE: Millis = Millis(5_000);
+const LOAD_TIMEOUT_AFTER_OUTAGE: Millis = Millis(20_000);
+/// A waiting gateway asks for the member list in every round. A longer gap shows a stalled broker.
+const MEMBER_LIST_GAP: Millis = Millis(1_000);
 /// A smaller change of the wall clock is not a step, but the delay between reading two clocks.
 const STEP_MIN: Millis = Millis(500);
 /// How often the wall clock is checked for a step while a configured rule has an end.
@@ -88,12 +93,12 @@ pub struct JobRules {
     peers: BTreeMap<String, Peer>,
     loaded: bool,
     brokers_found: Option<Millis>,
-    /// When it last lacked the cluster's member list.
+    /// How many member lists have arrived, and when the last one did.
+    member_lists: (u64, Millis),
+    /// When it last lacked a recent member list.
     lacked_members_at: Millis,
-    /// Whether it has waited for the rules as long as an ordinary start does.
-    has_waited: bool,
-    /// How long its peers may need to rejoin the brokers, if it started during an outage.
-    rejoin_time: Millis,
+    /// Whether it started during an outage, so that its peers may still be rejoining the brokers.
+    expects_peers: bool,
     next_sync: Millis,
     next_tokens: Millis,
     active: BTreeMap<(Scope, RuleKind), Rule>,
@@ -118,21 +123,26 @@ impl JobRules {
         self.claims.name = name;
     }
 
-    /// Whether the gateway may take clients. The longer wait after an outage holds up only jobs.
+    /// Whether it has the fleet's rules, or has waited long enough for them.
     #[must_use]
-    pub fn is_ready(&self) -> bool {
-        self.loaded || self.has_waited
+    pub fn is_loaded(&self) -> bool {
+        self.loaded
     }
 
     /// Records that this gateway started during an outage. The brokers then do not know its peers
-    /// until those have rejoined, so it gives them this long before it takes itself to be alone.
-    pub fn expect_peers_within(&mut self, rejoin_time: Millis) {
-        self.rejoin_time = rejoin_time;
+    /// until those have rejoined, so it waits longer.
+    pub fn expect_peers(&mut self) {
+        self.expects_peers = true;
     }
 
-    /// Records that no member has sent its member list yet, so there may be unknown peers.
-    pub fn await_member_list(&mut self, now: Millis) {
-        self.lacked_members_at = now;
+    /// Records how many member lists have arrived. Without a recent one, there may be unknown peers.
+    pub fn count_member_lists(&mut self, count: u64, now: Millis) {
+        let (known, arrived_at) = self.member_lists;
+        if count > known {
+            self.member_lists = (count, now);
+        } else if count == 0 || now - arrived_at > MEMBER_LIST_GAP {
+            self.lacked_members_at = now;
+        }
     }
 
     /// The rules in effect.
@@ -339,11 +349,13 @@ impl JobRules {
     pub fn refresh(&mut self, now: Millis) -> Option<Vec<RuleChange>> {
         let heard_all = self.peers.values().all(|peer| peer.revision.is_some() || peer.unsupported);
         let is_complete = heard_all && now >= self.lacked_members_at + DISCOVERY;
-        let wait = if is_complete { DISCOVERY } else { LOAD_TIMEOUT };
-        if let Some(found) = self.brokers_found {
-            self.has_waited |= now >= found + wait;
-            self.loaded |= now >= found + wait.max(self.rejoin_time);
-        }
+        let wait = match (self.expects_peers, is_complete) {
+            (false, true) => DISCOVERY,
+            (false, false) => LOAD_TIMEOUT,
+            (true, true) => DISCOVERY_AFTER_OUTAGE,
+            (true, false) => LOAD_TIMEOUT_AFTER_OUTAGE,
+        };
+        self.loaded |= self.brokers_found.is_some_and(|found| now >= found + wait);
         self.book.prune(now);
         let active = self.effective(now);
         let before = std::mem::replace(&mut self.active, active);

@@ -156,34 +156,46 @@ fn a_gateway_that_started_in_an_outage_waits_for_its_peers_to_rejoin() {
     };
     let [mut single, mut interrupted, mut second] = [(); 3].map(|()| {
         let mut rules = JobRules::new(true, Millis(0));
-        rules.expect_peers_within(Millis(20_000));
-        assert!(!is_open(&mut rules, true, 60_000) && !rules.is_ready());
-        assert!(!is_open(&mut rules, true, 61_000) && rules.is_ready());
+        rules.expect_peers();
+        assert!(!is_open(&mut rules, true, 60_000) && !is_open(&mut rules, true, 61_000));
         rules
     });
-    assert!(!is_open(&mut single, true, 79_999) && is_open(&mut single, true, 80_000));
+    assert!(!is_open(&mut single, true, 64_999) && !single.is_loaded());
+    assert!(is_open(&mut single, true, 65_000) && single.is_loaded());
 
-    assert!(!is_open(&mut interrupted, false, 75_000) && interrupted.is_ready());
-    assert!(!is_open(&mut interrupted, true, 90_000) && is_open(&mut interrupted, true, 110_000));
+    assert!(!is_open(&mut interrupted, false, 63_000));
+    assert!(!is_open(&mut interrupted, true, 90_000) && is_open(&mut interrupted, true, 95_000));
 
     second.set_peers(&[("first", false)], true, Millis(62_000));
     exchange(("second", &mut second), ("first", &mut alone(&[])), 62_000);
     assert!(is_open(&mut second, true, 62_000));
 }
 
+/// When a gateway without peers begins to activate jobs, if no member list arrives during `stall`.
+fn opens_at(mut rules: JobRules, stall: std::ops::Range<i64>) -> Option<i64> {
+    let mut lists = 0;
+    (0..30_000).step_by(250).find(|&now| {
+        lists += u64::from(!stall.contains(&now));
+        rules.count_member_lists(lists, Millis(now));
+        rules.set_peers(&[], true, Millis(now));
+        rules.refresh(Millis(now));
+        matches!(admit(&rules, &[], now), Admission::Free)
+    })
+}
+
 #[test]
 fn a_new_gateway_waits_for_a_late_member_list_but_not_for_ever() {
     for (listed_at, expected) in [(10, 1_000), (1_300, 2_250), (i64::MAX, 5_000)] {
+        assert_eq!(opens_at(JobRules::new(true, Millis(0)), 0..listed_at), Some(expected));
+    }
+}
+
+#[test]
+fn the_wait_after_an_outage_does_not_end_while_the_brokers_stall() {
+    for (stall, expected) in [(0..0, 5_000), (3_000..8_000, 8_750), (3_000..i64::MAX, 20_000)] {
         let mut rules = JobRules::new(true, Millis(0));
-        let opens_at = (0..10_000).step_by(250).find(|&now| {
-            if now < listed_at {
-                rules.await_member_list(Millis(now));
-            }
-            rules.set_peers(&[], true, Millis(now));
-            rules.refresh(Millis(now));
-            matches!(admit(&rules, &[], now), Admission::Free)
-        });
-        assert_eq!(opens_at, Some(expected));
+        rules.expect_peers();
+        assert_eq!(opens_at(rules, stall), Some(expected));
     }
 }
 

@@ -175,6 +175,7 @@ impl Diagnosis {
             broker_error: components.broker.as_ref().and_then(|fault| fault()),
             waiting_keys: components.config.iter().flat_map(LiveConfig::waiting_keys).collect(),
             unprobed_address: gateway.unprobed_address(),
+            awaits_job_rules: !gateway.workers().has_rules() && !gateway.view().brokers.is_empty(),
         }
     }
 

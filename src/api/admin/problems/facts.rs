@@ -53,6 +53,8 @@ pub(super) struct Facts {
     pub(super) waiting_keys: Vec<String>,
     /// The advertised address, if no member calls it.
     pub(super) unprobed_address: Option<String>,
+    /// Whether the gateway has found the brokers, but still waits for the fleet's job rules.
+    pub(super) awaits_job_rules: bool,
 }
 
 /// The brokers and partitions of a physical tenant.

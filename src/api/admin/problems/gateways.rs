@@ -23,7 +23,11 @@ pub(super) fn find(facts: &Facts, found: &mut Vec<Finding>) {
             "Their probes do not arrive at its advertised address {address}, so jobs arrive late."
         )
     });
+    let without_rules = facts.awaits_job_rules.then(|| {
+        "It has just joined the cluster, and another gateway may have pauses or limits.".to_owned()
+    });
     for (kind, summary, error) in [
+        (Kind::JobRulesAwaited, "Jobs wait until the gateway has the job rules", &without_rules),
         (Kind::RestartNeeded, "Changed settings need a restart", &waiting),
         (Kind::AddressUnreachable, "Brokers do not reach the gateway", &unprobed),
         (Kind::RestApiDown, REST_API_DOWN, &facts.rest_api_error),

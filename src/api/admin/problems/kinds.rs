@@ -92,6 +92,8 @@ kinds! {
         "Check that the exporter keeps up. If it does, add workers, let them poll, and check their tenants.";
     Paused "paused", Notice after 0 s:
         "End it with `beegate job-types resume`, or remove it from the configuration if it is there.";
+    JobRulesAwaited "job_rules_awaited", Notice after 0 s:
+        "Wait. If no other gateway sends the rules, this one soon begins without them.";
     BacklogNotCounted "backlog_not_counted", Notice after 20 s:
         "Check [workers.backlog], and the cluster's secondary storage.";
     GatewayUnreachable "gateway_unreachable", Warning after 0 s:

@@ -325,6 +325,7 @@ const INCIDENTS: &[(&str, &str, Scenario)] = &[
     }),
     ("restart_needed", "grpc.port", |stage| stage.facts.waiting_keys = vec!["grpc.port".into()]),
     ("address_unreachable", "a:1", |stage| stage.facts.unprobed_address = Some("a:1".into())),
+    ("job_rules_awaited", "job rules", |stage| stage.facts.awaits_job_rules = true),
     ("cpu_starved", "CPU", |stage| stage.refuse(Cause::Starved, "")),
     ("errors_logged", "cause=disk", |stage| stage.log(Level::Error, "event=new cause=disk")),
     ("errors_logged", "taken_twice", |stage| {
