@@ -2,7 +2,8 @@
 //!
 //! A new leader starts cold and would reject a burst, so held commands are released through a
 //! window: the next ones follow as it responds to the first. Commands that arrive in the meantime
-//! do not pass through here.
+//! do not pass through here. A leader that has paused its partition refuses them all, so it gets
+//! one at a time, at growing intervals, until it accepts one.
 //!
 //! Invariants: each command leaves exactly once; none is released at or after its deadline, or
 //! while there is no leader; higher classes leave first, and within a class the oldest, also after
@@ -15,8 +16,10 @@ use std::sync::Arc;
 
 use beegate_model::{Class, ClusterView, Millis, PartitionId};
 
-/// The time between two releases, and so between two attempts of a command.
+/// The time between two releases, unless the leader refuses them.
 pub const STEP: Millis = Millis(10);
+/// The longest time between two attempts at a leader that keeps refusing.
+const STEP_MAX: Millis = Millis(250);
 /// A pause is over once nothing was held for this long. A leader that gossip announces may still
 /// turn out to be unreachable.
 pub const SETTLE: Millis = Millis(1_000);
@@ -102,6 +105,10 @@ struct Lane<T> {
     window: Arc<()>,
     /// The earliest time of the next release; `None` if that is as soon as there is a leader.
     next_step: Option<Millis>,
+    /// The time of the last release to the current leader, until a command is held again.
+    released_at: Option<Millis>,
+    /// The current time between two attempts, while the leader refuses commands.
+    backoff: Option<Millis>,
     /// Since when it has been empty and had a leader.
     idle_since: Option<Millis>,
 }
@@ -148,6 +155,12 @@ impl<T> HoldQueue<T> {
     /// Holds a command.
     pub fn hold(&mut self, command: T, awaited: Awaited, place: Place, now: Millis) {
         let lane = self.paused(awaited, now);
+        if let Some(released_at) = lane.released_at.take() {
+            let last = lane.backoff.unwrap_or(STEP);
+            let backoff = (last + last).min(STEP_MAX);
+            lane.backoff = Some(backoff);
+            lane.next_step = lane.next_step.max(Some(released_at + backoff));
+        }
         lane.waiting.insert(place, command);
         lane.deadlines.insert((place.until, place));
     }
@@ -164,7 +177,7 @@ impl<T> HoldQueue<T> {
         self.lanes.retain(|&awaited, lane| {
             lane.expire(now, &mut events);
             if !has_leader(awaited) {
-                lane.next_step = None;
+                (lane.next_step, lane.released_at, lane.backoff) = (None, None, None);
                 lane.idle_since = None;
                 return true;
             }
@@ -192,6 +205,8 @@ impl<T> Lane<T> {
             deadlines: BTreeSet::new(),
             window: Arc::new(()),
             next_step: None,
+            released_at: None,
+            backoff: None,
             idle_since: None,
         }
     }
@@ -211,15 +226,33 @@ impl<T> Lane<T> {
         }
     }
 
+    /// The number of released commands without a response. The lane's own reference is not a slot.
+    fn outstanding(&self) -> usize {
+        Arc::strong_count(&self.window) - 1
+    }
+
+    /// How many commands the backoff lets go. It ends when the leader has accepted the last one.
+    fn allowance(&mut self, now: Millis) -> usize {
+        match (self.backoff, self.released_at) {
+            (Some(_), None) => 1,
+            // A refusal comes at once, so a command that takes longer was accepted.
+            (Some(_), Some(at)) if self.outstanding() > 0 && now < at + STEP_MAX => 0,
+            _ => {
+                self.backoff = None;
+                usize::MAX
+            }
+        }
+    }
+
     fn release(&mut self, window: usize, now: Millis, events: &mut Vec<HoldEvent<T>>) {
         if self.next_step.is_none_or(|step| step <= now) {
-            // The lane's own reference is not a slot.
-            while Arc::strong_count(&self.window) <= window
-                && let Some((place, command)) = self.waiting.pop_first()
-            {
+            let room = window.saturating_sub(self.outstanding());
+            for _ in 0..room.min(self.allowance(now)) {
+                let Some((place, command)) = self.waiting.pop_first() else { break };
                 self.deadlines.remove(&(place.until, place));
                 let slot = Slot { _window: Arc::clone(&self.window) };
                 events.push(HoldEvent::Released(command, slot));
+                self.released_at = Some(now);
             }
             self.next_step = Some(now + STEP);
         }

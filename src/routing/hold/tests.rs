@@ -44,9 +44,59 @@ fn completions_leave_first_and_the_rest_follows_as_the_leader_responds() {
 
     drop(slots);
     queue.hold("completion 1", ONE, first, Millis(125));
-    let (commands, _) = released(queue.poll(Millis(130), |awaited| awaited == ONE));
-    assert_eq!(commands, ["completion 1", "message"], "a failed attempt keeps its place");
+    let mut poll = |now| released(queue.poll(Millis(now), |awaited| awaited == ONE)).0;
+    assert_eq!(poll(140), ["completion 1"], "a failed attempt keeps its place");
+    assert_eq!(poll(150), ["message"]);
     assert_eq!(queue.len(), 1);
+}
+
+/// The times at which 20 commands are sent to a leader that refuses them until `resumed_at`. It
+/// responds to the commands that it accepts only if `responds`.
+fn attempts(resumed_at: i64, responds: bool) -> Vec<i64> {
+    let (mut queue, mut times, mut running) = (HoldQueue::new(32), Vec::new(), Vec::new());
+    for _ in 0..20 {
+        let place = queue.new_place(Class::Completion, Millis(0), Millis(5_000));
+        queue.hold(place, ONE, place, Millis(0));
+    }
+    while let Some(now) = queue.next_due().filter(|_| !queue.is_empty()) {
+        let (places, slots) = released(queue.poll(now, |_| true));
+        times.extend(places.iter().map(|_| now.0));
+        if now.0 < resumed_at {
+            places.into_iter().for_each(|place| queue.hold(place, ONE, place, now));
+        } else if !responds {
+            running.extend(slots);
+        }
+    }
+    times
+}
+
+#[test]
+fn a_paused_partition_gets_one_command_at_growing_intervals_and_then_all() {
+    let paused = [&[10; 20][..], &[30, 70, 150, 310, 560, 810, 1_060]].concat();
+    assert_eq!(attempts(1_000, true), [&paused[..], &[1_070; 19]].concat());
+    assert_eq!(attempts(1_000, false), [&paused[..], &[1_310; 19]].concat());
+    assert_eq!(attempts(0, true), [10; 20]);
+}
+
+#[test]
+fn a_slow_command_does_not_stop_the_attempts_of_others() {
+    let mut queue = HoldQueue::new(8);
+    hold(&mut queue, "slow", ONE, Class::Creation);
+    let place = hold(&mut queue, "refused", ONE, Class::Creation);
+    let (_, mut slots) = released(queue.poll(Millis(10), |_| true));
+    slots.pop();
+    queue.hold("refused", ONE, place, Millis(11));
+    assert_eq!(released(queue.poll(Millis(30), |_| true)).0, ["refused"]);
+}
+
+#[test]
+fn a_new_leader_gets_a_full_window_at_once() {
+    let mut queue = HoldQueue::new(8);
+    let places = [(); 2].map(|()| hold(&mut queue, (), ONE, Class::Creation));
+    drop(queue.poll(Millis(10), |_| true));
+    places.into_iter().for_each(|place| queue.hold((), ONE, place, Millis(11)));
+    assert!(queue.poll(Millis(12), |_| false).is_empty());
+    assert_eq!(queue.poll(Millis(13), |_| true).len(), 2);
 }
 
 #[test]
