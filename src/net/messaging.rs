@@ -1,8 +1,8 @@
 //! The client side of the internal API: requests and one-way messages to any address.
 //!
 //! One pooled connection per address multiplexes all subjects and requests. It is opened on first
-//! use, reopened after a failure, and closed when idle. SWIM uses a new connection per request
-//! instead, like its JVM peers (cluster-protocol §1.6).
+//! use, reopened after a failure, and closed when idle. SWIM's probes use a new connection
+//! each instead, like those of its JVM peers (cluster-protocol §1.6).
 //!
 //! Commands to partition leaders use separate connections, which their owners dial.
 
@@ -37,14 +37,21 @@ struct Pool {
     endpoint: Endpoint,
     options: MessengerOptions,
     /// Ordered, so that connections close in a deterministic order in simulations.
-    peers: Mutex<BTreeMap<Address, mpsc::Sender<Outgoing>>>,
+    peers: Mutex<BTreeMap<Address, Queue>>,
 }
+
+type Queue = mpsc::Sender<Outgoing>;
 
 impl Messenger {
     /// A messenger without any connection yet.
     #[must_use]
     pub fn new(endpoint: Endpoint, options: MessengerOptions) -> Self {
         Self { inner: Arc::new(Pool { endpoint, options, peers: Mutex::default() }) }
+    }
+
+    /// A messenger with the same settings and connections of its own.
+    pub(crate) fn with_own_pool(&self) -> Self {
+        Self::new(self.inner.endpoint.clone(), self.inner.options)
     }
 
     /// The local endpoint.
@@ -67,14 +74,31 @@ impl Messenger {
     ) -> Result<Bytes, RequestError> {
         let (reply, response) = oneshot::channel();
         self.enqueue(address, Outgoing { subject: subject.into(), payload, reply: Some(reply) })?;
-        match tokio::time::timeout(timeout, response).await {
-            Ok(Ok(result)) => result,
-            Ok(Err(_)) => Err(RequestError::Closed {
-                address: address.clone(),
-                reason: "the runtime that drove it ended".to_owned(),
-            }),
-            Err(_) => Err(timed_out(address, subject, timeout)),
+        response_within(response, address, subject, timeout).await
+    }
+
+    /// Like [`Messenger::request`], but after a timeout the next request gets a new connection,
+    /// because this one may be dead without either side knowing. Later messages can then overtake
+    /// earlier ones.
+    ///
+    /// # Errors
+    /// See [`RequestError`].
+    pub(crate) async fn request_or_reconnect(
+        &self,
+        address: &Address,
+        subject: &str,
+        payload: Bytes,
+        timeout: Duration,
+    ) -> Result<Bytes, RequestError> {
+        let (reply, response) = oneshot::channel();
+        let message = Outgoing { subject: subject.into(), payload, reply: Some(reply) };
+        let used = self.enqueue(address, message)?;
+        let result = response_within(response, address, subject, timeout).await;
+        if let Err(RequestError::Timeout { .. }) = result {
+            // Another request may have replaced the connection already.
+            self.inner.peers.lock().retain(|_, queue| !queue.same_channel(&used));
         }
+        result
     }
 
     /// Sends a one-way message. It is silently lost if no connection can be opened.
@@ -82,7 +106,8 @@ impl Messenger {
     /// # Errors
     /// [`RequestError::Overloaded`].
     pub fn send(&self, address: &Address, subject: &str, body: Bytes) -> Result<(), RequestError> {
-        self.enqueue(address, Outgoing { subject: subject.into(), payload: body, reply: None })
+        let message = Outgoing { subject: subject.into(), payload: body, reply: None };
+        self.enqueue(address, message).map(drop)
     }
 
     /// Sends a request over a new connection and then closes it. `timeout` covers all steps.
@@ -150,13 +175,14 @@ impl Messenger {
         }
     }
 
-    fn enqueue(&self, address: &Address, message: Outgoing) -> Result<(), RequestError> {
+    /// Returns the queue of the connection that takes the message.
+    fn enqueue(&self, address: &Address, message: Outgoing) -> Result<Queue, RequestError> {
         let mut peers = self.inner.peers.lock();
         let overloaded = || RequestError::Overloaded { address: address.clone() };
         let message = match peers.get(address) {
             None => message,
             Some(queue) => match queue.try_send(message) {
-                Ok(()) => return Ok(()),
+                Ok(()) => return Ok(queue.clone()),
                 Err(mpsc::error::TrySendError::Full(_)) => return Err(overloaded()),
                 // The connection is closing: open a new one.
                 Err(mpsc::error::TrySendError::Closed(message)) => message,
@@ -168,11 +194,27 @@ impl Messenger {
         }
         let (queue, messages) = mpsc::channel(self.inner.options.queued_per_peer.max(1));
         queue.try_send(message).map_err(|_| overloaded())?;
-        peers.insert(address.clone(), queue);
+        peers.insert(address.clone(), queue.clone());
         let Pool { endpoint, options, .. } = &*self.inner;
         let peer = Peer::new(endpoint.clone(), *options, address.clone(), messages);
         task::spawn(peer.run());
-        Ok(())
+        Ok(queue)
+    }
+}
+
+async fn response_within(
+    response: oneshot::Receiver<Result<Bytes, RequestError>>,
+    address: &Address,
+    subject: &str,
+    timeout: Duration,
+) -> Result<Bytes, RequestError> {
+    match tokio::time::timeout(timeout, response).await {
+        Ok(Ok(result)) => result,
+        Ok(Err(_)) => Err(RequestError::Closed {
+            address: address.clone(),
+            reason: "the runtime that drove it ended".to_owned(),
+        }),
+        Err(_) => Err(timed_out(address, subject, timeout)),
     }
 }
 

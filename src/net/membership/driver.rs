@@ -120,7 +120,8 @@ impl Driver {
     ) {
         let (responses, mut response_queue) = mpsc::channel(RESPONSES_MAX);
         let outbound = Outbound {
-            messenger,
+            // Its connections may be replaced, which would reorder the messages about job streams.
+            messenger: messenger.with_own_pool(),
             udp: Arc::new(udp),
             checks_contacts: self.is_embedded_broker,
             responses,
@@ -311,7 +312,13 @@ impl Outbound {
                 if needs_check {
                     messenger.request_fresh(&to, IS_EMBEDDED, Bytes::new(), timeout).await?;
                 }
-                messenger.request_fresh(&to, kind.subject(), payload, timeout).await
+                match request {
+                    // While commands are held, there are several a second.
+                    Request::Sync(_) => {
+                        messenger.request_or_reconnect(&to, kind.subject(), payload, timeout).await
+                    }
+                    _ => messenger.request_fresh(&to, kind.subject(), payload, timeout).await,
+                }
             };
             let response = exchange.await.and_then(|payload| {
                 kind.decode_response(&payload)

@@ -1,7 +1,7 @@
 //! Cluster membership: drives the SWIM core with sockets and timers.
 //!
 //! ```text
-//!  Handlers ──requests──▶ ┌──────────┐ ──fresh connections──▶ probes, synchronisations
+//!  Handlers ──requests──▶ ┌──────────┐ ──TCP──▶ probes, synchronisations
 //!  UDP ─────datagrams───▶ │  driver  │ ──UDP──▶ gossip
 //!  Membership ──changes─▶ └──────────┘ ──▶ Members (snapshot), events
 //! ```

@@ -25,6 +25,10 @@ impl Drop for Node {
 }
 
 async fn start(id: &str, contact_points: Vec<Address>) -> Node {
+    start_with_timeout(id, contact_points, SwimConfig::default().probe_timeout).await
+}
+
+async fn start_with_timeout(id: &str, contact_points: Vec<Address>, probe_timeout: Millis) -> Node {
     let (listener, udp) = bind("127.0.0.1", harness::ports::next()).await.unwrap();
     let address = Address::new("127.0.0.1", udp.local_addr().unwrap().port());
     let endpoint = Endpoint::new(
@@ -46,6 +50,7 @@ async fn start(id: &str, contact_points: Vec<Address>) -> Node {
         config: SwimConfig {
             gossip_interval: Millis(20),
             probe_interval: Millis(50),
+            probe_timeout,
             failure_timeout: Millis(200),
             sync_interval: Millis(200),
             ..SwimConfig::default()
@@ -208,4 +213,33 @@ async fn gossip_is_also_received_over_tcp() {
     let subject = "atomix-unicast:atomix-membership-gossip";
     messenger.send(&node.address, subject, gossip.into()).unwrap();
     node.wait_for(added("1")).await;
+}
+
+#[tokio::test]
+async fn syncs_share_a_connection_and_replace_it_once_when_it_falls_silent() {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    let broker = start("0", Vec::new()).await;
+    let mut gateway = start_with_timeout("gateway", Vec::new(), Millis(2_000)).await;
+    let relay = tokio::net::TcpListener::bind(harness::ports::address()).await.unwrap();
+    let address = Address::new("127.0.0.1", relay.local_addr().unwrap().port());
+    let (membership, port) = (gateway.membership.clone(), broker.address.port);
+    tokio::spawn(async move {
+        loop {
+            membership.sync_with(vec![address.clone()]);
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    });
+    // The first connection stays open after its handshake, but nothing passes.
+    let (mut dead, _) = harness::soon(relay.accept()).await.unwrap();
+    let mut handshake = [0; 6];
+    dead.read_exact(&mut handshake).await.unwrap();
+    dead.write_all(&handshake).await.unwrap();
+
+    let (mut second, _) = harness::soon(relay.accept()).await.unwrap();
+    let mut upstream = tokio::net::TcpStream::connect(("127.0.0.1", port)).await.unwrap();
+    tokio::spawn(async move { tokio::io::copy_bidirectional(&mut second, &mut upstream).await });
+    gateway.wait_for(added("0")).await;
+    let third = tokio::time::timeout(Duration::from_secs(3), relay.accept()).await;
+    assert!(third.is_err(), "the following syncs use the second connection");
 }
