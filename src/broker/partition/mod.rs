@@ -26,6 +26,7 @@ mod log;
 mod output;
 mod processor;
 mod purge;
+mod request_ids;
 mod set;
 pub mod store;
 mod task;

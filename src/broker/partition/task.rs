@@ -20,6 +20,7 @@ use super::log::{Batch, LogWriter, Written};
 use super::output::{PartitionOutput, RecordSink};
 use super::processor::{Engines, Processor};
 use super::purge::PurgeBarrier;
+use super::request_ids::RequestIds;
 use super::store::{Snapshot, Write};
 use beegate_engine::{Input, JobStream, Output, Record, RequestId, Response};
 
@@ -62,9 +63,7 @@ pub struct PartitionTask<P> {
     /// `None` after a panic, and while another broker leads.
     leader: Option<LeaderState<P>>,
     requests: BTreeMap<u64, Responder>,
-    /// Lower request ids belong to earlier processes, whose connections are closed.
-    first_request: u64,
-    next_request: u64,
+    request_ids: RequestIds,
     shared: Arc<Shared>,
     outputs: Vec<Output>,
     written: mpsc::UnboundedSender<()>,
@@ -108,14 +107,14 @@ impl<P: Processor> PartitionTask<P> {
     pub fn new(inbox: Inbox, env: Arc<Environment<P>>, leader: Option<LeaderState<P>>) -> Self {
         let Inbox { id, queue, shared } = inbox;
         let (written, writes) = mpsc::unbounded_channel();
-        let first_request = first_request(env.clock.now());
-        shared.term.store(leader.as_ref().map_or(0, |leader| leader.term), Ordering::Relaxed);
+        let term = leader.as_ref().map_or(0, |leader| leader.term);
+        let request_ids = RequestIds::new(term, env.clock.now());
+        shared.term.store(term, Ordering::Relaxed);
         let task = Self {
             id,
             env,
             queue,
-            first_request,
-            next_request: first_request,
+            request_ids,
             leader,
             requests: BTreeMap::new(),
             shared,
@@ -278,9 +277,8 @@ impl<P: Processor> PartitionTask<P> {
             self.shared.stats().refused += 1;
             return responder.reply(not_written(self.id, reason));
         }
-        let request = self.next_request;
-        self.next_request += 1;
-        input.request = RequestId(request);
+        input.request = self.request_ids.issue();
+        let RequestId(request) = input.request;
         self.requests.insert(request, responder);
         self.handle(Input::Command(input));
         if let Some(held) = self.requests.get_mut(&request) {
@@ -302,6 +300,7 @@ impl<P: Processor> PartitionTask<P> {
                 self.env.sink.catch_up(self.id, &leader.processor.records());
                 event!(Info, "partition_led", partition = self.id, term = leader.term);
                 self.shared.term.store(leader.term, Ordering::Relaxed);
+                self.request_ids = RequestIds::new(leader.term, now);
                 self.leader = Some(leader);
                 self.handle(Input::StreamsChanged { streams });
                 self.publish_stats();
@@ -507,7 +506,8 @@ impl<P: Processor> PartitionTask<P> {
     fn respond(&mut self, request: RequestId, response: Response) {
         match self.requests.remove(&request.0) {
             Some(responder) => responder.reply(reply::response(self.id, response)),
-            None if request.0 < self.first_request => {}
+            // It came to an earlier leader or process, which has responded or lost its connection.
+            None if !self.request_ids.has_issued(request) => {}
             None => {
                 event!(Error, "answer_without_request", partition = self.id, request = request.0)
             }
@@ -553,11 +553,6 @@ fn not_written(partition: PartitionId, reason: &str) -> bytes::Bytes {
     let message =
         format!("Failed to write client request to partition '{partition}', because {reason}");
     reply::error(ErrorCode::ResourceExhausted, message)
-}
-
-/// Derives the first request id from the time, so that ids are unique across restarts.
-fn first_request(now: Millis) -> u64 {
-    u64::try_from(now.0).unwrap_or_default() << 20
 }
 
 /// A callback that notifies the task of a written batch. The task may have exited by then.
