@@ -1,13 +1,13 @@
 //! Whether commands can reach a leader. Gossip cannot tell, because it uses another port.
 
 use beegate_actors::gateway::{Gateway, LeaderStatus};
-use beegate_model::{ClusterView, MemberView, Millis};
+use beegate_model::{ClusterView, Millis};
 
-/// A connection that is silent for longer is taken for lost, and not for a broker's pause.
-const SILENCE_MAX: Millis = Millis(5_000);
-/// How long a leader must gossip while no command port can be reached, before the gateway takes
-/// the fault for its own. It reconnects to a restarted broker in less.
+/// How long a leader must gossip, or serve another gateway, while no command port can be reached,
+/// before the gateway takes the fault for its own. It reconnects to a restarted broker in less.
 const CUT_OFF_AFTER: Millis = Millis(5_000);
+/// How long the word of the other gateways counts. It outlasts one request that times out.
+const WORD_TTL: Millis = Millis(5_000);
 
 /// The state of the connections to the leaders.
 #[derive(Clone, Debug, Default)]
@@ -26,21 +26,61 @@ impl CommandPath {
     pub fn of(gateway: &Gateway) -> Self {
         let (actors, now) = (gateway.statuses::<LeaderStatus>(), gateway.now());
         let leaders = || actors.iter().map(|actor| &actor.observed);
-        let is_silent =
-            |leader: &LeaderStatus| leader.silent_since().is_some_and(|at| now - at > SILENCE_MAX);
         Self {
-            is_open: leaders().any(|leader| leader.is_connected() && !is_silent(leader)),
+            is_open: leaders().any(|leader| leader.is_reachable(now)),
             was_open: leaders().any(|leader| leader.connects > 0),
             error: leaders().find_map(LeaderStatus::connection_error).map(str::to_owned),
         }
     }
 }
 
+/// Whether a gateway that reaches no leader is alone in that. Its peers know best. Only without
+/// their word does it judge by gossip, which cannot show a fault that all gateways share.
+#[derive(Debug, Default)]
+pub(crate) struct Isolation {
+    by_gossip: ByGossip,
+    peers: Option<PeersWord>,
+}
+
+/// What the other gateways have said since this one lost the leaders.
+#[derive(Clone, Copy, Debug)]
+struct PeersWord {
+    at: Millis,
+    /// Since when one of them has reached a leader, if one does.
+    reach_since: Option<Millis>,
+}
+
+impl PeersWord {
+    fn shows_own_fault(self) -> bool {
+        self.reach_since.is_some_and(|since| self.at >= since + CUT_OFF_AFTER)
+    }
+}
+
+impl Isolation {
+    /// Records the state of the connections to the leaders.
+    pub(crate) fn observe(&mut self, now: Millis, view: &ClusterView, path: &CommandPath) {
+        self.by_gossip = self.by_gossip.next(now, view, path);
+        self.peers = self.peers.filter(|word| !path.is_open && now - word.at <= WORD_TTL);
+    }
+
+    /// Records whether a peer reaches a leader, and returns whether clients should move there.
+    pub(crate) fn hear(&mut self, now: Millis, reaches_leader: bool) -> bool {
+        let since = self.peers.and_then(|word| word.reach_since).unwrap_or(now);
+        let word = PeersWord { at: now, reach_since: reaches_leader.then_some(since) };
+        self.peers.insert(word).shows_own_fault()
+    }
+
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.peers.map_or(self.by_gossip == ByGossip::CutOff, PeersWord::shows_own_fault)
+    }
+}
+
 /// Tells a gateway that has lost the command port from an outage of the brokers, which also ends
 /// their gossip or their leadership.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Isolation {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum ByGossip {
     /// A leader is reachable, or there is none.
+    #[default]
     None,
     /// No leader has been reachable since this time.
     Unreachable(Millis),
@@ -50,8 +90,8 @@ pub(crate) enum Isolation {
     CutOff,
 }
 
-impl Isolation {
-    pub(crate) fn next(self, now: Millis, view: &ClusterView, path: &CommandPath) -> Self {
+impl ByGossip {
+    fn next(self, now: Millis, view: &ClusterView, path: &CommandPath) -> Self {
         let leaders =
             view.partitions.iter().filter_map(|it| view.broker(view.announced_leader(it.id)?));
         let members = leaders.filter_map(|leader| {
@@ -69,71 +109,50 @@ impl Isolation {
     }
 }
 
-/// Tells a gateway that has lost the whole network from an outage of the brokers, which leaves it
-/// the other gateways of its fleet. One that shuts down says so, and is never suspect.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct FleetLoss {
-    /// When another gateway was last suspect, if no member has been heard from since.
-    suspected_at: Option<Millis>,
-    /// Whether no member is left either.
-    pub(crate) is_total: bool,
-}
-
-impl FleetLoss {
-    pub(crate) fn next(self, now: Millis, view: &ClusterView, has_suspect: bool) -> Self {
-        let heard = other_members(view).map(|member| member.last_seen).max();
-        let earlier = self.suspected_at.filter(|at| heard <= Some(*at));
-        let suspected_at = has_suspect.then_some(now).or(earlier);
-        Self { suspected_at, is_total: suspected_at.is_some() && heard.is_none() }
-    }
-}
-
-/// The members except this gateway, which is the first.
-pub(crate) fn other_members(view: &ClusterView) -> impl Iterator<Item = &MemberView> {
-    view.members.iter().skip(1)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use beegate_model::{MemberId, MemberState};
 
-    /// Whether a gateway is cut off after these steps, which begin at time 1. Each says when the
-    /// other members were last heard from, and whether a gateway among them is suspect.
-    fn is_cut_off(steps: &[(&[i64], bool)]) -> bool {
-        let member = |heard: &i64| MemberView {
-            id: MemberId::new("member"),
-            address: String::new(),
-            state: MemberState::Alive,
-            incarnation: 1,
-            version: None,
-            is_broker: false,
-            last_seen: Millis(*heard),
+    /// Whether a gateway that has lost the leaders is cut off, and whether it moves its clients,
+    /// after each second. A letter stands for the peers' word in it: yes, no, or none.
+    fn verdicts(by_gossip: ByGossip, words: &str) -> (String, String) {
+        let mut isolation = Isolation { by_gossip, peers: None };
+        let (view, path) = (ClusterView::default(), CommandPath::default());
+        let mark = |holds| if holds { 'x' } else { '.' };
+        let second = |(second, word): (i64, char)| {
+            let now = Millis(second * 1_000);
+            let moves = word != '-' && isolation.hear(now, word == 'y');
+            isolation.observe(now, &view, &path);
+            (mark(isolation.is_cut_off()), mark(moves))
         };
-        let mut loss = FleetLoss::default();
-        for (now, (heard, has_suspect)) in (1..).zip(steps) {
-            let members = [now].iter().chain(*heard).map(member).collect();
-            let view = ClusterView { members, ..ClusterView::default() };
-            loss = loss.next(Millis(now), &view, *has_suspect);
-        }
-        loss.is_total
+        (0..).zip(words.chars()).map(second).unzip()
     }
 
     #[test]
-    fn a_gateway_whose_brokers_and_peers_all_fall_silent_is_cut_off_until_one_returns() {
-        assert!(is_cut_off(&[(&[0, 0], true), (&[0], false), (&[], false), (&[], false)]));
-        assert!(is_cut_off(&[(&[0, 0], false), (&[0], true), (&[], false)]));
-        assert!(!is_cut_off(&[(&[0, 0], true), (&[], false), (&[3], false)]));
+    fn clients_move_only_while_a_peer_keeps_reaching_a_leader() {
+        let (is_cut_off, moves) = verdicts(ByGossip::None, "yyyyyyynyyyyyy-y------");
+        assert_eq!(is_cut_off, ".....xx......xxxxxxxx.");
+        assert_eq!(moves, ".....xx......x.x......");
     }
 
     #[test]
-    fn an_outage_of_the_brokers_cuts_no_gateway_off() {
-        assert!(!is_cut_off(&[(&[0], false), (&[], false)]), "it never had a peer");
-        assert!(!is_cut_off(&[(&[0, 0, 0], true), (&[0], false)]), "one peer is left");
-        assert!(!is_cut_off(&[(&[0, 1], false), (&[2], false), (&[], false)]), "its peer stopped");
-        assert!(
-            !is_cut_off(&[(&[1, 0], true), (&[2], false), (&[], false)]),
-            "its peer died before"
-        );
+    fn a_fault_that_the_peers_share_cuts_no_gateway_off() {
+        let (is_cut_off, moves) = verdicts(ByGossip::CutOff, "nnnn---nnnyyyn");
+        assert!(!is_cut_off.contains('x') && !moves.contains('x'), "{is_cut_off} {moves}");
+    }
+
+    #[test]
+    fn without_a_word_from_a_peer_gossip_decides_and_no_client_moves() {
+        assert_eq!(verdicts(ByGossip::CutOff, "n-------"), ("......xx".into(), "........".into()));
+        assert_eq!(verdicts(ByGossip::None, "--------"), ("........".into(), "........".into()));
+    }
+
+    #[test]
+    fn a_connection_ends_it_at_once() {
+        let mut isolation = Isolation { by_gossip: ByGossip::CutOff, peers: None };
+        assert!(!isolation.hear(Millis(0), true) && isolation.hear(Millis(5_000), true));
+        let path = CommandPath { is_open: true, ..CommandPath::default() };
+        isolation.observe(Millis(5_000), &ClusterView::default(), &path);
+        assert!(!isolation.is_cut_off() && !isolation.hear(Millis(6_000), true));
     }
 }

@@ -223,11 +223,12 @@ impl Gateway {
         self.path.shared.cut_off().subscribe()
     }
 
-    /// Asks clients to reconnect, and ends their polls and job streams, as a shutdown does.
+    /// Asks clients to reconnect, and ends their polls. Job streams stay open, because some
+    /// libraries never reopen one.
     pub fn move_clients(&self) {
         // A newer connection may not be able to send GOAWAY yet.
         self.common.sessions.drain(Duration::from_secs(1));
-        self.all_paths().for_each(|path| path.jobs.end());
+        self.all_paths().for_each(|path| path.jobs.end_polls());
     }
 
     fn all_paths(&self) -> impl Iterator<Item = Arc<DataPath>> {

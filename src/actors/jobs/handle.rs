@@ -118,6 +118,11 @@ impl Jobs {
         self.broadcast(Retire { permanently: false });
     }
 
+    /// Ends all current polls at once.
+    pub(crate) fn end_polls(&self) {
+        self.activation.all().for_each(|one| one.send(Retire { permanently: false }));
+    }
+
     /// Makes the streams follow [`Shared::cut_off`].
     pub(crate) fn reconfigure_streams(&self) {
         self.streams.all().for_each(|one| one.send(polling::Reconfigured));

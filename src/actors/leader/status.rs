@@ -5,6 +5,9 @@ use serde::Serialize;
 use beegate_model::{BrokerId, Millis};
 use beegate_routing::Fault;
 
+/// A connection that is silent for longer is taken for lost, and not for a broker's pause.
+const SILENCE_MAX: Millis = Millis(5_000);
+
 /// The status of one connection to a partition's leader, or the sum over all data threads.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct LeaderStatus {
@@ -98,10 +101,11 @@ impl LeaderStatus {
         self.connection.as_ref()?.error.as_deref()
     }
 
-    /// Since when nothing arrives on the connection, although responses are due.
+    /// Whether there is a connection on which responses have not been overdue for long.
     #[must_use]
-    pub fn silent_since(&self) -> Option<Millis> {
-        self.ejected_since.filter(|_| self.health == Fault::Silent.name())
+    pub fn is_reachable(&self, now: Millis) -> bool {
+        let silent_since = self.ejected_since.filter(|_| self.health == Fault::Silent.name());
+        self.is_connected() && silent_since.is_none_or(|since| now - since <= SILENCE_MAX)
     }
 
     /// Adds the status of another thread's connection to the same leader. `connection` stays.

@@ -191,10 +191,14 @@ async fn a_gateway_takes_no_pushes_while_it_is_cut_off() {
     eventually("withdrawn again", || fixture.removed.lock().unwrap().len() == 2).await;
     assert_eq!(fixture.added.lock().unwrap().len(), 1);
 
+    fixture.gateway.move_clients();
     fixture.gateway.set_cut_off(false);
     eventually("both are added", || fixture.added.lock().unwrap().len() == 3).await;
-    fixture.gateway.move_clients();
-    assert!(harness::soon(early.next()).await.is_none());
+    let added = fixture.added.lock().unwrap().clone();
+    for (key, stream) in (8..).zip(&added[1..]) {
+        PushStreamResponse::decode(&fixture.push(stream.id, key).await).unwrap();
+    }
+    assert!(matches!(harness::soon(early.next()).await, Some(Ok(_))), "the stream has stayed open");
 }
 
 #[tokio::test]

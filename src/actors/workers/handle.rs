@@ -211,6 +211,11 @@ impl Workers {
         self.shared.job_rules().read(|rules| rules.is_loaded())
     }
 
+    /// Asks the other gateways whether one of them reaches a leader. `None` if none of them says.
+    pub async fn peer_reaches_leader(&self) -> Option<bool> {
+        self.peers.any_reaches_leader().await
+    }
+
     /// Applies a change here and sends it to the other gateways. One that does not respond gets it
     /// with a later exchange.
     ///

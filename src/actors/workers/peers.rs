@@ -1,4 +1,4 @@
-//! Requests about workers and rules between the gateways of a fleet.
+//! Requests about workers, rules and leaders between the gateways of a fleet.
 //!
 //! Messages are JSON followed by the seal of `fleet.secret`. Rules, disconnects and handovers need
 //! a valid seal. The others are also exchanged in a fleet that admits unauthenticated members.
@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::fleet::FleetHandle;
 use crate::idempotency::mac::{MessageAuth, RequestTag};
+use crate::leader::LeaderStatus;
 use crate::session::job_call::WorkerSelector;
 use crate::session::registry::Sessions;
 use crate::shared::Shared;
@@ -34,6 +35,7 @@ const REPORT: &str = "beegate-workers";
 const RESULTS: &str = "beegate-job-results";
 const POLLS: &str = "beegate-job-polls";
 const HANDOVER: &str = "beegate-job-handover";
+const REACHES_LEADER: &str = "beegate-reaches-leader";
 const DISCONNECT: &str = "beegate-disconnect-worker";
 const TIMEOUT: Duration = Duration::from_millis(PEER_TIMEOUT.0.unsigned_abs());
 
@@ -223,6 +225,21 @@ impl Peers {
         !self.shared.admission().is_stopping()
     }
 
+    /// Whether another gateway reaches a leader. `None` if none of them says.
+    pub(super) async fn any_reaches_leader(&self) -> Option<bool> {
+        let members = self.others();
+        let ask = |member| self.request::<bool>(member, REACHES_LEADER, encode(&()));
+        join_all(members.iter().map(ask)).await.into_iter().flatten().max()
+    }
+
+    /// A gateway that is stopping denies it, because it takes no clients.
+    fn reaches_leader(&self) -> bool {
+        let (leaders, now) =
+            (self.shared.registry().statuses::<LeaderStatus>(), self.shared.clock().now());
+        !self.shared.admission().is_stopping()
+            && leaders.iter().any(|leader| leader.observed.is_reachable(now))
+    }
+
     pub(super) fn own_report(&self) -> Report {
         let name = self.own_name().unwrap_or_default();
         self.shared.workers().collect(|ledger, now| ledger.report(&name, now))
@@ -279,6 +296,7 @@ impl Peers {
             response
         });
         self.serve(handlers, DISCONNECT, Self::disconnect_own);
+        self.serve(handlers, REACHES_LEADER, |this, (): ()| this.reaches_leader());
         self.serve(handlers, REPORT, |this, (): ()| MemberReport {
             report: this.own_report(),
             admin: this.admin.get().copied(),

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::testing::BrokerProblem;
-use crate::command_path::{CommandPath, FleetLoss, Isolation};
+use crate::command_path::{CommandPath, Isolation};
 use crate::lifecycle::Phase;
 use beegate_config::Monitoring;
 use beegate_model::{ClusterView, Millis, PartitionHealth, PartitionView};
@@ -113,8 +113,7 @@ pub(super) struct Health {
     /// Whether it has ever known a leader and the cluster configuration.
     has_joined: bool,
     path: CommandPath,
-    isolation: Isolation,
-    pub(super) fleet_loss: FleetLoss,
+    pub(super) isolation: Isolation,
     /// The fraction of memory that must be free.
     memory_threshold: f64,
 }
@@ -215,8 +214,7 @@ impl Health {
             leaders: Delayed::new(settings.leaders_max_downtime),
             has_joined: false,
             path: CommandPath::default(),
-            isolation: Isolation::None,
-            fleet_loss: FleetLoss::default(),
+            isolation: Isolation::default(),
             memory_threshold: settings.memory_threshold,
         }
     }
@@ -230,13 +228,8 @@ impl Health {
 
     /// Records the state of the connections to the leaders.
     pub(super) fn observe_path(&mut self, now: Millis, view: &ClusterView, path: CommandPath) {
-        self.isolation = self.isolation.next(now, view, &path);
+        self.isolation.observe(now, view, &path);
         self.path = path;
-    }
-
-    /// Whether the gateway cannot reach the leaders, and the fault seems to be its own.
-    pub(super) fn is_cut_off(&self) -> bool {
-        self.isolation == Isolation::CutOff || self.fleet_loss.is_total
     }
 
     /// The component with this name.
@@ -306,7 +299,8 @@ impl Health {
     /// matter: it would take all gateways out of service, although these can hold commands and
     /// explain failures. Likewise, it must have been able to check credentials once.
     pub(super) fn joined(&self, facts: &Facts<'_>) -> Report {
-        if !self.has_joined || !self.path.was_open || self.is_cut_off() || !facts.has_job_rules {
+        let is_cut_off = !self.path.was_open || self.isolation.is_cut_off();
+        if !self.has_joined || is_cut_off || !facts.has_job_rules {
             return self.ready(facts);
         }
         let report = self.report(&READINESS, facts);

@@ -23,7 +23,7 @@ use super::testing::{self, Pending, TestBroker, Time};
 use super::{backlog, job_type, listing};
 use super::{clock, configprops, drain, gateway_metrics, job_streams, listen, management, process};
 use crate::call::topology::gateway_version;
-use crate::command_path::{CommandPath, other_members};
+use crate::command_path::CommandPath;
 use crate::cross_origin::CrossOrigin;
 use crate::handshakes::HttpTls;
 use crate::http::{Listening, Miss};
@@ -32,13 +32,13 @@ use crate::proxies::Proxies;
 use beegate_actors::gateway::Gateway;
 use beegate_config::{BasePath, Config, LiveConfig, ProxyProtocol};
 use beegate_metrics::{Created, Exposition, text};
-use beegate_model::event;
+use beegate_model::{Millis, event};
 
 /// Reading the command path visits every actor, so not every change of the view does that.
 const PATH_INTERVAL: Duration = Duration::from_secs(1);
-/// A gateway that is cut off moves its clients after this many intervals. It repeats that, because
-/// they come back until their load balancer has noticed.
-const MOVE_AFTER: u32 = 5;
+/// How long a gateway that is cut off gives its load balancer to notice, before it moves its
+/// clients. It repeats that at this interval, because some come back.
+const MOVE_INTERVAL: Millis = Millis(5_000);
 
 #[derive(Debug)]
 struct Monitoring {
@@ -149,22 +149,26 @@ pub fn serve_with(
     Ok(listening)
 }
 
-/// Follows the command path, even if nobody calls a probe, and moves the clients of a gateway that
-/// is cut off.
+/// Follows the command path, even if nobody calls a probe. While it is closed, asks the other
+/// gateways about theirs, and moves the clients if one of those is open.
 async fn watch_path(monitoring: Weak<Monitoring>, recheck: Arc<Notify>) {
-    let mut intervals = 0;
+    let mut move_at = None;
     loop {
         recheck.notified().await;
         tokio::time::sleep(PATH_INTERVAL).await;
         let Some(monitoring) = monitoring.upgrade() else { return };
-        monitoring.observe();
-        let (gateway, view) = (&monitoring.gateway, monitoring.gateway.view());
-        // The clients of the only gateway have nowhere to go, and some never reopen a stream.
-        let is_only_gateway =
-            !view.brokers.is_empty() && other_members(&view).all(|it| it.is_broker);
-        intervals = if *gateway.cut_off().borrow() && !is_only_gateway { intervals + 1 } else { 0 };
-        if intervals == MOVE_AFTER {
-            intervals = 0;
+        let Monitoring { gateway, health, .. } = &*monitoring;
+        let word = match monitoring.observe() {
+            true => None,
+            false => gateway.workers().peer_reaches_leader().await,
+        };
+        let now = gateway.now();
+        let is_served_elsewhere = word.is_some_and(|word| health.lock().isolation.hear(now, word));
+        // The peers may have taken seconds to respond.
+        if word.is_none() || monitoring.observe() || !is_served_elsewhere {
+            move_at = None;
+        } else if now >= *move_at.get_or_insert(now + MOVE_INTERVAL) {
+            move_at = Some(now + MOVE_INTERVAL);
             gateway.move_clients();
         }
     }
@@ -234,24 +238,26 @@ async fn loggers(
 }
 
 impl Monitoring {
-    /// Records the view and the command path, and tells the gateway whether it is cut off.
-    fn observe(&self) {
+    /// Records the view and the command path, and tells the gateway whether it is cut off. Returns
+    /// whether the path is open.
+    fn observe(&self) -> bool {
         let (view, now) = (self.gateway.view(), self.gateway.now());
         let path = CommandPath::of(&self.gateway);
-        if !path.is_open || view.brokers.is_empty() {
+        let is_open = path.is_open;
+        if !is_open {
             self.recheck.notify_one();
         }
-        let has_suspect = self.gateway.fleet().view().members.iter().any(|member| member.suspect);
         let mut health = self.health.lock();
         health.observe(now, &view);
         health.observe_path(now, &view, path);
-        health.fleet_loss = health.fleet_loss.next(now, &view, has_suspect);
-        if self.gateway.set_cut_off(health.is_cut_off()) {
-            match health.is_cut_off() {
+        let is_cut_off = health.isolation.is_cut_off();
+        if self.gateway.set_cut_off(is_cut_off) {
+            match is_cut_off {
                 true => event!(Warn, "gateway_cut_off", known_brokers = view.brokers.len()),
                 false => event!(Info, "gateway_reconnected"),
             }
         }
+        is_open
     }
 
     /// The response, or `None` for an unknown path.

@@ -13,13 +13,16 @@ import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
+from functools import partial
 from pathlib import Path
 
 from .rows import ROWS
 from .stage import TIMEOUT, Load, Node, Stage, until
 
 GROWTH_MAX_KIB = 32 << 10
+# Longer than a gateway that is cut off waits before it moves its clients.
+MOVE_SECONDS = 8
 MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
     xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="t">
   <process id="p" isExecutable="true"><startEvent id="s"/><sequenceFlow id="f" sourceRef="s" targetRef="t"/>
@@ -63,15 +66,17 @@ def cell(gateway, row, fault):
     yield f"{load.completed} jobs, {growth:+} KiB"
 
 
-def await_goaway(gateway):
-    """Opens a gRPC connection, and reads its frames until the gateway asks it to move."""
+def is_asked_to_move(gateway, seconds):
+    """Opens a gRPC connection, and returns whether it gets GOAWAY before it is silent for this long."""
     settings, goaway = 4, 7
-    with socket.create_connection(("127.0.0.1", gateway.ports["grpc"]), TIMEOUT) as client:
+    with socket.create_connection(("127.0.0.1", gateway.ports["grpc"]), seconds) as client, suppress(TimeoutError):
         client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, settings, 0, 0, 0, 0, 0]))
         frames = client.makefile("rb")
         while (header := frames.read(9)) and header[3] != goaway:
             frames.read(int.from_bytes(header[:3], "big"))
         assert header, "the connection was closed without GOAWAY"
+        return True
+    return False
 
 
 def blocked_command_port(gateway, port):
@@ -87,7 +92,7 @@ def blocked_command_port(gateway, port):
     end = gateway.switch("blocked-port", port)
     yield
     until("the gateway withdraws, without a probe", is_draining)
-    await_goaway(gateway)
+    assert not is_asked_to_move(gateway, MOVE_SECONDS), "the clients of the only gateway are moved"
     for _ in range(20):
         assert not is_ready() and not gateway.is_up("/joined"), "a probe flaps"
         time.sleep(0.2)
@@ -95,6 +100,27 @@ def blocked_command_port(gateway, port):
     until("the gateway is back, without a probe", lambda: not is_draining())
     until("the probes succeed", lambda: gateway.is_up("/joined") and gateway.is_up("/ready"))
     yield "out of service, and back"
+
+
+def blocked_fleet(fleet, port):
+    """Both gateways of a fleet lose the command port, and then one after the other gets it back."""
+    first, _ = fleet
+    for gateway in fleet:
+        gateway.settings += ["fleet.cluster_id=pair", "fleet.secret=only for this test", "fleet.shedding=false"]
+        gateway.start()
+    for gateway in fleet:
+        until("the gateway has joined", partial(gateway.is_up, "/joined"))
+    until("they are a fleet", lambda: len(json.loads(first.call("/cluster/gateways")[1])["gateways"]) == 2)
+    end_first, end_second = (gateway.switch("blocked-port", port) for gateway in fleet)
+    yield
+    assert not is_asked_to_move(first, 2 * MOVE_SECONDS), "clients are moved although no gateway does better"
+    assert all(gateway.is_up("/joined") and not gateway.is_up("/ready") for gateway in fleet), "one has left"
+    end_second()
+    assert is_asked_to_move(first, TIMEOUT), "clients stay although the other gateway reaches the leader"
+    assert not first.is_up("/joined"), "the gateway stays in service"
+    end_first()
+    until("the gateway is back", lambda: first.is_up("/joined"))
+    yield "clients move only to a gateway that does better"
 
 
 def silent_address(gateway, ports):
@@ -123,6 +149,8 @@ def run_column(stage, column, names):
     }
     if column == 0:
         cells["CommandPort", "refuses"] = blocked_command_port(gateway("CommandPort"), command)
+    if column == 1:
+        cells["CommandPort", "refuses a fleet"] = blocked_fleet([gateway("first"), gateway("second")], command)
     if column == 2:
         cells["FirstAddress", "hangs"] = silent_address(gateway("FirstAddress"), (command, internal))
     cells = {key: steps for key, steps in cells.items() if key[0] in names or not names}
