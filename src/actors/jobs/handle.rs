@@ -88,8 +88,11 @@ impl Jobs {
             this.push(message, responder);
         });
         for subject in subjects("stream-recreate") {
-            let streams = self.streams.clone();
+            let Self { activation, streams, .. } = self.clone();
             handlers.on(&subject, move |message: Message, responder: Responder| {
+                activation
+                    .all()
+                    .for_each(|one| one.send(polling::Admitted(message.sender.clone())));
                 streams.all().for_each(|one| one.send(Recreate { sender: message.sender.clone() }));
                 responder.reply(bytes::Bytes::new());
             });

@@ -28,7 +28,7 @@ fn encoded(message: &impl beegate_wire::sbe::Message) -> Bytes {
 }
 
 /// Starts a member with these handlers, and returns its address.
-async fn serve(handlers: Handlers) -> (Address, CancellationToken) {
+pub(super) async fn serve(handlers: Handlers) -> (Address, CancellationToken) {
     let listener = Listener::bind("127.0.0.1", harness::ports::next()).await.unwrap();
     let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
     let stop = CancellationToken::new();

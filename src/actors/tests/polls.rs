@@ -1,9 +1,10 @@
 //! Polls on several threads.
 
-use super::broker::{Arrived, FakeBroker, view};
+use super::broker::{Arrived, FakeBroker, endpoint, view};
 use super::panics::{poll, with_endless_jobs};
 use super::*;
 use beegate_model::{ActivateJobs, BrokerId};
+use beegate_net::{Handlers, Messenger, MessengerOptions};
 use beegate_wire::record::{JobBatchRecord, JobRecord, Record as _};
 use harness::soon;
 
@@ -79,6 +80,26 @@ fn activate_one(arrived: Arrived) -> Key {
 
 /// Longer than the requests to a former leader wait.
 const AFTER_RETIREMENT: Duration = Duration::from_millis(1_500);
+
+#[tokio::test]
+async fn a_broker_that_takes_the_gateway_back_is_asked_for_the_jobs_that_it_did_not_announce() {
+    let (broker, mut config) = (FakeBroker::start(&[1]).await, config());
+    let mut was_asked = broker.hold();
+    config.long_polling.probe_timeout = Duration::from_secs(3_600);
+    let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
+    let mut handlers = Handlers::new();
+    shutdown.jobs().register(&mut handlers);
+    let (address, _stop) = super::jobs::serve(handlers).await;
+    let session = session(&gateway);
+    let mut deliveries =
+        session.activate_jobs(ActivateJobs { request_timeout_ms: 3_600_000, ..poll() });
+    soon(was_asked.recv()).await.unwrap().respond(JobBatchRecord::default().to_bytes());
+
+    let messenger = Messenger::new(endpoint(broker.address.clone()), MessengerOptions::default());
+    messenger.request(&address, "stream-recreate", Bytes::new(), TEST_TIMEOUT).await.unwrap();
+    activate_one(soon(was_asked.recv()).await.unwrap());
+    soon(deliveries.next()).await.unwrap().unwrap().delivered();
+}
 
 #[tokio::test]
 async fn a_poll_gets_its_job_although_another_thread_could_not_connect() {

@@ -127,7 +127,7 @@ struct Open {
 /// Serves the polls of some job types.
 pub struct JobActivation {
     parts: Arc<ActivationParts>,
-    polls: LongPolls,
+    pub(super) polls: LongPolls,
     /// Boxed: ids only grow, which leaves the nodes of a tree half empty.
     open: BTreeMap<PollId, Box<Open>>,
     /// The leader of each partition that has one.
@@ -176,7 +176,7 @@ impl JobActivation {
         actor
     }
 
-    fn now(&self) -> Millis {
+    pub(super) fn now(&self) -> Millis {
         self.parts.shared.clock().now()
     }
 
@@ -211,7 +211,7 @@ impl JobActivation {
     }
 
     /// The partitions led by the broker with this internal address.
-    fn led_by(&self, address: &Address) -> Vec<PartitionId> {
+    pub(super) fn led_by(&self, address: &Address) -> Vec<PartitionId> {
         let (view, address) = (self.parts.shared.view(), address.to_string());
         let sender = view.brokers.iter().find(|broker| broker.internal_address == address);
         let led =
@@ -263,7 +263,7 @@ impl JobActivation {
     }
 
     /// Performs the scheduler's outputs and sets its timer.
-    fn perform(&mut self, out: Vec<Output>, context: &mut Context<Self>) {
+    pub(super) fn perform(&mut self, out: Vec<Output>, context: &mut Context<Self>) {
         self.perform_on(None, out, context);
     }
 

@@ -11,6 +11,7 @@
 
 mod activated;
 mod actor;
+mod admitted;
 mod batch;
 mod delivery;
 mod gauges;
@@ -19,5 +20,6 @@ mod wait;
 
 pub use activated::{PolledJob, StreamPoller};
 pub use actor::{Activate, JobActivation, JobsAvailable, KIND, Poller, Reconfigured};
+pub use admitted::Admitted;
 pub use gauges::PollStatus;
 pub use shards::Shards;
