@@ -142,7 +142,8 @@ impl Budget {
     }
 
     /// Whether a payload of this size may use the reserve.
-    pub(crate) fn is_small(&self, bytes: usize) -> bool {
+    #[must_use]
+    pub fn is_small(&self, bytes: usize) -> bool {
         bytes <= SMALL_BYTES.min(self.limit() / 64)
     }
 

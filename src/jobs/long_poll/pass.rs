@@ -77,10 +77,9 @@ impl LongPolls {
         let mut still_skipped = Vec::new();
         for (key, partition, waiter) in std::mem::take(&mut self.memory.skipped) {
             let Some(queue) = self.queues.get_mut(&key) else { continue };
-            let state = queue.state_mut(partition);
-            if self.memory.has_used_share(partition) {
+            if self.memory.batch_max(partition, queue.job_bytes) == 0 {
                 still_skipped.push((key, partition, waiter));
-            } else if std::mem::take(&mut state.is_skipped) {
+            } else if std::mem::take(&mut queue.state_mut(partition).is_skipped) {
                 self.wake(&key, now, out);
             }
         }
@@ -101,7 +100,8 @@ impl LongPolls {
         let is_unsized = queue.job_bytes.is_none() && !is_probe;
         // One job is enough to show their size.
         let is_sample = is_unsized && memory.bytes.awaits_sizes();
-        let lacks_share = !is_unsized && !is_probe && memory.has_used_share(partition);
+        let batch_max = memory.batch_max(partition, queue.job_bytes.filter(|_| !is_probe));
+        let lacks_share = batch_max == 0;
         // A poll without a timeout asks every partition, so it waits where others skip.
         let must_skip = lacks_share || (is_sample && queue.requests >= FAN_OUT);
         if room == 0 || (must_skip && poll.wait == Wait::Never) {
@@ -113,7 +113,7 @@ impl LongPolls {
             return Attempt::Skipped;
         }
         let is_stuck = self.paces.get(&partition) == Some(&Pace::Stuck);
-        let wanted = if is_sample || is_stuck { 1 } else { jobs.min(room) };
+        let wanted = if is_sample || is_stuck { 1 } else { jobs.min(room).min(batch_max) };
         let (key, wanted) = (&poll.queue, i32::try_from(wanted).unwrap_or(i32::MAX));
         let permit = match self.gate.admit(&key.job_type, &key.tenant_ids, wanted, now) {
             Admission::Free => None,

@@ -328,3 +328,56 @@ fn a_silent_broker_reserves_only_its_share() {
     let waiting = cluster.clients.values().filter(|client| client.jobs == 0).count();
     assert!(waiting <= 2 * 12, "only the polls that asked it lack jobs, not {waiting}");
 }
+
+/// A cluster with a partition on each of two brokers. It has seen jobs of `job_bytes` for the first
+/// `types`, and of `last_bytes` for one more. The broker of partition 1 then stops responding.
+fn with_a_silent_broker(types: usize, job_bytes: usize, last_bytes: usize) -> Cluster {
+    let mut cluster = Cluster::new(1);
+    cluster.polls.set_partitions([1, 2].map(PartitionId).into(), cluster.now, &mut cluster.out);
+    for (job_types, size) in [(0..types, job_bytes), (types..types + 1, last_bytes)] {
+        cluster.job_bytes = size;
+        job_types.clone().for_each(|job_type| cluster.add(job_type, 2, 1));
+        let polls = Vec::from_iter(job_types.map(|job_type| cluster.poll(job_type, LONG, true)));
+        assert!(polls.into_iter().all(|poll| cluster.finish(poll).1 == 1));
+    }
+    cluster.run(2);
+    cluster.is_silent = |partition| partition.0 == 1;
+    cluster
+}
+
+impl Cluster {
+    /// Announces a job to a new poll, and returns how many jobs that asks the partition for.
+    fn asks_for(&mut self, job_type: usize, partition: u16) -> i32 {
+        self.add(job_type, partition, 1);
+        let new = self.poll(job_type, LONG, true);
+        let asked = self.out.iter().map(|output| match *output {
+            Output::Activate { poll, partition: PartitionId(to), max_jobs, .. }
+                if (poll, to) == (new, partition) =>
+            {
+                max_jobs
+            }
+            _ => 0,
+        });
+        asked.sum()
+    }
+}
+
+#[test]
+fn beyond_the_share_of_a_busy_broker_batches_shrink_but_no_type_waits() {
+    let mut cluster = with_a_silent_broker(30, 100_000, 300);
+    let asked = Vec::from_iter((0..=30).map(|job_type| cluster.asks_for(job_type, 1)));
+    assert_eq!(asked, [vec![32; 6], vec![1; 24], vec![32]].concat());
+}
+
+#[test]
+fn a_stalled_broker_does_not_stop_the_large_jobs_of_another() {
+    for (types, job_bytes) in [(100, 1_000_000), (1_000, 16_000)] {
+        let mut cluster = with_a_silent_broker(types, job_bytes, 1_000_000);
+        for job_type in 0..types {
+            cluster.asks_for(job_type, 1);
+        }
+        cluster.run(20);
+        let reserved = cluster.memory.total.used();
+        assert!(cluster.asks_for(types, 2) > 0, "{types} types have reserved {reserved} bytes");
+    }
+}
