@@ -95,12 +95,15 @@ fn size(limit: Limit, limits: &Limits) -> usize {
         Limit::ResponseBytes => limits.response_bytes,
         Limit::HeldCommands => limits.in_flight.div_ceil(2),
         Limit::HeldBytes => limits.request_bytes.div_ceil(4),
-        Limit::HeldResults => limits.request_bytes.div_ceil(4) * 3,
+        // Three quarters of what results may hold, which is their budget and as much in loans.
+        Limit::HeldResults => limits.request_bytes.div_ceil(2) * 3,
         Limit::QueuedJobs => limits.response_bytes.div_ceil(4),
         Limit::Reads => limits.reads,
         Limit::PerSession => limits.in_flight_per_session,
         Limit::PerPartition => limits.in_flight_per_partition,
-        Limit::SessionBytes | Limit::BrokerBytes => limits.request_bytes.div_ceil(2),
+        // Seven eighths of what large payloads may use, which is seven eighths of the budget.
+        Limit::SessionBytes => limits.request_bytes.div_ceil(64) * 49,
+        Limit::BrokerBytes => limits.request_bytes.div_ceil(2),
         Limit::Connections => limits.connections,
         Limit::JobStreams => limits.job_streams,
         Limit::Polls => limits.polls_per_job_type,
@@ -336,6 +339,7 @@ pub(crate) mod tests {
     use super::*;
     use beegate_config::Config;
     use beegate_model::CommandKind;
+    use futures::FutureExt as _;
 
     pub fn admission(change: impl FnOnce(&mut Limits)) -> Admission {
         let mut limits = Config::defaults().limits;
@@ -411,7 +415,7 @@ pub(crate) mod tests {
             };
             let held =
                 senders.each_ref().map(|it| Vec::from_iter((0..).map_while(|_| announce(it))));
-            assert_eq!(held.map(|requests| requests.len()), [32, 24]);
+            assert_eq!(held.map(|requests| requests.len()), [49, 7]);
         }
         let send = |broker| {
             let mut permits = admission.admit(1 << 20, &senders[0].in_flight, ORDINARY)?;
@@ -419,6 +423,21 @@ pub(crate) mod tests {
         };
         let unanswered = Vec::from_iter((0..).map_while(|_| send(0).ok()));
         assert_eq!((unanswered.len(), send(1).is_ok()), (32, true));
+    }
+
+    #[test]
+    fn a_full_budget_of_results_can_wait_for_a_leader_and_others_still_pass() {
+        let admission = admission(|_| ());
+        let result = |session| {
+            let sender = Some(admission.sender(session));
+            let bytes = admission.request(Purpose::JobResult, sender, Some(Duration::MAX));
+            bytes.hold(1 << 20).ok()?;
+            bytes.complete().now_or_never().map(|()| bytes)
+        };
+        let hold = |_| Some((admission.admit_hold(1 << 20, Purpose::JobResult).ok()?, result(1)?));
+        let held = Vec::from_iter((0..).map_while(hold));
+        let others = Vec::from_iter((2..).map_while(result));
+        assert_eq!((held.len(), others.len()), (84, 36));
     }
 
     #[test]

@@ -161,7 +161,7 @@ async fn held_commands_are_released_gradually_and_completions_first() {
 #[tokio::test]
 async fn held_results_beyond_their_budget_are_refused_instead_of_stopping_others() {
     let (broker, mut config) = (FakeBroker::start(&[2]).await, patient());
-    config.limits.request_bytes = 2 * crate::ticket::Ticket::bytes_of(&completion());
+    config.limits.request_bytes = crate::ticket::Ticket::bytes_of(&completion());
     let (gateway, _shutdown) = gateway(config, view(1, &[None, Some(&broker.address)]));
     let session = session(&gateway);
     let _held = call(&session, completion());

@@ -4,11 +4,11 @@
 use std::time::{Duration, Instant};
 
 use beegate::api::grpc::proto as pb;
-use harness::{Retry, TEST_TIMEOUT, web};
+use harness::{Retry, TEST_TIMEOUT, soon, web};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
-use crate::process::{MIB, Process, complete, creation, document, take};
+use crate::process::{MIB, Process, address, complete, creation, document, take};
 
 const BUDGET: usize = 64 * MIB;
 
@@ -211,4 +211,32 @@ async fn rest_bodies_are_charged_when_announced_or_received() {
         assert_eq!(status, 503);
         assert!(begin.elapsed() < TEST_TIMEOUT, "the reservation was not released");
     }
+}
+
+/// Its share must apply before anybody else needs room, because a stalled client gives nothing back.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stalled_connection_gets_most_of_the_budget_but_leaves_room_for_others() {
+    let process = Process::start(&["limits.request_bytes=8MB"]).await;
+    let socket = tokio::net::TcpStream::connect(address(&process.grpc)).await.expect("connects");
+    let (mut stalled, connection) = h2::client::handshake(socket).await.expect("speaks HTTP/2");
+    tokio::spawn(connection);
+    let path = format!("{}/gateway_protocol.Gateway/CreateProcessInstance", process.grpc);
+    // Each message lacks its last byte.
+    let message = [&[0], &100_000_u32.to_be_bytes()[..], &vec![0; 99_999]].concat();
+    let mut calls = Vec::from_iter((0..100).map(|_| {
+        let head = http::Request::post(&path).header("content-type", "application/grpc");
+        let head = head.body(()).expect("a request");
+        let (response, mut body) = stalled.send_request(head, false).expect("sends");
+        body.send_data(message.clone().into(), false).expect("sends");
+        (response, body)
+    }));
+    let refusal = soon(&mut calls[99].0).await.expect("the last one is refused");
+    let refusal = Status::from_header_map(refusal.headers()).expect("a status");
+    assert!(is_over_the_limit(&refusal), "{refusal:?}");
+    let used = process.request_bytes_metric("beegate_limit_used").await;
+    assert!(used > 6_000_000, "{used}");
+
+    let large = creation("none", document(800_000));
+    let rejection = process.client().await.create_process_instance(large).await;
+    assert_eq!(rejection.expect_err("no such process").code(), Code::NotFound);
 }
