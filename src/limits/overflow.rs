@@ -4,6 +4,9 @@
 //! connection, which also stops its admitted ones, so waiting alone could end in a deadlock. One
 //! connection at a time may therefore borrow, and send all its results. Its turn ends when they are
 //! read, so that a stalled broker does not prolong it.
+//!
+//! A client that interleaves its bodies finishes none until nearly all have arrived. So bodies may
+//! use all the memory for loans, including the half that is meant for the commands made from them.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -46,17 +49,22 @@ struct State {
     borrowed: usize,
     /// The part of that which the borrower is still sending.
     unread: usize,
+    /// Whether the borrower has been stuck in this turn.
+    was_stuck: bool,
     /// By session.
     waiting: BTreeMap<u64, usize>,
 }
 
 impl Overflow {
-    /// Succeeds if it is not the turn of another session, and the total stays within `limit`.
+    /// Succeeds if it is not the turn of another session, and the total stays within `limit`, or
+    /// within twice that while no loan has become a command.
     pub fn borrow(&self, session: u64, bytes: usize, limit: usize) -> bool {
         let mut state = self.state.lock();
         let is_free = state.unread == 0 || state.borrower == session;
+        let limit = if state.borrowed == state.unread { limit.saturating_mul(2) } else { limit };
         let succeeds = is_free && state.borrowed + bytes <= limit;
         if succeeds {
+            state.was_stuck &= state.unread > 0;
             state.borrower = session;
             state.borrowed += bytes;
             state.unread += bytes;
@@ -64,31 +72,50 @@ impl Overflow {
         succeeds
     }
 
-    /// Records that borrowed bytes have been `read`, or are `repaid`.
-    pub fn settle(&self, read: usize, repaid: usize) {
-        if read + repaid > 0 {
-            let mut state = self.state.lock();
-            state.unread -= read;
-            state.borrowed -= repaid;
-            self.settled.notify_waiters();
+    /// Records that borrowed bytes have been read, once their command fits or is the only one.
+    pub async fn complete(&self, bytes: usize, limit: usize) {
+        loop {
+            let settled = self.settled.notified();
+            {
+                let mut state = self.state.lock();
+                let commands = state.borrowed - state.unread;
+                if commands == 0 || (state.borrowed + commands + bytes) / 2 <= limit {
+                    state.unread -= bytes;
+                    return self.settled.notify_waiters();
+                }
+            }
+            settled.await;
         }
+    }
+
+    /// Ends a loan, of which a part may be `unread`.
+    pub fn repay(&self, bytes: usize, unread: usize) {
+        let mut state = self.state.lock();
+        state.borrowed -= bytes;
+        state.unread -= unread;
+        self.settled.notify_waiters();
     }
 
     /// Tries `borrows` after each settlement, until it succeeds or the sender is stuck.
     pub async fn wait_until(&self, sender: &Sender, borrows: impl Fn() -> bool) {
+        let mut has_waited = false;
         loop {
             let settled = self.settled.notified();
-            if borrows() || (timeout(STUCK_MAX, settled).await.is_err() && self.is_stuck(sender)) {
+            if borrows() || self.is_stuck(sender, has_waited) {
                 return;
             }
+            has_waited = timeout(STUCK_MAX, settled).await.is_err();
         }
     }
 
     /// Whether the sender may be waiting only for itself: it has borrowed, and no response is due.
-    fn is_stuck(&self, sender: &Sender) -> bool {
-        let state = self.state.lock();
+    /// Only its first refusal waits to be sure, because each makes room for just a few more chunks.
+    fn is_stuck(&self, sender: &Sender, has_waited: bool) -> bool {
+        let mut state = self.state.lock();
         let has_turn = state.unread == 0 || state.borrower == sender.session;
-        has_turn && state.borrowed == state.unread && sender.in_flight.used() == 0
+        let is_alone = has_turn && state.borrowed == state.unread && sender.in_flight.used() == 0;
+        state.was_stuck |= is_alone && has_waited;
+        is_alone && state.was_stuck
     }
 
     pub fn has_waiting(&self, session: u64) -> bool {
@@ -123,16 +150,28 @@ impl Drop for Waiting<'_> {
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt as _;
+
     use super::*;
 
     #[test]
     fn one_session_at_a_time_borrows_up_to_the_limit() {
         let overflow = Overflow::default();
-        let attempts = [(1, 60), (2, 1), (1, 41), (1, 40)];
-        let borrowed = attempts.map(|(session, bytes)| overflow.borrow(session, bytes, 100));
-        assert_eq!(borrowed, [true, false, false, true]);
-        overflow.settle(100, 40);
+        assert_eq!([1, 2].map(|session| overflow.borrow(session, 60, 100)), [true, false]);
+        overflow.complete(60, 100).now_or_never().unwrap();
         assert_eq!([41, 40].map(|bytes| overflow.borrow(2, bytes, 100)), [false, true]);
+    }
+
+    #[test]
+    fn bodies_may_use_the_memory_of_their_commands_which_then_take_turns() {
+        let overflow = Overflow::default();
+        assert_eq!([201, 200].map(|bytes| overflow.borrow(1, bytes, 100)), [false, true]);
+        let completes = || overflow.complete(20, 100).now_or_never().is_some();
+        assert_eq!([completes(), completes()], [true, false]);
+        overflow.repay(20, 0);
+        assert_eq!([completes(), completes()], [true, false]);
+        overflow.repay(20, 0);
+        assert_eq!([completes(), completes(), completes()], [true, true, false]);
     }
 
     #[test]

@@ -117,12 +117,15 @@ impl RequestBytes {
         if rest == 0 || budget.used() + rest <= budget.limit() / 2 {
             return self.hold(total).is_ok();
         }
-        rest <= budget.free(total, self.purpose) && self.hold(arrived).is_ok()
+        rest <= budget.free(total, self.purpose) && self.hold_part(arrived, total).is_ok()
     }
 
-    /// Records that the body is complete.
-    pub fn complete(&self) {
-        self.budgets.overflow.settle(self.unread.swap(0, Ordering::AcqRel), 0);
+    /// Records that the body is complete. If it has borrowed, it may have to wait for its command.
+    pub async fn complete(&self) {
+        if let unread @ 1.. = self.unread.load(Ordering::Acquire) {
+            Box::pin(self.budgets.overflow.complete(unread, self.budget().limit())).await;
+            self.unread.store(0, Ordering::Release);
+        }
     }
 
     /// Bytes held.
@@ -136,7 +139,12 @@ impl RequestBytes {
     /// # Errors
     /// [`GatewayError::Overloaded`] if they are not available; the bytes held before stay held.
     pub fn hold(&self, total: usize) -> Result<(), GatewayError> {
-        let more = total.saturating_sub(self.held());
+        self.hold_part(total, total)
+    }
+
+    /// The `total` decides whether it is small, or a large body's first chunk would evade its share.
+    fn hold_part(&self, part: usize, total: usize) -> Result<(), GatewayError> {
+        let more = part.saturating_sub(self.held());
         if more == 0 {
             return Ok(());
         }
@@ -196,7 +204,9 @@ impl RequestBytes {
 impl Drop for RequestBytes {
     fn drop(&mut self) {
         let borrowed = *self.borrowed.get_mut();
-        self.budgets.overflow.settle(*self.unread.get_mut(), borrowed);
+        if borrowed > 0 {
+            self.budgets.overflow.repay(borrowed, *self.unread.get_mut());
+        }
         if let shared @ 1.. = *self.shared.get_mut()
             && let Some(share) = self.share()
         {
@@ -208,6 +218,11 @@ impl Drop for RequestBytes {
 
 #[cfg(test)]
 mod tests {
+    use std::pin::pin;
+
+    use futures::future::join_all;
+    use tokio::sync::Semaphore;
+    use tokio::task::yield_now;
     use tokio::time::{Instant, sleep};
 
     use super::*;
@@ -242,15 +257,78 @@ mod tests {
             let is_admitted = bytes.reserve(80).await.is_ok();
             (is_admitted.then_some(bytes), began.elapsed().as_secs())
         };
-        let (_admitted, borrowed) = (result(1).await.0.unwrap(), result(1).await.0.unwrap());
+        let admitted = [result(1).await.0.unwrap(), result(1).await.0.unwrap()];
+        let borrowed = result(1).await.0.unwrap();
         assert!(matches!(result(1).await, (None, 2)));
         assert!(matches!(result(2).await, (None, 15)));
         let repay = async move {
             sleep(Duration::from_secs(3)).await;
-            drop(borrowed);
+            drop((admitted, borrowed));
         };
         assert!(matches!(tokio::join!(result(2), repay).0, (Some(_), 3)));
         assert_eq!(tight.budget(Limit::ResultBytes).usage().refused, 2);
+    }
+
+    /// Sends results of `size` bytes in chunks of 16 KiB, one of each in turn, as gRPC for Go does.
+    /// Returns how many pass, and the seconds that it takes.
+    async fn interleave(connections: u64, results: usize, size: usize) -> (usize, u64) {
+        const CHUNK: usize = 16 << 10;
+        let (admission, began) = (admission(|_| ()), Instant::now());
+        let result = async |sender: Arc<Sender>, window: Arc<Semaphore>| {
+            let timeout = Some(Duration::from_secs(15));
+            let bytes = admission.request(Purpose::JobResult, Some(sender), timeout);
+            let mut arrived = 0;
+            while arrived < size {
+                let _chunk = window.acquire().await.unwrap();
+                yield_now().await;
+                arrived = size.min(arrived + CHUNK);
+                if !bytes.receive(arrived, size) {
+                    // The client goes on sending it, until the window of the connection is full.
+                    let mut room = pin!(bytes.reserve(size));
+                    let mut unread = Vec::new();
+                    let is_admitted = loop {
+                        tokio::select! {
+                            biased;
+                            outcome = &mut room => break outcome.is_ok(),
+                            chunk = window.acquire(), if arrived + unread.len() * CHUNK < size => {
+                                unread.push(chunk);
+                            }
+                        }
+                    };
+                    if !is_admitted {
+                        return false;
+                    }
+                }
+            }
+            bytes.complete().await;
+            sleep(Duration::from_millis(10)).await;
+            true
+        };
+        let calls = (1..=connections).flat_map(|session| {
+            let (sender, window) = (admission.sender(session), Arc::new(Semaphore::new(64)));
+            Vec::from_iter((0..results).map(|_| result(sender.clone(), window.clone())))
+        });
+        let passed = join_all(calls).await.into_iter().filter(|has_passed| *has_passed).count();
+        assert_eq!(admission.budget(Limit::ResultBytes).used(), 0);
+        (passed, began.elapsed().as_secs())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn interleaved_results_pass_without_a_pause() {
+        for (connections, results, size) in
+            [(1, 128, 1_000_000), (1, 180, 1_000_000), (1, 45, 4_000_000), (4, 128, 1_000_000)]
+        {
+            let all = connections as usize * results;
+            assert_eq!(interleave(connections, results, size).await, (all, 0), "{results}, {size}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn of_too_many_interleaved_results_only_the_excess_is_refused_after_one_pause() {
+        for (results, size) in [(200, 1_000_000), (500, 1_000_000), (3_000, 100_000)] {
+            let (passed, seconds) = interleave(1, results, size).await;
+            assert!(passed * size >= 175 << 20 && seconds == 2, "{passed} passed in {seconds} s");
+        }
     }
 
     #[test]

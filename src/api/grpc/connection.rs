@@ -190,7 +190,7 @@ impl Connection {
             return Box::pin(response).await.map(Content::Service);
         };
         let message = request::read(body, &call.bytes, rules).await?;
-        call.bytes.complete();
+        call.bytes.complete().await;
         let input = Input { rpc: rpc.name, message, caller, gateway, compatibility };
         Ok(match rpc.action {
             Action::Command { translate, respond, .. } => {

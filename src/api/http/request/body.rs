@@ -78,6 +78,6 @@ pub(in crate::http) async fn read(
         joined.extend_from_slice(&std::mem::take(&mut first));
         joined.extend_from_slice(&chunk);
     }
-    bytes.complete();
+    bytes.complete().await;
     Ok(if joined.is_empty() { first } else { joined.freeze() })
 }
