@@ -5,12 +5,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/camunda/zeebe/clients/go/v8/pkg/commands"
 	"github.com/camunda/zeebe/clients/go/v8/pkg/entities"
 	"github.com/camunda/zeebe/clients/go/v8/pkg/worker"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
-const workerJobs = 60
+const (
+	workerJobs   = 60
+	largeResults = 150
+)
 
 // take waits for the one job of a type.
 func (t *tour) take(kind string) entities.Job {
@@ -100,6 +105,38 @@ func (t *tour) incident(ctx context.Context) {
 	t.check(t.take("first").Key == job.Key, "resolving the incident makes its job available again")
 	_, err = t.client.NewCancelInstanceCommand().ProcessInstanceKey(instance).Send(ctx)
 	t.must(err, "cancel")
+}
+
+// largeResults reports results of 1 MB at once, more than twice limits.request_bytes in all. gRPC
+// for Go interleaves their frames, so none is complete until nearly all have arrived. Their jobs do
+// not exist, which spares the broker storing them, and which only the broker can know.
+func (t *tour) largeResults() {
+	ctx, cancel := context.WithTimeout(context.Background(), 6*patience)
+	defer cancel()
+	topology, err := t.client.NewTopologyCommand().Send(ctx)
+	t.must(err, "topology")
+	variables := map[string]any{"text": strings.Repeat("x", 1_000_000)}
+	results := make([]commands.DispatchCompleteJobCommand, largeResults)
+	for n := range results {
+		partition := int64(n)%int64(topology.PartitionsCount) + 1
+		complete := t.client.NewCompleteJobCommand().JobKey(partition<<51 + 1)
+		results[n], err = complete.VariablesFromMap(variables)
+		t.must(err, "variables")
+	}
+	ended := make(chan error)
+	for _, result := range results {
+		go func(result commands.DispatchCompleteJobCommand) {
+			_, err := result.Send(ctx)
+			ended <- err
+		}(result)
+	}
+	var failures []error
+	for range results {
+		if err := <-ended; status.Code(err) != codes.NotFound {
+			failures = append(failures, err)
+		}
+	}
+	t.check(len(failures) == 0, "many large results at once reach the broker", len(failures), failures)
 }
 
 // stream receives jobs as they are created. Until brokers have registered it, jobs wait for polls.

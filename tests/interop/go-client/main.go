@@ -126,6 +126,7 @@ func (t *tour) run() {
 	t.decisions()
 	t.messages()
 	t.jobs()
+	t.largeResults()
 	t.stream()
 	t.worker(false)
 	t.worker(true)

@@ -21,6 +21,8 @@ use super::link::Link;
 
 /// A stalled client sends this many bytes of a request, which is all of a poll.
 const STALLS_AFTER: usize = 500;
+/// The size of an HTTP/2 frame. Requests that offer no more at a time get the window in turn.
+const FRAME: usize = 16 << 10;
 
 pub struct Connection {
     party: Party,
@@ -107,13 +109,16 @@ impl Connection {
         }
         let ends = !self.stalls || body.len() <= STALLS_AFTER;
         let data = if ends { body.clone() } else { body.slice(..STALLS_AFTER) };
-        Ok(head.body(Upload { data: Some(data), ends })?)
+        let piece = if self.party.interleaves { FRAME } else { usize::MAX };
+        Ok(head.body(Upload { data, piece, ends })?)
     }
 }
 
 /// A request body that may never end.
 struct Upload {
-    data: Option<Bytes>,
+    data: Bytes,
+    /// How many bytes it offers at a time.
+    piece: usize,
     ends: bool,
 }
 
@@ -125,13 +130,14 @@ impl Body for Upload {
         mut self: Pin<&mut Self>,
         _: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        match self.data.take() {
-            None if !self.ends => Poll::Pending,
-            data => Poll::Ready(data.map(|data| Ok(Frame::data(data)))),
+        match self.data.len().min(self.piece) {
+            0 if self.ends => Poll::Ready(None),
+            0 => Poll::Pending,
+            length => Poll::Ready(Some(Ok(Frame::data(self.data.split_to(length))))),
         }
     }
 
     fn is_end_stream(&self) -> bool {
-        self.ends && self.data.is_none()
+        self.ends && self.data.is_empty()
     }
 }

@@ -79,6 +79,9 @@ pub struct Party {
     pub round_trip: Duration,
     /// The HTTP/2 receive window of a call.
     pub window: u32,
+    /// Whether it sends a frame of each open request in turn, as gRPC for Go does. Otherwise it
+    /// sends one body after the other.
+    pub interleaves: bool,
 }
 
 impl Party {
@@ -89,7 +92,7 @@ impl Party {
 }
 
 pub struct Draw {
-    /// Together, their payloads fit into the default budgets.
+    /// Together, their payloads fit into the default budgets, except for results, which may wait.
     pub healthy: Vec<Party>,
     pub trouble: Trouble,
     /// The troubled client, or the one whose calls wait for the troubled broker.
@@ -108,7 +111,18 @@ impl Draw {
         }
         let fault = dice.pick([Fault::Slow, Fault::Stalled, Fault::Dead]);
         let trouble = dice.pick([Trouble::Broker(fault), Trouble::Client(fault)]);
-        Self { healthy, trouble, troubled: dice.troubled(trouble) }
+        let mut troubled = dice.troubled(trouble);
+        // Drawn last, so that the seeds which have found faults keep their other choices.
+        for party in healthy.iter_mut().chain([&mut troubled]) {
+            party.interleaves = dice.pick([false, true]);
+        }
+        if healthy.len() == roles.len()
+            && troubled.role != Role::Results
+            && dice.pick([false, true])
+        {
+            healthy.push(dice.flood());
+        }
+        Self { healthy, trouble, troubled }
     }
 }
 
@@ -147,6 +161,7 @@ impl Dice {
             rate: self.size(MBIT..=1_000 * MBIT).max(callers * bytes / 5),
             round_trip: Duration::from_millis(self.size(1..=100) as u64),
             window: self.pick([65_535, 1 << 20, 4 << 20]),
+            interleaves: false,
         }
     }
 
@@ -177,6 +192,20 @@ impl Dice {
             payloads: vec![0],
             token,
             rate: callers * token / 14,
+            ..self.light(Role::Results)
+        }
+    }
+
+    /// Results of twice their budget and more, interleaved on one fast connection.
+    fn flood(&mut self) -> Party {
+        let payload = self.size(LARGE_PAYLOADS);
+        Party {
+            protocol: self.pick([Protocol::Grpc, Protocol::RestHttp2]),
+            callers: self.size(135 * MB..=170 * MB) / payload,
+            payloads: vec![payload],
+            rate: 1_000 * MBIT,
+            round_trip: Duration::from_millis(1),
+            interleaves: true,
             ..self.light(Role::Results)
         }
     }
