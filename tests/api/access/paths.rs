@@ -27,7 +27,7 @@ const INDIRECT: &[(&str, &str, Option<&str>)] = &[
 /// These read nothing of a tenant.
 const STATELESS: [&str; 3] = ["POST /page/markdown", "mcp getTopology", "mcp getClusterStatus"];
 
-/// docs/concepts/quotas.md: a job's commands and beegate's own documents.
+/// docs/reference/limits.md: a job's commands and beegate's own documents.
 #[rustfmt::skip]
 const WITHOUT_QUOTA: &[&str] = &[
     "POST /v2/jobs/{jobKey}/*", "PATCH /v2/jobs/*", "rpc CompleteJob", "rpc FailJob", "rpc ThrowError", "rpc UpdateJob*",
