@@ -27,7 +27,7 @@ use draw::Draw;
 use stage::Stage;
 
 /// The seeds that run if none is given. Each of them has found a fault.
-const SEEDS: [u64; 5] = [1, 2, 8, 9, 41];
+const SEEDS: [u64; 6] = [1, 2, 8, 9, 41, 43];
 /// A seed mostly waits for its links.
 const AT_ONCE: usize = 6;
 
