@@ -22,7 +22,7 @@ pub struct QueueKey {
     /// Before the tenants, so that all queues of a type are neighbours.
     pub(super) job_type: Arc<str>,
     pub(super) tenant_ids: Arc<[String]>,
-    /// Hash of the caller's authorization.
+    /// Hash of whatever else decides which jobs a broker activates.
     caller: u64,
 }
 
@@ -35,10 +35,11 @@ impl QueueKey {
     }
 
     /// Restricts the queue to one caller. Brokers skip the jobs that a caller is not permitted to
-    /// activate, so an empty response to one caller says nothing about another.
+    /// activate, or that need an option such as a lease, so an empty response to one caller says
+    /// nothing about another.
     #[must_use]
-    pub fn for_caller(self, authorization: &impl Hash) -> Self {
-        let caller = BuildHasherDefault::<DefaultHasher>::new().hash_one(authorization);
+    pub fn for_caller(self, caller: &impl Hash) -> Self {
+        let caller = BuildHasherDefault::<DefaultHasher>::new().hash_one(caller);
         Self { caller, ..self }
     }
 }

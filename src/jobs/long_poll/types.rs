@@ -43,8 +43,8 @@ impl Wait {
 pub struct NewPoll {
     /// The jobs it wants.
     pub queue: QueueKey,
-    /// Equal for polls whose activated jobs are interchangeable: same worker, job timeout,
-    /// variables and authorization.
+    /// Equal for polls of a queue whose activated jobs are interchangeable: same worker, job timeout
+    /// and variables.
     pub params: u64,
     /// Maximum number of jobs. Below 1, the poll sends no requests and only waits.
     pub max_jobs: i32,

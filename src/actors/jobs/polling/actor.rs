@@ -9,13 +9,13 @@ use parking_lot::Mutex;
 use rand::RngExt as _;
 
 use super::activated::{Activated, StreamPoller};
-use super::batch::{Batch, command, is_exhausted, poll_params, read, restricted};
+use super::batch::{Batch, command, is_exhausted, read, restricted};
 use super::gauges::Gauges;
+use super::keys::keys;
 use super::wait::wait;
 use crate::jobs::job_return::{JobReturner, ReturnReason};
 use crate::jobs::lock::JobLock;
 use crate::jobs::queue::{CallerLeft, JobCaller};
-use crate::jobs::tenants;
 use crate::runtime::alarm::Alarm;
 use crate::runtime::counter::Counted;
 use crate::runtime::mailbox::{Mail, Mailbox};
@@ -26,8 +26,8 @@ use crate::workers::rules::GateChanged;
 use beegate_config::Config;
 use beegate_error::{GatewayError, Limit};
 use beegate_jobs::long_poll::{
-    ActivationId, Leader, LongPolls, NewPoll, Output, PartitionResponse, PollId, QueueKey,
-    Settings, Share, Wait,
+    ActivationId, Leader, LongPolls, NewPoll, Output, PartitionResponse, PollId, Settings, Share,
+    Wait,
 };
 use beegate_limits::budget::Budget;
 use beegate_metrics::polls::{WaitingPolls, Waits};
@@ -234,17 +234,12 @@ impl JobActivation {
             caller.complete();
             return out;
         }
-        let ActivateJobs { tenant_ids, extra_properties, authorization, .. } = &request;
-        let tenants = tenants::effective(tenant_ids, extra_properties, authorization);
-        // Streams have their own queues, so that they take nothing of `limits.polls_per_job_type`.
-        let queue =
-            QueueKey::new(&request.job_type, &tenants).for_caller(&(authorization, is_client));
+        let (queue, params) = keys(&request, is_client);
         let wait = if is_client {
             wait(&self.parts.shared.config().long_polling, request.request_timeout_ms)
         } else {
             Wait::For(Millis(request.request_timeout_ms))
         };
-        let params = poll_params(&request);
         let new = NewPoll { queue, params, max_jobs: request.max_jobs, wait, connection };
         match self.polls.arrive(new, self.now(), &mut out) {
             Ok(id) => {

@@ -1,6 +1,5 @@
 //! Encodes the ActivateJobs command and decodes its response.
 
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -64,21 +63,6 @@ pub(super) fn restricted(request: &ActivateJobs, tenant_ids: Vec<String>) -> Act
     let mut request = ActivateJobs { tenant_ids, ..request.clone() };
     request.extra_properties.retain(|(name, _)| *name != TENANT_FILTER);
     request
-}
-
-/// A hash that is equal for polls that may receive each other's jobs.
-pub(super) fn poll_params(request: &ActivateJobs) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    let ActivateJobs {
-        worker,
-        timeout_ms,
-        fetch_variables,
-        authorization,
-        extra_properties: newer,
-        ..
-    } = request;
-    (worker, timeout_ms, fetch_variables, authorization, newer).hash(&mut hasher);
-    hasher.finish()
 }
 
 /// Whether a partition is overloaded rather than unreachable.

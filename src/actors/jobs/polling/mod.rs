@@ -15,6 +15,7 @@ mod admitted;
 mod batch;
 mod delivery;
 mod gauges;
+mod keys;
 mod shards;
 mod wait;
 
