@@ -12,6 +12,8 @@
 //!   notification arrives or the probe interval elapses.
 //! - **Few round trips.** A poll splits its demand over up to [`FAN_OUT`] partitions at once,
 //!   announced ones first. A partition that probably has enough gets all of it.
+//! - **Few commands under load.** A poll without jobs may always ask one announced partition at a
+//!   time. For more, it spends requests that its queue has saved while it was quiet.
 //! - **Oldest first.** A partition that may have jobs is assigned to the oldest waiting poll.
 //! - **Overload is not emptiness.** A partition that failed is retried after a backoff. The JVM
 //!   gateway fails the poll at once, so its client polls again and adds to the load. Here the poll
@@ -33,6 +35,7 @@ mod overdue;
 mod pass;
 mod poll;
 mod queue;
+mod savings;
 mod scheduler;
 mod selection;
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use super::ids::{ActivationId, PollId};
 use super::poll::{FAN_OUT, Pace, Request};
 use super::queue::QueueKey;
+use super::savings::Funding;
 use super::scheduler::LongPolls;
 use super::selection::{Selection, select};
 use super::types::{Output, Wait};
@@ -91,7 +92,8 @@ impl LongPolls {
         let clock = self.clock(now);
         let Some(poll) = self.polls.get_mut(&id) else { return Attempt::NothingToSend };
         let Some(queue) = self.queues.get_mut(&poll.queue) else { return Attempt::NothingToSend };
-        let Some(Selection { partition, jobs, is_probe }) = select(poll, queue, &self.ring, clock)
+        let Some(Selection { partition, jobs, is_probe, funding }) =
+            select(poll, queue, &self.ring, clock)
         else {
             return Attempt::NothingToSend;
         };
@@ -135,7 +137,9 @@ impl LongPolls {
         poll.sent += 1;
         poll.requests += 1;
         poll.requested += max_jobs;
+        poll.searches += usize::from(funding != Funding::Free);
         queue.requests += 1;
+        queue.savings.sent(funding, now);
         let state = queue.state_mut(partition);
         state.in_flight += 1;
         state.asked_at = now;
@@ -149,6 +153,7 @@ impl LongPolls {
             params: poll.params,
             partition,
             max_jobs,
+            funding,
             epoch: queue.epoch_of(partition),
             at: now,
             permit,
@@ -227,6 +232,7 @@ impl LongPolls {
         }
         if let Some(queue) = self.queues.get_mut(&poll.queue) {
             queue.parked.remove(&id);
+            queue.savings.released(poll.requests, now);
             queue.polls = queue.polls.saturating_sub(1);
             queue.used_at = now;
             if queue.polls == 0 {

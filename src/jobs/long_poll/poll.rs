@@ -2,6 +2,7 @@
 
 use super::ids::PollId;
 use super::queue::QueueKey;
+use super::savings::Funding;
 use super::types::Wait;
 use crate::job_rules::Permit;
 use beegate_limits::response_bytes::{Readers, Reservation};
@@ -9,6 +10,9 @@ use beegate_model::{Millis, PartitionId};
 
 /// Maximum number of concurrent requests for one poll.
 pub const FAN_OUT: usize = 16;
+
+/// A response is large if this many more like it would fill its poll.
+const LARGE_RESPONSES: usize = 8;
 
 /// An open poll.
 #[derive(Debug)]
@@ -24,6 +28,10 @@ pub(super) struct Poll {
     pub(super) delivered: usize,
     /// Number of its requests in flight.
     pub(super) requests: usize,
+    /// Number of those that are not [`Funding::Free`].
+    pub(super) searches: usize,
+    /// Whether its last response was [large](LARGE_RESPONSES).
+    pub(super) found_many: bool,
     /// Number of its requests so far.
     pub(super) sent: usize,
     /// Deliveries that its client has not taken yet. No further requests are sent until it has.
@@ -68,6 +76,8 @@ impl Poll {
     /// Stops waiting for one of its requests.
     pub(super) fn release(&mut self, request: &Request) {
         self.requests = self.requests.saturating_sub(1);
+        self.found_many = false;
+        self.searches = self.searches.saturating_sub(usize::from(request.funding != Funding::Free));
         self.requested = self.requested.saturating_sub(request.max_jobs);
     }
 
@@ -75,6 +85,7 @@ impl Poll {
     pub(super) fn assign(&mut self, count: usize) {
         self.delivering += 1;
         self.remaining = self.remaining.saturating_sub(i32::try_from(count).unwrap_or(i32::MAX));
+        self.found_many = count * LARGE_RESPONSES >= usize::try_from(self.remaining).unwrap_or(0);
     }
 }
 
@@ -97,6 +108,7 @@ pub(super) struct Request {
     pub(super) partition: PartitionId,
     /// Number of jobs requested.
     pub(super) max_jobs: i32,
+    pub(super) funding: Funding,
     pub(super) epoch: u64,
     pub(super) at: Millis,
     /// Its bounds, if a rule applies.

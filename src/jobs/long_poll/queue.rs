@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::ids::PollId;
+use super::savings::Savings;
 use beegate_limits::budget::Budget;
 use beegate_model::{Backoff, Millis, PartitionId};
 
@@ -128,6 +129,7 @@ pub(super) struct Queue {
     pub(super) polls: usize,
     /// Number of requests in flight.
     pub(super) requests: usize,
+    pub(super) savings: Savings,
     /// Where in the ring the next pass starts.
     pub(super) cursor: usize,
     /// Until this time, new polls ignore earlier empty responses, because jobs were found without a

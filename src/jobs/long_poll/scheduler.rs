@@ -244,6 +244,8 @@ impl LongPolls {
             requested: 0,
             delivered: 0,
             requests: 0,
+            searches: 0,
+            found_many: false,
             delivering: 0,
             sent: 0,
             todo: Some(todo),
@@ -278,7 +280,7 @@ impl LongPolls {
         out: &mut Vec<Output>,
     ) -> Vec<Share> {
         let Some(mut request) = self.requests.remove(&request) else { return Vec::new() };
-        self.release(&request);
+        self.release(&request, response, now);
         self.record_pace(&request, response, now);
         let response = if request.is_void { PartitionResponse::NotSent } else { response };
         self.record_response(&request, response, now);
@@ -307,13 +309,16 @@ impl LongPolls {
     }
 
     /// Releases what the request reserved of its partition and its poll.
-    fn release(&mut self, request: &Request) {
-        if let Some(queue) = self.queues.get_mut(&request.queue) {
-            let state = queue.state_mut(request.partition);
-            state.in_flight = state.in_flight.saturating_sub(1);
-        }
+    fn release(&mut self, request: &Request, response: PartitionResponse, now: Millis) {
+        let Some(queue) = self.queues.get_mut(&request.queue) else { return };
+        let state = queue.state_mut(request.partition);
+        state.in_flight = state.in_flight.saturating_sub(1);
         if let Some(poll) = request.poll.and_then(|id| self.polls.get_mut(&id)) {
             poll.release(request);
+            queue.savings.released(1, now);
+            if let PartitionResponse::Jobs { .. } = response {
+                queue.savings.round_trip = now - request.at;
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::poll::{FAN_OUT, Poll};
 use super::queue::{Clock, PartitionState, Queue};
+use super::savings::Funding;
 use super::types::Wait;
 use beegate_limits::response_bytes::BATCH_BYTES;
 use beegate_model::{Millis, PartitionId};
@@ -15,6 +16,20 @@ pub(super) struct Selection {
     pub(super) jobs: usize,
     /// Whether the partition has jobs only if a notification was lost.
     pub(super) is_probe: bool,
+    pub(super) funding: Funding,
+}
+
+/// Why a poll would query a partition.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reason {
+    /// Its last response was full, so it probably has more jobs.
+    Backlog,
+    /// It must be queried in any case: it has never been empty, its probe is due, or the poll does
+    /// not wait.
+    Duty,
+    /// It was empty, but its broker has announced a job since, or notifications are distrusted. Most
+    /// such requests find nothing, so only they are left out for lack of funding.
+    Search,
 }
 
 /// The poll's next request; `None` if no partition is left or the poll must wait.
@@ -28,18 +43,51 @@ pub(super) fn select(
     if free_requests == 0 {
         return None;
     }
-    let mut candidates = 0;
-    let (partition, state) = (poll.todo.as_deref().unwrap_or(ring).iter())
+    let is_searching = is_searching(poll, ring);
+    let saved = queue.savings.available(ring.len(), clock.now);
+    let poll_funds = is_searching && poll.searches == 0;
+    let affordable = saved + usize::from(poll_funds);
+    // Without its full fan-out, a poll would reach a backlog only after many round trips. Its first
+    // request still goes to the next partition in turn, so that none starves.
+    let backlog_first = saved < FAN_OUT.min(ring.len()) && poll.sent > 0;
+    let (mut duties, mut others) = (0, 0);
+    let (partition, state, reason) = (poll.todo.as_deref().unwrap_or(ring).iter())
         .map(|id| (*id, queue.partitions.get(id).copied().unwrap_or_default()))
-        .filter(|(_, state)| is_candidate(poll, queue, state, clock))
-        .inspect(|_| candidates += 1)
-        .min_by_key(|(_, state)| rank(queue, state, clock))?;
+        .filter(|(_, state)| is_candidate(poll, is_searching, queue, state, clock))
+        .map(|(id, state)| (id, state, reason(poll, queue, &state, clock)))
+        .filter(|(.., reason)| *reason != Reason::Search || affordable > 0)
+        .inspect(|(.., reason)| if *reason == Reason::Duty { duties += 1 } else { others += 1 })
+        .min_by_key(|(_, state, reason)| {
+            (backlog_first && *reason != Reason::Backlog, rank(queue, state, clock))
+        })?;
     // Only the remainder is then requested from other partitions.
     let tries_one = poll.sent == 0 && (state.empty.is_none() || poll.wait == Wait::Never);
+    let candidates = duties + affordable.min(others);
     let parts =
         if tries_one || state.full_responses > 0 { 1 } else { free_requests.min(candidates) };
     let is_probe = queue.last_empty(&state).is_some();
-    Some(Selection { partition, jobs: poll.capacity().div_ceil(parts), is_probe })
+    let funding = match reason {
+        // Otherwise the savings would stay, and keep splitting polls into shares that come back full.
+        Reason::Backlog if poll.requests > 0 && saved > 0 => Funding::Savings,
+        Reason::Backlog | Reason::Duty => Funding::Free,
+        Reason::Search if poll_funds => Funding::Poll,
+        Reason::Search => Funding::Savings,
+    };
+    Some(Selection { partition, jobs: poll.capacity().div_ceil(parts), is_probe, funding })
+}
+
+fn reason(poll: &Poll, queue: &Queue, state: &PartitionState, clock: Clock) -> Reason {
+    let is_probe_due =
+        queue.last_empty(state).is_some() && !queue.is_empty(state, Millis(i64::MIN), clock);
+    if poll.wait == Wait::Never || is_probe_due {
+        Reason::Duty
+    } else if state.full_responses > 0 {
+        Reason::Backlog
+    } else if state.empty.is_none() {
+        Reason::Duty
+    } else {
+        Reason::Search
+    }
 }
 
 /// How many more requests the poll may have in flight.
@@ -55,12 +103,24 @@ fn free_requests(poll: &Poll, queue: &Queue, now: Millis) -> usize {
     if is_overloaded { OVERLOAD_FAN_OUT } else { FAN_OUT }.saturating_sub(poll.requests)
 }
 
-fn is_candidate(poll: &Poll, queue: &Queue, state: &PartitionState, clock: Clock) -> bool {
+/// Whether the poll asks partitions that only might have jobs. Most workers start their jobs only
+/// when the poll ends, so one that has some ends soon. But if jobs pile up on more partitions than
+/// one fan-out reaches, slow workers would take only a fraction of what they can run.
+fn is_searching(poll: &Poll, ring: &[PartitionId]) -> bool {
+    poll.delivered == 0 || (poll.found_many && ring.len() > FAN_OUT)
+}
+
+fn is_candidate(
+    poll: &Poll,
+    is_searching: bool,
+    queue: &Queue,
+    state: &PartitionState,
+    clock: Clock,
+) -> bool {
     if poll.wait == Wait::Never {
         return true;
     }
-    // Most workers start their jobs only when the poll ends, so one that has some ends soon.
-    let searches = poll.delivered == 0 || (poll.todo.is_some() && poll.sent < FAN_OUT);
+    let searches = is_searching || (poll.todo.is_some() && poll.sent < FAN_OUT);
     (searches || state.full_responses > 0)
         && !state.is_busy()
         && state.retry_at <= clock.now

@@ -3,6 +3,7 @@
 //! a job, or break the order of arrival.
 
 mod large;
+mod load;
 mod world;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};

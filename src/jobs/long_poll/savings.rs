@@ -1,0 +1,173 @@
+//! The requests that a queue saves while it is quiet.
+//!
+//! A notification names only a broker, so finding its job in one round trip takes a request to each
+//! of that broker's partitions. Each is a replicated command. A quiet queue can afford that, because
+//! the JVM gateway would have sent more in the meantime. A busy one cannot, and asks one partition
+//! at a time, as the JVM gateway does.
+
+use beegate_model::Millis;
+
+/// A queue saves one request in this many round trips in which it awaits none.
+const ROUND_TRIPS_PER_REQUEST: f64 = 2.0;
+
+/// What allows a request to be sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Funding {
+    /// It needs nothing: it is a probe, or the partition probably has jobs.
+    Free,
+    /// It is the one request that a poll without jobs may always have.
+    Poll,
+    /// It spends a saved request.
+    Savings,
+}
+
+/// A queue's savings. They start at their maximum, which is one request for each partition.
+#[derive(Debug, Default)]
+pub(super) struct Savings {
+    /// How far they were below the maximum at the last request.
+    spent: f64,
+    /// Number of requests that polls wait for. One that a poll has left at a stuck partition does
+    /// not keep the queue from saving.
+    awaited: usize,
+    /// When a poll last stopped waiting for a request.
+    quiet_since: Millis,
+    /// How long the last awaited response took.
+    pub(super) round_trip: Millis,
+}
+
+impl Savings {
+    /// The number of requests that the queue may spend now.
+    pub(super) fn available(&self, partitions: usize, now: Millis) -> usize {
+        partitions.saturating_sub(self.spent_at(now).ceil() as usize)
+    }
+
+    /// Records a request, which its poll now waits for.
+    pub(super) fn sent(&mut self, funding: Funding, now: Millis) {
+        self.spent = self.spent_at(now) + f64::from(funding == Funding::Savings);
+        self.awaited += 1;
+    }
+
+    /// Records that a poll no longer waits for this many requests.
+    pub(super) fn released(&mut self, requests: usize, now: Millis) {
+        if requests > 0 {
+            self.awaited = self.awaited.saturating_sub(requests);
+            self.quiet_since = now;
+        }
+    }
+
+    fn spent_at(&self, now: Millis) -> f64 {
+        if self.awaited > 0 {
+            return self.spent;
+        }
+        let round_trips = (now - self.quiet_since).0 as f64 / self.round_trip.0.max(1) as f64;
+        (self.spent - round_trips / ROUND_TRIPS_PER_REQUEST).max(0.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{LongPolls, NewPoll, Output, PartitionResponse, QueueKey, Settings, Wait};
+    use super::*;
+    use beegate_model::PartitionId;
+
+    const NO_JOBS: PartitionResponse = PartitionResponse::Jobs { count: 0, truncated: false };
+
+    /// Savings of which ten are spent, with one request awaited since time zero.
+    fn busy() -> Savings {
+        let mut savings = Savings { round_trip: Millis(20), ..Savings::default() };
+        (0..10).for_each(|_| savings.sent(Funding::Savings, Millis(0)));
+        savings.released(9, Millis(0));
+        savings
+    }
+
+    #[test]
+    fn only_quiet_time_counts_and_only_up_to_the_number_of_partitions() {
+        let mut savings = busy();
+        assert_eq!(savings.available(12, Millis(1_000)), 2);
+        savings.released(1, Millis(1_000));
+        let available = [1_039, 1_040, 1_200, 9_000].map(|at| savings.available(12, Millis(at)));
+        assert_eq!(available, [2, 3, 7, 12]);
+    }
+
+    #[test]
+    fn short_pauses_add_up() {
+        let mut savings = busy();
+        for (released, sent) in [(20, 30), (50, 80)] {
+            savings.released(1, Millis(released));
+            savings.sent(Funding::Poll, Millis(sent));
+        }
+        assert_eq!(savings.available(12, Millis(100)), 3);
+    }
+
+    fn arrive(polls: &mut LongPolls, wait: Wait) -> Vec<Output> {
+        let (queue, mut out) = (QueueKey::new("t", &[]), Vec::new());
+        let new = NewPoll { queue, params: 0, max_jobs: 32, wait, connection: None };
+        polls.arrive(new, Millis(0), &mut out).unwrap();
+        out
+    }
+
+    /// Responds to a request, lets its poll take the jobs, and returns what follows.
+    fn respond(polls: &mut LongPolls, request: Output, response: PartitionResponse) -> Vec<Output> {
+        let Output::Activate { activation, .. } = request else { panic!("{request:?}") };
+        let mut out = Vec::new();
+        for share in polls.responded(activation, response, Millis(0), &mut out) {
+            polls.taken(share.poll, share.count, share.count, Millis(0), &mut out);
+        }
+        out
+    }
+
+    /// A scheduler with six empty partitions and a waiting poll, whose queue cannot save.
+    fn without_savings() -> LongPolls {
+        let probe_interval = Millis(10_000);
+        let settings = Settings { probe_interval, polls_per_queue: 9, overload_ends_polls: false };
+        let mut polls = LongPolls::new(settings);
+        polls.set_partitions((1..=6).map(PartitionId).collect(), Millis(0), &mut Vec::new());
+        let mut out = arrive(&mut polls, Wait::For(Millis(60_000)));
+        while let Some(request) = out.pop() {
+            out.extend(respond(&mut polls, request, NO_JOBS));
+        }
+        polls.queues.values_mut().for_each(|queue| queue.savings.spent = f64::MAX);
+        polls
+    }
+
+    fn notify(polls: &mut LongPolls) -> Output {
+        let mut out = Vec::new();
+        polls.notified("t", &[], Millis(0), &mut out);
+        assert_eq!(out.len(), 1, "{out:?}");
+        out[0]
+    }
+
+    #[test]
+    fn without_savings_a_poll_asks_one_partition_at_a_time_until_it_has_a_job() {
+        let mut polls = without_savings();
+        let first = notify(&mut polls);
+        let out = respond(&mut polls, first, NO_JOBS);
+        let [second @ Output::Activate { max_jobs: 32, .. }] = out[..] else { panic!("{out:?}") };
+        let job = PartitionResponse::Jobs { count: 1, truncated: false };
+        assert!(matches!(respond(&mut polls, second, job)[..], [Output::Complete { .. }]));
+    }
+
+    #[test]
+    fn probes_need_no_savings() {
+        let mut out = Vec::new();
+        without_savings().handle_timeout(Millis(10_000), &mut out);
+        assert_eq!(out.len(), 6);
+    }
+
+    #[test]
+    fn a_poll_without_a_timeout_needs_no_savings() {
+        let mut polls = without_savings();
+        let first = arrive(&mut polls, Wait::Never)[0];
+        assert_eq!(respond(&mut polls, first, NO_JOBS).len(), 5);
+    }
+
+    #[test]
+    fn the_request_after_a_truncated_response_needs_no_savings() {
+        let mut polls = without_savings();
+        let first = notify(&mut polls);
+        let out = respond(&mut polls, first, PartitionResponse::Jobs { count: 2, truncated: true });
+        let is_repeated =
+            matches!(out[..], [Output::Activate { partition: PartitionId(1), max_jobs: 30, .. }]);
+        assert!(is_repeated, "{out:?}");
+    }
+}
