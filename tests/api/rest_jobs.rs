@@ -131,6 +131,29 @@ impl System {
 }
 
 #[test]
+fn other_commands_do_not_disturb_the_round_robin_of_creations() {
+    system(|system| async move {
+        // Until the deployment has reached all partitions, a failed creation would lose its turn.
+        let mut reached = BTreeSet::new();
+        while reached.len() < 3 {
+            system.create(1, &json!({})).await;
+            reached.extend(system.collect(1).await.iter().map(partition));
+        }
+        for _ in 0..6 {
+            for _ in 0..2 {
+                let signal = Request::new("POST", "/v2/signals/broadcast");
+                let response = signal.json(r#"{"signalName":"s"}"#).send(system.rest).await;
+                assert_eq!(response.status, 200, "{response:?}");
+            }
+            system.create(1, &json!({})).await;
+        }
+        let mut partitions: Vec<i64> = system.collect(6).await.iter().map(partition).collect();
+        partitions.sort_unstable();
+        assert_eq!(partitions, [1, 1, 2, 2, 3, 3]);
+    });
+}
+
+#[test]
 fn a_poll_brings_the_jobs_of_all_partitions() {
     system(|system| async move {
         assert_eq!(system.poll(5, -1).await, Vec::<Value>::new());

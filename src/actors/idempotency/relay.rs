@@ -41,7 +41,7 @@ struct RequestForm<'a> {
 #[derive(BorrowDecode, Encode)]
 struct CommandForm<'a> {
     with_result: bool,
-    /// Whether it uses the round-robin of gRPC creations; REST uses that of all commands.
+    /// Whether it uses the round-robin of creations, instead of that of all commands.
     creation_route: bool,
     transport_retry: bool,
     operation_reference: Option<i64>,

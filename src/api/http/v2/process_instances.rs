@@ -169,7 +169,7 @@ pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
     fields.list(&TAGS, request.tags.unwrap_or_default());
     fields.string(&VERSION_TAG, tag);
     fields.business_id_of_creation(request.business_id);
-    let command = input.with(fields, input.unkeyed(Route::RoundRobin, &record))?;
+    let command = input.with(fields, input.unkeyed(creation_route(input), &record))?;
     let kind = if awaited { CommandKind::CreateProcessInstanceWithResult } else { command.kind };
     let timeout =
         request.request_timeout.filter(|_| awaited && !input.emulate_8_6).unwrap_or_default();
@@ -180,6 +180,17 @@ pub(super) fn create(input: &Input<'_>) -> Result<Command, Problem> {
         timeout: timeout.map(Duration::from_millis),
         ..command
     })
+}
+
+/// Creations have their own round robin, because other commands in between could send them all to
+/// one partition. The JVM gateway uses the shared one, which also has its error for an unknown
+/// cluster.
+fn creation_route(input: &Input<'_>) -> Route {
+    if input.emulate_8_6 || input.cluster.partitions.is_empty() {
+        Route::RoundRobin
+    } else {
+        Route::Creation
+    }
 }
 
 fn check_version_tag(input: &Input<'_>, tag: &str, is_numbered: bool, out: &mut Violations) {

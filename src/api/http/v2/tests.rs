@@ -147,7 +147,7 @@ fn check_route(name: &str, command: &Command, request: &Value) {
         Route::CorrelationKey(_) | Route::RoundRobin => {
             assert_eq!(command.key, Key::NONE, "{name}")
         }
-        Route::Creation => panic!("{name}: REST uses the shared round robin"),
+        Route::Creation => panic!("{name}: without a topology, REST uses the shared round robin"),
     }
 }
 
