@@ -2,6 +2,7 @@
 //!
 //! `cargo xtask bench` runs this with the binary's path as the first argument.
 
+mod chart;
 mod go_client;
 mod hop;
 mod page;
@@ -113,6 +114,9 @@ fn bench(binary: &Path, options: &Options) -> Result<()> {
             blocks.push((table.name, lines.join("\n")));
         }
     }
+    let polling = blocks.iter().find(|(name, _)| *name == "polling");
+    // Drawn in every run, so that a smoke run notices a row that the chart misses.
+    let chart = polling.map(|(_, table)| chart::draw(table)).transpose()?;
     if options.smoke {
         // The training, the comparison and the page's markers can break, too.
         training::run(&run)?;
@@ -121,6 +125,9 @@ fn bench(binary: &Path, options: &Options) -> Result<()> {
     }
     if options.write {
         std::fs::write(page::path(), page::updated(&blocks)?)?;
+        if let Some(chart) = chart {
+            std::fs::write(chart::path(), chart)?;
+        }
     }
     Ok(())
 }

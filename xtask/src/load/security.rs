@@ -27,6 +27,7 @@ pub struct Security {
     /// What clients need to be accepted.
     pub credentials: Credentials,
     issuer: String,
+    signer: Signer,
     _keys: JsonServer,
     _folder: TempDir,
 }
@@ -53,19 +54,28 @@ impl Security {
         let signer = Signer::rsa("k", tokens::RSA_1, "RS256");
         let keys = JsonServer::start(tokens::jwks(&[&signer]))?;
         let issuer = format!("http://127.0.0.1:{}", keys.port);
-        let roles: Vec<_> = (0..40).map(|n| format!("role-number-{n}")).collect();
-        let token = signer.token(&serde_json::json!({
-            "iss": issuer, "aud": "zeebe-api", "sub": "worker", "azp": "worker", "roles": roles,
-            "exp": SystemTime::UNIX_EPOCH.elapsed()?.as_secs() + 86_400,
-        }));
-        let authorization = format!("Bearer {token}").try_into()?;
+        let authorization = bearer(&signer, &issuer, "worker")?.try_into()?;
         let credentials = Credentials { tls: tls.into(), authorization };
-        Ok(Self { certificate, key, credentials, issuer, _keys: keys, _folder: folder })
+        Ok(Self { certificate, key, credentials, issuer, signer, _keys: keys, _folder: folder })
+    }
+
+    /// The `authorization` header of another client.
+    pub fn authorization_of(&self, client: &str) -> Result<String> {
+        bearer(&self.signer, &self.issuer, client)
+    }
+
+    /// The settings with which a gateway requires a token.
+    pub fn token_settings(&self) -> [String; 3] {
+        [
+            "authentication.mode=oidc".to_owned(),
+            format!("authentication.issuer={}", self.issuer),
+            format!("authentication.jwks_url={}/keys", self.issuer),
+        ]
     }
 
     /// The settings with which a gateway requires TLS and the token.
     pub(super) fn settings(&self) -> Vec<String> {
-        let Self { certificate, key, issuer, .. } = self;
+        let Self { certificate, key, .. } = self;
         let tls = ["grpc", "rest"].into_iter().flat_map(|port| {
             [
                 format!("{port}.tls.enabled=true"),
@@ -73,13 +83,17 @@ impl Security {
                 format!("{port}.tls.private_key_file={}", key.display()),
             ]
         });
-        let tokens = [
-            "authentication.mode=oidc".to_owned(),
-            format!("authentication.issuer={issuer}"),
-            format!("authentication.jwks_url={issuer}/keys"),
-        ];
-        tls.chain(tokens).collect()
+        tls.chain(self.token_settings()).collect()
     }
+}
+
+fn bearer(signer: &Signer, issuer: &str, client: &str) -> Result<String> {
+    let roles: Vec<_> = (0..40).map(|n| format!("role-number-{n}")).collect();
+    let token = signer.token(&serde_json::json!({
+        "iss": issuer, "aud": "zeebe-api", "sub": client, "azp": client, "roles": roles,
+        "exp": SystemTime::UNIX_EPOCH.elapsed()?.as_secs() + 86_400,
+    }));
+    Ok(format!("Bearer {token}"))
 }
 
 impl Credentials {

@@ -7,7 +7,7 @@ mod cost;
 pub mod growth;
 mod idle;
 mod latency;
-mod polling;
+pub mod polling;
 mod scaling;
 
 use anyhow::Result;

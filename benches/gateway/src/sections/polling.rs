@@ -1,20 +1,22 @@
 //! What polling costs the brokers of a cluster, how soon a job is found, and a backlog's memory.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use beegate_proto::gateway as pb;
 use pb::gateway_client::GatewayClient;
 use tempfile::TempDir;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
+use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
 use xtask::gateway::{Backend, Gateway};
-use xtask::load::{Cluster, usage};
+use xtask::load::{Cluster, Security, usage};
 
 use crate::plain_gateway::PlainGateway;
 use crate::run::{Run, median, rounded};
@@ -22,6 +24,11 @@ use crate::run::{Run, median, rounded};
 pub const HEADER: &str = "\
 | partitions, brokers | load | figure | lower bound | beegate | plain gateway (model) |
 |---|---|---|---:|---:|---:|";
+
+pub const COST_PER_JOB: &str = "activations per job";
+pub const COST_PER_SECOND: &str = "activations a second";
+pub const PICK_UP: &str = "round trips until pick-up";
+pub const ROUND_TRIP_SECONDS: f64 = 0.05;
 
 /// Partitions and brokers.
 const SIZES: [(u16, u16); 3] = [(3, 3), (30, 10), (120, 10)];
@@ -31,11 +38,21 @@ const LOADS: [Load; 4] = [
     Load { name: "1 poller, 1 job a second", pollers: 1, jobs_per_second: 1 },
     Load { name: "1 poller, 20 jobs a second", pollers: 1, jobs_per_second: 20 },
 ];
+/// Callers with different tokens share no queue.
+const OWN_TOKENS: Load = Load {
+    name: "20 pollers with own tokens, 100 jobs a second",
+    pollers: 20,
+    jobs_per_second: 100,
+};
 /// The mix: each job type has one poller at each gateway.
 const MIX_TYPES: usize = 30;
 const MIX_GATEWAYS: u32 = 3;
 const MIX_JOBS_PER_SECOND: usize = 20;
+/// At this rate, every poll of the model always has a request in flight.
+const SATURATING_JOBS_PER_SECOND: usize = 1_000;
+/// How long light loads are measured, and busy ones, which have enough jobs sooner.
 const SECONDS: usize = 40;
+const BUSY_SECONDS: usize = 15;
 /// The Java client's defaults. The wait is also the gateway's probe interval.
 const MAX_JOBS: usize = 32;
 const WAIT_SECONDS: f64 = 10.0;
@@ -62,35 +79,63 @@ struct Queue {
     fronts: Vec<Front>,
     job_type: String,
     wait: Duration,
+    /// The `authorization` header of each poller, if the gateway requires one.
+    tokens: Vec<AsciiMetadataValue>,
 }
 
-/// The key of each job, and when its poll ended.
-type PickUps = mpsc::UnboundedSender<Result<(i64, Instant)>>;
+/// What a load has cost, and how soon its jobs were found.
+struct Measured {
+    /// Per job, or per second if there is none.
+    activations: f64,
+    /// The round trips until each job's pick-up.
+    trips: Vec<f64>,
+}
+
+/// Stub brokers, and the gateways in front of them.
+struct Stage<'a> {
+    run: &'a Run,
+    cluster: Arc<Cluster>,
+    brokers: u16,
+    single: Gateway,
+    /// The gateways of the mix.
+    fleet: Vec<Gateway>,
+    with_tokens: Gateway,
+}
+
+/// The key of a job, and when its poll ended.
+type PickUp = Result<(i64, Instant)>;
 
 pub fn rows(run: &Run) -> Result<Vec<String>> {
-    let (logs, mut rows) = (TempDir::new()?, Vec::new());
+    let (logs, security, mut rows) = (TempDir::new()?, Security::new()?, Vec::new());
     for (partitions, brokers) in SIZES {
         let runtime = tokio::runtime::Runtime::new()?;
+        let round_trip = run.seconds(ROUND_TRIP_SECONDS);
         let cluster =
-            runtime.block_on(Cluster::start(brokers, partitions, run.seconds(0.05), JOB_BYTES))?;
+            runtime.block_on(Cluster::start(brokers, partitions, round_trip, JOB_BYTES))?;
         let contacts = cluster.contact_points();
-        let settings = ["threads.data=16"];
-        let log = logs.path().join("gateway.log");
-        let gateway = Gateway::start(&run.binary, Backend::Cluster(&contacts), &settings, log)?;
-        let start = |number| {
-            let log = logs.path().join(format!("mix-{number}.log"));
-            Gateway::start(&run.binary, Backend::Cluster(&contacts), &[], log)
+        let start = |name: &str, settings: &[&str]| {
+            let log = logs.path().join(format!("{name}.log"));
+            Gateway::start(&run.binary, Backend::Cluster(&contacts), settings, log)
         };
-        let fleet = (0..MIX_GATEWAYS).map(start).collect::<Result<Vec<_>>>()?;
-        let mut lines = runtime.block_on(compare_mix(run, &cluster, &fleet))?;
-        for member in fleet {
-            member.stop()?;
+        let fleet = (0..MIX_GATEWAYS).map(|number| start(&format!("mix-{number}"), &[]));
+        let token_settings = security.token_settings();
+        let stage = Stage {
+            run,
+            cluster,
+            brokers,
+            single: start("gateway", &["threads.data=16"])?,
+            fleet: fleet.collect::<Result<_>>()?,
+            with_tokens: start("tokens", &token_settings.each_ref().map(String::as_str))?,
+        };
+        let mut lines = runtime.block_on(stage.compare_all(&security))?;
+        let Stage { cluster, single, fleet, with_tokens, .. } = stage;
+        for gateway in fleet.into_iter().chain([with_tokens]) {
+            gateway.stop()?;
         }
-        lines.extend(runtime.block_on(compare(run, &cluster, brokers, &gateway))?);
-        runtime.block_on(drain_backlog(run, &cluster, &gateway))?;
-        let peak = usage::peak(gateway.pid())? / f64::from(1 << 20);
+        runtime.block_on(drain_backlog(run, &cluster, &single))?;
+        let peak = usage::peak(single.pid())? / f64::from(1 << 20);
         lines.push(format!("1,000 pollers, backlog | peak memory, MiB | | {peak:.0} |"));
-        gateway.stop()?;
+        single.stop()?;
         let mut size = format!(" {partitions}, {brokers}");
         rows.extend(lines.iter().map(|line| format!("|{} | {line} |", std::mem::take(&mut size))));
     }
@@ -102,90 +147,115 @@ async fn connect(gateway: &Gateway) -> Result<Front> {
     Ok(Front::Beegate { channel: endpoint.connect().await?, internal_port: gateway.internal })
 }
 
-/// Runs all loads at once, each with a job type for beegate and one for the model.
-async fn compare(
-    run: &Run,
-    cluster: &Arc<Cluster>,
-    brokers: u16,
-    gateway: &Gateway,
-) -> Result<Vec<String>> {
-    let mut running = Vec::new();
-    for load in LOADS {
-        let start = |front, side: &str| {
-            let (job_type, wait) = (format!("{side}: {}", load.name), run.seconds(WAIT_SECONDS));
-            let queue = Queue { cluster: Arc::clone(cluster), fronts: vec![front], job_type, wait };
-            let jobs = run.count(load.jobs_per_second * SECONDS);
-            tokio::spawn(queue.measure(load.pollers, jobs, run.seconds(SECONDS as f64)))
-        };
-        let plain = start(Front::Plain(PlainGateway::start()), "plain");
-        running.push((load, start(connect(gateway).await?, "beegate"), plain));
+impl Stage<'_> {
+    /// Runs all light loads at once, and then the busy ones, whose CPU time would delay them. Each
+    /// has its own job types for beegate and for the model.
+    async fn compare_all(&self, security: &Security) -> Result<Vec<String>> {
+        let light = |index| self.compare(LOADS[index], &self.single, Vec::new(), SECONDS);
+        let (idle_mix, light_mix, idle, many_pollers, few_jobs, many_jobs) = tokio::try_join!(
+            self.compare_mix(0, SECONDS),
+            self.compare_mix(MIX_JOBS_PER_SECOND, SECONDS),
+            light(0),
+            light(1),
+            light(2),
+            light(3),
+        )?;
+        let token = |pod| Ok(security.authorization_of(&format!("pod-{pod}"))?.parse()?);
+        let tokens = (0..OWN_TOKENS.pollers).map(token).collect::<Result<_>>()?;
+        let (busy_mix, own_tokens) = tokio::try_join!(
+            self.compare_mix(SATURATING_JOBS_PER_SECOND, BUSY_SECONDS),
+            self.compare(OWN_TOKENS, &self.with_tokens, tokens, BUSY_SECONDS),
+        )?;
+        Ok([idle_mix, light_mix, busy_mix, idle, many_pollers, own_tokens, few_jobs, many_jobs]
+            .concat())
     }
-    let cells = |values: [f64; 3]| values.map(rounded).join(" | ");
-    let mut lines = Vec::new();
-    for (Load { name, jobs_per_second, .. }, ours, plain) in running {
-        let ((ours, our_trips), (plain, plain_trips)) = (ours.await??, plain.await??);
-        if jobs_per_second == 0 {
-            let probes = f64::from(cluster.partitions) / WAIT_SECONDS;
-            lines.push(format!("{name} | activations a second | {}", cells([probes, ours, plain])));
-            continue;
+
+    fn queue(&self, job_type: String, fronts: Vec<Front>) -> Queue {
+        let (cluster, wait) = (Arc::clone(&self.cluster), self.run.seconds(WAIT_SECONDS));
+        Queue { cluster, fronts, job_type, wait, tokens: Vec::new() }
+    }
+
+    /// Runs a load of one job type before a gateway and before the model.
+    async fn compare(
+        &self,
+        Load { name, pollers, jobs_per_second }: Load,
+        gateway: &Gateway,
+        tokens: Vec<AsciiMetadataValue>,
+        seconds: usize,
+    ) -> Result<Vec<String>> {
+        let ours = self.queue(format!("beegate: {name}"), vec![connect(gateway).await?]);
+        let plain = self.queue(format!("plain: {name}"), vec![Front::Plain(PlainGateway::start())]);
+        let (jobs, time) =
+            (self.run.count(jobs_per_second * seconds), self.run.seconds(seconds as f64));
+        let (ours, plain) = tokio::try_join!(
+            Queue { tokens, ..ours }.measure(pollers, jobs, time),
+            plain.measure(pollers, jobs, time),
+        )?;
+        let partitions = f64::from(self.cluster.partitions);
+        let least = partitions / if jobs == 0 { WAIT_SECONDS } else { self.brokers.into() };
+        // With own tokens, the bound for one queue does not apply.
+        let least = (name != OWN_TOKENS.name).then_some(least);
+        Ok(lines(name, least, &ours, &plain))
+    }
+
+    /// Runs the mix before the fleet and before as many models.
+    async fn compare_mix(&self, jobs_per_second: usize, seconds: usize) -> Result<Vec<String>> {
+        let mut fronts = Vec::new();
+        for gateway in &self.fleet {
+            fronts.push(connect(gateway).await?);
         }
-        let led = f64::from(cluster.partitions / brokers);
-        lines.push(format!("{name} | activations per job | {}", cells([led, ours, plain])));
-        let trips = cells([1.0, median(&our_trips), median(&plain_trips)]);
-        lines.push(format!("| round trips until pick-up | {trips}"));
+        let plain = || self.fleet.iter().map(|_| Front::Plain(PlainGateway::start())).collect();
+        let (ours, plain) = tokio::try_join!(
+            self.mix("beegate", || fronts.clone(), jobs_per_second, seconds),
+            self.mix("plain", plain, jobs_per_second, seconds),
+        )?;
+        let name = match jobs_per_second {
+            0 => "the mix, idle".to_owned(),
+            _ => format!("the mix, {jobs_per_second} jobs a second"),
+        };
+        Ok(lines(&name, None, &ours, &plain))
     }
-    Ok(lines)
+
+    /// Like [`Queue::measure`] for all types of the mix. The nth has 1/n of the jobs of the first.
+    async fn mix(
+        &self,
+        side: &str,
+        fronts: impl Fn() -> Vec<Front>,
+        jobs_per_second: usize,
+        seconds: usize,
+    ) -> Result<Measured> {
+        let weights: f64 = (1..=MIX_TYPES).map(|rank| 1.0 / rank as f64).sum();
+        let (wait, time) = (self.run.seconds(WAIT_SECONDS), self.run.seconds(seconds as f64));
+        let mut running = JoinSet::new();
+        for rank in 1..=MIX_TYPES {
+            let jobs = ((jobs_per_second * seconds) as f64 / weights / rank as f64).round();
+            let job_type = format!("{side}: type {rank} of {jobs_per_second} a second");
+            let queue = self.queue(job_type, fronts());
+            running.spawn(queue.measure(MIX_GATEWAYS, self.run.count(jobs as usize), time));
+            sleep(wait / MIX_GATEWAYS / MIX_TYPES as u32).await;
+        }
+        let (mut activations, mut trips) = (0.0, Vec::new());
+        for measured in running.join_all().await {
+            let measured = measured?;
+            activations += measured.activations * measured.trips.len().max(1) as f64;
+            trips.extend(measured.trips);
+        }
+        Ok(Measured { activations: activations / trips.len().max(1) as f64, trips })
+    }
 }
 
-/// Runs the mix with and without jobs, before beegate and before the model.
-async fn compare_mix(run: &Run, cluster: &Arc<Cluster>, fleet: &[Gateway]) -> Result<Vec<String>> {
-    let mut fronts = Vec::new();
-    for gateway in fleet {
-        fronts.push(connect(gateway).await?);
+/// A load's lines of the table. `least` is the lower bound of its activations, if it has one.
+fn lines(load: &str, least: Option<f64>, ours: &Measured, plain: &Measured) -> Vec<String> {
+    let cells = |least: Option<f64>, ours, plain| {
+        let least = least.map(|least| format!("{} ", rounded(least))).unwrap_or_default();
+        format!("{least}| {} | {}", rounded(ours), rounded(plain))
+    };
+    let activations = cells(least, ours.activations, plain.activations);
+    if ours.trips.is_empty() {
+        return vec![format!("{load} | {COST_PER_SECOND} | {activations}")];
     }
-    let ours = || fronts.clone();
-    let plain = || fleet.iter().map(|_| Front::Plain(PlainGateway::start())).collect();
-    let (our_idle, plain_idle, our_busy, plain_busy) = tokio::try_join!(
-        mix(run, cluster, "beegate", ours, 0),
-        mix(run, cluster, "plain", plain, 0),
-        mix(run, cluster, "beegate", ours, MIX_JOBS_PER_SECOND),
-        mix(run, cluster, "plain", plain, MIX_JOBS_PER_SECOND),
-    )?;
-    let line =
-        |name: &str, ours, plain| format!("{name} | | {} | {}", rounded(ours), rounded(plain));
-    let busy = format!("the mix, {MIX_JOBS_PER_SECOND} jobs a second | activations per job");
-    Ok(vec![
-        line("the mix, idle | activations a second", our_idle.0, plain_idle.0),
-        line(&busy, our_busy.0, plain_busy.0),
-        line("| round trips until pick-up", median(&our_busy.1), median(&plain_busy.1)),
-    ])
-}
-
-/// Like [`Queue::measure`] for all types of the mix. The nth has 1/n of the jobs of the first.
-async fn mix(
-    run: &Run,
-    cluster: &Arc<Cluster>,
-    side: &str,
-    fronts: impl Fn() -> Vec<Front>,
-    jobs_per_second: usize,
-) -> Result<(f64, Vec<f64>)> {
-    let weights: f64 = (1..=MIX_TYPES).map(|rank| 1.0 / rank as f64).sum();
-    let (wait, time) = (run.seconds(WAIT_SECONDS), run.seconds(SECONDS as f64));
-    let mut running = JoinSet::new();
-    for rank in 1..=MIX_TYPES {
-        let jobs = ((jobs_per_second * SECONDS) as f64 / weights / rank as f64).round() as usize;
-        let job_type = format!("{side}: type {rank} of {jobs_per_second} a second");
-        let queue = Queue { cluster: Arc::clone(cluster), fronts: fronts(), job_type, wait };
-        running.spawn(queue.measure(MIX_GATEWAYS, run.count(jobs), time));
-        sleep(wait / MIX_GATEWAYS / MIX_TYPES as u32).await;
-    }
-    let (mut activations, mut all_trips) = (0.0, Vec::new());
-    for measured in running.join_all().await {
-        let (each, trips) = measured?;
-        activations += each * trips.len().max(1) as f64;
-        all_trips.extend(trips);
-    }
-    Ok((activations / all_trips.len().max(1) as f64, all_trips))
+    let trips = cells(least.and(Some(1.0)), median(&ours.trips), median(&plain.trips));
+    vec![format!("{load} | {COST_PER_JOB} | {activations}"), format!("| {PICK_UP} | {trips}")]
 }
 
 /// Lets 1,000 pollers on 100 connections take a full batch each.
@@ -198,7 +268,8 @@ async fn drain_backlog(run: &Run, cluster: &Arc<Cluster>, gateway: &Gateway) -> 
     let ((report, mut pick_ups), mut pollers) = (mpsc::unbounded_channel(), JoinSet::new());
     for _ in 0..run.count(100) {
         let fronts = vec![connect(gateway).await?];
-        let queue = Queue { cluster: Arc::clone(cluster), fronts, job_type: job_type.into(), wait };
+        let (cluster, job_type) = (Arc::clone(cluster), job_type.to_owned());
+        let queue = Queue { cluster, fronts, job_type, wait, tokens: Vec::new() };
         for _ in 0..10 {
             pollers.spawn(queue.clone().work(0, report.clone()));
         }
@@ -211,30 +282,70 @@ async fn drain_backlog(run: &Run, cluster: &Arc<Cluster>, gateway: &Gateway) -> 
 }
 
 impl Queue {
-    /// The activations per job, or per second if there is none, and each job's round trips.
-    async fn measure(self, pollers: u32, jobs: usize, time: Duration) -> Result<(f64, Vec<f64>)> {
+    /// Measures `jobs` jobs in `time`. Before that, the pollers start one by one while jobs already
+    /// flow, so that what a gateway has saved when idle does not count as its steady state.
+    async fn measure(self, pollers: u32, jobs: usize, time: Duration) -> Result<Measured> {
         let ((report, mut pick_ups), mut running) = (mpsc::unbounded_channel(), JoinSet::new());
-        for poller in 0..pollers as usize {
-            running.spawn(self.clone().work(poller % self.fronts.len(), report.clone()));
-            sleep(self.wait / pollers).await;
+        for poller in 0..pollers {
+            let work = self.clone().work(poller as usize, report.clone());
+            let delay = self.wait / pollers * poller;
+            running.spawn(async move {
+                sleep(delay).await;
+                work.await
+            });
         }
-        let (began, before) = (Instant::now(), self.cluster.activations(&self.job_type));
-        let mut created = HashMap::new();
-        for number in 0..jobs {
-            sleep_until(began + time.mul_f64(number as f64 / jobs as f64)).await;
+        let early_jobs = (jobs as f64 * self.wait.div_duration_f64(time)) as usize;
+        let early = self.create_evenly(jobs..jobs + early_jobs, self.wait).await?;
+        let before = self.cluster.activations(&self.job_type);
+        let measured = self.create_evenly(0..jobs, time).await?;
+        let activations = (self.cluster.activations(&self.job_type) - before) as f64;
+        let keys = early.keys().chain(measured.keys()).copied().collect();
+        let mut picked_up = self.await_pick_ups(&keys, &mut pick_ups).await?;
+        let now = Instant::now();
+        let trips = measured.into_iter().map(|(key, created)| {
+            let waited = picked_up.remove(&key).unwrap_or(now) - created;
+            waited.div_duration_f64(self.cluster.round_trip)
+        });
+        let activations = activations / if jobs == 0 { time.as_secs_f64() } else { jobs as f64 };
+        Ok(Measured { activations, trips: trips.collect() })
+    }
+
+    /// When each job was picked up. beegate must deliver all. The model can take minutes for its last
+    /// ones, so it gets only a poll's wait. Those left count as picked up then, in its favour.
+    async fn await_pick_ups(
+        &self,
+        jobs: &HashSet<i64>,
+        pick_ups: &mut mpsc::UnboundedReceiver<PickUp>,
+    ) -> Result<HashMap<i64, Instant>> {
+        let is_model = matches!(self.fronts[0], Front::Plain(_));
+        let end = Instant::now() + if is_model { self.wait } else { PATIENCE };
+        let mut times = HashMap::new();
+        while times.len() < jobs.len() || !pick_ups.is_empty() {
+            let Ok(next) = timeout_at(end, pick_ups.recv()).await else {
+                ensure!(is_model, "{} jobs are lost", jobs.len() - times.len());
+                break;
+            };
+            let (key, at) = next.context("no poller is left")??;
+            ensure!(jobs.contains(&key), "job {key} is of another type");
+            ensure!(times.insert(key, at).is_none(), "job {key} came twice");
+        }
+        Ok(times)
+    }
+
+    /// Creates these jobs in the course of `time`, and returns each key with its time of creation.
+    async fn create_evenly(
+        &self,
+        numbers: Range<usize>,
+        time: Duration,
+    ) -> Result<HashMap<i64, Instant>> {
+        let (began, count, mut created) = (Instant::now(), numbers.len(), HashMap::new());
+        for (index, number) in numbers.enumerate() {
+            sleep_until(began + time.mul_f64(index as f64 / count as f64)).await;
             let now = Instant::now();
             created.insert(self.create(number)?, now);
         }
         sleep_until(began + time).await;
-        let activations = (self.cluster.activations(&self.job_type) - before) as f64;
-        let mut trips = Vec::new();
-        while !created.is_empty() || !pick_ups.is_empty() {
-            let (key, at) =
-                timeout(PATIENCE, pick_ups.recv()).await?.context("no poller is left")??;
-            let waited = at - created.remove(&key).context("a job came twice")?;
-            trips.push(waited.div_duration_f64(self.cluster.round_trip));
-        }
-        Ok((activations / if jobs == 0 { time.as_secs_f64() } else { jobs as f64 }, trips))
+        Ok(created)
     }
 
     /// Creates and announces a job on a pseudo-random partition.
@@ -255,10 +366,10 @@ impl Queue {
     }
 
     /// Polls until nobody listens. Like a real worker, it polls again if the gateway sheds load.
-    async fn work(self, front: usize, report: PickUps) -> Result<()> {
+    async fn work(self, poller: usize, report: mpsc::UnboundedSender<PickUp>) -> Result<()> {
         let is_overload = |status: &tonic::Status| status.code() == tonic::Code::ResourceExhausted;
         loop {
-            match self.poll(&self.fronts[front]).await {
+            match self.poll(poller).await {
                 Ok(keys) => {
                     keys.into_iter().try_for_each(|key| report.send(Ok((key, Instant::now()))))?
                 }
@@ -268,21 +379,24 @@ impl Queue {
         }
     }
 
-    async fn poll(&self, front: &Front) -> Result<Vec<i64>> {
-        let channel = match front {
+    async fn poll(&self, poller: usize) -> Result<Vec<i64>> {
+        let channel = match &self.fronts[poller % self.fronts.len()] {
             Front::Beegate { channel, .. } => channel.clone(),
             Front::Plain(gateway) => {
                 return Ok(gateway.poll(&self.cluster, &self.job_type, MAX_JOBS, self.wait).await);
             }
         };
-        let request = pb::ActivateJobsRequest {
+        let mut request = tonic::Request::new(pb::ActivateJobsRequest {
             r#type: self.job_type.clone(),
             worker: "bench".to_owned(),
             timeout: 300_000,
             max_jobs_to_activate: MAX_JOBS as i32,
             request_timeout: self.wait.as_millis().try_into()?,
             ..Default::default()
-        };
+        });
+        if let Some(token) = self.tokens.get(poller) {
+            request.metadata_mut().insert("authorization", token.clone());
+        }
         let mut response = GatewayClient::new(channel).activate_jobs(request).await?.into_inner();
         let mut keys = Vec::new();
         while let Some(batch) = response.message().await? {
