@@ -230,6 +230,8 @@ static VITAL: LazyLock<Vec<(String, &str)>> = LazyLock::new(|| {
         "camunda.security.authentication.unprotected-api",
         "camunda.security.authorizations.enabled",
         "spring.profiles.active",
+        "spring.profiles.include",
+        "spring.config.import",
     ];
     let mut vital: Vec<_> =
         others.iter().chain(FILES).map(|name| (canonical(name), *name)).collect();
