@@ -53,8 +53,7 @@ impl Merge {
                 let text = text.trim();
                 self.claim(claim(key, at, text.strip_prefix("file:").unwrap_or(text)))?;
             }
-            Some(JvmName::Key(key)) => self.claim(claim(key, at, text))?,
-            Some(JvmName::Item(key)) => self.claim(claim(key, at, &self.list(name, text)))?,
+            Some(JvmName::Key(key) | JvmName::Item(key)) => self.claim(claim(key, at, text))?,
             Some(JvmName::Refused { unless, .. }) if is_harmless(text, unless) => {
                 self.restrictions.remove(&canonical(name));
             }
@@ -62,8 +61,6 @@ impl Merge {
                 let restriction = Restriction { at, name: name.to_owned(), rule };
                 self.restrictions.insert(canonical(name), restriction);
             }
-            // An empty variable does not cancel the profiles that a file activates.
-            Some(JvmName::Profiles) if text.trim().is_empty() => {}
             Some(JvmName::Profiles) => {
                 self.profiles = Some((at, name.to_owned(), text.to_owned()));
             }
@@ -144,17 +141,6 @@ impl Merge {
         };
         let cause = format!("= `{text}` {cause}");
         Err(ConfigError::BadValue { at: at.clone(), key: name.clone(), cause })
-    }
-
-    /// The list that ends with this element, which is given as `NAME_0`, `NAME_1` and so on.
-    fn list(&self, name: &str, text: &str) -> String {
-        let stem = |name| canonical(name).trim_end_matches(|c: char| c.is_ascii_digit()).to_owned();
-        let is_first = canonical(name) == stem(name) + "0";
-        let is_element = |other| stem(other) == stem(name) && canonical(other) != stem(name);
-        match self.claims.iter().rfind(|claim| is_element(&claim.name)) {
-            Some(before) if !is_first => format!("{},{text}", before.text),
-            _ => text.to_owned(),
-        }
     }
 }
 
