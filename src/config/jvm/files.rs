@@ -271,7 +271,8 @@ impl Files {
                 let value = self.value(document, setting)?;
                 if is_file { &mut of_files } else { &mut of_environment }.push(value);
             }
-            overridden.extend(document.settings.iter().map(|setting| canonical(&setting.name)));
+            let overriding = document.settings.iter().filter(|one| is_file || !is_unfilled(one));
+            overridden.extend(overriding.map(|setting| canonical(&setting.name)));
         }
         of_files.reverse();
         of_environment.reverse();
@@ -291,6 +292,12 @@ impl Files {
         }
         self.resolve(setting)
     }
+}
+
+/// Templates produce empty variables, which must not cancel a file's restriction, such as a key store.
+fn is_unfilled(setting: &Setting) -> bool {
+    setting.text.trim().is_empty()
+        && matches!(names::jvm(&setting.name), Some(JvmName::Refused { .. }))
 }
 
 /// Whether a setting has selected files or profiles, and has no other effect.

@@ -206,6 +206,14 @@ fn profile_expressions_are_evaluated() {
 }
 
 #[test]
+fn a_variable_lifts_a_files_restriction_unless_it_is_empty() {
+    let error = load("server.ssl.key-store: a.p12", &[("SERVER_SSL_KEYSTORE", "")]);
+    assert!(error.expect_err("no TLS").to_string().contains("server.ssl.key-store"));
+    let protocols = [("SERVER_SSL_ENABLEDPROTOCOLS", "TLSv1.2")];
+    assert_eq!(load("server.ssl.enabled-protocols: TLSv1.3", &protocols).err(), None);
+}
+
+#[test]
 fn a_list_replaces_the_whole_list_of_another_source() {
     let variables = [
         ("CAMUNDA_IDENTITY_AUDIENCE_0", "lost"),

@@ -54,9 +54,7 @@ impl Merge {
                 self.claim(claim(key, at, text.strip_prefix("file:").unwrap_or(text)))?;
             }
             Some(JvmName::Key(key) | JvmName::Item(key)) => self.claim(claim(key, at, text))?,
-            Some(JvmName::Refused { unless, .. }) if is_harmless(text, unless) => {
-                self.restrictions.remove(&canonical(name));
-            }
+            Some(JvmName::Refused { unless, .. }) if is_harmless(text, unless) => {}
             Some(JvmName::Refused { rule, .. }) => {
                 let restriction = Restriction { at, name: name.to_owned(), rule };
                 self.restrictions.insert(canonical(name), restriction);
