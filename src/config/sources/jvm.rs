@@ -102,7 +102,9 @@ impl Merge {
         const POINTS: &str = "cluster.initial_contact_points";
         let is_variable = |at: &&Source| matches!(at, Source::Environment(_));
         let is_empty = self.value(POINTS).and_then(Value::as_array).is_some_and(Vec::is_empty);
-        let emptied = self.sources.get(POINTS).filter(is_variable);
+        // In a file, a placeholder does that. Only a broker is expected to have no contact points.
+        let is_of_gateway = self.rank(POINTS) == Some(Rank::Gateway);
+        let emptied = self.sources.get(POINTS).filter(|at| is_variable(at) || is_of_gateway);
         let profile = self.profiles.as_ref().map(|(at, ..)| at);
         let profile =
             profile.filter(|_| self.has_profile("gateway") && !self.has_profile("broker"));

@@ -47,8 +47,8 @@ impl Config {
             errors.push(
                 "`cluster.initial_contact_points` is empty and `broker.enabled` is false: there is \
                  no broker to connect to. Name the brokers, or set BEEGATE_BROKER_ENABLED=true for \
-                 the embedded one, which ZEEBE_STANDALONE_GATEWAY, the profile `gateway` and an empty \
-                 variable for the contact points turn off"
+                 the embedded one, which ZEEBE_STANDALONE_GATEWAY, the profile `gateway` and empty \
+                 contact points in a variable or a JVM gateway's file turn off"
                     .to_owned(),
             );
         }
