@@ -1,5 +1,6 @@
 //! Reads the configuration's sources from the file system and the environment.
 
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use super::encoding;
@@ -61,7 +62,8 @@ fn read(path: &Path, optional: bool) -> Result<Option<(String, String)>, ConfigE
     let name = path.display().to_string();
     match encoding::read(path) {
         Ok(content) => Ok(Some((name, content))),
-        Err(e) if optional && e.kind() == std::io::ErrorKind::NotFound => Ok(None),
+        // A link without a target shows that a file was meant to be there.
+        Err(e) if optional && e.kind() == ErrorKind::NotFound && !path.is_symlink() => Ok(None),
         Err(e) => Err(ConfigError::Unreadable { name, cause: e.to_string() }),
     }
 }
@@ -79,5 +81,15 @@ mod tests {
         let error = loader.load().expect_err("unreadable").to_string();
         assert!(error.contains("gate.toml"), "{error}");
         assert!(matches!(read(&named, true), Err(ConfigError::Unreadable { .. })));
+    }
+
+    #[cfg(unix)]
+    #[test]
+    fn a_link_without_a_target_is_no_missing_file() {
+        let folder = tempfile::tempdir().expect("a directory");
+        let path = folder.path().join(DEFAULT_FILE);
+        assert_eq!(read(&path, true), Ok(None));
+        std::os::unix::fs::symlink("unmounted/config.toml", &path).expect("a link");
+        assert!(matches!(read(&path, true), Err(ConfigError::Unreadable { .. })));
     }
 }
