@@ -50,7 +50,11 @@ impl Loader {
 fn load_with_jvm_files(layers: &Layers) -> Result<Loaded, ConfigError> {
     let files = || Files::new(&layers.environment, encoding::read);
     let load = |defaults| layers.load_with(files()?.found(defaults)?);
-    let fronts_cluster = || load(false).is_ok_and(|loaded| !loaded.config.embedded_broker());
+    // The files may have what the other sources are refused for lacking, such as a mode.
+    let fronts_cluster = || {
+        let loaded = load(false).or_else(|_| load(true));
+        loaded.is_ok_and(|loaded| !loaded.config.embedded_broker())
+    };
     // `beegate dev` replaces no gateway, and runs in the folder of an application.
     let is_dev = !layers.preset.fixed.is_empty();
     let probe = files()?;
