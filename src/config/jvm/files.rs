@@ -114,10 +114,12 @@ impl Files {
     fn search(&mut self, defaults: bool) -> Result<(), ConfigError> {
         let named = |name| self.get(name).filter(|setting| setting.items().next().is_some());
         let installed = INSTALLED.map(|folder| format!("optional:{folder}")).join(";");
+        // `sudo -u` keeps a working directory that the new user may not enter.
+        let local = if Path::new(".").exists() { WORKING_DIRECTORY } else { "" };
         let default = Setting {
             at: Source::Default,
             name: "spring.config.location".to_owned(),
-            text: format!("{installed},{WORKING_DIRECTORY}"),
+            text: format!("{installed},{local}"),
         };
         let lists = [
             named(IMPORT).filter(|_| defaults),
