@@ -1,9 +1,12 @@
 //! Damages one input of a protected configuration. The result must be an error or no less protection.
 
+use std::path::Path;
+
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use proptest::test_runner::RngSeed;
 
+use super::loader;
 use crate::{AuthenticationMode, ClientCertificates, Config, Layers};
 
 /// Protected configurations. Names in lower case are beegate's keys, the others the JVM gateway's.
@@ -47,6 +50,8 @@ enum Place {
     Variable,
     /// A document of the JVM gateway's file for a profile that is active.
     Profile,
+    /// The file of that profile.
+    ProfileFile,
 }
 
 #[derive(Clone, Debug)]
@@ -54,6 +59,8 @@ struct Input {
     name: String,
     value: String,
     place: Place,
+    /// Whether the file that has this input can be read.
+    is_readable: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -62,20 +69,25 @@ enum Damage {
     LettersSwapped,
     /// A template leaves the variable empty.
     Empty,
-    /// The value cannot be read, or in a file its line.
-    Unreadable,
+    BrokenLine,
+    UnreadableFile,
     MovedToProfile,
+    MovedToProfileFile,
+    MovedToUnreadableProfileFile,
     MovedToOlderName,
     /// An older name is left over, with a weaker value.
     LeftOver,
 }
 
-const DAMAGES: [Damage; 7] = [
+const DAMAGES: [Damage; 10] = [
     Damage::LetterDropped,
     Damage::LettersSwapped,
     Damage::Empty,
-    Damage::Unreadable,
+    Damage::BrokenLine,
+    Damage::UnreadableFile,
     Damage::MovedToProfile,
+    Damage::MovedToProfileFile,
+    Damage::MovedToUnreadableProfileFile,
     Damage::MovedToOlderName,
     Damage::LeftOver,
 ];
@@ -89,7 +101,7 @@ fn inputs(protected: &str, places: u8) -> Vec<Input> {
     let input = |(index, pair): (usize, &str)| {
         let (name, value) = pair.split_once('=').expect("name=value");
         let place = if places >> index & 1 == 1 { Place::Variable } else { Place::File };
-        Input { name: name.to_owned(), value: value.to_owned(), place }
+        Input { name: name.to_owned(), value: value.to_owned(), place, is_readable: true }
     };
     protected.split_whitespace().enumerate().map(input).collect()
 }
@@ -111,25 +123,35 @@ fn damage(inputs: &mut Vec<Input>, at: usize, damage: Damage, letter: Index) -> 
             inputs.retain(|other| other.name != empty.name || other.place != Place::Variable);
             inputs.push(empty);
         }
-        (Damage::Unreadable, _) if input.place == Place::File => input.value.push('"'),
+        (Damage::BrokenLine, _) if input.place == Place::File => input.value.push('"'),
         (Damage::MovedToProfile, _) if !is_own(&input.name) => input.place = Place::Profile,
+        (Damage::UnreadableFile, _) if input.place == Place::File => input.is_readable = false,
+        (Damage::MovedToProfileFile | Damage::MovedToUnreadableProfileFile, _) if !is_own(&input.name) => {
+            input.place = Place::ProfileFile;
+            input.is_readable = matches!(damage, Damage::MovedToProfileFile);
+        }
         (Damage::MovedToOlderName, Some((start, name, _))) if !start.ends_with(".u") => {
             input.name = (*name).to_owned();
         }
         (Damage::LeftOver, Some((_, name, value))) => {
             let (name, value) = ((*name).to_owned(), (*value).to_owned());
-            inputs.push(Input { name, value, place: Place::Variable });
+            inputs.push(Input { name, value, place: Place::Variable, is_readable: true });
         }
         _ => return false,
     }
     true
 }
 
-fn layers(inputs: &[Input]) -> Layers {
-    let (mut own, mut yaml) = (String::new(), String::new());
+/// Writes the inputs of files into `folder`, and returns the variables.
+fn write(inputs: &[Input], folder: &Path) -> Vec<(String, String)> {
+    let (mut own, mut yaml, mut properties) = (String::new(), String::new(), String::new());
     let mut profile = "---\nspring.config.activate.on-profile: secure\n".to_owned();
-    let mut environment = vec![("SPRING_PROFILES_ACTIVE".to_owned(), "secure".to_owned())];
-    for Input { name, value, place } in inputs {
+    let mut environment = vec![
+        ("SPRING_PROFILES_ACTIVE".to_owned(), "secure".to_owned()),
+        ("SPRING_CONFIG_LOCATION".to_owned(), format!("{}/", folder.display())),
+    ];
+    for Input { name, value, place, .. } in inputs {
+        let lower = name.to_lowercase();
         match (place, is_own(name)) {
             (Place::Variable, true) => environment.push((Config::variable(name), value.clone())),
             (Place::Variable, false) => {
@@ -138,20 +160,36 @@ fn layers(inputs: &[Input]) -> Layers {
             }
             (_, true) if value == "true" => own += &format!("{name} = true\n"),
             (_, true) => own += &format!("{name} = \"{value}\"\n"),
-            (Place::File, false) => yaml += &format!("{}: \"{value}\"\n", name.to_lowercase()),
-            (Place::Profile, false) => {
-                profile += &format!("{}: \"{value}\"\n", name.to_lowercase())
-            }
+            (Place::File, false) => yaml += &format!("{lower}: \"{value}\"\n"),
+            (Place::Profile, false) => profile += &format!("{lower}: \"{value}\"\n"),
+            (Place::ProfileFile, false) => properties += &format!("{lower}={value}\n"),
         }
     }
-    let jvm_files = vec![("application.yaml".to_owned(), yaml + &profile)];
-    let file = Some(("config.toml".to_owned(), own));
-    Layers { jvm_files, file, environment, ..Layers::default() }
+    let unreadable = inputs.iter().find(|input| !input.is_readable);
+    let unreadable = unreadable.map(|input| (input.place, is_own(&input.name)));
+    for (name, text, holds) in [
+        ("config.toml", own, (Place::File, true)),
+        ("application.yaml", yaml + &profile, (Place::File, false)),
+        ("application-secure.properties", properties, (Place::ProfileFile, false)),
+    ] {
+        let path = folder.join(name);
+        // Permissions would not stop root.
+        let written = match unreadable == Some(holds) {
+            true => std::fs::create_dir(path),
+            false => std::fs::write(path, text),
+        };
+        written.expect(name);
+    }
+    environment
 }
 
 /// What protects a gateway that starts with these inputs.
 fn protections(inputs: &[Input]) -> Option<Vec<&'static str>> {
-    let config = layers(inputs).load().ok()?.config;
+    let folder = tempfile::tempdir().expect("a directory");
+    let environment = write(inputs, folder.path());
+    let file = loader::read(&folder.path().join("config.toml"), true).ok()?;
+    let layers = Layers { file, environment, ..Layers::default() };
+    let config = loader::load_with_jvm_files(&layers).ok()?.config;
     config.validate().ok()?;
     let settings = &config.authentication;
     let refuses_everybody = settings.secured_by.is_some() && !settings.mode.is_enforced();
@@ -193,9 +231,13 @@ proptest! {
         prop_assume!(damage(&mut inputs, at, kind, letter));
         let before = protections(&intact).expect("the intact configuration starts");
         prop_assert!(before.contains(&"credentials"));
-        if let Some(after) = protections(&inputs) {
+        let after = protections(&inputs);
+        if matches!(kind, Damage::MovedToProfile | Damage::MovedToProfileFile) {
+            prop_assert_eq!(after.as_ref(), Some(&before));
+        }
+        if let Some(after) = after {
             let lost: Vec<_> = before.iter().filter(|one| !after.contains(one)).collect();
-            prop_assert!(lost.is_empty(), "{:?} lost with {:#?}", lost, layers(&inputs));
+            prop_assert!(lost.is_empty(), "{:?} lost with {:#?}", lost, inputs);
         }
     }
 }

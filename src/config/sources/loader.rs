@@ -47,7 +47,7 @@ impl Loader {
 }
 
 /// Merges the layers with the files that a JVM gateway in this environment would read.
-fn load_with_jvm_files(layers: &Layers) -> Result<Loaded, ConfigError> {
+pub(super) fn load_with_jvm_files(layers: &Layers) -> Result<Loaded, ConfigError> {
     let files = || Files::new(&layers.environment, encoding::read);
     let load = |defaults| layers.load_with(files()?.found(defaults)?);
     // The files may have what the other sources are refused for lacking, such as a mode.
@@ -62,7 +62,7 @@ fn load_with_jvm_files(layers: &Layers) -> Result<Loaded, ConfigError> {
 }
 
 /// The name and content of a file.
-fn read(path: &Path, optional: bool) -> Result<Option<(String, String)>, ConfigError> {
+pub(super) fn read(path: &Path, optional: bool) -> Result<Option<(String, String)>, ConfigError> {
     let name = path.display().to_string();
     match encoding::read(path) {
         Ok(content) => Ok(Some((name, content))),
