@@ -215,7 +215,9 @@ fn a_variable_lifts_a_files_restriction_unless_it_is_empty() {
 
 #[test]
 fn a_gateway_whose_contact_points_resolve_to_nothing_starts_no_broker() {
-    for (name, is_embedded) in [("zeebe.gateway", false), ("camunda", false), ("zeebe.broker", true)] {
+    for (name, is_embedded) in
+        [("zeebe.gateway", false), ("camunda", false), ("zeebe.broker", true)]
+    {
         let text = format!("{name}.cluster.initial-contact-points: ${{BROKERS:b:26502}}");
         let loaded = load(&text, &[("BROKERS", ""), ("BEEGATE_AUTHENTICATION_MODE", "none")]);
         assert_eq!(loaded.expect("valid").config.embedded_broker(), is_embedded, "{name}");

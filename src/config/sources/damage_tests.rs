@@ -126,7 +126,9 @@ fn damage(inputs: &mut Vec<Input>, at: usize, damage: Damage, letter: Index) -> 
         (Damage::BrokenLine, _) if input.place == Place::File => input.value.push('"'),
         (Damage::MovedToProfile, _) if !is_own(&input.name) => input.place = Place::Profile,
         (Damage::UnreadableFile, _) if input.place == Place::File => input.is_readable = false,
-        (Damage::MovedToProfileFile | Damage::MovedToUnreadableProfileFile, _) if !is_own(&input.name) => {
+        (Damage::MovedToProfileFile | Damage::MovedToUnreadableProfileFile, _)
+            if !is_own(&input.name) =>
+        {
             input.place = Place::ProfileFile;
             input.is_readable = matches!(damage, Damage::MovedToProfileFile);
         }
