@@ -35,7 +35,9 @@ impl Merge {
 
     /// Applies one of the JVM gateway's options.
     pub(crate) fn jvm(&mut self, at: Source, name: &str, text: &str) -> Result<(), ConfigError> {
-        let meaning = names::jvm(name);
+        // A Kubernetes service named `camunda-security` has variables that a catch-all would match.
+        let is_link = names::is_service_link(name, text);
+        let meaning = names::jvm(name).filter(|one| !is_link || matches!(one, JvmName::Key(_)));
         if meaning.is_some() {
             self.security.observe(&at, name, text);
         }

@@ -136,7 +136,8 @@ fn the_embedded_broker_is_not_open_against_the_settings() {
 fn what_protects_nothing_stops_nothing() {
     let links = "BEEGATE_PORT=tcp://10.0.0.1:26500 BEEGATE_TEST_PORT=tcp://10.0.0.2:80 \
                  BEEGATE_SERVICE_HOST=10.0.0.1 BEEGATE_PORT_26502_UDP_ADDR=10.0.0.1 \
-                 ZEEBE_GATEWAY_PORT_26502_UDP_PROTO=udp";
+                 ZEEBE_GATEWAY_PORT_26502_UDP_PROTO=udp CAMUNDA_SECURITY_PORT=tcp://10.0.0.3:80 \
+                 CAMUNDA_CLUSTER_PORT_80_TCP=tcp://10.0.0.4:80";
     let equal = "SERVER_SSL_ENABLEDPROTOCOLS=TLSv1.2,TLSv1.3 BEEGATE_MONITORING_MANAGEMENT=true \
                  MANAGEMENT_ENDPOINTS_WEB_EXPOSURE_INCLUDE=* MANAGEMENT_ENDPOINT_BACKUPS_ENABLED=true \
                  MANAGEMENT_ENDPOINT_HEALTH_SHOWDETAILS=always javax.net.ssl.trustStore=a.jks";
