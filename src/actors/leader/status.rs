@@ -1,5 +1,7 @@
 //! What a leader connection publishes for metrics and the admin port.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
 use beegate_model::{BrokerId, Millis};
@@ -108,6 +110,16 @@ impl LeaderStatus {
         self.is_connected() && silent_since.is_none_or(|since| now - since <= SILENCE_MAX)
     }
 
+    /// Whether some broker is connected, and neither gossip nor any connection to it misses it. One
+    /// connection cannot tell, because it notices no silence while it is idle.
+    pub(crate) fn show_live_broker(statuses: &[Self]) -> bool {
+        let broker = |status: &Self| status.connection.as_ref()?.leader;
+        let faults = [Fault::Silent, Fault::Suspected].map(Fault::name);
+        let missing = statuses.iter().filter(|status| faults.contains(&status.health));
+        let missing: BTreeSet<_> = missing.map(broker).collect();
+        statuses.iter().any(|status| status.is_connected() && !missing.contains(&broker(status)))
+    }
+
     /// Adds the status of another thread's connection to the same leader. `connection` stays.
     pub fn add(&mut self, other: &Self) {
         // Each connection learns its own share of the leader's capacity.
@@ -134,5 +146,40 @@ impl LeaderStatus {
         self.losses += other.losses;
         // An unused connection reports 0.
         self.latency_ms = self.latency_ms.max(other.latency_ms);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn connected((broker, fault): (i32, Option<Fault>)) -> LeaderStatus {
+        let connection = ConnectionStatus {
+            state: ConnectionState::Connected,
+            leader: Some(BrokerId(broker)),
+            address: None,
+            term: None,
+            failures_in_a_row: 0,
+            error: None,
+            retiring: 0,
+            since: Millis(0),
+        };
+        let health = fault.map_or("healthy", Fault::name);
+        LeaderStatus { connection: Some(connection), health, ..LeaderStatus::default() }
+    }
+
+    #[test]
+    fn an_idle_connection_does_not_vouch_for_a_broker_that_is_missed() {
+        for (connections, is_live) in [
+            ([(0, None), (0, None)], true),
+            ([(0, Some(Fault::Stuck)), (0, Some(Fault::Stuck))], true),
+            ([(0, Some(Fault::Silent)), (1, None)], true),
+            ([(0, Some(Fault::Silent)), (0, None)], false),
+            ([(0, Some(Fault::Suspected)), (1, Some(Fault::Suspected))], false),
+        ] {
+            let statuses = connections.map(connected);
+            assert_eq!(LeaderStatus::show_live_broker(&statuses), is_live, "{connections:?}");
+        }
+        assert!(!LeaderStatus::show_live_broker(&[LeaderStatus::default()]));
     }
 }

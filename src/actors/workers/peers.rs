@@ -234,10 +234,9 @@ impl Peers {
 
     /// A gateway that is stopping denies it, because it takes no clients.
     fn reaches_leader(&self) -> bool {
-        let (leaders, now) =
-            (self.shared.registry().statuses::<LeaderStatus>(), self.shared.clock().now());
-        !self.shared.admission().is_stopping()
-            && leaders.iter().any(|leader| leader.observed.is_reachable(now))
+        let leaders = self.shared.registry().statuses::<LeaderStatus>();
+        let statuses: Vec<_> = leaders.into_iter().map(|leader| leader.observed).collect();
+        !self.shared.admission().is_stopping() && LeaderStatus::show_live_broker(&statuses)
     }
 
     pub(super) fn own_report(&self) -> Report {
