@@ -208,18 +208,21 @@ fn the_port_and_prefix_of_a_trusted_proxy_reach_the_cluster_and_its_redirects() 
         })
         .await;
         let proxy = "127.0.0.1/32";
-        for (trusted, (port, prefix), received, public) in [
-            (proxy, ("8443", "/c8/"), ("8443", Some("/c8")), "https://apps.test:8443/c8"),
-            (proxy, ("443, 81", "/a, /b"), ("443", Some("/a/b")), "https://apps.test/a/b"),
-            (proxy, ("none", ".other.test"), ("443", None), "https://apps.test"),
-            ("10.0.0.0/8", ("8443", "/c8"), ("80", None), "http://localhost"),
+        let (host, mapped) = ("apps.test", "apps.test:30443");
+        for (trusted, (host, port, prefix), received, public) in [
+            (proxy, (host, "8443", "/c8/"), ("8443", Some("/c8")), "https://apps.test:8443/c8"),
+            (proxy, (host, "443, 81", "/a, /b"), ("443", Some("/a/b")), "https://apps.test/a/b"),
+            (proxy, (host, "none", ".other.test"), ("443", None), "https://apps.test"),
+            // An ingress controller behind a node port.
+            (proxy, (mapped, "443", "/"), ("30443", None), "https://apps.test:30443"),
+            ("10.0.0.0/8", (host, "8443", "/c8"), ("80", None), "http://localhost"),
         ] {
             let mut config = forwarding_to(&[cluster.base()]);
             config.rest.forward_paths = prefixes(["/operate"]);
             config.proxies.trusted = vec![trusted.to_owned()];
             let request = request("GET /operate")
                 .header("X-Forwarded-Proto", "https")
-                .header("X-Forwarded-Host", "apps.test")
+                .header("X-Forwarded-Host", host)
                 .header("X-Forwarded-Port", port)
                 .header("X-Forwarded-Prefix", prefix);
             let response = send(config, request).await;

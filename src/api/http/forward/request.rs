@@ -36,7 +36,7 @@ const ADDED_MAX: usize = 8;
 pub(super) struct PublicAddress {
     https: bool,
     authority: Option<Authority>,
-    /// The port that a proxy states. It takes precedence over that of `authority`.
+    /// The port that a proxy states. It takes precedence over that in `Host`.
     port: Option<u16>,
     /// The path under which a proxy offers the gateway.
     prefix: Option<String>,
@@ -57,11 +57,17 @@ impl PublicAddress {
         let forwarded = |name: &str| line(name)?.split(',').next().map(str::trim);
         let host = forwarded("x-forwarded-host").or_else(|| headers.get(HOST)?.to_str().ok());
         let host = host.or_else(|| request.uri().authority().map(|authority| authority.as_str()));
+        // Behind a port mapping, `X-Forwarded-Port` is the proxy's own port, and only the host has
+        // the one that the client used.
+        let proxied_host = forwarded("x-forwarded-host").and_then(|it| it.parse().ok());
+        let port = proxied_host.as_ref().and_then(Authority::port_u16).or_else(|| {
+            forwarded("x-forwarded-port").and_then(|it| it.parse().ok()).map(NonZeroU16::get)
+        });
         let lines = |name| headers.get_all(name).map(HeaderValue::as_bytes).collect();
         Self {
             https: forwarded("x-forwarded-proto").map_or(tls, |scheme| scheme == "https"),
             authority: host.and_then(|host| host.parse().ok()),
-            port: forwarded("x-forwarded-port").and_then(|it| it.parse().ok()).map(NonZeroU16::get),
+            port,
             prefix: line("x-forwarded-prefix").and_then(joined_prefix),
             client: proxies.client_of(peer, lines).or(peer.map(|peer| peer.ip().to_canonical())),
         }
