@@ -80,13 +80,20 @@ fn restarted(actors: &[ActorSnapshot]) -> impl Iterator<Item = Finding> {
     let mut kinds = BTreeMap::new();
     for actor in actors.iter().filter(|actor| actor.age_ms < PANIC_MS && !is_stuck(actor)) {
         let Some(panic) = &actor.last_panic else { continue };
-        let (restarts, latest) = kinds.entry(actor.kind).or_insert((0, (actor.age_ms, panic)));
-        *restarts += actor.restarts.panic;
-        *latest = (*latest).min((actor.age_ms, panic));
+        let (panics, latest) = kinds.entry(actor.kind).or_insert((0, (actor, panic)));
+        *panics += actor.restarts.panic;
+        if actor.age_ms < latest.0.age_ms {
+            *latest = (actor, panic);
+        }
     }
-    kinds.into_iter().map(|(kind, (restarts, (_, panic)))| {
-        let summary = format!("{kind} failed and was restarted");
-        let evidence = format!("Restarts: {restarts}. Last panic: {panic}");
+    kinds.into_iter().map(|(kind, (panics, (latest, panic)))| {
+        let (summary, counted) = match latest.state {
+            ActorState::Stopped => {
+                ("A session failed and its connection was closed".to_owned(), "Sessions")
+            }
+            _ => (format!("{kind} failed and was restarted"), "Restarts"),
+        };
+        let evidence = format!("{counted}: {panics}. Last panic: {panic}");
         Finding::new(Kind::ActorRestarted, kind, summary, evidence)
     })
 }

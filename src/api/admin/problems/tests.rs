@@ -395,6 +395,15 @@ fn a_crash_on_every_thread_is_one_problem() {
 }
 
 #[test]
+fn a_crashed_session_is_not_said_to_be_restarted() {
+    let problems = Gateway::new().after(5, |stage| {
+        stage.actor(false, Some("overflow".into()));
+        stage.facts.actors.iter_mut().for_each(|actor| actor.state = ActorState::Stopped);
+    });
+    assert_eq!(problems[0].summary, "A session failed and its connection was closed");
+}
+
+#[test]
 fn every_kind_is_staged_and_documented() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/guides/troubleshoot.md");
     let manual = std::fs::read_to_string(path).unwrap();
