@@ -2,23 +2,26 @@
 
 /// The canonical spelling of a name.
 pub(crate) fn canonical(name: &str) -> String {
-    name.chars()
-        .filter(|c| !matches!(c, '_' | '-' | '.' | '[' | ']'))
-        .collect::<String>()
-        .to_ascii_lowercase()
+    let letters = letters(name).collect();
+    String::from_utf8(letters).expect("only ASCII was changed")
+}
+
+fn letters(name: &str) -> impl Iterator<Item = u8> {
+    let letters = name.bytes().filter(|byte| !matches!(byte, b'_' | b'-' | b'.' | b'[' | b']'));
+    letters.map(|byte| byte.to_ascii_lowercase())
 }
 
 /// Whether a canonical name matches a pattern. A trailing `*` matches any suffix.
 pub(crate) fn matches(pattern: &str, name: &str) -> bool {
     match pattern.strip_suffix('*') {
         Some(start) => name.starts_with(&canonical(start)),
-        None => canonical(pattern) == name,
+        None => letters(pattern).eq(name.bytes()),
     }
 }
 
 /// Whether two spellings denote the same name.
 pub(crate) fn same(left: &str, right: &str) -> bool {
-    canonical(left) == canonical(right)
+    letters(left).eq(letters(right))
 }
 
 /// Whether two canonical names differ by at most two typing errors.
