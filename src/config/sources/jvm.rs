@@ -2,10 +2,8 @@
 
 use toml::Value;
 
+use super::claims::{Claim, MODE, Rank, Restriction};
 use super::merge::Merge;
-use super::ranks::{Claim, Rank};
-use super::refusals::Restriction;
-use super::security::MODE;
 use crate::config::Config;
 use crate::error::{ConfigError, Source, did_you_mean};
 use crate::jvm::document::Setting;

@@ -7,10 +7,9 @@ use serde::Deserialize;
 use toml::de::{DeTable, DeValue};
 use toml::{Table, Value};
 
+use super::claims::{Claim, Rank, Restriction};
 use super::key_aliases::{self, KEY_ALIASES};
 use super::non_empty;
-use super::ranks::{Claim, Rank};
-use super::refusals::Restriction;
 use crate::config::{Config, DEFAULTS};
 use crate::error::{ConfigError, Source};
 use crate::jvm::names;

@@ -1,5 +1,6 @@
 //! The sources of configuration values and how they are merged.
 
+mod claims;
 pub(crate) mod encoding;
 mod ephemeral;
 mod jvm;

@@ -3,46 +3,10 @@
 //! For other keys the later source wins. Here, a variable that is left over from an older release,
 //! or that was meant for the cluster, must not replace what the operator chose.
 
+use super::claims::{Claim, MODE, Rank};
 use super::merge::{Merge, find, parse_as};
-use super::security::MODE;
 use crate::error::{ConfigError, Source};
 use crate::jvm::names::protects;
-use crate::jvm::spelling::canonical;
-
-/// The kinds of names, from the weakest to the strongest.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Rank {
-    /// A broker's name, which a standalone gateway does not read.
-    Broker,
-    /// A name from before 8.8.
-    Gateway,
-    /// A name of 8.8 and later.
-    Unified,
-    /// beegate's key, in its file, its variable or `--set`.
-    Own,
-}
-
-impl Rank {
-    pub(super) fn of(name: &str) -> Self {
-        let name = canonical(name);
-        if name.starts_with("camundasecurity") || name.starts_with("camundaapi") {
-            Self::Unified
-        } else if name.starts_with("zeebebroker") && !name.contains("identity") {
-            // A broker's `identity.*` does not yield to `camunda.identity.*`, which it reads too.
-            Self::Broker
-        } else {
-            Self::Gateway
-        }
-    }
-}
-
-/// A value that one of the JVM gateway's names gives to a key.
-pub(crate) struct Claim {
-    pub(super) key: &'static str,
-    pub(super) at: Source,
-    pub(super) name: String,
-    pub(super) text: String,
-}
 
 impl Merge {
     /// Sets the key, unless it has a value from a name of a higher rank.

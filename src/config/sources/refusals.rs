@@ -2,19 +2,13 @@
 //!
 //! These checks run after all sources are merged, so that beegate's own keys can lift a refusal.
 
+use super::claims::Restriction;
 use super::merge::Merge;
 use crate::config::Config;
 use crate::error::{ConfigError, Source};
 use crate::jvm::restrictions::Rule;
 use crate::sections::authentication::AuthenticationMode;
 use crate::sections::documents::DocumentStore;
-
-/// An option of the JVM gateway whose value restricts something.
-pub(crate) struct Restriction {
-    pub(super) at: Source,
-    pub(super) name: String,
-    pub(super) rule: Rule,
-}
 
 impl Merge {
     /// An error for each restriction that does not hold. The others become warnings.

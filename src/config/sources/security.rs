@@ -1,15 +1,13 @@
 //! Derives the authentication mode from a cluster's settings (`camunda.security.*`), so that
 //! beegate is not open in front of a cluster that is known to be secured.
 
+use super::claims::{Claim, MODE, Rank};
 use super::merge::Merge;
-use super::ranks::{Claim, Rank};
 use crate::config::Config;
 use crate::error::{ConfigError, Source};
 use crate::jvm::restrictions::Rule;
 use crate::jvm::security::{METHOD, SecuritySettings, UNPROTECTED};
 use crate::sections::authentication::AuthenticationMode;
-
-pub(super) const MODE: &str = "authentication.mode";
 
 impl Merge {
     /// From 8.8 on, the authentication method has no effect if the API is unprotected.
