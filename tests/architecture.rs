@@ -22,6 +22,7 @@ const MAY_IMPORT: &[(&str, &str, &[&str])] = &[
             "Authenticator",
             "Claimant",
             "DocumentPermission",
+            "Grant",
             "Identity",
             "LastToken",
             "Lease",

@@ -119,6 +119,11 @@ impl Process {
 
     /// Starts a gateway in front of an existing broker.
     pub async fn with_broker(broker: Arc<Broker>, settings: &[&str]) -> Self {
+        Self::starting(broker, settings).await.once_ready().await
+    }
+
+    /// Like [`Self::with_broker`], but does not wait until the gateway serves calls.
+    pub async fn starting(broker: Arc<Broker>, settings: &[&str]) -> Self {
         let contact = format!("cluster.initial_contact_points={}", broker.contact());
         // Disable load shedding, which a busy machine would trigger. Only one test needs it.
         let settings =
@@ -128,7 +133,7 @@ impl Process {
 
     /// Starts a gateway with its embedded broker and these lines in its configuration file.
     pub async fn embedded(lines: &str) -> Self {
-        Self::spawn(None, lines, &[]).await
+        Self::spawn(None, lines, &[]).await.once_ready().await
     }
 
     async fn spawn(broker: Option<Arc<Broker>>, lines: &str, settings: &[&str]) -> Self {
@@ -156,11 +161,15 @@ impl Process {
                 let found = started.split_whitespace().find_map(|part| part.strip_prefix(name));
                 format!("http://{}", found.expect("an address"))
             });
+        process
+    }
+
+    async fn once_ready(self) -> Self {
         let mut retry = Retry::default();
-        while !process.is_ready().await {
+        while !self.is_ready().await {
             retry.pause("the gateway is not ready").await;
         }
-        process
+        self
     }
 
     async fn is_ready(&self) -> bool {

@@ -44,7 +44,7 @@ async fn the_log_and_the_admin_port_warn_unless_a_mode_is_chosen() {
     // It accepts connections but never responds, so the probe ends after the start.
     let silent = std::net::TcpListener::bind(harness::ports::address()).expect("a port");
     let api = format!("rest.reads_from=http://{}", silent.local_addr().expect("bound"));
-    let unreachable = Process::with_broker(open.broker(), &[&api]).await;
+    let unreachable = Process::starting(open.broker(), &[&api]).await;
     let line = unreachable.logged("event=cluster_security state=unknown").await;
     assert!(line.contains("WARN") && line.contains(WARNING), "{line}");
     let status_of_api = status(&unreachable).await;

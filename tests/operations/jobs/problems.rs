@@ -79,7 +79,9 @@ async fn a_gateway_that_started_later_reports_failing_jobs_and_the_problems_of_o
     assert!(report.contains("jobs_failing") && report.contains("fleet.secret"));
     assert!(!report.contains("private word") && !report.contains("31mcard"), "{report}");
     let (code, output) = doctor(&second, &["other", "--local", "--json", "--fail-on", "warning"]);
-    let local: Value = serde_json::from_str(&output).unwrap();
+    let (json, warning) = output.split_once("\n}\n").expect("JSON, and then standard error");
+    assert!(warning.contains("of the type other is known"), "{output}");
+    let local: Value = serde_json::from_str(&format!("{json}}}")).unwrap();
     assert_eq!((code, &local["gateways"]), (0, &json!(["second"])), "{output}");
 
     create(&first, "pay", 50).await;
