@@ -64,7 +64,7 @@ struct Shared {
 /// How credentials are verified.
 enum Method {
     Tokens(Box<Tokens>),
-    Passwords(Passwords),
+    Passwords(Arc<Passwords>),
     Certificates,
     Cluster(Arc<Cluster>),
     /// Like `Cluster` once the cluster is known to be secured. Until then calls are anonymous.
@@ -113,7 +113,7 @@ impl Authenticator {
             AuthenticationMode::Identity | AuthenticationMode::Oidc => {
                 Method::Tokens(Box::new(Tokens::start(config, Arc::clone(&mapping))?))
             }
-            AuthenticationMode::Basic => Method::Passwords(Passwords::start(settings)?),
+            AuthenticationMode::Basic => Method::Passwords(Passwords::start(settings)?.into()),
             AuthenticationMode::Certificate => Method::Certificates,
         };
         let stored_users = config.broker.callers.stored_users;
@@ -160,9 +160,11 @@ impl Authenticator {
     ) -> Option<Grant> {
         let shared = &self.shared;
         let holder = match (&shared.method, authorization) {
-            (Method::Passwords(_), Some(value)) => {
-                Holder::User(Credentials::parse(value).ok()?.user)
-            }
+            (Method::Passwords(passwords), Some(value)) => Holder::User {
+                name: Credentials::parse(value).ok()?.user,
+                authorization: value.into(),
+                passwords: Arc::clone(passwords),
+            },
             _ if !shared.multi_tenancy => return None,
             (Method::Auto(_) | Method::Cluster(_) | Method::Unverifiable, _) => return None,
             (Method::Tokens(_), Some(value)) => Holder::Token(value.into()),

@@ -8,6 +8,7 @@ use tokio::sync::watch;
 use super::core::Refusal;
 use super::core::jwt::Claims;
 use super::core::mapping::Mapping;
+use super::passwords::Passwords;
 use beegate_config::User;
 use beegate_model::Principal;
 
@@ -20,20 +21,31 @@ pub(super) struct Rights {
 
 /// A caller, as those settings refer to it.
 pub(super) enum Holder {
-    User(String),
+    User { name: String, authorization: Box<[u8]>, passwords: Arc<Passwords> },
     Token(Box<[u8]>),
     Certificate(Principal),
 }
 
 impl Rights {
     fn user(&self, holder: &Holder) -> Option<&User> {
-        let Holder::User(name) = holder else { return None };
+        let Holder::User { name, .. } = holder else { return None };
         self.users.iter().find(|user| user.name == *name)
+    }
+
+    /// Checks a user's password again if its hash has changed. Hashes are salted, so the password
+    /// may be the same.
+    async fn check_password(&self, holder: &Holder, before: &Self) -> Result<(), Refusal> {
+        let Holder::User { authorization, passwords, .. } = holder else { return Ok(()) };
+        let hash = &self.user(holder).ok_or(Refusal::Password)?.password_hash;
+        if before.user(holder).is_some_and(|user| user.password_hash == *hash) {
+            return Ok(());
+        }
+        passwords.confirm(authorization, hash).await
     }
 
     fn tenants(&self, holder: &Holder) -> Vec<String> {
         let mut tenants = match holder {
-            Holder::User(name) => self.mapping.for_user(name),
+            Holder::User { name, .. } => self.mapping.for_user(name),
             Holder::Certificate(principal) => self.mapping.for_certificate(principal),
             Holder::Token(token) => Claims::verified_elsewhere(token)
                 .map_or_else(|_| Vec::new(), |claims| self.mapping.for_claims(&claims)),
@@ -64,19 +76,17 @@ impl Grant {
     }
 
     /// Resolves when a reload removes the user, changes its password or takes a tenant from the
-    /// caller. It compares settings, because checking all passwords again would take minutes.
+    /// caller. It compares settings first, because checking all passwords again would take minutes.
     pub async fn revoked(self) -> Refusal {
         let Self { holder, mut granted, mut reloads } = self;
         while reloads.changed().await.is_ok() {
             let current = Arc::clone(&reloads.borrow_and_update());
-            let [before, after] =
-                [&granted, &current].map(|it| it.user(&holder).map(|user| &user.password_hash));
-            if before != after {
-                return Refusal::Password;
-            }
             let tenants = current.tenants(&holder);
             if granted.tenants(&holder).iter().any(|tenant| !tenants.contains(tenant)) {
                 return Refusal::Changed;
+            }
+            if let Err(refusal) = current.check_password(&holder, &granted).await {
+                return refusal;
             }
             granted = current;
         }

@@ -218,6 +218,15 @@ impl Passwords {
         }
     }
 
+    /// Checks that an `authorization` header is still valid now that its user has this hash.
+    ///
+    /// # Errors
+    /// As [`Self::identify`]. It is [`Refusal::Busy`] if a check against another hash was under way.
+    pub(super) async fn confirm(&self, value: &[u8], hash: &PasswordHash) -> Result<(), Refusal> {
+        let user = self.identify(Some(value), None).await?;
+        (user.hash == *hash).then_some(()).ok_or(Refusal::Busy)
+    }
+
     /// Returns the cached result, or the channel of a pending check.
     fn begin(&self, credentials: Credentials, peer: Option<IpAddr>) -> Lookup {
         let digest = self.shared.digest(&credentials);

@@ -63,6 +63,31 @@ async fn changed_users_apply_from_the_next_call() {
 }
 
 #[tokio::test]
+async fn a_new_hash_ends_open_calls_only_if_the_password_is_new() {
+    let with_password = |password| {
+        let mut config = Config::defaults();
+        config.authentication = settings(vec![user("demo", password)]);
+        config.authentication.mode = beegate_config::AuthenticationMode::Basic;
+        config
+    };
+    let authenticator = crate::Authenticator::start(&with_password("old")).expect("starts");
+    let authenticator = authenticator.expect("a mode");
+    let grant = authenticator.grant(Some(&header("demo", "old")), None).expect("a grant");
+    let mut revoked = Box::pin(grant.revoked());
+
+    authenticator.reconfigure(&with_password("old"));
+    let ended = tokio::time::timeout(Duration::from_millis(500), &mut revoked).await;
+    assert!(ended.is_err(), "{ended:?}");
+    // Lets its check finish, however busy the machine is.
+    let value = header("demo", "old");
+    authenticator.authenticate(None, Some(&value), None, None, None).await.expect("accepted");
+    assert!(futures::poll!(&mut revoked).is_pending());
+
+    authenticator.reconfigure(&with_password("new"));
+    assert_eq!(revoked.await, Refusal::Password);
+}
+
+#[tokio::test]
 async fn calls_with_the_same_credentials_share_one_check() {
     // Far more concurrent calls than the queue holds.
     let passwords = passwords(vec![user("demo", "s3cret")]);
