@@ -3,7 +3,7 @@
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
 use tokio::sync::watch;
@@ -58,6 +58,8 @@ struct Shared {
     mapping: Arc<ArcSwap<Mapping>>,
     /// Announces reloads to each [`Grant`].
     rights: watch::Sender<Arc<Rights>>,
+    /// Whether the brokers that were last seen are all older than 8.8.
+    has_old_brokers: AtomicBool,
     decisions: Decisions,
 }
 
@@ -127,6 +129,7 @@ impl Authenticator {
             physical_tenants: settings.physical_tenants.clone(),
             mapping,
             rights: watch::Sender::new(rights(settings)),
+            has_old_brokers: AtomicBool::new(false),
             decisions: Decisions::default(),
         };
         Ok(Some(Self { shared: Arc::new(shared) }))
@@ -246,7 +249,7 @@ impl Authenticator {
     /// # Errors
     /// [`Refusal::Undecided`], unless the brokers are too old to have users of their own.
     pub fn admit_undecided(&self, lease: Lease, view: &ClusterView) -> Result<Access, Refusal> {
-        let decision = match may_be_secured(view) {
+        let decision = match self.shared.may_be_secured(view) {
             true => Err(Refusal::Undecided),
             false => Ok(Access::Anonymous(lease)),
         };
@@ -259,7 +262,8 @@ impl Authenticator {
     pub fn obstacle_with(&self, view: &ClusterView) -> Option<String> {
         match &self.shared.method {
             Method::Auto(cluster)
-                if cluster.protection() < Some(Protection::Open) && may_be_secured(view) =>
+                if cluster.protection() < Some(Protection::Open)
+                    && self.shared.may_be_secured(view) =>
             {
                 cluster.obstacle().map(str::to_owned)
             }
@@ -328,6 +332,17 @@ impl Authenticator {
 }
 
 impl Shared {
+    /// Whether the cluster may have users and permissions, which exist from 8.8 on. Until a broker
+    /// is known, it may: an anonymous command would be held for whichever leader appears. A later
+    /// outage of the brokers changes nothing.
+    fn may_be_secured(&self, view: &ClusterView) -> bool {
+        let Some(newest) = view.brokers.iter().map(|broker| broker.release()).max() else {
+            return !self.has_old_brokers.load(Ordering::Relaxed);
+        };
+        self.has_old_brokers.store(newest < Release::V8_8, Ordering::Relaxed);
+        newest >= Release::V8_8
+    }
+
     async fn user(
         &self,
         passwords: &Passwords,
@@ -352,12 +367,6 @@ impl Shared {
         let name = Some(Arc::clone(&principal.name));
         Ok(Access::Local(Identity { name, subject, tenants, expires: None }))
     }
-}
-
-/// Whether the cluster may have users and permissions, which exist from 8.8 on. While no broker is
-/// known, it may: an anonymous command would be held for whichever leader appears.
-fn may_be_secured(view: &ClusterView) -> bool {
-    view.brokers.is_empty() || view.brokers.iter().any(|broker| broker.release() >= Release::V8_8)
 }
 
 fn rights(settings: &Authentication) -> Arc<Rights> {

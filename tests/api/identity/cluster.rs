@@ -562,6 +562,25 @@ fn without_a_conclusive_probe_only_brokers_older_than_8_8_are_open() {
 }
 
 #[test]
+fn without_a_conclusive_probe_an_outage_of_the_brokers_changes_nothing() {
+    let mut config = config();
+    config.rest.reads_from = vec![harness::mock::serve(|_| harness::mock::Response::new(404))];
+    actix_rt::System::new().block_on(async {
+        let authenticator = beegate::auth::Authenticator::start(&config).expect("starts");
+        let authenticator = authenticator.expect("an API");
+        let is_ready = |version: Option<&str>| {
+            let mut view = crate::rest_broker::view(1, "127.0.0.1:1");
+            let broker = view.brokers.remove(0);
+            let of = |version: &str| BrokerView { version: version.to_owned(), ..broker };
+            view.brokers = version.map(of).into_iter().collect();
+            authenticator.obstacle_with(&view).is_none()
+        };
+        let seen = [None, Some("8.7.9"), None, Some("8.8.0"), None];
+        assert_eq!(seen.map(is_ready), [false, true, true, false, false]);
+    });
+}
+
+#[test]
 fn a_secured_cluster_without_a_rest_address_refuses_calls_with_the_reason() {
     let secured = |config: &mut Config, _: &Provider| {
         config.authentication.secured_by = Some("CAMUNDA_SECURITY_AUTHORIZATIONS_ENABLED".into());
