@@ -220,8 +220,12 @@ impl Caller {
             Subject { anonymous: true, .. } => None,
             Subject { client_id: Some(id), .. } => Some(format!("client\0{id}")),
             Subject { username: Some(name), .. } if !name.contains('\0') => Some(name.clone()),
-            // Mode `identity` accepts tokens that name nobody.
-            Subject { token, .. } => Some(format!("claims\0{}", serde_json::json!(token))),
+            // Mode `identity` accepts tokens that name nobody. Their other claims may change with
+            // each renewal, so they count only if there is no `sub`.
+            Subject { token, .. } => Some(match token.get("sub") {
+                Some(sub) => format!("sub\0{sub}"),
+                None => format!("claims\0{}", serde_json::json!(token)),
+            }),
         }
     }
 

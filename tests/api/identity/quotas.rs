@@ -186,6 +186,35 @@ fn idempotency_keys_belong_to_the_subject_whatever_its_name_in_the_log() {
 }
 
 #[test]
+fn a_renewed_token_without_the_user_claim_keeps_its_idempotency_keys() {
+    let configure = |config: &mut Config, provider: &Provider| {
+        provider.identity(config);
+        config.authentication.username_claim = "email".parse().expect("a claim");
+        (config.multi_tenancy.enabled, config.idempotency.enabled) = (false, true);
+    };
+    with_fixture(false, configure, |fixture, _| async move {
+        let token = |sub: &str, host: &str| {
+            let exp = now() + 3600;
+            signer().token(&json!({"sub": sub, "clientHost": host, "aud": "zeebe-api", "exp": exp}))
+        };
+        let content = crate::fixture::empty_process("p").into();
+        let resources = vec![pb::Resource { name: "p.bpmn".into(), content }];
+        let deployment = pb::DeployResourceRequest { resources, ..Default::default() };
+        let deployment = with(&token("first", "a"), deployment);
+        fixture.client().deploy_resource(deployment).await.expect("deployed");
+        let create = async |token: String| {
+            let mut creation = with(&token, crate::fixture::creation("p", "{}"));
+            creation.metadata_mut().insert("idempotency-key", "k".parse().expect("a key"));
+            let created = fixture.client().create_process_instance(creation).await;
+            created.expect("created").into_inner().process_instance_key
+        };
+        let key = create(token("first", "a")).await;
+        assert_eq!(create(token("first", "b")).await, key);
+        assert_ne!(create(token("second", "a")).await, key);
+    });
+}
+
+#[test]
 fn a_rate_limit_affects_only_its_caller() {
     let quotas = |config: &mut Config| {
         (config.quotas.client.rate, config.quotas.client.burst) = (1, 2);
