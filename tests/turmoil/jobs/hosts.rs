@@ -118,8 +118,10 @@ impl Host {
         let command =
             failure.map_or(commands::complete(key), |retries| commands::fail(key, retries));
         let response = self.session.execute(command).await;
-        if failure.is_some() && response.is_ok() {
-            self.state.ledger.borrow_mut().failure_confirmed(job, now());
+        match (&response, failure) {
+            (Ok(_), Some(_)) => self.state.ledger.borrow_mut().failure_confirmed(job, now()),
+            (Ok(_), None) => self.state.ledger.borrow_mut().completion_confirmed(job),
+            (Err(_), _) => {}
         }
         let is_in_doubt = response.is_err_and(|error| error.class() != ErrorClass::NotFound);
         if is_in_doubt && failure.is_none() {

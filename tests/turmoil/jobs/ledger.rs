@@ -50,6 +50,8 @@ struct Job {
     has_failure: bool,
     /// When the broker confirmed the failure.
     failed_at: Option<i64>,
+    /// Whether the broker has confirmed a completion.
+    is_completed: bool,
 }
 
 #[derive(Debug, Default)]
@@ -96,6 +98,10 @@ impl Ledger {
         self.jobs.get_mut(&job).expect("was delivered").failed_at = Some(now);
     }
 
+    pub fn completion_confirmed(&mut self, job: JobId) {
+        self.jobs.get_mut(&job).expect("was delivered").is_completed = true;
+    }
+
     fn check_lock(&mut self, new: &Delivery) {
         let Some(job) = self.jobs.get(&new.job) else { return };
         for (old, done) in &job.deliveries {
@@ -115,9 +121,11 @@ impl Ledger {
         }
     }
 
-    /// Whether the late result of an earlier run has ended the job, and so freed its slot.
+    /// Whether the late result of an earlier run has ended the job, and so freed its slot. A frozen
+    /// gateway can hold a result that was sent before this run began.
     fn was_overtaken(&self, run: &Delivery) -> bool {
-        self.jobs[&run.job].deliveries.iter().any(|(_, done)| *done >= Some(run.activated()))
+        let job = &self.jobs[&run.job];
+        job.is_completed || job.deliveries.iter().any(|(_, done)| *done >= Some(run.activated()))
     }
 
     fn check_rule(&mut self, new: &Delivery) {
