@@ -177,6 +177,7 @@ impl Host {
                     gateway: self.number,
                     is_streamed: worker.streams,
                     // Of small jobs, only the polled ones count against `limits.response_bytes`.
+                    is_pushed: delivery.charge.is_none(),
                     is_paced: delivery.charge.is_some() && !worker.has_unknown_jobs(),
                     retries: job.record.retries,
                     deadline: job.record.deadline,

@@ -22,6 +22,7 @@ pub struct Delivery {
     pub worker: usize,
     pub gateway: usize,
     pub is_streamed: bool,
+    pub is_pushed: bool,
     /// Whether it was polled for a client whose waiting jobs the gateway could count.
     pub is_paced: bool,
     pub retries: i32,

@@ -66,9 +66,10 @@ impl Worker {
         !self.is_frozen && (self.streams || self.inbox.len() < 3)
     }
 
-    /// Whether it has jobs waiting that its new stream does not declare.
+    /// Whether it has jobs waiting that the gateway does not count: pushed ones, and those of an
+    /// earlier stream.
     pub fn has_unknown_jobs(&self) -> bool {
-        self.inherited > 0
+        self.inherited > 0 || self.inbox.iter().any(|job| job.is_pushed)
     }
 
     pub fn receive(&mut self, delivery: Delivery) {
