@@ -112,12 +112,13 @@ async fn a_poll_that_has_sent_a_job_does_not_fail() {
     }
     let request = pb::ActivateJobsRequest { timeout: 3_600_000, ..poll("t", 2, 60_000) };
     let response = narrow(&fixture).await.activate_jobs(request).await.expect("begins");
-    let delivered =
-        |actor: &beegate::model::actor::ActorSnapshot| actor.observed["jobs_delivered"] == 1;
-    eventually("the second job is stuck", || {
-        fixture.gateway.actors().iter().any(delivered) && unread(&fixture) > 0
-    })
-    .await;
+    // A request in flight holds memory too, and its job would find none if it came after the others.
+    let is_stuck = || {
+        let mut actors = fixture.gateway.actors().into_iter().map(|actor| actor.observed);
+        actors.any(|it| it["jobs_delivered"] == 1 && it["questions_under_way"] == 0)
+    };
+    eventually("the second job is stuck", || is_stuck() && unread(&fixture) > 0 && is_stuck())
+        .await;
     let _others = fixture.gateway.response_bytes(JOB_BYTES).expect("fits");
     tokio::time::sleep(Duration::from_secs(13)).await;
     let batches: Vec<_> = response.into_inner().try_collect().await.expect("succeeds");
