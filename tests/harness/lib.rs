@@ -7,6 +7,7 @@ pub mod certificates;
 mod hex;
 #[cfg(feature = "mock")]
 pub mod mock;
+pub mod models;
 #[cfg(feature = "openapi")]
 pub mod openapi;
 pub mod ports;

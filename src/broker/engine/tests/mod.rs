@@ -27,7 +27,6 @@ mod listeners;
 mod memory;
 mod messages;
 mod migrations;
-mod models;
 mod modifications;
 mod multi_instance;
 mod processes;
@@ -45,3 +44,5 @@ mod timers;
 mod user_tasks;
 mod validation;
 mod variables;
+
+use ::harness::models;

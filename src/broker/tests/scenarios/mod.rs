@@ -7,12 +7,11 @@ mod generator;
 mod history;
 mod invariants;
 mod matrix;
-#[allow(dead_code, reason = "the engine's tests use the other builders")]
-#[path = "../../engine/tests/models.rs"]
-mod models;
 mod random;
 mod records;
 mod rules;
 mod secrets;
 mod view;
 mod world;
+
+use harness::models;

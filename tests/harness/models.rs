@@ -30,10 +30,12 @@ pub fn definitions(body: &str) -> String {
     )
 }
 
+/// A start event without a trigger.
 pub fn start(id: &str) -> String {
     format!(r#"<bpmn:startEvent id="{id}"/>"#)
 }
 
+/// An end event without a result.
 pub fn end(id: &str) -> String {
     format!(r#"<bpmn:endEvent id="{id}"/>"#)
 }
@@ -114,16 +116,19 @@ pub fn on_timer(kind: &str, text: &str) -> String {
     )
 }
 
+/// An intermediate catch event.
 pub fn catch(id: &str, definition: &str) -> String {
     format!(r#"<bpmn:intermediateCatchEvent id="{id}">{definition}</bpmn:intermediateCatchEvent>"#)
 }
 
+/// A boundary event on `activity`.
 pub fn boundary(id: &str, activity: &str, interrupting: bool, definition: &str) -> String {
     format!(
         r#"<bpmn:boundaryEvent id="{id}" attachedToRef="{activity}" cancelActivity="{interrupting}">{definition}</bpmn:boundaryEvent>"#
     )
 }
 
+/// A gateway; `kind` is the start of its tag, such as `parallel`.
 pub fn gateway(kind: &str, id: &str) -> String {
     format!(r#"<bpmn:{kind}Gateway id="{id}"/>"#)
 }
@@ -143,6 +148,7 @@ pub fn on_error(code: &str) -> String {
     format!(r#"<bpmn:errorEventDefinition errorRef="{code}-id"/>"#)
 }
 
+/// An embedded sub-process around `body`.
 pub fn sub_process(id: &str, body: &str) -> String {
     format!(r#"<bpmn:subProcess id="{id}">{body}</bpmn:subProcess>"#)
 }
@@ -172,19 +178,22 @@ pub fn throwing_end(id: &str, definition: &str) -> String {
     format!(r#"<bpmn:endEvent id="{id}">{definition}</bpmn:endEvent>"#)
 }
 
-/// A signal or an escalation with the id `<name>-id`, whose code is its name.
+/// A signal with the id `<name>-id`.
 pub fn signal(name: &str) -> String {
     format!(r#"<bpmn:signal id="{name}-id" name="{name}"/>"#)
 }
 
+/// An event definition for the signal of this name.
 pub fn on_signal(name: &str) -> String {
     format!(r#"<bpmn:signalEventDefinition signalRef="{name}-id"/>"#)
 }
 
+/// An escalation with the id `<code>-id`.
 pub fn escalation(code: &str) -> String {
     format!(r#"<bpmn:escalation id="{code}-id" name="{code}" escalationCode="{code}"/>"#)
 }
 
+/// An event definition for the escalation with this code.
 pub fn on_escalation(code: &str) -> String {
     format!(r#"<bpmn:escalationEventDefinition escalationRef="{code}-id"/>"#)
 }
