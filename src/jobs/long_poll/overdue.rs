@@ -30,7 +30,6 @@ impl LongPolls {
             let Some(poll) = self.polls.get_mut(&id) else { continue };
             poll.release(request);
             let queue = request.queue.clone();
-            self.queues.entry(queue.clone()).and_modify(|queue| queue.savings.released(1, now));
             self.step(id, now, out);
             self.wake(&queue, now, out);
         }

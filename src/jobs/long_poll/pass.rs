@@ -232,7 +232,6 @@ impl LongPolls {
         }
         if let Some(queue) = self.queues.get_mut(&poll.queue) {
             queue.parked.remove(&id);
-            queue.savings.released(poll.requests, now);
             queue.polls = queue.polls.saturating_sub(1);
             queue.used_at = now;
             if queue.polls == 0 {

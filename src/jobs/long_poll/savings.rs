@@ -7,7 +7,7 @@
 
 use beegate_model::Millis;
 
-/// A queue saves one request in this many round trips in which it awaits none.
+/// A queue saves one request in this many round trips in which it is quiet.
 const ROUND_TRIPS_PER_REQUEST: f64 = 2.0;
 
 /// What allows a request to be sent.
@@ -26,11 +26,8 @@ pub(super) enum Funding {
 pub(super) struct Savings {
     /// How far they were below the maximum at the last request.
     spent: f64,
-    /// Number of requests that polls wait for. One that a poll has left at a stuck partition does
-    /// not keep the queue from saving.
-    awaited: usize,
-    /// When a poll last stopped waiting for a request.
-    quiet_since: Millis,
+    /// When that was sent.
+    sent_at: Millis,
     /// How long the last awaited response took.
     pub(super) round_trip: Millis,
 }
@@ -41,25 +38,17 @@ impl Savings {
         partitions.saturating_sub(self.spent_at(now).ceil() as usize)
     }
 
-    /// Records a request, which its poll now waits for.
+    /// Records a request.
     pub(super) fn sent(&mut self, funding: Funding, now: Millis) {
         self.spent = self.spent_at(now) + f64::from(funding == Funding::Savings);
-        self.awaited += 1;
+        self.sent_at = now;
     }
 
-    /// Records that a poll no longer waits for this many requests.
-    pub(super) fn released(&mut self, requests: usize, now: Millis) {
-        if requests > 0 {
-            self.awaited = self.awaited.saturating_sub(requests);
-            self.quiet_since = now;
-        }
-    }
-
+    /// The queue is quiet from one round trip after its last request, even if that has no response.
+    /// Otherwise a poll would wait for each partition of a stuck broker in turn.
     fn spent_at(&self, now: Millis) -> f64 {
-        if self.awaited > 0 {
-            return self.spent;
-        }
-        let round_trips = (now - self.quiet_since).0 as f64 / self.round_trip.0.max(1) as f64;
+        let quiet = (now - self.sent_at - self.round_trip).0.max(0);
+        let round_trips = quiet as f64 / self.round_trip.0.max(1) as f64;
         (self.spent - round_trips / ROUND_TRIPS_PER_REQUEST).max(0.0)
     }
 }
@@ -72,19 +61,17 @@ mod tests {
 
     const NO_JOBS: PartitionResponse = PartitionResponse::Jobs { count: 0, truncated: false };
 
-    /// Savings of which ten are spent, with one request awaited since time zero.
+    /// Savings of which ten were spent at time zero, with a round trip of 20 ms.
     fn busy() -> Savings {
         let mut savings = Savings { round_trip: Millis(20), ..Savings::default() };
         (0..10).for_each(|_| savings.sent(Funding::Savings, Millis(0)));
-        savings.released(9, Millis(0));
         savings
     }
 
     #[test]
     fn only_quiet_time_counts_and_only_up_to_the_number_of_partitions() {
         let mut savings = busy();
-        assert_eq!(savings.available(12, Millis(1_000)), 2);
-        savings.released(1, Millis(1_000));
+        (1..50).for_each(|request| savings.sent(Funding::Poll, Millis(20 * request)));
         let available = [1_039, 1_040, 1_200, 9_000].map(|at| savings.available(12, Millis(at)));
         assert_eq!(available, [2, 3, 7, 12]);
     }
@@ -92,11 +79,15 @@ mod tests {
     #[test]
     fn short_pauses_add_up() {
         let mut savings = busy();
-        for (released, sent) in [(20, 30), (50, 80)] {
-            savings.released(1, Millis(released));
-            savings.sent(Funding::Poll, Millis(sent));
-        }
+        savings.sent(Funding::Poll, Millis(30));
+        savings.sent(Funding::Poll, Millis(80));
         assert_eq!(savings.available(12, Millis(100)), 3);
+    }
+
+    #[test]
+    fn the_wait_for_a_slow_response_does_not_count() {
+        let savings = Savings { round_trip: Millis(500), ..busy() };
+        assert_eq!(savings.available(12, Millis(500)), 2);
     }
 
     fn arrive(polls: &mut LongPolls, wait: Wait) -> Vec<Output> {

@@ -315,7 +315,6 @@ impl LongPolls {
         state.in_flight = state.in_flight.saturating_sub(1);
         if let Some(poll) = request.poll.and_then(|id| self.polls.get_mut(&id)) {
             poll.release(request);
-            queue.savings.released(1, now);
             if let PartitionResponse::Jobs { .. } = response {
                 queue.savings.round_trip = now - request.at;
             }

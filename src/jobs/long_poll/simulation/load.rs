@@ -36,8 +36,8 @@ struct Load {
     backlog_partitions: u16,
     /// A job rule's rate, and its jobs in progress.
     limits: (Option<f64>, Option<u32>),
-    /// Whether the last partition gets no jobs and responds to nothing from the start on.
-    is_stuck: bool,
+    /// This many of the last partitions get no jobs and respond to nothing from the start on.
+    stuck: u16,
     /// The run ends when workers have finished this many jobs since the start.
     goal: usize,
 }
@@ -52,7 +52,7 @@ const STEADY: Load = Load {
     backlog: 0,
     backlog_partitions: u16::MAX,
     limits: (None, None),
-    is_stuck: false,
+    stuck: 0,
     goal: 1_000,
 };
 
@@ -121,6 +121,11 @@ impl Simulation {
         run(&mut self.polls, self.now, &mut self.out)
     }
 
+    /// The last partition that is not stuck.
+    fn last_working(&self) -> u16 {
+        self.load.partitions - if self.now >= START { self.load.stuck } else { 0 }
+    }
+
     fn add(&mut self, partition: u16, count: usize) {
         *self.jobs.entry(PartitionId(partition)).or_default() += count;
         let first = partition - (partition - 1) % LED_BY_A_BROKER;
@@ -129,8 +134,8 @@ impl Simulation {
     }
 
     fn start(&mut self) {
-        let Load { partitions, backlog, backlog_partitions, limits, is_stuck, .. } = self.load;
-        let last = backlog_partitions.min(partitions - u16::from(is_stuck));
+        let Load { backlog, backlog_partitions, limits, .. } = self.load;
+        let last = backlog_partitions.min(self.last_working());
         (1..=last).filter(|_| backlog > 0).for_each(|partition| self.add(partition, backlog));
         if limits != (None, None) {
             let (physical_tenant, job_type) = (DEFAULT_GROUP.to_owned(), JOB_TYPE.to_owned());
@@ -164,7 +169,7 @@ impl Simulation {
         assert!(self.rules.requests(self.now).is_empty(), "there is no other gateway");
         let created_by = |at: Millis| (at.0 as f64 * self.load.jobs_per_second / 1e3) as usize;
         for _ in created_by(self.now - TICK)..created_by(self.now) {
-            let last = self.load.partitions - u16::from(self.load.is_stuck);
+            let last = self.last_working();
             let partition = self.rng.random_range(1..=last);
             self.add(partition, 1);
         }
@@ -219,8 +224,7 @@ impl Simulation {
 
     fn activate(&mut self, activation: ActivationId, partition: PartitionId, max_jobs: usize) {
         self.commands += 1;
-        let is_stuck = self.load.is_stuck && self.now >= START;
-        let (response, takes) = if is_stuck && partition.0 == self.load.partitions {
+        let (response, takes) = if partition.0 > self.last_working() {
             (PartitionResponse::Failed { exhausted: false }, REQUEST_TIMEOUT)
         } else {
             let open = self.jobs.entry(partition).or_default();
@@ -294,8 +298,8 @@ fn a_busy_poll_sends_one_request_in_a_round_trip() {
 
 #[test]
 fn after_the_load_a_job_takes_one_round_trip_again_even_beside_a_stuck_partition() {
-    for is_stuck in [false, true] {
-        let mut simulation = Simulation::new(Load { is_stuck, ..STEADY }, true);
+    for stuck in [0, 1] {
+        let mut simulation = Simulation::new(Load { stuck, ..STEADY }, true);
         simulation.run_until(Millis(13_000));
         simulation.load.jobs_per_second = 0.0;
         simulation.run_until(Millis(16_000));
@@ -303,7 +307,7 @@ fn after_the_load_a_job_takes_one_round_trip_again_even_beside_a_stuck_partition
             let (before, added) = (simulation.started_jobs, simulation.now);
             simulation.add(partition, 1);
             simulation.run_until(added + TICK + ROUND_TRIP);
-            assert_eq!(simulation.started_jobs, before + 1, "{partition}, stuck: {is_stuck}");
+            assert_eq!(simulation.started_jobs, before + 1, "{partition}, stuck: {stuck}");
             simulation.run_until(added + Millis(500));
         }
     }
@@ -358,11 +362,17 @@ fn job_rules_keep_their_throughput() {
 
 #[test]
 fn a_stuck_partition_costs_no_more_throughput() {
-    let stuck = Load { is_stuck: true, goal: 2_000, ..STEADY };
+    let stuck = Load { stuck: 1, goal: 2_000, ..STEADY };
     assert_throughput(&[
         stuck,
         Load { workers: 3, ..stuck },
         Load { backlog: 200, goal: 5_800, ..stuck },
         Load { limits: (None, Some(10)), work: Millis(200), polls_at: 9, goal: 1_000, ..stuck },
     ]);
+}
+
+#[test]
+fn a_poll_does_not_wait_for_each_partition_of_a_stuck_broker_in_turn() {
+    let stuck = Load { stuck: LED_BY_A_BROKER, ..STEADY };
+    assert_throughput(&[Load { partitions: 12, ..stuck }, Load { partitions: 120, ..stuck }]);
 }
