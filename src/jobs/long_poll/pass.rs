@@ -143,6 +143,7 @@ impl LongPolls {
         let state = queue.state_mut(partition);
         state.in_flight += 1;
         state.asked_at = now;
+        let follows_full = state.full_responses > 0;
         let may_have_backlog = || queue.partitions.values().all(|state| state.empty.is_none());
         if (is_unsized && queue.requests >= FAN_OUT) || (is_sample && may_have_backlog()) {
             queue.held_until = now + JOB_SIZE_WAIT;
@@ -154,6 +155,7 @@ impl LongPolls {
             partition,
             max_jobs,
             funding,
+            follows_full,
             epoch: queue.epoch_of(partition),
             at: now,
             permit,

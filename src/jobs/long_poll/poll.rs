@@ -30,7 +30,8 @@ pub(super) struct Poll {
     pub(super) requests: usize,
     /// Number of those that are not [`Funding::Free`].
     pub(super) searches: usize,
-    /// Whether its last response was [large](LARGE_RESPONSES).
+    /// Whether its last response was [large](LARGE_RESPONSES), or the rest of a full partition after
+    /// a large one.
     pub(super) found_many: bool,
     /// Number of its requests so far.
     pub(super) sent: usize,
@@ -76,7 +77,8 @@ impl Poll {
     /// Stops waiting for one of its requests.
     pub(super) fn release(&mut self, request: &Request) {
         self.requests = self.requests.saturating_sub(1);
-        self.found_many = false;
+        // The rest of a full partition may be small, however many jobs the others have.
+        self.found_many &= request.follows_full;
         self.searches = self.searches.saturating_sub(usize::from(request.funding != Funding::Free));
         self.requested = self.requested.saturating_sub(request.max_jobs);
     }
@@ -85,7 +87,7 @@ impl Poll {
     pub(super) fn assign(&mut self, count: usize) {
         self.delivering += 1;
         self.remaining = self.remaining.saturating_sub(i32::try_from(count).unwrap_or(i32::MAX));
-        self.found_many = count * LARGE_RESPONSES >= usize::try_from(self.remaining).unwrap_or(0);
+        self.found_many |= count * LARGE_RESPONSES >= usize::try_from(self.remaining).unwrap_or(0);
     }
 }
 
@@ -109,6 +111,8 @@ pub(super) struct Request {
     /// Number of jobs requested.
     pub(super) max_jobs: i32,
     pub(super) funding: Funding,
+    /// Whether the partition's last response was full.
+    pub(super) follows_full: bool,
     pub(super) epoch: u64,
     pub(super) at: Millis,
     /// Its bounds, if a rule applies.

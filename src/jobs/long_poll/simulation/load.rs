@@ -341,6 +341,7 @@ fn workers_that_take_time_keep_their_throughput() {
     }
     // No partition has enough for one worker.
     let thin = Load { partitions: 120, workers: 20, work: Millis(1_000), ..STEADY };
+    loads.push(Load { backlog: 6, goal: 640, ..thin });
     loads.push(Load { polls_at: 9, backlog: 6, goal: 640, ..thin });
     loads.push(Load { backlog: 16, goal: 1_920, ..thin });
     assert_throughput(&loads);
