@@ -1,5 +1,5 @@
 //! The scheduler under load, with its savings and with unlimited ones: what saving does to the
-//! number of commands, and that it costs no throughput.
+//! number of commands, and to throughput.
 
 use std::collections::BTreeMap;
 
@@ -321,9 +321,27 @@ fn backlogs_keep_their_throughput() {
         deep,
         Load { workers: 20, backlog: 1_000, goal: 30_000, ..deep },
         Load { backlog: 10, goal: 300, ..STEADY },
+        Load { partitions: 120, backlog: 10, goal: 1_200, ..STEADY },
         on_one_partition,
         Load { workers: 3, ..on_one_partition },
     ]);
+}
+
+/// These lose more than a tenth. To a queue without savings, a few jobs on every partition look the
+/// same as steady jobs, for which it must not send more requests than the JVM gateway (ADR 0017).
+#[test]
+fn thin_bursts_on_many_partitions_lose_no_more_than_is_known() {
+    let thin = Load { partitions: 120, ..STEADY };
+    let slow = Load { workers: 20, work: Millis(1_000), ..thin };
+    for (load, kept) in [
+        (Load { backlog: 3, goal: 300, ..thin }, 0.85),
+        (Load { backlog: 10, goal: 300, ..thin }, 0.5),
+        (Load { backlog: 4, goal: 240, ..thin }, 0.3),
+        (Load { backlog: 2, goal: 240, ..slow }, 0.65),
+    ] {
+        let share = run(load, true).jobs_per_second / run(load, false).jobs_per_second;
+        assert!(share >= kept, "{load:?} keeps only {share:.2}");
+    }
 }
 
 #[test]
