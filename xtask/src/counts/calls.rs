@@ -25,7 +25,8 @@ const COUNTED: [&str; 5] =
 
 /// Returns the name and value of each count for each kind of call.
 pub fn count(binary: &Path) -> Result<Vec<(String, f64)>> {
-    let mut counts = count_calls(binary, &Call::TYPICAL, None, &[])?;
+    let plain = [&Call::TYPICAL[..], &[Call::RestActivate]].concat();
+    let mut counts = count_calls(binary, &plain, None, &[])?;
     counts.extend(count_calls(binary, &Call::SECURED, Some(&Security::new()?), &[])?);
     let upstream = JsonServer::start(search_result())?;
     counts.extend(count_calls(binary, &[Call::Search], None, &[&upstream.reads_from()])?);
