@@ -12,6 +12,17 @@ pub(super) fn is_plain(value: f64) -> bool {
     value == 0.0 || (1e-3..1e7).contains(&value.abs())
 }
 
+/// `value` in hundredths, if it [`is_plain`], has no sign and has at most two decimals, as amounts
+/// of money do. These are its shortest digits, because no two decimals of up to 15 digits are read
+/// as the same double.
+#[inline]
+pub(super) fn hundredths(value: f64) -> Option<u32> {
+    let hundredths = (value * 100.0 + 0.5) as u32;
+    // The division rounds as reading the decimal would. Comparing bits excludes -0.0.
+    let is_exact = (f64::from(hundredths) / 100.0).to_bits() == value.to_bits();
+    (is_exact && hundredths < 1_000_000_000).then_some(hundredths)
+}
+
 /// Appends `value` as `1.0`, `0.001` or `1.0E7`. NaN and the infinities become strings.
 pub(super) fn push_double(out: &mut Vec<u8>, value: f64) {
     if value.is_nan() {
@@ -114,6 +125,16 @@ mod tests {
         ];
         for (value, expected) in cases {
             assert_eq!(text(value), expected);
+        }
+    }
+
+    #[test]
+    fn only_plain_unsigned_values_with_two_decimals_have_hundredths() {
+        for (value, expected) in [(0.0, 0), (0.01, 1), (0.29, 29), (9_999_999.99, 999_999_999)] {
+            assert_eq!(hundredths(value), Some(expected));
+        }
+        for value in [-0.0, -1.5, 0.001, 0.1 + 0.2, 5e-324, 1e7, f64::INFINITY, f64::NAN] {
+            assert_eq!(hundredths(value), None, "{value}");
         }
     }
 

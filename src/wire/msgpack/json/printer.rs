@@ -6,7 +6,7 @@
 //! Every value is printed with a trailing comma. A closing bracket overwrites the last one.
 
 use super::literal::NUMBER_MAX;
-use super::number::is_plain;
+use super::number::{hundredths, is_plain};
 use super::scan::{BLOCK, ascii_in};
 use super::text;
 
@@ -209,13 +209,16 @@ impl Cursor<'_> {
         };
         let [one, two, three, four, ..] = *after;
         match first {
-            0x00..=0x7f => self.integer(1, first),
+            0x00..=0x7f => self.short_integer(1, first.into(), b','),
             0xcb => {
                 let value = f64::from_be_bytes(*after);
-                if !is_plain(value) {
-                    return false;
+                match hundredths(value) {
+                    Some(hundredths) => self.decimal(hundredths),
+                    None if is_plain(value) => {
+                        self.digits(NUMBER_MAX, zmij::Buffer::new().format_finite(value));
+                    }
+                    None => return false,
                 }
-                self.digits(NUMBER_MAX, zmij::Buffer::new().format_finite(value));
             }
             0xcc => self.integer(2, one),
             0xcd => self.integer(3, u16::from_be_bytes([one, two])),
@@ -229,6 +232,30 @@ impl Cursor<'_> {
             _ => return false,
         }
         true
+    }
+
+    /// Prints a double from its [`hundredths`], as `1.0`, `1.5` or `1.25`.
+    #[inline(always)]
+    fn decimal(&mut self, hundredths: u32) {
+        self.short_integer(NUMBER_MAX, hundredths / 100, b'.');
+        let fraction = (hundredths % 100) as u8;
+        self.out[1..3].copy_from_slice(&[b'0' + fraction / 10, b'0' + fraction % 10]);
+        let written = if fraction.is_multiple_of(10) { 2 } else { 3 };
+        self.out[written] = b',';
+        self.advance(0, written);
+    }
+
+    /// Prints `value`, which is encoded in `size` bytes, followed by `suffix`. A few digits are
+    /// quicker to write in place than to copy from the buffer of `itoa`.
+    #[inline(always)]
+    fn short_integer(&mut self, size: usize, mut value: u32, suffix: u8) {
+        let len = value.checked_ilog10().unwrap_or(0) as usize + 1;
+        for digit in self.out[1..][..len].iter_mut().rev() {
+            *digit = b'0' + (value % 10) as u8;
+            value /= 10;
+        }
+        self.out[1 + len] = suffix;
+        self.advance(size, len + 1);
     }
 
     #[inline(always)]

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use serde_json::Value;
 
+use super::number::push_double;
 use super::{JsonDialect, json_to_msgpack, msgpack_to_json, write_json};
 use crate::msgpack::Reader;
 
@@ -45,7 +46,40 @@ fn value() -> impl Strategy<Value = Value> {
     })
 }
 
+/// Checks that the printer's loop formats an amount, the doubles next to it and their negations as
+/// the general path does, which has no special case for two decimals.
+fn check_amount(hundredths: u32) {
+    let amount = f64::from(hundredths) / 100.0;
+    let values = [amount.next_down(), amount, amount.next_up()].map(|value| [value, -value]);
+    let general = values.as_flattened().iter().map(|value| {
+        let mut out = Vec::new();
+        push_double(&mut out, *value);
+        String::from_utf8(out).unwrap()
+    });
+    let expected = format!("[{}]", general.collect::<Vec<_>>().join(","));
+    let msgpack = Bytes::from(rmp_serde::to_vec(values.as_flattened()).unwrap());
+    assert_eq!(msgpack_to_json(&msgpack).unwrap(), expected);
+}
+
+#[test]
+fn amounts_are_printed_like_other_doubles_where_they_gain_a_digit() {
+    let powers = (2..=9).map(|exponent| 10_u32.pow(exponent));
+    powers.flat_map(|power| power - 100..=power + 100).chain([u32::MAX]).for_each(check_amount);
+}
+
+#[test]
+fn one_byte_integers_match_serde() {
+    let value = Value::from_iter(-32..=127);
+    let msgpack = Bytes::from(rmp_serde::to_vec(&value).unwrap());
+    assert_eq!(msgpack_to_json(&msgpack).unwrap(), value.to_string());
+}
+
 proptest! {
+    #[test]
+    fn amounts_are_printed_like_other_doubles(hundredths: u32, cut in 0..32) {
+        check_amount(hundredths >> cut);
+    }
+
     #[test]
     fn both_directions_match_serde(value in value(), capacity in 0..600_usize) {
         let (text, msgpack) = (value.to_string(), Bytes::from(rmp_serde::to_vec(&value).unwrap()));
