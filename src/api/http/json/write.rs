@@ -7,9 +7,6 @@ use beegate_model::Release;
 use beegate_wire::DecodeError;
 use beegate_wire::msgpack::json::{msgpack_to_json, write_json};
 
-/// In MsgPack. Most jobs have no headers, and a creation returns no variables.
-const EMPTY_MAP: u8 = 0x80;
-
 /// The client-dependent format of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::http) struct Style {
@@ -276,10 +273,6 @@ impl Object<'_> {
         value: &Bytes,
     ) -> Result<(), DecodeError> {
         self.name(name);
-        if value[..] == [EMPTY_MAP] {
-            self.out.extend(b"{}");
-            return Ok(());
-        }
         write_json(value, self.out)
     }
 

@@ -74,6 +74,15 @@ fn one_byte_integers_match_serde() {
     assert_eq!(msgpack_to_json(&msgpack).unwrap(), value.to_string());
 }
 
+#[test]
+fn an_empty_map_is_appended_in_any_encoding() {
+    for msgpack in [&b"\x80"[..], b"\x80\x01", b"\xde\0\0"] {
+        let mut out = b",".to_vec();
+        write_json(&Bytes::from_static(msgpack), &mut out).unwrap();
+        assert_eq!(out, b",{}");
+    }
+}
+
 proptest! {
     #[test]
     fn amounts_are_printed_like_other_doubles(hundredths: u32, cut in 0..32) {

@@ -10,6 +10,8 @@ use super::text::{self, STRING_SPACE};
 use crate::DecodeError;
 use crate::msgpack::reader::{NEVER_USED, Reader};
 
+const EMPTY_MAP: u8 = 0x80;
+
 /// Converts the first MsgPack value of `bytes` to compact JSON.
 ///
 /// # Errors
@@ -43,6 +45,11 @@ fn print(bytes: &Bytes) -> (String, Result<(), DecodeError>) {
 /// # Errors
 /// A [`DecodeError`].
 pub fn write_json(bytes: &Bytes, out: &mut Vec<u8>) -> Result<(), DecodeError> {
+    // Most jobs have no headers, and a creation returns no variables.
+    if bytes[..] == [EMPTY_MAP] {
+        out.extend_from_slice(b"{}");
+        return Ok(());
+    }
     let mut out = Output::new(out, bytes.len() + bytes.len() / 3);
     let result = Document { bytes, read: 0, nesting: Nesting::new(), out: &mut out }.print();
     out.finish();
