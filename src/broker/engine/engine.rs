@@ -67,7 +67,7 @@ impl Engine {
         match input {
             Input::Command(command) => command::execute(&mut tx, command),
             Input::FromPartition { from, message } => remote::receive(&mut tx, from, message),
-            Input::PushFailed { key } => jobs::push_failed(&mut tx, key),
+            Input::PushFailed { key, deadline } => jobs::push_failed(&mut tx, key, deadline),
             Input::StreamsChanged { streams } => tx.streams.replace(streams),
             Input::ClusterWide(_) => {}
             Input::Tick => {

@@ -17,7 +17,7 @@ use crate::metadata::Directory;
 use crate::partition::Partitions;
 use crate::reply::{self, unknown_sender};
 use beegate_engine::{JobStream, StreamId};
-use beegate_model::{Key, MemberId, MemberState, PartitionId, event};
+use beegate_model::{Key, MemberId, MemberState, Millis, PartitionId, event};
 use beegate_net::{Membership, Message, Messenger, Responder};
 use beegate_runtime::task;
 use beegate_wire::DecodeError;
@@ -216,11 +216,12 @@ impl Jobs {
         job: Box<JobRecord>,
     ) {
         let Some(partition) = self.partitions.get(from).cloned() else { return };
+        let deadline = Millis(job.deadline);
         let weight = 1 + job.variables.as_msgpack().len() / PUSH_BYTES;
         let weight = u32::try_from(weight).unwrap_or(u32::MAX);
         let Ok(permit) = Arc::clone(&self.pushes).try_acquire_many_owned(weight) else {
             event!(Debug, "job_push_refused", key, reason = quoted("too many pushes in flight"));
-            return partition.push_failed(key);
+            return partition.push_failed(key, deadline);
         };
         let mut consumers = self.streams.lock().consumers(stream);
         consumers.shuffle(&mut beegate_runtime::random::rng());
@@ -241,7 +242,7 @@ impl Jobs {
                 }
             }
             drop(permit);
-            partition.push_failed(key);
+            partition.push_failed(key, deadline);
         });
     }
 

@@ -32,7 +32,7 @@ pub struct Submission {
 pub(super) enum Request {
     Command(Box<Submission>),
     Remote { from: PartitionId, message: PartitionMessage },
-    PushFailed(Key),
+    PushFailed { key: Key, deadline: Millis },
     Streams(Vec<JobStream>),
     ClusterWide(Arc<ClusterWide>),
     Lead(Vec<JobStream>),
@@ -234,9 +234,9 @@ impl Partition {
         self.send(Request::Remote { from, message });
     }
 
-    /// Reports that no stream accepted a pushed job.
-    pub fn push_failed(&self, key: Key) {
-        self.send(Request::PushFailed(key));
+    /// Reports that no stream accepted a job that was pushed with this deadline.
+    pub fn push_failed(&self, key: Key, deadline: Millis) {
+        self.send(Request::PushFailed { key, deadline });
     }
 
     /// Replaces the job streams.

@@ -235,7 +235,9 @@ impl<P: Processor> PartitionTask<P> {
                 self.shared.queued_messages.fetch_sub(1, Ordering::Relaxed);
                 self.handle(Input::FromPartition { from, message });
             }
-            Request::PushFailed(key) => self.handle(Input::PushFailed { key }),
+            Request::PushFailed { key, deadline } => {
+                self.handle(Input::PushFailed { key, deadline })
+            }
             Request::Streams(streams) => self.handle(Input::StreamsChanged { streams }),
             Request::ClusterWide(all) => self.handle(Input::ClusterWide(all)),
             Request::Lead(streams) => self.lead(streams),

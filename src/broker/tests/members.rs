@@ -249,7 +249,7 @@ async fn a_job_is_pushed_until_a_consumer_accepts_it() {
     // No consumer accepts it, so the partition is notified.
     two.outcome.store(FAIL, Ordering::Relaxed);
     assert_eq!(run(&commands, &broker, "push").await, "pushed");
-    let received = async { while run(&commands, &broker, "failed").await != "[Key(42)]" {} };
+    let received = async { while run(&commands, &broker, "failed").await != "[(42, 900)]" {} };
     tokio::time::timeout(TIMEOUT, received).await.expect("the failed push is not reported");
     // The streams of a member that leaves are dropped.
     let remove = reply::encode(&RemoveStreamRequest { id: Uuid::from_u128(1) });

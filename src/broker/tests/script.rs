@@ -17,7 +17,7 @@ use beegate_wire::record::JobRecord;
 /// | `later` | responds with a tick, after 30 ms |
 /// | `ask` | responds after a round trip to partition 2 |
 /// | `push` | pushes a job to the first job stream |
-/// | `failed` | responds with the keys of failed pushes |
+/// | `failed` | responds with the keys and deadlines of failed pushes |
 /// | `streams` | responds with the types of the job streams |
 /// | `panic` | panics |
 /// | other | echoes the value immediately |
@@ -27,7 +27,7 @@ pub struct Script {
     later: Vec<(Millis, RequestId)>,
     forwarded: Vec<RequestId>,
     streams: Vec<JobStream>,
-    failed: Vec<Key>,
+    failed: Vec<(i64, i64)>,
     partition: u16,
 }
 
@@ -73,7 +73,7 @@ impl Script {
 }
 
 fn job() -> JobRecord {
-    JobRecord { worker: "w".to_owned(), retries: 3, ..JobRecord::default() }
+    JobRecord { worker: "w".to_owned(), retries: 3, deadline: 900, ..JobRecord::default() }
 }
 
 fn message(to: u16, through: u64) -> Output {
@@ -102,7 +102,7 @@ impl Processor for Script {
                 );
             }
             Input::FromPartition { from, .. } => out.push(message(from.0, 1)),
-            Input::PushFailed { key } => self.failed.push(key),
+            Input::PushFailed { key, deadline } => self.failed.push((key.0, deadline.0)),
             Input::StreamsChanged { streams } => self.streams = streams,
             Input::ClusterWide(_) => {}
             Input::Tick => {

@@ -18,7 +18,7 @@ use self::request::RequestId;
 use self::secrets::Secrets;
 use self::supervisor::Supervisor;
 use crate::state::PartitionMessage;
-use beegate_model::{Behaviour, ErrorCode, Key, PartitionId, RejectionType, ValueType};
+use beegate_model::{Behaviour, ErrorCode, Key, Millis, PartitionId, RejectionType, ValueType};
 use beegate_wire::record::JobRecord;
 
 /// Limits and identity of one partition's engine.
@@ -170,6 +170,8 @@ pub enum Input {
     PushFailed {
         /// The job.
         key: Key,
+        /// The deadline that it was pushed with, which tells that activation from a later one.
+        deadline: Millis,
     },
     /// The set of job streams has changed.
     StreamsChanged {

@@ -121,9 +121,11 @@ pub fn reactivate(tx: &mut Transaction<'_>, key: Key) {
     }
 }
 
-/// Makes a job activatable again after its push failed.
-pub fn push_failed(tx: &mut Transaction<'_>, key: Key) {
-    if tx.state.jobs.get(key).is_some_and(|job| job.state == JobState::Activated) {
+/// Makes a job activatable again after its push failed. A push can outlast the job's timeout, and
+/// must then not end the lock of the next worker.
+pub fn push_failed(tx: &mut Transaction<'_>, key: Key, deadline: Millis) {
+    let job = tx.state.jobs.get(key);
+    if job.is_some_and(|job| job.state == JobState::Activated && job.deadline == Some(deadline)) {
         unlock(tx, key);
     }
 }

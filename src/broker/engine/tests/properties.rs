@@ -328,7 +328,10 @@ impl Client {
             }
             Action::PushFailed { job } => {
                 let key = pick(&self.jobs, job);
-                cluster.input(partition_of(key), Input::PushFailed { key });
+                let state = &cluster.engines[usize::from(partition_of(key) - 1)].state;
+                let deadline =
+                    state.jobs.get(key).and_then(|job| job.deadline).unwrap_or(cluster.now);
+                cluster.input(partition_of(key), Input::PushFailed { key, deadline });
             }
             Action::Advance { millis } => cluster.advance(millis),
             Action::Network { chaotic, seed } => {

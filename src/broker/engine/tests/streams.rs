@@ -5,7 +5,7 @@ use serde_json::json;
 use super::harness::{Cluster, creation, json as to_json};
 use super::models::{flows, for_each, one_task, process, repeated, start, task};
 use crate::{Access, Input, JobStream, StreamId};
-use beegate_model::{CommandKind, Release};
+use beegate_model::{CommandKind, Millis, Release};
 
 fn stream(id: u64, worker: &str) -> JobStream {
     JobStream {
@@ -48,14 +48,26 @@ fn new_jobs_are_pushed_to_the_streams_round_robin() {
 fn a_job_that_was_not_accepted_is_announced() {
     let mut cluster = streaming(vec![stream(1, "w1")]);
     cluster.create(1, "p", json!({}));
-    let (_, key, _) = cluster.pushed.remove(0);
-    cluster.input(1, Input::PushFailed { key });
+    let (_, key, job) = cluster.pushed.remove(0);
+    let deadline = Millis(job.deadline);
+    cluster.input(1, Input::PushFailed { key, deadline });
     assert_eq!(cluster.available, ["work"]);
     assert!(cluster.pushed.is_empty());
     assert_eq!(cluster.take(1, "work").0, key);
     // A late report of a failed push does not affect a completed job.
     cluster.complete(key, json!({}));
-    cluster.input(1, Input::PushFailed { key });
+    cluster.input(1, Input::PushFailed { key, deadline });
+    assert!(cluster.activate(1, "work", 1).is_empty());
+}
+
+#[test]
+fn a_push_that_fails_after_the_timeout_leaves_the_job_with_its_next_worker() {
+    let mut cluster = streaming(vec![stream(1, "w1")]);
+    cluster.create(1, "p", json!({}));
+    let (_, key, job) = cluster.pushed.remove(0);
+    cluster.advance(10_000);
+    assert_eq!(cluster.take(1, "work").0, key);
+    cluster.input(1, Input::PushFailed { key, deadline: Millis(job.deadline) });
     assert!(cluster.activate(1, "work", 1).is_empty());
 }
 

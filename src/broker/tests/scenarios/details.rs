@@ -12,7 +12,7 @@ use super::records::{exported, intents};
 use super::rules::{complete, started};
 use super::world::{TENANT, World};
 use beegate_engine::Input;
-use beegate_model::{CommandKind, Key, PartitionId, Release};
+use beegate_model::{CommandKind, Key, Millis, PartitionId, Release};
 
 /// The intent and one field of each record of a type.
 fn of_type(records: &[Json], value_type: &str, field: &str) -> Json {
@@ -127,7 +127,7 @@ fn a_creation_and_its_variables_precede_the_activation() {
     let poll =
         json!({"type": "work", "timeout": 1000, "maxJobsToActivate": 1, "tenantIds": [TENANT]});
     world.call(CommandKind::ActivateJobs, Key::NONE, poll).unwrap();
-    world.input(Input::PushFailed { key: job.key });
+    world.input(Input::PushFailed { key: job.key, deadline: world.now + Millis(1000) });
     let ended = json!([{"elementInstanceKey": job.element_instance.0}]);
     world.modify(instance, json!({"terminateInstructions": ended})).unwrap();
     let records = exported(&mut world);
