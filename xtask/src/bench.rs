@@ -3,16 +3,18 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
+use xtask::bench_options::Options;
 
 use crate::gateway::{self, target_folder};
 use crate::{cargo, root};
 
-/// Passes the arguments on. Only the tables go to standard output.
-pub fn run(arguments: &[&str]) -> Result<()> {
+/// Passes the command line on. Only the tables go to standard output.
+pub fn run(&Options { smoke, .. }: &Options) -> Result<()> {
     // A smoke run reports no real figures, so it uses what the other suites have already built.
-    let smoke = arguments.contains(&"--smoke");
     let binary = if smoke { gateway::build()? } else { release_binary()? };
-    run_bench(if smoke { "dev" } else { "release" }, &binary, arguments)
+    let arguments: Vec<String> = std::env::args().skip(2).collect();
+    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    run_bench(if smoke { "dev" } else { "release" }, &binary, &arguments)
 }
 
 /// Gives an instrumented binary the work that its profile should reflect.

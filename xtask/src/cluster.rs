@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 
 use crate::{cache, gateway};
@@ -21,13 +21,16 @@ const REAL_GOSSIP: [&str; 4] = [
 ];
 
 /// The size and ports of a cluster.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, clap::Args)]
 pub struct Shape {
     /// Number of brokers.
+    #[arg(long, default_value_t = 3)]
     pub brokers: u16,
     /// Number of partitions.
+    #[arg(long, default_value_t = 3)]
     pub partitions: u16,
     /// The first port. Concurrent clusters need different values.
+    #[arg(long, default_value_t = 28500)]
     pub ports: u16,
 }
 
@@ -36,22 +39,6 @@ impl Shape {
     /// outgoing connection occupies one.
     pub const fn at(ports: u16) -> Self {
         Self { brokers: 3, partitions: 3, ports }
-    }
-
-    /// Applies `--brokers N --partitions N --ports N`.
-    pub fn with_args(self, words: &[&str]) -> Result<Self> {
-        let mut shape = self;
-        let mut words = words.iter();
-        while let Some(word) = words.next() {
-            let mut value = || words.next().with_context(|| format!("{word} needs a value"));
-            match *word {
-                "--brokers" => shape.brokers = value()?.parse()?,
-                "--partitions" => shape.partitions = value()?.parse()?,
-                "--ports" => shape.ports = value()?.parse()?,
-                other => bail!("unknown option {other}"),
-            }
-        }
-        Ok(shape)
     }
 
     /// Internal addresses of the brokers.

@@ -6,7 +6,7 @@ mod valgrind;
 use std::fmt::Write as _;
 use std::process::Command;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 
 use crate::{gateway, root, skipped};
 
@@ -17,15 +17,18 @@ const ARCHITECTURE: &str = "x86_64";
 /// The maximum growth of a count, in percent.
 const GROWTH_MAX: f64 = 5.0;
 
-/// Measures the counts and prints their deviation from the baseline. `--guard` fails if one has
-/// grown too much; `--keep` saves the counts as the new baseline.
-pub fn run(options: &[&str]) -> Result<()> {
-    let (guard, keep) = match options {
-        [] => (false, false),
-        ["--guard"] => (true, false),
-        ["--keep"] => (false, true),
-        other => bail!("`counts` accepts --guard or --keep, not {other:?}"),
-    };
+#[derive(clap::Args)]
+pub struct Options {
+    /// Fail if a count has grown by more than 5%.
+    #[arg(long, conflicts_with = "keep")]
+    guard: bool,
+    /// Save the counts as the new baseline.
+    #[arg(long)]
+    keep: bool,
+}
+
+/// Measures the counts and prints their deviation from the baseline.
+pub fn run(Options { guard, keep }: Options) -> Result<()> {
     let valgrind = Command::new("valgrind").arg("--version").output().context("no valgrind");
     if skipped(valgrind)? {
         return Ok(());

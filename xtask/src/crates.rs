@@ -15,17 +15,9 @@ use crate::gateway::target_folder;
 use crate::metadata::{Metadata, Package};
 use crate::{cache, cargo, root, run};
 
-/// How far the check goes.
-#[derive(PartialEq)]
-pub enum Depth {
-    /// Type-checks the packaged crates, which finds missing files and dependencies.
-    Check,
-    /// Installs in both ways, and checks the version of each binary.
-    Install,
-}
-
-/// Packages the crates and checks them.
-pub fn check(depth: Depth) -> Result<()> {
+/// Packages the crates and type-checks them, which finds missing files and dependencies, or
+/// installs in both ways.
+pub fn check(with_install: bool) -> Result<()> {
     let folder = std::path::absolute(cache()?)?.join("crates");
     if folder.exists() {
         fs::remove_dir_all(&folder)?;
@@ -42,7 +34,7 @@ pub fn check(depth: Depth) -> Result<()> {
     let patches = package(&repository, &published, &unpacked)?;
     let mut from_crates = cargo();
     let main_crate = unpacked.join(format!("beegate-{version}"));
-    if depth == Depth::Check {
+    if !with_install {
         from_crates.args(["check", "--manifest-path"]).arg(main_crate.join("Cargo.toml"));
         return run(from_crates.args(patches).arg("--target-dir").arg(target_folder()));
     }

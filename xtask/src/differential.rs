@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use xtask::{concurrently, skipped};
 
 use crate::gateway::{self, Backend, Gateway};
@@ -25,9 +25,8 @@ const RELEASES: [(&str, [&str; 3]); 5] = [
 const NEWEST: &str = "8.10";
 
 /// Runs all cases for the newest release. The others, and a broker without a version, get a sample
-/// unless `--all` is given.
-pub fn run(options: &[&str]) -> Result<()> {
-    ensure!(matches!(options, [] | ["--all"]), "`differential` takes only --all, not {options:?}");
+/// unless `all` is set.
+pub fn run(all: bool) -> Result<()> {
     if skipped(java::home_since(JAVA).and(require_program("mvn", "--version")))? {
         return Ok(());
     }
@@ -43,8 +42,7 @@ pub fn run(options: &[&str]) -> Result<()> {
     // Two runs at a time. The last two share a cache of answers, so they stay in sequence.
     concurrently(runs.chunks(4), |runs| {
         runs.iter().try_for_each(|(release, built)| {
-            let all = !options.is_empty() || *release == NEWEST;
-            compare(&binary, &home, release, built, all)
+            compare(&binary, &home, release, built, all || *release == NEWEST)
         })
     })
     .map(drop)

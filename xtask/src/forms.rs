@@ -13,7 +13,7 @@ use crate::{cache, run, skipped};
 
 /// Runs the tour and compares the project's own models and forms, or only compares those below
 /// `folder`.
-pub fn run_suite(folder: Option<&str>) -> Result<()> {
+pub fn run_suite(folder: Option<PathBuf>) -> Result<()> {
     let programs = ["chromium", "chromedriver"];
     if skipped(programs.into_iter().try_for_each(|it| require_program(it, "--version")))? {
         return Ok(());

@@ -12,17 +12,13 @@ use crate::{cargo, root, run};
 const CAPS: [&str; 2] = ["-rss_limit_mb=512", "-timeout=30"];
 
 /// Runs these targets, or all of them.
-pub fn run_seeds(selected: &[&str]) -> Result<()> {
+pub fn run_seeds(selected: Vec<String>) -> Result<()> {
     let mut build = cargo();
     build.args(["build", "--manifest-path", "fuzz/Cargo.toml", "--target-dir"]);
     run(build.arg(target_folder()))?;
     let corpus = tempfile::tempdir()?;
     run(Command::new("python3").arg("fuzz/seeds.py").arg(corpus.path()))?;
-    let targets = if selected.is_empty() {
-        all_targets()?
-    } else {
-        selected.iter().map(ToString::to_string).collect()
-    };
+    let targets = if selected.is_empty() { all_targets()? } else { selected };
     for target in targets {
         let seeds = corpus.path().join(&target);
         ensure!(seeds.is_dir(), "fuzz/seeds.py has no seeds for {target}");

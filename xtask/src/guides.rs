@@ -8,7 +8,7 @@ use crate::{gateway, run};
 use xtask::conda;
 
 /// Runs these pages. Without any, tests the runner and then runs all pages.
-pub fn run_pages(pages: &[&str]) -> Result<()> {
+pub fn run_pages(pages: &[String]) -> Result<()> {
     if pages.is_empty() {
         run(Command::new("python3").arg("tests/guides/test_run.py"))?;
     }

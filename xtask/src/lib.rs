@@ -1,5 +1,6 @@
 //! Helpers shared by the tasks, mainly for running brokers and gateways as child processes.
 
+pub mod bench_options;
 pub mod cluster;
 pub mod dist;
 pub mod gateway;
@@ -7,6 +8,8 @@ pub mod gateway_only;
 pub mod java;
 pub mod load;
 
+use std::num::ParseIntError;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -112,6 +115,12 @@ pub fn skipped<T>(needed: Result<T>) -> Result<bool> {
             Ok(true)
         }
     }
+}
+
+/// Parses `SEED` or `FIRST-LAST`.
+pub fn seed_range(text: &str) -> Result<RangeInclusive<u64>, ParseIntError> {
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    Ok(first.parse()?..=last.parse()?)
 }
 
 /// Waits until a condition holds and returns the elapsed time.

@@ -7,7 +7,7 @@ use anyhow::Result;
 use crate::{cargo, gateway, run};
 
 /// Runs these rows, or all.
-pub fn run_matrix(rows: &[&str]) -> Result<()> {
+pub fn run_matrix(rows: &[String]) -> Result<()> {
     // A static binary would ignore the preloaded library that fakes DNS and the clock.
     let binary = match std::env::var_os("BEEGATE_BINARY") {
         Some(binary) => binary.into(),

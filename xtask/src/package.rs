@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use xtask::{dist, output};
 
 use crate::files::{copy, ignore_umask, write};
@@ -19,26 +19,30 @@ use crate::{manual, pgo, root, run, systems};
 const COMPLETIONS: [(&str, &str); 3] =
     [("bash", "beegate.bash"), ("zsh", "_beegate"), ("fish", "beegate.fish")];
 
-/// Builds the packages. `--test` then installs them outside the checkout, and runs the README's
-/// first process.
-pub fn run_task(mut options: &[&str]) -> Result<()> {
-    let (mut out, mut test, mut guided) = (None, false, cfg!(target_os = "linux"));
-    let mut windows = false;
-    while let Some(&option) = options.split_off_first() {
-        match option {
-            "--out" => out = options.split_off_first(),
-            "--test" => test = true,
-            "--no-pgo" => guided = false,
-            "--windows" => windows = true,
-            other => bail!("`package` has no option `{other}`; `cargo xtask` lists them"),
-        }
-    }
-    let out = std::path::absolute(out.context("`package` needs --out FOLDER")?)?;
+#[derive(clap::Args)]
+pub struct Options {
+    /// Where the packages go.
+    #[arg(long, value_name = "FOLDER")]
+    out: PathBuf,
+    /// Install them outside the checkout, and run the README's first process.
+    #[arg(long)]
+    test: bool,
+    /// Package the suites' binary, which saves two builds.
+    #[arg(long)]
+    no_pgo: bool,
+    /// Cross-compile the archive for Windows instead; needs MinGW.
+    #[arg(long)]
+    windows: bool,
+}
+
+/// Builds the packages.
+pub fn run_task(Options { out, test, no_pgo, windows }: Options) -> Result<()> {
+    let out = std::path::absolute(out)?;
     fs::create_dir_all(&out).with_context(|| format!("cannot create {}", out.display()))?;
     let binary = match std::env::var_os("BEEGATE_BINARY") {
         Some(binary) => PathBuf::from(binary),
         None if windows => systems::build_for_windows("dist")?,
-        None if guided => pgo::build()?,
+        None if cfg!(target_os = "linux") && !no_pgo => pgo::build()?,
         None => dist::build(&["beegate"])?.join("beegate"),
     };
     let target = if windows { systems::WINDOWS.to_owned() } else { dist::target()? };

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use tonic::{Code, Status};
 
 use crate::gateway::{self, Gateway};
@@ -42,24 +42,28 @@ const SETTINGS: &[&str] = &[
     "long_polling.probe_timeout=5m",
 ];
 
-/// Runs the suite: `[--short] [--version 8.8]`.
-pub fn run(arguments: &[&str]) -> Result<()> {
-    let (mut short, mut only) = (false, None);
-    let mut arguments = arguments.iter();
-    while let Some(argument) = arguments.next() {
-        match *argument {
-            "--short" => short = true,
-            "--version" => only = Some(*arguments.next().context("--version needs a value")?),
-            other => bail!("unknown option `{other}`"),
-        }
-    }
+#[derive(clap::Args)]
+pub struct Options {
+    /// Create fewer instances, and stay idle only briefly.
+    #[arg(long)]
+    short: bool,
+    /// Test only this version, such as 8.8.
+    #[arg(long, value_parser = known_version)]
+    version: Option<&'static Version>,
+}
+
+fn known_version(text: &str) -> Result<&'static Version> {
+    let found = VERSIONS.iter().find(|version| text == format!("8.{}", version.minor));
+    found.context("there are no peers of this version")
+}
+
+/// Runs the suite.
+pub fn run(Options { short, version }: Options) -> Result<()> {
     if skipped(process::tools())? {
         return Ok(());
     }
     let binary = gateway::build()?;
-    let selected = |version: &&Version| only.is_none_or(|it| it == format!("8.{}", version.minor));
-    let versions: Vec<&Version> = VERSIONS.iter().filter(selected).collect();
-    ensure!(!versions.is_empty(), "there are no peers of this version");
+    let versions = version.map_or_else(|| VERSIONS.iter().collect(), |only| vec![only]);
     let clients = Clients::prepare()?;
     // JVMs start one after the other, because members that get no CPU time suspect each other.
     let start = |version: &&Version| Peers::start(version, MEMBERS, false);

@@ -1,5 +1,6 @@
 //! Compares how beegate and Spring Boot read the same files, variables and options.
 
+use std::ops::RangeInclusive;
 use std::process::Command;
 
 use anyhow::Result;
@@ -10,8 +11,8 @@ use crate::{gateway, java};
 
 const SOURCES: &str = "tests/interop/spring-config";
 
-/// Runs the layouts of a range of seeds, or the default ones.
-pub fn run(seeds: &[&str]) -> Result<()> {
+/// Runs the layouts of a range of seeds.
+pub fn run(seeds: &RangeInclusive<u64>) -> Result<()> {
     if skipped(java::home().and(require_program("mvn", "--version")))? {
         return Ok(());
     }
@@ -20,5 +21,5 @@ pub fn run(seeds: &[&str]) -> Result<()> {
     let mut script = Command::new("python3");
     script.args(["-B", &format!("{SOURCES}/compare.py")]).arg("--beegate").arg(binary);
     script.arg("--java").arg(home.join("bin/java")).arg("--oracle").arg(oracle);
-    crate::run(script.args(seeds))
+    crate::run(script.arg(format!("{}-{}", seeds.start(), seeds.end())))
 }

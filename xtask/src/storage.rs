@@ -8,7 +8,9 @@ use crate::interop::tours::script;
 use crate::{gateway, run};
 
 /// Runs the test with each of these seeds, or with its default one.
-pub fn run_faults(seeds: &[&str]) -> Result<()> {
+pub fn run_faults(seeds: &[u64]) -> Result<()> {
     let binary = gateway::build()?;
-    run(script(Path::new("python3"), "storage_faults.py").arg(binary).args(seeds))
+    run(script(Path::new("python3"), "storage_faults.py")
+        .arg(binary)
+        .args(seeds.iter().map(u64::to_string)))
 }

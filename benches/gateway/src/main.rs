@@ -15,21 +15,38 @@ mod training;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
+use clap::Parser;
+use clap::builder::PossibleValuesParser;
+use xtask::bench_options::Options;
 
 use run::Run;
 use sections::TABLES;
 
+/// Measures a beegate binary. Run this with `cargo xtask bench`.
+#[derive(Parser)]
+#[command(mut_arg("sections", |it| it.value_parser(PossibleValuesParser::new(sections::names()))))]
+struct Arguments {
+    /// The binary to measure.
+    #[arg(required_unless_present = "hop")]
+    binary: Option<PathBuf>,
+    #[command(flatten)]
+    options: Options,
+    /// Give an instrumented binary the work that its profile should reflect.
+    #[arg(long)]
+    train: bool,
+    /// Serve as the bare hop, with these options in JSON.
+    #[arg(long, exclusive = true, hide = true)]
+    hop: Option<String>,
+}
+
 fn main() -> ExitCode {
-    let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let done = match words.as_slice() {
-        ["--hop", options] => hop::run(options),
-        [binary, "--train"] => {
-            existing(binary.as_ref()).and_then(|binary| training::run(&Run::for_training(binary)))
-        }
-        [binary, options @ ..] => Options::parse(options).and_then(|o| bench(binary.as_ref(), &o)),
-        [] => Err(anyhow::anyhow!("run this with `cargo xtask bench`")),
+    let Arguments { binary, options, train, hop } = Arguments::parse();
+    let binary = binary.unwrap_or_default();
+    let done = match hop {
+        Some(options) => hop::run(&options),
+        None if train => existing(&binary).and_then(|it| training::run(&Run::for_training(it))),
+        None => bench(&binary, &options),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
@@ -40,66 +57,31 @@ fn main() -> ExitCode {
     }
 }
 
-#[derive(Debug, Default)]
-struct Options<'a> {
-    /// Names of tables and sections. None means all.
-    selected: Vec<&'a str>,
-    compare: Option<&'a Path>,
-    turns: Option<usize>,
-    smoke: bool,
-    write: bool,
+fn selects(options: &Options, table: &str, section: &str) -> bool {
+    let all = options.sections.is_empty() && options.compare.is_none();
+    all || options.sections.iter().any(|name| name == table || name == section)
 }
 
-impl<'a> Options<'a> {
-    fn parse(words: &[&'a str]) -> Result<Self> {
-        let (mut options, mut words) = (Self::default(), words.iter().copied());
-        while let Some(word) = words.next() {
-            match word {
-                "--smoke" => options.smoke = true,
-                "--write" => options.write = true,
-                "--compare" => {
-                    options.compare =
-                        Some(words.next().context("--compare needs a binary")?.as_ref());
-                }
-                "--turns" => {
-                    let turns = words.next().and_then(|n| n.parse().ok()).filter(|&n| n > 0);
-                    options.turns = Some(turns.context("--turns needs a positive number")?);
-                }
-                name if sections::names().contains(&name) => options.selected.push(name),
-                other => bail!(
-                    "unknown argument `{other}`: expected --compare BINARY, --turns N, --smoke, \
-                     --write, or one of {}",
-                    sections::names().join(", ")
-                ),
-            }
-        }
-        let whole_tables =
-            options.selected.iter().all(|&name| TABLES.iter().any(|t| t.name == name));
-        ensure!(!options.write || whole_tables, "--write needs whole tables, such as `costs`");
-        let unpublished = options.smoke || options.compare.is_some();
-        ensure!(!options.write || !unpublished, "--write excludes --smoke and --compare");
-        Ok(options)
-    }
-
-    fn selects(&self, table: &str, section: &str) -> bool {
-        let all = self.selected.is_empty() && self.compare.is_none();
-        all || self.selected.contains(&table) || self.selected.contains(&section)
-    }
+fn check_complete(options: &Options) -> Result<()> {
+    let whole_tables = options.sections.iter().all(|name| TABLES.iter().any(|t| t.name == name));
+    ensure!(!options.write || whole_tables, "--write needs whole tables, such as `costs`");
+    Ok(())
 }
 
 fn bench(binary: &Path, options: &Options) -> Result<()> {
+    check_complete(options)?;
     ensure!(options.smoke || !cfg!(debug_assertions), "the load generator must be optimised");
-    let run = Run::new(existing(binary)?, options.turns, options.smoke);
+    let run = Run::new(existing(binary)?, options.turns.map(usize::from), options.smoke);
     let machine = page::machine(&run.binary)?;
     println!("{machine}");
     let mut blocks = vec![("machine", machine)];
-    if let Some(other) = options.compare {
+    if let Some(other) = &options.compare {
         println!("\n{}", sections::compare::table(&run, &existing(other)?)?);
     }
     for table in &TABLES {
         let mut lines = Vec::new();
         for (name, measure) in table.sections {
-            if !options.selects(table.name, name) {
+            if !selects(options, table.name, name) {
                 continue;
             }
             if lines.is_empty() {
@@ -139,20 +121,25 @@ fn existing(binary: &Path) -> Result<PathBuf> {
 
 #[cfg(test)]
 mod tests {
-    use super::Options;
+    use super::*;
+
+    fn parse(words: &[&str]) -> Result<Options> {
+        let options = Arguments::try_parse_from([&["bench", "binary"], words].concat())?.options;
+        check_complete(&options).map(|()| options)
+    }
 
     #[test]
     fn a_name_selects_a_table_or_one_of_its_sections() {
-        let selects = |words: &[&str]| Options::parse(words).unwrap().selects("costs", "hop");
+        let selects = |words: &[&str]| selects(&parse(words).unwrap(), "costs", "hop");
         assert!(selects(&[]) && selects(&["costs"]) && selects(&["hop", "latency"]));
         assert!(!selects(&["tls"]) && !selects(&["--compare", "other"]));
     }
 
     #[test]
     fn only_complete_measurements_are_written() {
-        assert!(Options::parse(&["--write", "costs", "latency"]).is_ok());
+        assert!(parse(&["--write", "costs", "latency"]).is_ok());
         for words in [["--write", "hop"], ["--write", "--smoke"], ["--turns", "0"], ["hop", "x"]] {
-            assert!(Options::parse(&words).is_err(), "{words:?}");
+            assert!(parse(&words).is_err(), "{words:?}");
         }
     }
 }

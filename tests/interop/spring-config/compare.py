@@ -82,7 +82,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     for name in ["--beegate", "--java", "--oracle"]:
         parser.add_argument(name, type=lambda path: Path(path).absolute(), required=True)
-    parser.add_argument("seeds", nargs="?", default="1-400", help="FIRST-LAST")
+    parser.add_argument("seeds", help="FIRST-LAST")
     arguments = parser.parse_args()
     first, last = map(int, arguments.seeds.split("-"))
     classes = os.pathsep.join(str(arguments.oracle / part) for part in ["classes", "libraries/*"])

@@ -11,7 +11,6 @@ use crate::cache;
 use crate::cluster::{Cluster, Shape};
 use crate::gateway::{self, Backend, Gateway};
 
-const PORTS: u16 = 28500;
 /// A gateway must serve traffic within this time of starting.
 const JOIN_LIMIT: Duration = Duration::from_secs(2);
 const MEMBER: &str = "beegate-interop";
@@ -19,11 +18,10 @@ const MEMBER: &str = "beegate-interop";
 /// Starts a cluster, runs the tours through the build without the broker, checks the brokers'
 /// membership logs, and then restarts gateways and brokers. Those gateways are the shipped binary,
 /// because they run under load.
-pub fn run(options: &[&str]) -> Result<()> {
+pub fn run(shape: Shape) -> Result<()> {
     let (tours, libraries) = (Tours::prepare()?, Libraries::prepare()?);
     let binary = gateway::build()?;
     let gateway_only = xtask::gateway_only::build()?;
-    let shape = Shape::at(PORTS).with_args(options)?;
     let cluster = Cluster::start(shape)?;
     let points = cluster.shape.contact_points();
     let log = cache()?.join("interop-cluster.log");

@@ -11,7 +11,7 @@ use super::load::Load;
 use super::proxies::{Proxy, program};
 use super::tours::Tours;
 use crate::cache;
-use crate::gateway::{self, Backend, Gateway, Ports, http_request};
+use crate::gateway::{Backend, Gateway, Ports, http_request};
 
 /// Gateways of the fleet.
 const SIZE: usize = 3;
@@ -28,20 +28,6 @@ const SETTINGS: &[&str] = &[
     "grpc.proxy_protocol=accept",
     "rest.proxy_protocol=accept",
 ];
-
-/// Runs only this suite, against the embedded broker or the running brokers at these internal
-/// addresses.
-pub fn alone(brokers: &[&str]) -> Result<()> {
-    let (tours, binary) = (Tours::prepare()?, gateway::build()?);
-    if let [brokers] = brokers {
-        let points: Vec<String> = brokers.split(',').map(str::to_owned).collect();
-        return run(&tours, &binary, &points);
-    }
-    let log = cache()?.join("interop-fleet-broker.log");
-    let broker = Gateway::start(&binary, Backend::Embedded, &[], log)?;
-    run(&tours, &binary, &[format!("127.0.0.1:{}", broker.internal)])?;
-    broker.stop().map(drop)
-}
 
 /// Runs the suite in front of the brokers with these contact points.
 pub fn run(tours: &Tours, binary: &Path, contact_points: &[String]) -> Result<()> {

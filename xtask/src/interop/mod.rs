@@ -22,44 +22,106 @@ mod traces;
 mod upstream;
 mod xds;
 
-use anyhow::{Result, bail};
+use std::path::Path;
+
+use anyhow::Result;
 
 use crate::cache;
+use crate::cluster::Shape;
 use crate::gateway::{self, Backend, Gateway};
 pub(crate) use json_cases::benchmark as benchmark_test;
 use libraries::Libraries;
 pub(crate) use libraries::{compiled, java_program, node, npm_project, require_program};
 use tours::{Target, Tours, url};
 
-/// Runs the suite that the arguments select.
-pub fn run(arguments: &[&str]) -> Result<()> {
-    match arguments {
-        ["--embedded"] => embedded(),
-        ["--newest"] => newest::check(&Libraries::prepare()?, &gateway::build()?),
-        ["--examples"] => {
+/// The suites. Each is named by a flag.
+#[derive(clap::Subcommand)]
+pub enum Mode {
+    /// Test the embedded broker with all clients; installs pyzeebe into a virtual environment.
+    #[command(long_flag = "embedded")]
+    Embedded,
+    /// Run the clients against three broker processes while gateways start and stop.
+    #[command(long_flag = "cluster")]
+    Cluster(Shape),
+    /// Run the projects in examples/, each with several brokers at once, and the next two suites.
+    #[command(long_flag = "examples")]
+    Examples,
+    /// Run Camunda's Spring starters under `beegate test`.
+    #[command(long_flag = "starters")]
+    Starters,
+    /// Run the JSON cases of `beegate test` through the Java library.
+    #[command(long_flag = "json-cases")]
+    JsonCases,
+    /// Run only the newest SDKs with the API contract, and MCP.
+    #[command(long_flag = "newest")]
+    Newest,
+    /// Check that the libraries' job streams outlive tokens and restarts.
+    #[command(long_flag = "job-streams")]
+    JobStreams,
+    /// Replay the 8.6.0 recordings against the embedded broker.
+    #[command(long_flag = "recorded")]
+    Recorded,
+    /// List what Camunda's newest libraries have and beegate lacks; needs a JDK, Maven and Python.
+    #[command(long_flag = "upstream")]
+    Upstream,
+    /// Run only the clients that balance load over a fleet with xDS.
+    #[command(long_flag = "xds")]
+    Xds,
+    /// Run only the tests with HAProxy and nginx.
+    #[command(long_flag = "proxies")]
+    Proxies,
+    /// Test exporters against a real OpenSearch that is killed mid-run.
+    ///
+    /// It is installed with micromamba, unless BEEGATE_OPENSEARCH names its folder.
+    #[command(long_flag = "opensearch")]
+    Opensearch,
+    /// Restart brokers and gateways under the Java and TypeScript clients.
+    #[command(long_flag = "restarts", mut_arg("ports", |ports| ports.default_value("28600")))]
+    Restarts(Shape),
+    /// Run only the rolling restart.
+    #[command(long_flag = "rolling")]
+    Rolling(Brokers),
+    /// Run three gateways behind HAProxy, kill one and replace all.
+    #[command(long_flag = "fleet")]
+    Fleet(Brokers),
+}
+
+#[derive(clap::Args)]
+pub struct Brokers {
+    /// The internal addresses of running brokers. Without them, the embedded broker is started.
+    #[arg(value_name = "HOST:PORT", value_delimiter = ',')]
+    addresses: Vec<String>,
+}
+
+/// Runs a suite.
+pub fn run(mode: Mode) -> Result<()> {
+    match mode {
+        Mode::Embedded => embedded(),
+        Mode::Cluster(shape) => cluster::run(shape),
+        Mode::Examples => {
             let binary = gateway::build()?;
             // The JSON cases mostly wait for the library's polls.
             let suites = [examples::check, json_cases::check, starters::check];
             xtask::concurrently(suites, |check| check(&binary)).map(drop)
         }
-        ["--json-cases"] => json_cases::check(&gateway::build()?),
-        ["--starters"] => starters::check(&gateway::build()?),
-        ["--job-streams"] => job_streams::check(&Tours::prepare()?, &gateway::build()?),
-        ["--proxies"] => proxies::alone(),
-        ["--opensearch"] => opensearch::alone(),
-        ["--recorded"] => recorded::alone(),
-        ["--restarts", options @ ..] => restarts::alone(options),
-        ["--rolling", brokers] => rolling::alone(brokers),
-        ["--upstream"] => upstream::check(),
-        ["--xds"] => xds_alone(),
-        ["--cluster", options @ ..] => cluster::run(options),
-        ["--fleet", brokers @ ..] => fleet::alone(brokers),
-        other => {
-            bail!(
-                "`interop` needs --embedded, --cluster, --examples, --job-streams, --json-cases, --newest, --opensearch, --proxies, --recorded, --restarts, --rolling HOST:PORT, --starters, --upstream, --xds or \
-                 --fleet, not {other:?}"
-            )
-        }
+        Mode::Starters => starters::check(&gateway::build()?),
+        Mode::JsonCases => json_cases::check(&gateway::build()?),
+        Mode::Newest => newest::check(&Libraries::prepare()?, &gateway::build()?),
+        Mode::JobStreams => job_streams::check(&Tours::prepare()?, &gateway::build()?),
+        Mode::Recorded => recorded::run(&Tours::prepare()?, &gateway::build()?),
+        Mode::Upstream => upstream::check(),
+        Mode::Xds => in_front_of(&[], "xds", xds::run),
+        Mode::Proxies => in_front_of(&[], "proxies", |binary, brokers| {
+            proxies::run(&Tours::prepare()?, binary, brokers)
+        }),
+        Mode::Opensearch => opensearch::alone(),
+        Mode::Restarts(shape) => restarts::alone(shape),
+        Mode::Rolling(brokers) => in_front_of(&brokers.addresses, "rolling", |binary, brokers| {
+            rolling::run(&Tours::prepare()?, binary, brokers)
+        }),
+        Mode::Fleet(brokers) => in_front_of(&brokers.addresses, "fleet", |binary, brokers| {
+            fleet::run(&Tours::prepare()?, binary, brokers)
+        }),
     }
 }
 
@@ -94,11 +156,18 @@ fn embedded() -> Result<()> {
     Ok(())
 }
 
-/// Runs only the clients with client-side load balancing.
-fn xds_alone() -> Result<()> {
+/// Runs a suite whose gateways join these brokers, or an embedded one if there are none.
+fn in_front_of(
+    brokers: &[String],
+    name: &str,
+    suite: fn(&Path, &[String]) -> Result<()>,
+) -> Result<()> {
     let binary = gateway::build()?;
-    let log = cache()?.join("interop-xds.log");
-    let gateway = Gateway::start(&binary, Backend::Embedded, &[], log)?;
-    xds::run(&binary, &[format!("127.0.0.1:{}", gateway.internal)])?;
-    gateway.stop().map(drop)
+    if !brokers.is_empty() {
+        return suite(&binary, brokers);
+    }
+    let log = cache()?.join(format!("interop-{name}-broker.log"));
+    let broker = Gateway::start(&binary, Backend::Embedded, &[], log)?;
+    suite(&binary, &[format!("127.0.0.1:{}", broker.internal)])?;
+    broker.stop().map(drop)
 }

@@ -30,16 +30,6 @@ const SETTINGS: [&str; 8] = [
 const PAUSE: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Runs only this suite, against an embedded broker.
-pub fn alone() -> Result<()> {
-    let tours = Tours::prepare()?;
-    let binary = gateway::build()?;
-    let log = cache()?.join("interop-proxies-broker.log");
-    let gateway = Gateway::start(&binary, Backend::Embedded, &[], log)?;
-    run(&tours, &binary, &[format!("127.0.0.1:{}", gateway.internal)])?;
-    gateway.stop().map(drop)
-}
-
 /// Tests both proxies, with gateways connected to the brokers at these internal addresses.
 pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {
     if skipped(program("haproxy"))? || skipped(program("nginx"))? {

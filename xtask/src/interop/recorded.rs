@@ -7,16 +7,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 
 use super::tours::{Target, Tours, url};
-use crate::gateway::{self, Backend, Gateway, get};
+use crate::gateway::{Backend, Gateway, get};
 use crate::{cache, ports, root};
 
 /// The startup timeout of the identity provider.
 const TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Runs only this suite.
-pub fn alone() -> Result<()> {
-    run(&Tours::prepare()?, &gateway::build()?)
-}
 
 /// Runs each suite against a gateway configured like the recorded one.
 pub fn run(tours: &Tours, binary: &Path) -> Result<()> {

@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use super::load::Load;
 use super::tours::Tours;
 use crate::cache;
-use crate::gateway::{self, Backend, Gateway, Ports, get};
+use crate::gateway::{Backend, Gateway, Ports, get};
 
 /// The interval of the load balancer's readiness probe.
 const PROBE_INTERVAL: Duration = Duration::from_millis(250);
@@ -22,12 +22,6 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// The load balancer's backends.
 pub(super) type Backends = Arc<Mutex<Vec<Ports>>>;
-
-/// Runs only this suite, against the running brokers at these internal addresses.
-pub fn alone(brokers: &str) -> Result<()> {
-    let brokers: Vec<String> = brokers.split(',').map(str::to_owned).collect();
-    run(&Tours::prepare()?, &gateway::build()?, &brokers)
-}
 
 /// Restarts two gateways in front of the brokers with these internal addresses, twice each.
 pub fn run(tours: &Tours, binary: &Path, brokers: &[String]) -> Result<()> {

@@ -23,7 +23,6 @@ use crate::gateway::{self, Backend, Gateway};
 use crate::{cache, root};
 use calls::Calls;
 
-const PORTS: u16 = 28600;
 const GATEWAYS: usize = 2;
 /// Java over gRPC and over REST, and TypeScript.
 const CLIENTS: usize = 3;
@@ -43,8 +42,7 @@ const SETTINGS: &[&str] = &[
 ];
 
 /// Runs only this suite, on a cluster of its own.
-pub fn alone(options: &[&str]) -> Result<()> {
-    let shape = Shape::at(PORTS).with_args(options)?;
+pub fn alone(shape: Shape) -> Result<()> {
     let cluster = Cluster::start(shape)?;
     run(&gateway::build()?, &cluster)?;
     cluster.stop()

@@ -16,20 +16,17 @@ mod link;
 mod stage;
 
 use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 
 use application::Tally;
 use draw::Draw;
 use stage::Stage;
-
-/// The seeds that run if none is given. Each of them has found a fault.
-const SEEDS: [u64; 6] = [1, 2, 8, 9, 41, 43];
-/// A seed mostly waits for its links.
-const AT_ONCE: usize = 6;
 
 /// The shortest tick.
 const TICK: Duration = Duration::from_millis(200);
@@ -70,21 +67,23 @@ enum Verdict {
     Skipped,
 }
 
-/// Runs `[--at-once N] [SEED | FIRST-LAST]...`.
-pub fn run(arguments: &[&str]) -> Result<()> {
-    let (at_once, ranges) = match arguments {
-        ["--at-once", count, ranges @ ..] => (count.parse().context("--at-once")?, ranges),
-        ranges => (AT_ONCE, ranges),
-    };
-    let mut seeds = if ranges.is_empty() { SEEDS.to_vec() } else { Vec::new() };
-    for range in ranges {
-        let (first, last) = range.split_once('-').unwrap_or((range, range));
-        let parse = |seed: &str| seed.parse::<u64>().with_context(|| format!("{range} is no seed"));
-        seeds.extend(parse(first)?..=parse(last)?);
-    }
-    ensure!(at_once > 0 && !seeds.is_empty(), "there is nothing to run");
+/// Which seeds to run.
+#[derive(clap::Args)]
+pub struct Options {
+    /// How many seeds run at the same time. A seed mostly waits for its links.
+    #[arg(long, default_value = "6")]
+    at_once: NonZeroUsize,
+    /// Seeds, or ranges as FIRST-LAST. Each of the defaults has found a fault.
+    #[arg(default_values = ["1", "2", "8", "9", "41", "43"], value_parser = crate::seed_range)]
+    seeds: Vec<RangeInclusive<u64>>,
+}
+
+/// Runs the seeds, and fails if one of them harms a healthy party.
+pub fn run(Options { at_once, seeds }: Options) -> Result<()> {
+    let seeds: Vec<u64> = seeds.into_iter().flatten().collect();
+    ensure!(!seeds.is_empty(), "there is nothing to run");
     let (binary, next) = (crate::gateway::build()?, AtomicUsize::new(0));
-    let verdicts = crate::concurrently(0..at_once, |_| {
+    let verdicts = crate::concurrently(0..at_once.get(), |_| {
         let taken = std::iter::from_fn(|| seeds.get(next.fetch_add(1, Relaxed)).copied());
         Ok(taken.map(|seed| (seed, judge(&binary, seed))).collect::<Vec<_>>())
     })?;
