@@ -26,8 +26,7 @@ pub fn build(packages: &[&str]) -> Result<PathBuf> {
 /// Like [`build`] on Linux, with a prepared `cargo` and in this target directory.
 pub fn build_static(mut cargo: Command, folder: &Path, packages: &[&str]) -> Result<PathBuf> {
     let (tools, target) = (static_toolchain()?, target()?);
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let path = std::env::join_paths([tools].into_iter().chain(std::env::split_paths(&path)))?;
+    let path = std::env::join_paths([tools].into_iter().chain(crate::search_path()))?;
     // When cargo asks zig to strip debug information, it also strips the names of functions.
     cargo.env("PATH", path).env("CARGO_PROFILE_DIST_STRIP", "none");
     compile(cargo.args(["zigbuild", "--target", &target, "--target-dir"]).arg(folder), packages)?;

@@ -7,23 +7,18 @@ use std::process::Command;
 use anyhow::Result;
 
 use crate::gateway::{self, Backend, Gateway};
+use crate::interop::npm_project;
 use crate::interop::tours::{Target, point, python, script};
-use crate::interop::{npm_project, require_program};
-use crate::{cache, run, skipped};
+use crate::{cache, page, run, skipped};
 
 /// Runs the tour and compares the project's own models and forms, or only compares those below
 /// `folder`.
 pub fn run_suite(folder: Option<PathBuf>) -> Result<()> {
-    let programs = ["chromium", "chromedriver"];
-    if skipped(programs.into_iter().try_for_each(|it| require_program(it, "--version")))? {
+    if skipped(page::browser())? {
         return Ok(());
     }
     let Some(references) = npm_project("page-reference")? else { return Ok(()) };
-    let artifacts = match std::env::var_os("BEEGATE_ARTIFACTS") {
-        Some(artifacts) => PathBuf::from(artifacts),
-        None => cache()?.join("page"),
-    };
-    let python = python()?;
+    let (artifacts, python) = (page::artifacts()?, python()?);
     let log = cache()?.join("page-forms.log");
     let gateway = Gateway::start(&gateway::build()?, Backend::Embedded, &[], log)?;
     let command = |name: &str| -> Command {

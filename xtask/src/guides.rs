@@ -5,7 +5,7 @@ use std::process::Command;
 use anyhow::Result;
 
 use crate::{gateway, run};
-use xtask::conda;
+use xtask::{conda, search_path};
 
 /// Runs these pages. Without any, tests the runner and then runs all pages.
 pub fn run_pages(pages: &[String]) -> Result<()> {
@@ -13,8 +13,7 @@ pub fn run_pages(pages: &[String]) -> Result<()> {
         run(Command::new("python3").arg("tests/guides/test_run.py"))?;
     }
     let binary = gateway::build()?.canonicalize()?;
-    let mut path: Vec<_> =
-        std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).collect();
+    let mut path = search_path();
     if pages.is_empty() || pages.iter().any(|page| page.ends_with("interceptors.md")) {
         path.push(conda(&["traefik=3.7"])?);
     }

@@ -37,10 +37,7 @@ pub fn home_since(minimum: u32) -> Result<PathBuf> {
 
 /// The home directory of the `java` on `PATH`.
 fn java_on_path() -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    let java = std::env::split_paths(&path)
-        .map(|folder| folder.join("java"))
-        .find_map(|java| java.canonicalize().ok())?;
+    let java = crate::search_path().iter().find_map(|it| it.join("java").canonicalize().ok())?;
     Some(java.parent()?.parent()?.to_owned())
 }
 

@@ -45,6 +45,18 @@ pub fn conda(packages: &[&str]) -> Result<PathBuf> {
     Ok(prefix.join("bin"))
 }
 
+/// The folders on the `PATH`.
+pub fn search_path() -> Vec<PathBuf> {
+    std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).collect()
+}
+
+/// Finds a system program. Debian installs servers outside an ordinary user's `PATH`.
+pub fn program(name: &str) -> Result<PathBuf> {
+    let folders = search_path().into_iter().chain(["/usr/sbin".into()]);
+    let found = folders.map(|folder| folder.join(name)).find(|file| file.is_file());
+    found.with_context(|| format!("{name} is not installed"))
+}
+
 /// The folder with the programs of a Python environment in the cache. It is created, and passed to
 /// `check`, whenever its requirements have changed.
 pub fn virtual_environment(

@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
+use xtask::program;
 
 use crate::gateway::{self, Backend, Gateway};
-use crate::interop::proxies::{Proxy, program};
+use crate::interop::proxies::Proxy;
 use crate::interop::tours::{Target, point, python, script, url};
 use crate::{cache, run, skipped};
 
@@ -15,16 +16,12 @@ use crate::{cache, run, skipped};
 const TOKEN: &str = "page-tour-token-0123456789";
 
 /// Tests the admin page of one gateway without a token and one with, then tests the process page on
-/// the second, whose broker is still empty. Screenshots go to `BEEGATE_ARTIFACTS`, or next to the
-/// logs in the cache.
+/// the second, whose broker is still empty.
 pub fn run_tour() -> Result<()> {
     if skipped(browser())? {
         return Ok(());
     }
-    let artifacts = match std::env::var_os("BEEGATE_ARTIFACTS") {
-        Some(folder) => PathBuf::from(folder),
-        None => cache()?.join("page"),
-    };
+    let artifacts = artifacts()?;
     let python = python()?;
     let binary = gateway::build()?;
     let open = Gateway::start(&binary, Backend::Embedded, &[], cache()?.join("page-open.log"))?;
@@ -67,7 +64,16 @@ pub fn screenshots(folder: &Path) -> Result<()> {
         .env("BEEGATE_ARTIFACTS", folder))
 }
 
-fn browser() -> Result<()> {
+/// Where screenshots go: to `BEEGATE_ARTIFACTS`, or next to the logs in the cache.
+pub fn artifacts() -> Result<PathBuf> {
+    match std::env::var_os("BEEGATE_ARTIFACTS") {
+        Some(folder) => Ok(folder.into()),
+        None => Ok(cache()?.join("page")),
+    }
+}
+
+/// Fails if the browser or its driver is missing.
+pub fn browser() -> Result<()> {
     for program in ["chromium", "chromedriver"] {
         Command::new(program).arg("--version").output().with_context(|| {
             format!("the page's tour needs {program} (Debian: chromium, chromium-driver)")

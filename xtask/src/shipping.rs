@@ -5,15 +5,14 @@ use std::process::Command;
 use anyhow::Result;
 
 use crate::{cache, gateway, java, ports, run, skipped};
-use xtask::conda;
+use xtask::{conda, search_path};
 
 /// Runs the shipped binary as the systemd unit, the Dockerfile, the Kubernetes manifest and the Helm
 /// chart specify.
 pub fn run_tour() -> Result<()> {
     let binary = gateway::build()?.canonicalize()?;
     let script = "tests/interop/shipping/shipping.py";
-    let mut path: Vec<_> =
-        std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).collect();
+    let mut path = search_path();
     if !["helm", "docker-compose"].iter().all(|name| path.iter().any(|it| it.join(name).exists())) {
         // Without them, the script skips the chart or fails, as for its other programs.
         match conda(&["kubernetes-helm", "docker-compose"]) {
@@ -33,7 +32,7 @@ pub fn run_kubernetes() -> Result<()> {
         Ok(bin) => vec![bin],
         Err(error) => return skipped::<()>(Err(error)).map(drop),
     };
-    path.extend(std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()));
+    path.extend(search_path());
     run(with_servers("kubernetes.py")?.env("PATH", std::env::join_paths(path)?))
 }
 

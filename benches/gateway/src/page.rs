@@ -4,8 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, Result};
-
-use crate::references::program;
+use xtask::program;
 
 pub fn path() -> PathBuf {
     xtask::root().join("docs/development/benchmarks.md")

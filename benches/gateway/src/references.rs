@@ -1,13 +1,13 @@
 //! Starts the servers that beegate is compared with: the bare hop, HAProxy and nginx.
 
 use std::net::TcpStream;
-use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 use xtask::load::{Clients, Credentials, Load, Security, Stub, Target, usage};
+use xtask::program;
 
 use crate::hop;
 
@@ -143,12 +143,4 @@ impl Drop for Reference {
             self.child.wait().ok();
         }
     }
-}
-
-/// Finds a proxy. Debian installs them outside an ordinary user's `PATH`.
-pub fn program(name: &str) -> Result<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let folders = std::env::split_paths(&path).chain([Path::new("/usr/sbin").to_owned()]);
-    let file = folders.map(|folder| folder.join(name)).find(|file| file.exists());
-    file.with_context(|| format!("{name} is not installed"))
 }

@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
+use xtask::program;
 
 use super::load::Load;
-use super::proxies::{Proxy, program};
+use super::proxies::Proxy;
 use super::tours::Tours;
 use crate::cache;
 use crate::gateway::{Backend, Gateway, Ports, http_request};

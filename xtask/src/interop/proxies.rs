@@ -6,6 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use xtask::program;
 
 use super::load::Load;
 use super::tours::Tours;
@@ -101,14 +102,6 @@ fn seen(name: &str, frontend: &str, wanted: &str) -> Result<()> {
         ensure!(began.elapsed() < TIMEOUT, "no `{frontend}…{wanted}` in {}", file.display());
         std::thread::sleep(Duration::from_millis(100));
     }
-}
-
-/// Locates a system program, which may not be on the user's `PATH`.
-pub(crate) fn program(name: &str) -> Result<PathBuf> {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let folders = std::env::split_paths(&path).chain(["/usr/sbin".into()]);
-    let found = folders.map(|folder| folder.join(name)).find(|file| file.is_file());
-    found.with_context(|| format!("{name} is not installed"))
 }
 
 /// A running proxy, stopped on drop.

@@ -6,6 +6,7 @@ use std::net::TcpStream;
 use anyhow::{Context, Result, ensure};
 use beegate_proto::gateway as pb;
 use beegate_proto::gateway::gateway_client::GatewayClient;
+use harness::models;
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 use tonic::metadata::MetadataValue;
@@ -17,9 +18,6 @@ use super::process::TIMEOUT;
 /// A key of partition 2.
 const KEY: i64 = (2 << 51) + 7;
 const PROCESS: &str = "demo";
-const MODEL: &[u8] = br#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
-    targetNamespace="peers"><process id="demo" isExecutable="true"><startEvent id="start"/></process>
-    </definitions>"#;
 
 /// A REST request: the first minor version that supports it, method, path, body, and the value type
 /// and intent of its command.
@@ -154,7 +152,7 @@ impl Client {
         let json = || r#"{"a":1}"#.to_owned();
         calls! { self, sent,
             deploy_resource(pb::DeployResourceRequest {
-                resources: vec![pb::Resource { name: "a.bpmn".into(), content: MODEL.into() }],
+                resources: vec![pb::Resource { name: "a.bpmn".into(), content: models::process(PROCESS, &models::start("start")).into() }],
                 ..Default::default()
             }) => "DEPLOYMENT" "CREATE";
             create_process_instance(creation()) => "PROCESS_INSTANCE_CREATION" "CREATE";
