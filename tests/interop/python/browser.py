@@ -5,12 +5,13 @@ It also uses two chromedriver extensions: the console log and the DevTools proto
 
 import base64
 import json
-import socket
 import subprocess
 import time
 import urllib.error
 import urllib.request
 from pathlib import Path
+
+from launcher import free_port
 
 ELEMENT = "element-6066-11e4-a52e-4f735466cecf"
 ARGUMENTS = [
@@ -24,12 +25,6 @@ KEYS = {"TAB": "\ue004", "ENTER": "\ue007", "SPACE": "\ue00d", "SHIFT": "\ue008"
 
 class Failed(Exception):
     """A browser command failed."""
-
-
-def free_port() -> int:
-    with socket.socket() as one:
-        one.bind(("127.0.0.1", 0))
-        return one.getsockname()[1]
 
 
 class Browser:

@@ -8,28 +8,24 @@ import json
 import os
 import sys
 import threading
-import time
 import urllib.error
 import urllib.request
 import uuid
+from functools import partial
 from pathlib import Path
+
+import checks
+import launcher
+from checks import check
 
 RESOURCES = Path(__file__).resolve().parents[1] / "resources" / "elements"
 REST = os.environ["BEEGATE_TOUR_REST"]
 TIMEOUT = 40
+until = partial(launcher.until, seconds=TIMEOUT, pause=0.05)
 
-passed = 0
 over = threading.Event()
 # The jobs that workers received, and the condition used to wait for them.
 seen: list[tuple] = []
-
-
-def check(condition: bool, what: str, found=None) -> None:
-    global passed
-    if not condition:
-        raise AssertionError(f"{what}: {found!r}")
-    passed += 1
-    print(f"ok {passed} - {what}", flush=True)
 
 
 def call(method: str, path: str, body=None, content="application/json"):
@@ -111,15 +107,6 @@ def publish(name: str, key: str, **variables) -> None:
     call("POST", "/v2/messages/publication", body)
 
 
-def until(what: str, find):
-    deadline = time.monotonic() + TIMEOUT
-    while time.monotonic() < deadline:
-        if found := find():
-            return found
-        time.sleep(0.05)
-    raise AssertionError(f"never: {what}")
-
-
 def tasks() -> None:
     order = f"tasks-{uuid.uuid4().hex}"
     ended = start("elements-tasks", order=order, amount=70)
@@ -197,7 +184,7 @@ def main() -> None:
     for part in (tasks, gateways, events, boundaries, scopes, starts):
         part()
     over.set()
-    print(f"{passed} checks passed", flush=True)
+    print(f"{checks.passed} checks passed", flush=True)
 
 
 if __name__ == "__main__":

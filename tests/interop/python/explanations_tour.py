@@ -5,13 +5,10 @@ Screenshots go to BEEGATE_ARTIFACTS.
 """
 
 import json
-import sys
-import urllib.request
 
-import pages
-from browser import Browser
-from pages import ARTIFACTS, HOSTILE, Page, check, eventually
-from processes_tour import DROP, MODELS, REST, looks, press, select, write
+from checks import check
+from pages import HOSTILE, Page, eventually, tour
+from processes_tour import DROP, MODELS, REST, looks, post, press, select, write
 
 # Responds to the embedded broker's own paths as a cluster would.
 AS_CLUSTER = """
@@ -36,13 +33,6 @@ VISIBLE_BUTTONS = """
 return [...document.querySelectorAll('main button')]
   .filter((one) => one.checkVisibility({ visibilityProperty: true })).map((one) => one.textContent);
 """
-
-
-def post(path: str, body: dict) -> dict:
-    headers = {"Content-Type": "application/json"}
-    request = urllib.request.Request(f"{REST}/v2/{path}", json.dumps(body).encode(), headers)
-    with urllib.request.urlopen(request, timeout=60) as response:
-        return json.loads(response.read() or "{}")
 
 
 def start_loan(variables: dict, **fields: object) -> str:
@@ -281,33 +271,18 @@ def leaves_out_what_a_cluster_lacks(page: Page) -> None:
 
 
 def main() -> None:
-    ARTIFACTS.mkdir(parents=True, exist_ok=True)
-    with Browser(ARTIFACTS / "chromedriver.log") as browser:
-        page = Page(browser, "explanations")
-        browser.size(1440, 900)
-        browser.open(f"{REST}/")
-        try:
-            for step in (
-                deploys,
-                finds,
-                acts_on_a_selection,
-                starts_by_events,
-                explains,
-                never_misleads,
-                leaves_out_what_a_cluster_lacks,
-            ):
-                step(page)
-                page.quiet("after this step")
-        except Exception:
-            browser.screenshot(ARTIFACTS / "explanations-failed.png")
-            print(json.dumps(browser.console(), indent=1), flush=True)
-            raise
-    print(f"the page passed {pages.passed} checks; screenshots are in {ARTIFACTS}")
+    with tour("explanations") as page:
+        page.browser.open(f"{REST}/")
+        page.take(
+            deploys,
+            finds,
+            acts_on_a_selection,
+            starts_by_events,
+            explains,
+            never_misleads,
+            leaves_out_what_a_cluster_lacks,
+        )
 
 
 if __name__ == "__main__":
-    try:
-        main()
-    except AssertionError as error:
-        print(f"FAILED: {error}", flush=True)
-        sys.exit(1)
+    main()

@@ -6,19 +6,14 @@ go to BEEGATE_ARTIFACTS.
 
 import base64
 import json
-import os
-import sys
 import urllib.request
-from pathlib import Path
 from typing import Any
 
-import pages
-from browser import Browser
+from checks import check
 from page_checks import CONTRAST, OVERFLOW
-from pages import ARTIFACTS, HOSTILE, Page, check, eventually
+from pages import HOSTILE, Page, eventually, tour
+from processes_tour import MODELS, REST, post
 
-MODELS = Path(__file__).resolve().parent.parent / "resources" / "page"
-REST = os.environ["BEEGATE_TOUR_REST"]
 LEFT, RIGHT, ESCAPE = "\ue012", "\ue014", "\ue00c"
 # A PNG image of one pixel.
 PIXEL = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg=="
@@ -54,13 +49,6 @@ window.fetch = () => {
   return Promise.resolve(Response.json({}, { status: 503 }));
 };
 """
-
-
-def post(path: str, body: dict[str, Any]) -> Any:
-    request = urllib.request.Request(f"{REST}/v2/{path}", json.dumps(body).encode())
-    request.add_header("Content-Type", "application/json")
-    with urllib.request.urlopen(request, timeout=30) as response:
-        return json.loads(response.read())
 
 
 def variable(name: str) -> Any:
@@ -298,28 +286,13 @@ def pages_through_both_kinds(page: Page) -> None:
 
 
 def main() -> None:
-    ARTIFACTS.mkdir(parents=True, exist_ok=True)
-    with Browser(ARTIFACTS / "chromedriver.log") as browser:
-        page = Page(browser, "forms")
-        browser.size(1440, 900)
-        browser.open(f"{REST}/")
-        try:
-            for step in (
-                starts_with_a_form, completes_jobs, runs_no_script, edits_a_list, drills_down, zooms_and_pans,
-                previews_and_degrades, pages_through_both_kinds,
-            ):
-                step(page)
-                page.quiet("after this step")
-        except Exception:
-            browser.screenshot(ARTIFACTS / "forms-failed.png", whole=False)
-            print(json.dumps(browser.console(), indent=1), flush=True)
-            raise
-    print(f"forms and diagrams passed {pages.passed} checks; screenshots are in {ARTIFACTS}")
+    with tour("forms") as page:
+        page.browser.open(f"{REST}/")
+        page.take(
+            starts_with_a_form, completes_jobs, runs_no_script, edits_a_list, drills_down, zooms_and_pans,
+            previews_and_degrades, pages_through_both_kinds,
+        )
 
 
 if __name__ == "__main__":
-    try:
-        main()
-    except AssertionError as error:
-        print(f"FAILED: {error}", flush=True)
-        sys.exit(1)
+    main()

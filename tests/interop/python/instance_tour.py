@@ -9,17 +9,15 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 from typing import Any
 
-import pages
-from browser import Browser
-from explanations_tour import AS_CLUSTER, OUT_OF_VIEW, VISIBLE_BUTTONS, find, go, has, listed, post
+from checks import check
+from explanations_tour import AS_CLUSTER, OUT_OF_VIEW, VISIBLE_BUTTONS, find, go, has, listed
 from launcher import request
-from pages import ARTIFACTS, HOSTILE, Page, check, eventually
-from processes_tour import DROP, MODELS, REST, looks, marked, press, select, tree, write
+from pages import HOSTILE, Page, eventually, tour
+from processes_tour import DROP, MODELS, REST, looks, marked, post, press, select, tree, write
 
 LEFT, UP, RIGHT = "\ue012", "\ue013", "\ue014"
 MODEL = (MODELS / "shipment.bpmn").read_text()
@@ -337,40 +335,25 @@ def opens_readable(page: Page) -> None:
 
 
 def main() -> None:
-    ARTIFACTS.mkdir(parents=True, exist_ok=True)
-    with Browser(ARTIFACTS / "chromedriver.log") as browser:
-        page = Page(browser, "instance")
-        browser.size(1440, 900)
-        browser.open(f"{REST}/")
-        try:
-            for step in (
-                deploys,
-                shows_a_tree,
-                selects,
-                says_why_jobs_wait,
-                finds,
-                groups_incidents,
-                migrates_and_runs_again,
-                migrates_by_id,
-                downloads_a_test,
-                tries_a_decision,
-                stands_in,
-                opens_readable,
-                logs_in_with_any_password,
-                works_on_a_cluster,
-            ):
-                step(page)
-                page.quiet("after this step")
-        except Exception:
-            browser.screenshot(ARTIFACTS / "instance-failed.png")
-            print(json.dumps(browser.console(), indent=1), flush=True)
-            raise
-    print(f"the page passed {pages.passed} checks; screenshots are in {ARTIFACTS}")
+    with tour("instance") as page:
+        page.browser.open(f"{REST}/")
+        page.take(
+            deploys,
+            shows_a_tree,
+            selects,
+            says_why_jobs_wait,
+            finds,
+            groups_incidents,
+            migrates_and_runs_again,
+            migrates_by_id,
+            downloads_a_test,
+            tries_a_decision,
+            stands_in,
+            opens_readable,
+            logs_in_with_any_password,
+            works_on_a_cluster,
+        )
 
 
 if __name__ == "__main__":
-    try:
-        main()
-    except AssertionError as error:
-        print(f"FAILED: {error}", flush=True)
-        sys.exit(1)
+    main()

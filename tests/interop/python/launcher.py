@@ -6,7 +6,7 @@ import socket
 import subprocess
 import time
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
@@ -26,6 +26,15 @@ def request(url: str, body: Any = None, headers: dict[str, str] | None = None) -
     message = urllib.request.Request(url, data, {"Content-Type": "application/json", **(headers or {})})
     with urllib.request.urlopen(message, timeout=TIMEOUT) as response:
         return json.loads(response.read() or "null")
+
+
+def until(what: str, probe: Callable[[], Any], seconds: float = TIMEOUT, pause: float = 0.1) -> Any:
+    """Polls until the probe's result is true, and returns it."""
+    deadline = time.monotonic() + seconds
+    while not (found := probe()):
+        assert time.monotonic() < deadline, f"not within {seconds} s: {what}"
+        time.sleep(pause)
+    return found
 
 
 @dataclass

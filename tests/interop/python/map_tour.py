@@ -5,11 +5,11 @@ BEEGATE_BINARY is the binary to start. Screenshots go to BEEGATE_ARTIFACTS.
 
 import re
 
-from browser import Browser
+from checks import check
 from dev_cluster import Cluster, busy_cluster
 from launcher import TIMEOUT
 from page_checks import CONTRAST, OVERFLOW, STRUCTURE
-from pages import ARTIFACTS, HOSTILE, Page, check, eventually
+from pages import ARTIFACTS, HOSTILE, Page, eventually, tour
 
 RIGHT = "\ue014"
 LANES = """return [...document.querySelectorAll('#map-brokers li')].map((lane) =>
@@ -130,11 +130,8 @@ def large(page: Page) -> None:
 
 
 def main() -> None:
-    ARTIFACTS.mkdir(parents=True, exist_ok=True)
-    with busy_cluster("shop", "shop", HOSTILE) as cluster, Browser(ARTIFACTS / "chromedriver-map.log") as browser:
-        page = Page(browser, "map")
-        browser.size(1280, 900)
-        browser.open(cluster.admin)
+    with busy_cluster("shop", "shop", HOSTILE) as cluster, tour("map", 1280) as page:
+        page.browser.open(cluster.admin)
         healthy(page)
         actors(page)
         panics(page, cluster)

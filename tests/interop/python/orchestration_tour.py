@@ -12,26 +12,18 @@ from datetime import UTC, datetime, timedelta
 from importlib.metadata import version
 from pathlib import Path
 
+import checks
 from camunda_orchestration_sdk import (
     CamundaClient,
     DecisionEvaluationByID,
     ProcessCreationById,
     models,
 )
+from checks import check
 
 ROOT = Path(__file__).resolve().parents[3]
 RESOURCES = ROOT / "tests" / "interop" / "resources"
 REST = os.environ["BEEGATE_TOUR_REST"]
-
-passed = 0
-
-
-def check(condition: bool, what: str) -> None:
-    global passed
-    if not condition:
-        raise AssertionError(what)
-    passed += 1
-    print(f"ok {passed} - {what}", flush=True)
 
 
 def is_key(value: object) -> bool:
@@ -189,7 +181,7 @@ def main() -> None:
     )
     for step in (state, order, decision, batches, statistics, searches):
         step(client)
-    print(f"1..{passed}")
+    print(f"1..{checks.passed}")
 
 
 if __name__ == "__main__":

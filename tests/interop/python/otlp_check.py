@@ -14,6 +14,7 @@ import urllib.request
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import grpc
+from checks import check
 from google.protobuf.json_format import Parse
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 from opentelemetry.proto.trace.v1.trace_pb2 import Span, Status
@@ -25,15 +26,6 @@ PARENT = "00f067aa0ba902b7"
 IDS = ("traceId", "spanId", "parentSpanId")
 
 exports: list[tuple[str, str, bytes]] = []
-passed = 0
-
-
-def check(condition: bool, what: str) -> None:
-    global passed
-    if not condition:
-        raise AssertionError(what)
-    passed += 1
-    print(f"ok {passed} - {what}", flush=True)
 
 
 class Collector(BaseHTTPRequestHandler):

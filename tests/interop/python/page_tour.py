@@ -7,7 +7,6 @@ gateway, which requires BEEGATE_PAGE_TOKEN. Screenshots go to BEEGATE_ARTIFACTS.
 
 import json
 import os
-import sys
 import threading
 import time
 import urllib.error
@@ -15,10 +14,9 @@ import urllib.request
 from pathlib import Path
 
 import grpc
-import pages
-from browser import Browser
+from checks import check
 from page_checks import AXE, CONTRAST, FOCUSABLE, OVERFLOW, STRUCTURE
-from pages import ARTIFACTS, HOSTILE, Page, check, eventually
+from pages import HOSTILE, Page, eventually, tour
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
@@ -419,35 +417,20 @@ def guarded(page: Page) -> None:
 
 
 def main() -> None:
-    ARTIFACTS.mkdir(parents=True, exist_ok=True)
     load = Load()
     load.start()
-    with Browser(ARTIFACTS / "chromedriver.log") as browser:
-        page = Page(browser, "page")
-        browser.size(1400, 900)
+    with tour("page", 1400) as page:
         # A smooth scroll outlasts the step that started it, and would move what later steps measure.
-        browser.prefer(reduced_motion="reduce")
-        browser.open(f"{ADMIN}/")
-        try:
-            filled(page)
-            steps = (levels, end_session, keyboard, refreshes, anchoring, accessible, themes, sizes)
-            for step in (views, lambda p: tap(p, load), *steps):
-                step(page)
-                page.quiet("after this step")
-            away(page)
-            admin_link(page)
-            guarded(page)
-        except Exception:
-            browser.screenshot(ARTIFACTS / "page-failed.png", whole=False)
-            print(json.dumps(browser.console(), indent=1), flush=True)
-            raise
+        page.browser.prefer(reduced_motion="reduce")
+        page.browser.open(f"{ADMIN}/")
+        filled(page)
+        page.take(views, lambda page: tap(page, load))
+        page.take(levels, end_session, keyboard, refreshes, anchoring, accessible, themes, sizes)
+        away(page)
+        admin_link(page)
+        guarded(page)
     load.channel.close()
-    print(f"the page passed {pages.passed} checks; screenshots are in {ARTIFACTS}")
 
 
 if __name__ == "__main__":
-    try:
-        main()
-    except AssertionError as error:
-        print(f"FAILED: {error}", flush=True)
-        sys.exit(1)
+    main()

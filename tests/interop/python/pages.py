@@ -1,36 +1,25 @@
-"""Helpers for the page tours: counted checks, and a page driven as a user would drive it."""
+"""Helpers for the page tours: a page driven as a user would drive it."""
 
+import json
 import os
-import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
+import checks
 from browser import Browser
+from checks import check
+from launcher import until
 
 ARTIFACTS = Path(os.environ["BEEGATE_ARTIFACTS"])
 # Markup that a client may put in its name or in a variable. It must be rendered as text.
 HOSTILE = "<img src=x onerror=window.pwned=1>"
 
-passed = 0
-
-
-def check(condition, what: str, detail="") -> None:
-    global passed
-    if not condition:
-        raise AssertionError(f"{what} {detail}")
-    passed += 1
-    print(f"ok {passed} - {what}", flush=True)
-
 
 def eventually(what: str, probe, seconds: float = 15.0):
-    deadline = time.monotonic() + seconds
-    while True:
-        found = probe()
-        if found:
-            check(True, what)
-            return found
-        if time.monotonic() > deadline:
-            raise AssertionError(f"not within {seconds} s: {what}")
-        time.sleep(0.1)
+    found = until(what, probe, seconds)
+    check(True, what)
+    return found
 
 
 class Page:
@@ -70,7 +59,28 @@ class Page:
         loud = [entry for entry in self.browser.console() if entry["level"] in ("SEVERE", "WARNING")]
         check(not loud, f"the console has no errors or warnings: {what}", loud)
 
+    def take(self, *steps: Callable[["Page"], None]) -> None:
+        for step in steps:
+            step(self)
+            self.quiet("after this step")
+
     def shoot(self, name: str) -> None:
         # The sticky header follows the scroll position.
         self.browser.run("window.scrollTo({ top: 0, behavior: 'instant' })")
         self.browser.screenshot(ARTIFACTS / f"{self.name}-{name}.png")
+
+
+@contextmanager
+def tour(name: str, width: int = 1440, height: int = 900) -> Iterator[Page]:
+    """A page in a new browser. A failure leaves a screenshot, and prints the console."""
+    ARTIFACTS.mkdir(parents=True, exist_ok=True)
+    with Browser(ARTIFACTS / f"chromedriver-{name}.log") as browser:
+        browser.size(width, height)
+        try:
+            yield Page(browser, name)
+        except Exception as error:
+            print(f"FAILED: {error}", flush=True)
+            browser.screenshot(ARTIFACTS / f"{name}-failed.png", whole=False)
+            print(json.dumps(browser.console(), indent=1), flush=True)
+            raise
+    print(f"the tour '{name}' passed {checks.passed} checks; screenshots are in {ARTIFACTS}")

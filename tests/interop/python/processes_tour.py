@@ -6,13 +6,13 @@ BEEGATE_ARTIFACTS.
 
 import json
 import os
-import sys
 from pathlib import Path
+from typing import Any
 
-import pages
-from browser import Browser
+from checks import check
+from launcher import request
 from page_checks import AXE, CONTRAST, OVERFLOW, STRUCTURE
-from pages import ARTIFACTS, HOSTILE, Page, check, eventually
+from pages import HOSTILE, Page, eventually, tour
 
 MODELS = Path(__file__).resolve().parent.parent / "resources" / "page"
 REST = os.environ["BEEGATE_TOUR_REST"]
@@ -34,6 +34,10 @@ const found = [...document.getElementById(arguments[0]).querySelectorAll('button
 found?.focus();
 return found === document.activeElement;
 """
+
+
+def post(path: str, body: dict[str, Any]) -> Any:
+    return request(f"{REST}/v2/{path}", body)
 
 
 def press(page: Page, where: str, word: str) -> None:
@@ -183,27 +187,12 @@ def explains_jobs(page: Page) -> None:
 
 
 def main() -> None:
-    ARTIFACTS.mkdir(parents=True, exist_ok=True)
-    with Browser(ARTIFACTS / "chromedriver.log") as browser:
-        page = Page(browser, "processes")
-        browser.size(1440, 900)
-        browser.open(f"{REST}/")
-        try:
-            for step in (
-                deploys, starts, completes_a_task, resolves_an_incident, walks_the_diagram, explains_jobs,
-            ):
-                step(page)
-                page.quiet("after this step")
-        except Exception:
-            browser.screenshot(ARTIFACTS / "processes-failed.png", whole=False)
-            print(json.dumps(browser.console(), indent=1), flush=True)
-            raise
-    print(f"the page passed {pages.passed} checks; screenshots are in {ARTIFACTS}")
+    with tour("processes") as page:
+        page.browser.open(f"{REST}/")
+        page.take(
+            deploys, starts, completes_a_task, resolves_an_incident, walks_the_diagram, explains_jobs,
+        )
 
 
 if __name__ == "__main__":
-    try:
-        main()
-    except AssertionError as error:
-        print(f"FAILED: {error}", flush=True)
-        sys.exit(1)
+    main()

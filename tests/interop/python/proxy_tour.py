@@ -5,13 +5,11 @@ uses a host name, because it treats loopback addresses as secure and then states
 """
 
 import os
-import sys
 
-import pages
-from browser import Browser
-from explanations_tour import go, has, post
-from pages import ARTIFACTS, Page, check, eventually
-from processes_tour import DROP, MODELS
+from checks import check
+from explanations_tour import go, has
+from pages import Page, eventually, tour
+from processes_tour import DROP, MODELS, post
 
 NAME = "Päckchen prüfen"
 
@@ -38,20 +36,13 @@ def shows(page: Page, encoding: str) -> None:
 
 
 def main() -> None:
-    with Browser(ARTIFACTS / "chromedriver-proxy.log") as browser:
-        page = Page(browser, "proxy")
-        browser.size(1440, 900)
-        browser.open(f"http://zeebe.test:{os.environ['BEEGATE_PROXY_PORT']}/")
-        check(not browser.run("return isSecureContext"), "the browser uses plain HTTP")
+    with tour("proxy") as page:
+        page.browser.open(f"http://zeebe.test:{os.environ['BEEGATE_PROXY_PORT']}/")
+        check(not page.browser.run("return isSecureContext"), "the browser uses plain HTTP")
         page.live()
         for encoding in ("UTF-16", "ISO-8859-1"):
             shows(page, encoding)
-    print(f"the page passed {pages.passed} checks behind nginx")
 
 
 if __name__ == "__main__":
-    try:
-        main()
-    except AssertionError as error:
-        print(f"FAILED: {error}", flush=True)
-        sys.exit(1)
+    main()

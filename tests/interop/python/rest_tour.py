@@ -12,20 +12,13 @@ import time
 import uuid
 from pathlib import Path
 
+import checks
+from checks import check
+
 ROOT = Path(__file__).resolve().parents[3]
 REST = os.environ["BEEGATE_TOUR_REST"]
 MONITORING = os.environ.get("BEEGATE_TOUR_MONITORING", "")
 ADMIN = os.environ.get("BEEGATE_TOUR_ADMIN", "")
-
-passed = 0
-
-
-def check(condition: bool, what: str) -> None:
-    global passed
-    if not condition:
-        raise AssertionError(what)
-    passed += 1
-    print(f"ok {passed} - {what}", flush=True)
 
 
 def curl(*arguments: str) -> tuple[int, str, object]:
@@ -234,9 +227,9 @@ def main() -> int:
             documents()
             newer_clients()
     except Exception as error:  # noqa: BLE001 - reported, not hidden
-        print(f"not ok {passed + 1} - {type(error).__name__}: {error}", flush=True)
+        print(f"not ok {checks.passed + 1} - {type(error).__name__}: {error}", flush=True)
         return 1
-    print(f"{passed} passed, 0 failed", flush=True)
+    print(f"{checks.passed} passed, 0 failed", flush=True)
     return 0
 
 

@@ -20,7 +20,10 @@ import sys
 import tempfile
 import threading
 import time
+from functools import partial
 from pathlib import Path
+
+import launcher
 
 DEADLINE = 90
 # Enough for a snapshot of each partition, so that faults also hit compacted logs.
@@ -35,13 +38,7 @@ MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL" targ
  </process>
  <process id="bulk" isExecutable="true"><startEvent id="only"/></process></definitions>"""
 
-
-def until(what, condition):
-    end = time.monotonic() + DEADLINE
-    while not (value := condition()):
-        assert time.monotonic() < end, f"timed out until {what}"
-        time.sleep(0.02)
-    return value
+until = partial(launcher.until, seconds=DEADLINE, pause=0.02)
 
 
 def call(address, method, path, body=None, kind="application/json"):

@@ -17,7 +17,7 @@ from http.server import ThreadingHTTPServer
 from pathlib import Path
 
 from identity_provider import AUDIENCE, Provider, signer
-from launcher import TIMEOUT, gateway, request
+from launcher import TIMEOUT, gateway, request, until
 
 WORKERS = json.loads(os.environ["BEEGATE_WORKERS"])
 TOKEN_SECONDS = 8
@@ -45,13 +45,6 @@ class Issuer(Provider):
     def do_POST(self):
         self.rfile.read(int(self.headers["Content-Length"]))
         self.respond(200, {"access_token": self.token(), "token_type": "Bearer", "expires_in": self.lifetime})
-
-
-def until(what, condition):
-    deadline = time.monotonic() + TIMEOUT
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out: {what}"
-        time.sleep(0.1)
 
 
 def streams(front):

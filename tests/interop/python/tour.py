@@ -14,7 +14,9 @@ import urllib.request
 import uuid
 from pathlib import Path
 
+import checks
 import grpc
+from checks import check
 from pyzeebe import Job, JobController, ZeebeClient, ZeebeWorker, create_insecure_channel
 from pyzeebe.errors import BusinessError
 from pyzeebe.proto import gateway_pb2 as pb
@@ -24,17 +26,6 @@ ROOT = Path(__file__).resolve().parents[3]
 RESOURCES = ROOT / "tests" / "interop" / "resources"
 GRPC = os.environ["BEEGATE_TOUR_GRPC"]
 EMBEDDED = os.environ.get("BEEGATE_TOUR_EMBEDDED", "")
-
-passed = 0
-
-
-def check(condition: bool, what: str) -> None:
-    """Counts a passing check, or ends the tour if it fails."""
-    global passed
-    if not condition:
-        raise AssertionError(what)
-    passed += 1
-    print(f"ok {passed} - {what}", flush=True)
 
 
 async def eventually(what: str, probe, seconds: float = 20.0):
@@ -315,9 +306,9 @@ def main() -> int:
         try:
             asyncio.run(asyncio.wait_for(tour(streaming), timeout=120))
         except Exception as error:  # noqa: BLE001 - reported, not hidden
-            print(f"not ok {passed + 1} - {type(error).__name__}: {error}", flush=True)
+            print(f"not ok {checks.passed + 1} - {type(error).__name__}: {error}", flush=True)
             return 1
-    print(f"{passed} passed, 0 failed", flush=True)
+    print(f"{checks.passed} passed, 0 failed", flush=True)
     return 0
 
 

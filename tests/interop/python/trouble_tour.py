@@ -9,10 +9,10 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import grpc
-from browser import Browser
+from checks import check
 from launcher import TIMEOUT, Gateway, gateway, member, request
 from page_checks import CONTRAST, OVERFLOW, STRUCTURE
-from pages import ARTIFACTS, HOSTILE, Page, check, eventually
+from pages import ARTIFACTS, HOSTILE, Page, eventually, tour
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
@@ -109,16 +109,13 @@ def frozen(page: Page, broker: Gateway) -> None:
 
 
 def main() -> None:
-    ARTIFACTS.mkdir(parents=True, exist_ok=True)
     with ExitStack() as stack:
         broker = stack.enter_context(gateway(f"broker.partitions={PARTITIONS}"))
         settings = lambda name: [*member(broker, name), "cluster.request_timeout=3s"]
         first, second = [stack.enter_context(gateway(*settings(name))) for name in ("first", "second")]
         stubs = [GatewayStub(stack.enter_context(grpc.insecure_channel(one.grpc))) for one in (first, second)]
-        browser = stack.enter_context(Browser(ARTIFACTS / "chromedriver-trouble.log"))
-        page = Page(browser, "trouble")
-        browser.size(1366, 900)
-        browser.open(f"{first.admin}/")
+        page = stack.enter_context(tour("trouble", 1366))
+        page.browser.open(f"{first.admin}/")
         shows(page, "verdict", "No problems")
         stubs[0].DeployResource(pb.DeployResourceRequest(resources=[pb.Resource(name="a.bpmn", content=PROCESS)]))
         stop = threading.Event()

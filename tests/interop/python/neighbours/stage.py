@@ -6,24 +6,20 @@ import os
 import socket
 import subprocess
 import threading
-import time
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
+from functools import partial
 from http.server import ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import urlsplit
 
+import launcher
 from identity_provider import Provider
 
 TIMEOUT = 60
 RUBBISH = bytes(range(256)) * 16
 
-
-def until(what, condition):
-    deadline = time.monotonic() + TIMEOUT
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out until {what}"
-        time.sleep(0.3)
+until = partial(launcher.until, seconds=TIMEOUT, pause=0.3)
 
 
 def background(work):
