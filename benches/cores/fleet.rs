@@ -1,18 +1,17 @@
 //! Simulates large clusters of gossip cores to measure traffic and memory per member, and the time
 //! an update needs to propagate. Byte counts use the real encoding and exclude TCP and UDP headers.
 
-use std::collections::{BTreeMap, BTreeSet};
+#[allow(dead_code, reason = "only the tests inject faults")]
+#[path = "../../tests/simulation/gossip/world.rs"]
+mod world;
 
 use beegate_fleet::{Announcement, Load, Pace};
-use beegate_gossip::{
-    BrokerDirectory, Event, Input, Limits, Output, ReplyToken, RequestToken, Swim, SwimConfig,
-    SwimIdentity,
-};
+use beegate_gossip::{BrokerDirectory, Event, Swim};
 use beegate_model::{BrokerId, MemberId, Millis, PartitionHealth, PartitionId, PartitionRole};
 use beegate_wire::broker_info::{self, BrokerInfo, COMMAND_API};
-use beegate_wire::swim::{Address, Properties, Version, encode_gossip};
-use rand::rngs::StdRng;
-use rand::{RngExt as _, SeedableRng as _};
+use rand::RngExt as _;
+
+use world::World;
 
 /// Gateways and brokers.
 const SIZES: [(u16, u16); 3] = [(10, 3), (100, 10), (1_000, 100)];
@@ -34,17 +33,18 @@ fn main() {
         let discovered = cluster.until_all(|swim| swim.members().count() == members - 1);
         // Members synchronize more often just after they start.
         (0..10).for_each(|_| cluster.run_a_second());
-        cluster.bytes = 0;
+        cluster.world.bytes = Some(0);
         (0..COUNTED).for_each(|_| cluster.run_a_second());
-        let sent = (cluster.bytes / COUNTED) as f64;
+        let sent = (cluster.world.bytes.take().expect("counted") / COUNTED) as f64;
         let (id, update) = (MemberId::new("0"), leadership(0, brokers, 2));
-        cluster.set_property(0, broker_info::PROPERTY, update.clone());
+        cluster.world.set_property(0, broker_info::PROPERTY, update.clone());
         let known = cluster.until_all(|swim| {
             let broker = swim.member(&id).map_or(swim.own(), |known| &known.member);
             broker.properties.get(broker_info::PROPERTY) == Some(&update)
         });
         let partitions = brokers * LED_BY_EACH;
-        let memory = memory(cluster.members.pop().expect("a gateway"), partitions) / 1_000;
+        let gateway = cluster.world.nodes[members - 1].swim.take().expect("it runs");
+        let memory = memory(gateway, partitions) / 1_000;
         let (each, all) = (sent / members as f64 / 1e3, sent / 1e6);
         println!(
             "| {gateways} | {brokers} | {partitions} | {each:.1} | {all:.2} | {memory} | {discovered} s | {known} s |"
@@ -87,142 +87,56 @@ fn leadership(broker: u16, brokers: u16, term: i64) -> String {
     info.to_property().expect("fewer than 255 entries")
 }
 
-/// Brokers followed by gateways. A member's port is its index.
+/// Brokers followed by gateways.
 struct Cluster {
-    members: Vec<Swim>,
-    paces: BTreeMap<u16, Pace>,
-    now: Millis,
-    rng: StdRng,
-    /// Pending inputs with their recipients, by arrival time.
-    inputs: BTreeMap<(Millis, u64), (u16, Input)>,
-    posted: u64,
-    timers: BTreeSet<(Millis, u16)>,
-    requesters: BTreeMap<ReplyToken, (u16, RequestToken)>,
-    bytes: usize,
+    world: World,
+    /// Each gateway's index among the members, and its pace.
+    paces: Vec<(usize, Pace)>,
 }
 
 impl Cluster {
     /// Starts all members at once, with the first three brokers as contact points.
     fn start(gateways: u16, brokers: u16) -> Self {
-        let (all, now) = (gateways + brokers, Millis(1_800_000_000_000));
-        let address = |n| Address::new("10.0.100.100", n);
-        let limits = Limits { members_max: all.into(), ..Limits::default() };
-        let config = SwimConfig { limits, ..SwimConfig::default() };
-        let member = |n: u16| {
-            let (id, version) = (MemberId::new(n.to_string()), Some(Version::new(8, 6, 0)));
-            let info = (n < brokers)
-                .then(|| (broker_info::PROPERTY.to_owned(), leadership(n, brokers, 1)));
-            let identity = SwimIdentity {
-                id,
-                address: address(n),
-                version,
-                properties: Properties::from_iter(info),
-            };
-            Swim::new(config.clone(), identity, (0..3).map(address).collect(), n.into(), now)
-        };
-        let mut cluster = Self {
-            members: (0..all).map(member).collect(),
-            paces: (brokers..all).map(|n| (n, Pace::new(Millis(5_000)))).collect(),
-            now,
-            rng: StdRng::seed_from_u64(1),
-            inputs: BTreeMap::new(),
-            posted: 0,
-            timers: BTreeSet::new(),
-            requesters: BTreeMap::new(),
-            bytes: 0,
-        };
-        (0..all).for_each(|n| cluster.send(n, 0, Input::Tick));
-        cluster
+        let all = usize::from(gateways + brokers);
+        let mut world = World::on_host("10.0.100.100", 1, all);
+        world.is_checked = false;
+        world.config.limits.members_max = all;
+        for n in 0..brokers {
+            world.set_property(n.into(), broker_info::PROPERTY, leadership(n, brokers, 1));
+        }
+        (0..all).for_each(|n| world.start(n));
+        let paces = (brokers.into()..all).map(|n| (n, Pace::new(Millis(5_000)))).collect();
+        Self { world, paces }
     }
 
     /// Returns the seconds until the condition holds for every member.
     fn until_all(&mut self, condition: impl Fn(&Swim) -> bool) -> u32 {
         let agreed = (1..=300).find(|_| {
             self.run_a_second();
-            self.members.iter().all(&condition)
+            self.world.nodes.iter().all(|node| node.swim.as_ref().is_some_and(&condition))
         });
         agreed.expect("convergence within five minutes")
     }
 
-    fn run_a_second(&mut self) {
-        self.announce_loads();
-        let end = self.now + SECOND;
-        while let Some(next) = self.inputs.first_entry().filter(|next| next.key().0 <= end) {
-            let ((at, _), (member, input)) = next.remove_entry();
-            self.now = at;
-            self.timers.remove(&(at, member));
-            self.handle(member, input);
-        }
-        self.now = end;
-    }
-
     /// The worst case: each gateway's load changes with every sample.
-    fn announce_loads(&mut self) {
-        let mut paces = std::mem::take(&mut self.paces);
-        for (&n, pace) in &mut paces {
-            pace.members = self.members[usize::from(n)].members().count();
+    fn run_a_second(&mut self) {
+        let Self { world, paces } = self;
+        for (n, pace) in paces {
+            pace.members = world.nodes[*n].swim.as_ref().expect("it runs").members().count();
             let current = Announcement {
-                cluster_id: format!("fleet-{}", n % 4),
+                cluster_id: format!("fleet-{}", *n % 4),
                 member_id: format!("gateway-{n}"),
                 grpc: format!("gateway-{n}.example:26500"),
                 rest: format!("gateway-{n}.example:8080"),
                 version: "1.0.0".to_owned(),
-                load: Load { connections: self.rng.random_range(0..1_000), ..Load::default() },
+                load: Load { connections: world.rng.random_range(0..1_000), ..Load::default() },
                 ..Announcement::default()
             };
-            if let Some(announcement) = pace.announce(self.now, &current) {
-                self.set_property(
-                    n,
-                    beegate_fleet::PROPERTY,
-                    announcement.to_property().expect("plain"),
-                );
+            if let Some(announcement) = pace.announce(world.now, &current) {
+                let value = announcement.to_property().expect("plain");
+                world.set_property(*n, beegate_fleet::PROPERTY, value);
             }
         }
-        self.paces = paces;
-    }
-
-    fn set_property(&mut self, member: u16, name: &str, value: String) {
-        self.handle(member, Input::SetProperty { name: name.to_owned(), value: Some(value) });
-    }
-
-    fn handle(&mut self, member: u16, input: Input) {
-        let at = usize::from(member);
-        self.members[at].handle(self.now, input);
-        while let Some(output) = self.members[at].poll_output() {
-            match output {
-                Output::Send { to, token, request, .. } => {
-                    let reply = ReplyToken(self.posted);
-                    self.requesters.insert(reply, (member, token));
-                    self.send(
-                        to.port,
-                        request.encode().len(),
-                        Input::Request { token: reply, request },
-                    );
-                }
-                Output::Reply { token, response } => {
-                    let (to, token) = self.requesters.remove(&token).expect("a pending request");
-                    self.send(to, response.encode().len(), Input::Response { token, response });
-                }
-                Output::Datagram { to, updates } => {
-                    self.send(to.port, encode_gossip(&updates).len(), Input::Gossip(updates));
-                }
-                Output::Event(_) => {}
-            }
-        }
-        let due = self.members[at].poll_timeout();
-        if self.timers.insert((due, member)) {
-            self.post(due, member, Input::Tick);
-        }
-    }
-
-    fn send(&mut self, to: u16, bytes: usize, input: Input) {
-        self.bytes += bytes;
-        let delay = Millis(self.rng.random_range(1..=10));
-        self.post(self.now + delay, to, input);
-    }
-
-    fn post(&mut self, at: Millis, to: u16, input: Input) {
-        self.posted += 1;
-        self.inputs.insert((at, self.posted), (to, input));
+        world.run(SECOND);
     }
 }

@@ -1,13 +1,15 @@
 //! A simulated network of gossip cores, with a shared clock and fault injection.
+//!
+//! `benches/cores/fleet.rs` includes this file, and runs it with a thousand members.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use beegate::gossip::{
+use beegate_gossip::{
     Event, Input, Output, ReplyToken, RequestToken, Swim, SwimConfig, SwimIdentity,
 };
-use beegate::model::{MemberId, MemberState, Millis};
-use beegate::wire::swim::{Address, Member, Properties, Request, Response, Version};
+use beegate_model::{MemberId, MemberState, Millis};
+use beegate_wire::swim::{Address, Member, Properties, Request, Response, Version, encode_gossip};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
@@ -39,6 +41,18 @@ enum Packet {
     Gossip { from: usize, to: Address, updates: Vec<Member> },
 }
 
+impl Packet {
+    /// The size of its encoding, without the headers of TCP or UDP.
+    fn size(&self) -> usize {
+        match self {
+            Self::Request { request, .. } => request.encode().len(),
+            Self::Response { response, .. } => response.encode().len(),
+            Self::Refused { .. } => 0,
+            Self::Gossip { updates, .. } => encode_gossip(updates).len(),
+        }
+    }
+}
+
 /// A member's process, which may be stopped.
 pub struct Node {
     pub id: MemberId,
@@ -53,6 +67,8 @@ pub struct Node {
     /// Its membership events, if somebody takes them.
     pub events: Option<Vec<Event>>,
     generation: u32,
+    /// Its entry in the timers.
+    due: Millis,
     properties: Properties,
     /// The start time and highest incarnation that it has seen for each other member.
     seen: Vec<Option<(Millis, i64)>>,
@@ -67,9 +83,15 @@ pub struct World {
     /// The settings of members that start.
     pub config: SwimConfig,
     pub rng: StdRng,
+    /// Whether the invariants are checked after each message, which is slow in a large cluster.
+    pub is_checked: bool,
+    /// The bytes sent, if somebody counts them.
+    pub bytes: Option<usize>,
     seed: u64,
     contact_points: Vec<Address>,
     packets: BTreeMap<(Millis, u64), Packet>,
+    /// When each running member needs its next tick.
+    timers: BTreeSet<(Millis, usize)>,
     next_number: u64,
     next_port: u16,
     trace: DefaultHasher,
@@ -86,7 +108,12 @@ fn number(member: &MemberId) -> usize {
 
 impl World {
     pub fn new(seed: u64, size: usize) -> Self {
-        let address = |n: usize| Address::new("sim", 1000 + n as u16);
+        Self::on_host("sim", seed, size)
+    }
+
+    /// Members that differ in their ports. The host is part of most messages, and so of their size.
+    pub fn on_host(host: &str, seed: u64, size: usize) -> Self {
+        let address = |n: usize| Address::new(host, 1000 + n as u16);
         let node = |n: usize| Node {
             id: MemberId::new(n.to_string()),
             address: address(n),
@@ -96,6 +123,7 @@ impl World {
             cut_from: Vec::new(),
             events: None,
             generation: 0,
+            due: Millis(0),
             properties: Properties::new(),
             seen: vec![None; size],
             pending: BTreeMap::new(),
@@ -106,9 +134,12 @@ impl World {
             network: Network::HEALTHY,
             config: SwimConfig::default(),
             rng: StdRng::seed_from_u64(seed),
+            is_checked: true,
+            bytes: None,
             seed,
             contact_points: (0..size.min(3)).map(address).collect(),
             packets: BTreeMap::new(),
+            timers: BTreeSet::new(),
             next_number: 0,
             next_port: 5000,
             trace: DefaultHasher::new(),
@@ -169,13 +200,14 @@ impl World {
         node.swim = None;
         node.seen.fill(None);
         node.pending.clear();
+        self.timers.remove(&(node.due, n));
         self.record(format!("{} stop {n}", self.now.0));
     }
 
     /// Assigns a new address to a stopped member, as happens to a new container.
     pub fn relocate(&mut self, n: usize) {
         assert!(self.nodes[n].swim.is_none(), "still running");
-        self.nodes[n].address = Address::new("sim", self.next_port);
+        self.nodes[n].address.port = self.next_port;
         self.next_port += 1;
     }
 
@@ -191,10 +223,7 @@ impl World {
         let end = self.now + span;
         loop {
             let packet = self.packets.keys().next().map(|(at, _)| *at);
-            let timers = self.nodes.iter().enumerate();
-            let timer =
-                timers.filter_map(|(n, node)| Some((node.swim.as_ref()?.poll_timeout(), n))).min();
-            match (packet, timer) {
+            match (packet, self.timers.first().copied()) {
                 (Some(at), timer) if at <= end && timer.is_none_or(|(due, _)| at <= due) => {
                     self.now = at;
                     self.deliver();
@@ -211,6 +240,7 @@ impl World {
     }
 
     fn post(&mut self, packet: Packet) {
+        self.bytes = self.bytes.map(|bytes| bytes + packet.size());
         let delay =
             Millis(self.rng.random_range(self.network.delay_min.0..=self.network.delay_max.0));
         self.next_number += 1;
@@ -271,10 +301,13 @@ impl World {
         let time_only = input == Input::Tick;
         swim.handle(now, input);
         let outputs: Vec<_> = std::iter::from_fn(|| swim.poll_output()).collect();
+        let due = swim.poll_timeout();
+        self.timers.remove(&(std::mem::replace(&mut self.nodes[n].due, due), n));
+        self.timers.insert((due, n));
         for output in outputs {
             self.act(n, output);
         }
-        if !time_only {
+        if self.is_checked && !time_only {
             self.check(n);
         }
     }
