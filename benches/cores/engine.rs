@@ -13,6 +13,7 @@ use beegate_wire::record::{
     MessageRecord, ProcessInstanceCreationRecord, Record,
 };
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
+use harness::models::{catch, end, flows, message, on_message, one_task, process_with, start};
 
 /// Numbers of instances that wait in the background.
 const WAITING: [usize; 4] = [0, 10_000, 100_000, 1_000_000];
@@ -20,35 +21,20 @@ const WAITING: [usize; 4] = [0, 10_000, 100_000, 1_000_000];
 const CHUNK: u64 = 500;
 const NOW: Millis = Millis(1_800_000_000_000);
 
-/// A process with one element between its start and end events, plus any sibling elements.
-fn process(id: &str, element: &str, siblings: &str) -> String {
-    format!(
-        r#"<process id="{id}" isExecutable="true"><startEvent id="{id}-s"/>
-        <sequenceFlow id="{id}-1" sourceRef="{id}-s" targetRef="{id}-e"/>{element}
-        <sequenceFlow id="{id}-2" sourceRef="{id}-e" targetRef="{id}-x"/><endEvent id="{id}-x"/>
-        </process>{siblings}"#
-    )
-}
-
-fn model() -> String {
-    let task = |id: &str, job_type: &str| {
-        let element = format!(
-            r#"<serviceTask id="{id}-e"><extensionElements><zeebe:taskDefinition type="{job_type}"/>
-            </extensionElements></serviceTask>"#
-        );
-        process(id, &element, "")
-    };
-    let catch = r#"<intermediateCatchEvent id="called-e"><messageEventDefinition messageRef="m"/>
-        </intermediateCatchEvent>"#;
-    let message = r#"<message id="m" name="call"><extensionElements>
-        <zeebe:subscription correlationKey="=id"/></extensionElements></message>"#;
-    format!(
-        r#"<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
-        xmlns:zeebe="http://camunda.org/schema/zeebe/1.0" targetNamespace="bench">{}{}{}</definitions>"#,
-        task("waiting", "later"),
-        task("working", "work"),
-        process("called", catch, message)
-    )
+/// Two processes that wait for a job, and one that waits for a message.
+fn deployment() -> DeploymentRecord {
+    let called =
+        [start("start"), catch("catch", &on_message("call")), end("end"), flows("start>catch>end")];
+    let models = [
+        ("waiting", one_task("waiting", "later")),
+        ("working", one_task("working", "work")),
+        ("called", process_with("called", &called.concat(), &message("call", "=id"))),
+    ];
+    let resources = models.map(|(name, model)| DeploymentResource {
+        resource_name: format!("{name}.bpmn"),
+        resource: Binary(model.into()),
+    });
+    DeploymentRecord { resources: resources.into(), ..DeploymentRecord::default() }
 }
 
 /// The engine under test.
@@ -63,10 +49,7 @@ impl Partition {
         let mut config = EngineConfig::new(PartitionId::DEPLOYMENT, 1);
         config.max_elements = usize::MAX;
         let mut partition = Partition { engine: Engine::new(config), out: Vec::new(), next_id: 0 };
-        let resource = Binary(model().into_bytes().into());
-        let resources = vec![DeploymentResource { resource_name: "b.bpmn".to_owned(), resource }];
-        let deployment = DeploymentRecord { resources, ..DeploymentRecord::default() };
-        partition.call(CommandKind::Deploy, Key::NONE, &deployment);
+        partition.call(CommandKind::Deploy, Key::NONE, &deployment());
         for _ in 0..count {
             partition.create("waiting");
         }
