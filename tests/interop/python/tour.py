@@ -12,6 +12,7 @@ import sys
 import time
 import urllib.request
 import uuid
+from collections.abc import Awaitable
 from pathlib import Path
 
 import checks
@@ -230,41 +231,29 @@ def find_incident(instance_key: int):
     return None
 
 
+async def refusal(call: Awaitable[object]) -> str | None:
+    """The name of the error that a call raises, if any."""
+    try:
+        await call
+    except Exception as error:  # noqa: BLE001 - the caller checks it
+        return type(error).__name__
+    return None
+
+
 async def errors(client: ZeebeClient) -> None:
-    try:
-        await client.run_process("no-such-process")
-        raise AssertionError("an unknown process must not start")
-    except AssertionError:
-        raise
-    except Exception as error:  # noqa: BLE001 - the class is checked
-        check(
-            type(error).__name__ == "ProcessDefinitionNotFoundError",
-            "an unknown process is pyzeebe's ProcessDefinitionNotFoundError",
-        )
+    error = await refusal(client.run_process("no-such-process"))
+    check(error == "ProcessDefinitionNotFoundError", "an unknown process is not found", error)
     instance = await client.run_process("one-task", {})
-    try:
-        await client.cancel_process_instance(1)
-        raise AssertionError("an unknown instance must not be cancelled")
-    except AssertionError:
-        raise
-    except Exception:  # noqa: BLE001 - any refusal will do, the codes are tested elsewhere
-        check(True, "cancelling an unknown instance is rejected")
+    # Any refusal will do; the codes are tested elsewhere.
+    check(await refusal(client.cancel_process_instance(1)), "cancelling an unknown instance is rejected")
     check(instance.process_instance_key > 0, "instances have keys")
 
 
 async def cancelling(client: ZeebeClient) -> None:
     instance = await client.run_process("order", {"orderId": "never", "amount": 1})
     await client.cancel_process_instance(instance.process_instance_key)
-    try:
-        await client.cancel_process_instance(instance.process_instance_key)
-        raise AssertionError("a cancelled instance must be gone")
-    except AssertionError:
-        raise
-    except Exception as error:  # noqa: BLE001 - the class is checked
-        check(
-            type(error).__name__ == "ProcessInstanceNotFoundError",
-            "a cancelled instance is gone",
-        )
+    error = await refusal(client.cancel_process_instance(instance.process_instance_key))
+    check(error == "ProcessInstanceNotFoundError", "a cancelled instance is gone", error)
 
 
 async def many(client: ZeebeClient) -> None:
