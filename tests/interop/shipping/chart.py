@@ -14,6 +14,7 @@ import tomllib
 from urllib.parse import urlsplit
 
 import shipping
+import tap
 
 
 def selected(selector: dict, pods: list[dict]) -> bool:
@@ -68,7 +69,7 @@ def main() -> None:
     ours = shipping.decoded(shipping.beside())
     if chart and ours:
         compare(chart, ours)
-    sys.exit(1 if shipping.failures or not chart or not ours else 0)
+    sys.exit(1 if tap.failures or not chart or not ours else 0)
 
 
 if __name__ == "__main__":
