@@ -2,6 +2,8 @@
 //!
 //! Modules with heavy dependencies are behind cargo features.
 
+#[cfg(feature = "broker")]
+pub mod broker;
 #[cfg(feature = "certificates")]
 pub mod certificates;
 mod hex;
@@ -16,6 +18,8 @@ pub mod process;
 pub mod raw;
 #[cfg(feature = "tokens")]
 pub mod tokens;
+#[cfg(feature = "views")]
+pub mod views;
 #[cfg(feature = "process")]
 pub mod web;
 

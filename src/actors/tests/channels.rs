@@ -54,7 +54,7 @@ fn led_by(term: i64, ninth: &Relayed, tenth: &Relayed) -> ClusterView {
 }
 
 /// One broker that leads both, and a session on the first thread.
-async fn fixture() -> (Relayed, Gateway, SessionHandle, Shutdown) {
+async fn fixture() -> (Relayed, Gateway, SessionHandle, StopOnDrop) {
     let relayed = Relayed::start().await;
     let (gateway, shutdown) = gateway(config(), led_by(1, &relayed, &relayed));
     let session = session(&gateway);
@@ -74,11 +74,6 @@ fn health(gateway: &Gateway, partition: u16) -> serde_json::Value {
     actor.map(|actor| actor.observed["health"].clone()).unwrap_or_default()
 }
 
-fn begin(session: &SessionHandle, command: Command) -> JoinHandle<Result<Reply, GatewayError>> {
-    let session = session.clone();
-    tokio::spawn(async move { execute(&session, command).await })
-}
-
 #[tokio::test]
 async fn forty_partitions_need_nine_sockets_a_thread_and_each_gets_its_own_replies() {
     let relayed = Relayed::start().await;
@@ -93,7 +88,7 @@ async fn forty_partitions_need_nine_sockets_a_thread_and_each_gets_its_own_repli
         // Each partition sends more than fits into a burst.
         let value = Bytes::from(vec![0x80; 130 << 10]);
         let command = |n: u16| Command { value: value.clone(), ..keyed(n / 3 + 1, n.into()) };
-        let calls: Vec<_> = (0..120).map(|n| begin(&session, command(n))).collect();
+        let calls: Vec<_> = (0..120).map(|n| call(&session, command(n))).collect();
         let mut held = Vec::new();
         while held.len() < 120 {
             held.push(tokio::time::timeout(TEST_TIMEOUT, arrived.recv()).await.unwrap().unwrap());
@@ -111,7 +106,7 @@ async fn forty_partitions_need_nine_sockets_a_thread_and_each_gets_its_own_repli
 async fn a_broken_socket_fails_the_commands_of_all_its_partitions_and_is_opened_once() {
     let (relayed, _gateway, session, _shutdown) = fixture().await;
     let mut arrived = relayed.broker.hold();
-    let calls = [9, 10].map(|partition| (partition, begin(&session, unrepeatable(partition, 2))));
+    let calls = [9, 10].map(|partition| (partition, call(&session, unrepeatable(partition, 2))));
     let _held = (arrived.recv().await, arrived.recv().await);
     relayed.relays.lock().unwrap()[0].abort();
     for (partition, call) in calls {
@@ -128,7 +123,7 @@ async fn a_broken_socket_fails_the_commands_of_all_its_partitions_and_is_opened_
 async fn a_socket_stays_until_its_last_partition_has_moved() {
     let (old, gateway, session, _shutdown) = fixture().await;
     let (new, mut arrived) = (Relayed::start().await, old.broker.hold());
-    let [moved, stayed] = [9, 10].map(|partition| begin(&session, unrepeatable(partition, 2)));
+    let [moved, stayed] = [9, 10].map(|partition| call(&session, unrepeatable(partition, 2)));
     let held = [arrived.recv().await.unwrap(), arrived.recv().await.unwrap()];
     gateway.publish(led_by(1, &new, &old));
     let error = moved.await.unwrap().unwrap_err();
@@ -159,7 +154,7 @@ async fn only_the_unresponsive_partition_is_ejected() {
             arrived.complete();
         }
     });
-    let waits = begin(&session, keyed(9, 2));
+    let waits = call(&session, keyed(9, 2));
     while health(&gateway, 9) != "stuck" {
         assert!(!waits.is_finished(), "it is {}", health(&gateway, 9));
         execute(&session, keyed(10, 2)).await.unwrap();
@@ -180,7 +175,7 @@ async fn no_partition_joins_a_socket_that_is_silent() {
     let mut leaders = [None; 10];
     leaders[8] = Some(&address);
     let (gateway, _shutdown) = gateway(config(), view(1, &leaders));
-    let waits = begin(&session(&gateway), keyed(9, 1));
+    let waits = call(&session(&gateway), keyed(9, 1));
     eventually("ejected", || health(&gateway, 9) == "silent").await;
     leaders[9] = Some(&address);
     gateway.publish(view(1, &leaders));

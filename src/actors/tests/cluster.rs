@@ -6,111 +6,33 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio_util::sync::CancellationToken;
 
-use super::broker::FakeBroker;
+use super::broker::{CLUSTER, FakeBroker, Member, info};
+use super::fixture::{announce, gossip, start};
 use super::*;
 use crate::gateway::MemberOptions;
 use crate::test_panic;
-use beegate_gossip::SwimConfig;
 use beegate_metrics as metrics;
-use beegate_model::{
-    ActorState, BrokerId, ErrorCode, MemberId, Millis, PartitionHealth, PartitionRole,
-};
-use beegate_net::membership::{self, Candidate, Membership, MembershipOptions};
-use beegate_net::{
-    Endpoint, EndpointOptions, Handlers, Message, Messenger, MessengerOptions, Responder,
-    ServeOptions,
-};
-use beegate_wire::broker_info::{BrokerInfo, COMMAND_API, PROPERTY};
+use beegate_model::{ActorState, ErrorCode};
+use beegate_net::{Message, Responder};
+use beegate_wire::broker_info::{BrokerInfo, PROPERTY};
 use beegate_wire::configuration::{self, ClusterTopology};
-use beegate_wire::swim::Version;
 
-/// Gossips that this broker leads partition 1, and returns the contact point.
-pub(super) async fn announce(
-    config: &Config,
-    command: &Address,
-    stop: CancellationToken,
-) -> Address {
-    announce_one(config, command, stop, (0, None), |_, _| ()).await
-}
-
-/// The gossip of a broker that leads these partitions.
-pub(super) fn info(number: i32, command: &Address, partitions: u16) -> BrokerInfo {
-    let all = || (1..=partitions).map(PartitionId);
-    BrokerInfo {
-        node_id: BrokerId(number),
-        partitions_count: partitions.into(),
-        cluster_size: 1,
-        replication_factor: 1,
-        addresses: vec![(COMMAND_API.to_owned(), command.to_string())],
-        roles: all().map(|id| (id, PartitionRole::Leader)).collect(),
-        leader_terms: all().map(|id| (id, 1)).collect(),
-        version: "8.6.0".to_owned(),
-        health: all().map(|id| (id, PartitionHealth::Healthy)).collect(),
-    }
-}
-
-/// Announces a broker with this id, contact point and additional handlers.
-pub(super) async fn announce_one(
-    config: &Config,
-    command: &Address,
-    stop: CancellationToken,
-    (number, contact): (i32, Option<Address>),
-    more: impl FnOnce(&mut Handlers, Membership),
-) -> Address {
-    let (listener, udp) = membership::bind("127.0.0.1", harness::ports::next()).await.unwrap();
-    let own = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
-    let options = EndpointOptions {
-        connect_timeout: TEST_TIMEOUT,
-        frame_bytes_max: config.limits.frame_size,
-    };
-    let endpoint = Endpoint::new(&config.cluster.name, own.clone(), options);
-    let messenger = Messenger::new(endpoint.clone(), MessengerOptions::default());
-    let candidate = Candidate::new();
-    let mut handlers = Handlers::new();
-    candidate.register(&mut handlers);
-    more(&mut handlers, candidate.membership());
-    let serve = ServeOptions::default();
-    tokio::spawn(listener.serve(endpoint, handlers.into(), serve, stop.clone()));
-    let info = info(number, command, 1);
-    let member = MembershipOptions {
-        id: MemberId::new(number.to_string()),
-        version: Version::new(8, 6, 0),
-        properties: BTreeMap::from([(PROPERTY.to_owned(), info.to_property().unwrap())]),
-        config: SwimConfig { gossip_interval: Millis(20), ..SwimConfig::default() },
-        contact_points: contact.into_iter().collect(),
-        seed: 1,
-    };
-    let (events, mut seen) = tokio::sync::mpsc::channel(64);
-    tokio::spawn(async move { while seen.recv().await.is_some() {} });
-    // The task holds the handle, because the driver stops without one.
-    let handle = candidate.membership();
-    tokio::spawn(async move {
-        tokio::select! {
-            () = candidate.run(member, messenger, udp, events) => {}
-            () = stop.cancelled() => drop(handle),
-        }
-    });
-    own
+#[tokio::test]
+async fn a_gateway_joins_the_cluster_with_the_configured_name() {
+    let mut config = config();
+    config.cluster.name = "other".to_owned();
+    let (member, joining) = Member::bind(&config.cluster.name).await;
+    gossip(joining, 0, &Address::new("127.0.0.1", harness::ports::next()), None);
+    let options = MemberOptions::for_embedded_broker(&member.address);
+    let (gateway, _shutdown) = start(config, options).await;
+    eventually("its broker", || gateway.view().brokers.len() == 1).await;
 }
 
 #[tokio::test]
 async fn a_gateway_joins_finds_the_leader_and_publishes_its_view() {
     let mut config = exact();
     config.cluster.member_id = "panics".to_owned();
-    config.cluster.name = broker::CLUSTER.to_owned();
-    let broker = FakeBroker::start(&[1]).await;
-    let stop = CancellationToken::new();
-    let contact = announce(&config, &broker.address, stop.clone()).await;
-    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let (gateway, shutdown) = Gateway::start(
-        config,
-        MemberOptions::for_embedded_broker(&contact),
-        metrics::Registry::default(),
-        fatal,
-    )
-    .await
-    .unwrap();
-    eventually("a leader", || gateway.view().has_leader(PartitionId(1))).await;
+    let Fixture { gateway, shutdown, broker, member } = Fixture::start(config, |_| ()).await;
     let reply = execute(&session(&gateway), keyed(1, 3)).await.unwrap();
     assert_eq!(reply.key, Key::new(PartitionId(1), 3));
 
@@ -172,7 +94,7 @@ async fn a_gateway_joins_finds_the_leader_and_publishes_its_view() {
     for caller in load {
         caller.await.expect("no command failed");
     }
-    stop.cancel();
+    drop(member);
     assert_eq!(shutdown.stop(TEST_TIMEOUT).await, 0);
 }
 
@@ -180,34 +102,26 @@ async fn a_gateway_joins_finds_the_leader_and_publishes_its_view() {
 #[tokio::test]
 async fn old_streams_are_removed_once_a_broker_has_discovered_the_gateway() {
     let mut config = config();
-    config.cluster.name = broker::CLUSTER.to_owned();
     config.cluster.member_id = "gateway-0".to_owned();
     let broker = FakeBroker::start(&[1]).await;
-    let stop = CancellationToken::new();
     let (report, mut requested) = tokio::sync::mpsc::unbounded_channel();
-    let note = |number: i32| {
-        let report = report.clone();
-        move |handlers: &mut Handlers, membership: Membership| {
-            handlers.on("stream-remove-all", move |message: Message, responder: Responder| {
-                let members = membership.members();
-                let knows = members.others.iter().any(|one| one.member.address == message.sender);
-                report.send((number, knows)).expect("the test waits");
-                responder.reply(Bytes::new());
-            });
-        }
-    };
-    // The gateway discovers the others through the first one, before they discover it.
-    let start = |number, contact| {
-        announce_one(&config, &broker.address, stop.clone(), (number, contact), note(number))
-    };
-    let contact = start(0, None).await;
-    for number in 1..4 {
-        start(number, Some(contact.clone())).await;
+    let mut members: Vec<Member> = Vec::new();
+    for number in 0..4 {
+        let (member, mut joining) = Member::bind(CLUSTER).await;
+        let (report, membership) = (report.clone(), member.membership.clone());
+        joining.handlers.on("stream-remove-all", move |message: Message, responder: Responder| {
+            let members = membership.members();
+            let knows = members.others.iter().any(|one| one.member.address == message.sender);
+            report.send((number, knows)).expect("the test waits");
+            responder.reply(Bytes::new());
+        });
+        let contact = members.first().map(|first| first.address.clone());
+        gossip(joining, number, &broker.address, contact);
+        members.push(member);
     }
-    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let options = MemberOptions::for_embedded_broker(&contact);
-    let started = Gateway::start(config.clone(), options, metrics::Registry::default(), fatal);
-    let (_gateway, shutdown) = started.await.unwrap();
+    // The gateway discovers the others through the first one, before they discover it.
+    let options = MemberOptions::for_embedded_broker(&members[0].address);
+    let (_gateway, shutdown) = start(config, options).await;
     let mut all = BTreeMap::new();
     while all.len() < 4 {
         let news = tokio::time::timeout(TEST_TIMEOUT, requested.recv()).await;
@@ -215,7 +129,7 @@ async fn old_streams_are_removed_once_a_broker_has_discovered_the_gateway() {
         assert!(all.insert(number, knows).is_none(), "broker {number} gets one request");
     }
     assert!(all.values().all(|knows| *knows), "{all:?}");
-    stop.cancel();
+    drop(members);
     assert_eq!(shutdown.stop(TEST_TIMEOUT).await, 0);
 }
 
@@ -225,28 +139,10 @@ fn configuration_payload(version: i64) -> Bytes {
     [configuration::encode(Some(&topology)), vec![0x98, 0x06, 0x07]].concat().into()
 }
 
-/// Starts a gateway and one broker with these additional handlers, and waits for the leader.
-async fn join_broker(
-    stop: &CancellationToken,
-    handlers: impl FnOnce(&mut Handlers),
-) -> (Gateway, Shutdown, FakeBroker) {
-    let (mut config, broker) = (config(), FakeBroker::start(&[1]).await);
-    config.cluster.name = broker::CLUSTER.to_owned();
-    let more = |all: &mut Handlers, _| handlers(all);
-    let contact = announce_one(&config, &broker.address, stop.clone(), (0, None), more).await;
-    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let member = MemberOptions::for_embedded_broker(&contact);
-    let (gateway, shutdown) =
-        Gateway::start(config, member, metrics::Registry::default(), fatal).await.unwrap();
-    eventually("a leader", || gateway.view().has_leader(PartitionId(1))).await;
-    (gateway, shutdown, broker)
-}
-
 #[tokio::test]
 async fn the_configuration_is_requested_until_it_arrives() {
-    let stop = CancellationToken::new();
     let (requests, mut requested) = tokio::sync::mpsc::unbounded_channel();
-    let (gateway, shutdown, _broker) = join_broker(&stop, |handlers| {
+    let Fixture { gateway, .. } = &Fixture::start(config(), |handlers| {
         handlers.on(configuration::SYNC_SUBJECT, move |message: Message, responder: Responder| {
             requests.send((message.payload, responder)).unwrap();
         });
@@ -263,25 +159,19 @@ async fn the_configuration_is_requested_until_it_arrives() {
     responder.reply(configuration_payload(7));
     eventually("the configuration", || !gateway.view().awaits_configuration).await;
     assert_eq!(gateway.view().configuration.unwrap().version, 7);
-    shutdown.stop(Duration::ZERO).await;
-    stop.cancel();
 }
 
 #[tokio::test]
 async fn a_leader_too_old_to_have_a_configuration_ends_the_wait() {
-    let stop = CancellationToken::new();
-    let (gateway, shutdown, _broker) = join_broker(&stop, |_| ()).await;
+    let Fixture { gateway, .. } = &Fixture::start(config(), |_| ()).await;
     eventually("the end of the wait", || !gateway.view().awaits_configuration).await;
     assert_eq!(gateway.view().configuration, None);
-    shutdown.stop(Duration::ZERO).await;
-    stop.cancel();
 }
 
 #[tokio::test]
 async fn a_change_is_relayed_in_the_bytes_that_arrived() {
-    let stop = CancellationToken::new();
     let (changes, mut relayed) = tokio::sync::mpsc::unbounded_channel();
-    let (gateway, shutdown, _broker) = join_broker(&stop, |handlers| {
+    let Fixture { gateway, .. } = &Fixture::start(config(), |handlers| {
         handlers.on(configuration::GOSSIP_SUBJECT, move |message: Message, _: Responder| {
             changes.send(message.payload).unwrap();
         });
@@ -289,66 +179,48 @@ async fn a_change_is_relayed_in_the_bytes_that_arrived() {
     .await;
 
     // The sender is a broker that the gateway has not met yet.
-    let options = EndpointOptions { connect_timeout: TEST_TIMEOUT, frame_bytes_max: 1 << 20 };
-    let endpoint = Endpoint::new(broker::CLUSTER, Address::new("127.0.0.1", 9), options);
-    let sender = Messenger::new(endpoint, MessengerOptions::default());
+    let sender = broker::messenger(Address::new("127.0.0.1", 9));
     let address = gateway.view().members[0].address.parse().unwrap();
     sender.send(&address, configuration::GOSSIP_SUBJECT, configuration_payload(8)).unwrap();
     let change = tokio::time::timeout(TEST_TIMEOUT, relayed.recv()).await.unwrap();
     assert_eq!(change, Some(configuration_payload(8)));
     assert_eq!(gateway.view().configuration.unwrap().version, 8);
-    shutdown.stop(Duration::ZERO).await;
-    stop.cancel();
 }
 
 #[tokio::test]
 async fn a_held_command_finds_a_leader_whose_announcement_missed_the_gateway() {
     let (mut config, broker) = (config(), FakeBroker::start(&[1]).await);
-    config.cluster.name = broker::CLUSTER.to_owned();
     (config.cluster.request_timeout, config.cluster.leader_wait) = (TEST_TIMEOUT, TEST_TIMEOUT);
     // The gateway sends no regular requests, and nothing arrives at its advertised port.
     let timers = &mut config.cluster.membership;
     (timers.probe_interval, timers.sync_interval) = (10 * TEST_TIMEOUT, 10 * TEST_TIMEOUT);
-    let (stop, mut gossip) = (CancellationToken::new(), None);
     let dead = Address::new("127.0.0.1", harness::ports::next());
-    let keep = |_: &mut Handlers, membership| gossip = Some(membership);
-    let contact = announce_one(&config, &dead, stop.clone(), (0, None), keep).await;
-    let member = MemberOptions {
-        advertised_port: dead.port,
-        ..MemberOptions::for_embedded_broker(&contact)
-    };
-    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let (gateway, shutdown) =
-        Gateway::start(config, member, metrics::Registry::default(), fatal).await.unwrap();
+    let member = announce(&dead).await;
+    let options = MemberOptions::for_embedded_broker(&member.address);
+    let options = MemberOptions { advertised_port: dead.port, ..options };
+    let (gateway, _shutdown) = start(config, options).await;
     eventually("the old leader fails", || !gateway.view().doubted_leaders.is_empty()).await;
     // Time for the synchronisation that follows the join.
     tokio::time::sleep(Duration::from_millis(500)).await;
 
     let leader_terms = vec![(PartitionId(1), 2)];
-    let elected = BrokerInfo { leader_terms, ..info(0, &broker.address, 1) };
-    gossip.unwrap().set_property(PROPERTY, Some(elected.to_property().unwrap()));
+    let elected = BrokerInfo { leader_terms, ..info(0, &broker.address, &[1]) };
+    member.membership.set_property(PROPERTY, Some(elected.to_property().unwrap()));
     execute(&session(&gateway), keyed(1, 3)).await.unwrap();
-    shutdown.stop(Duration::ZERO).await;
-    stop.cancel();
 }
 
 #[tokio::test]
 async fn the_series_of_a_member_are_dropped_when_it_has_left() {
-    let stop = CancellationToken::new();
-    let (gateway, shutdown, broker) = join_broker(&stop, |_| ()).await;
-    let first: Address = gateway.view().brokers[0].internal_address.parse().unwrap();
-    let (member, mut gossip) = ((1, Some(first.clone())), None);
-    let keep = |_: &mut Handlers, membership| gossip = Some(membership);
-    let second = announce_one(&gateway.config(), &broker.address, stop.clone(), member, keep).await;
+    let Fixture { gateway, broker, member: first, .. } = &Fixture::start(config(), |_| ()).await;
+    let (second, joining) = Member::bind(CLUSTER).await;
+    gossip(joining, 1, &broker.address, Some(first.address.clone()));
     let has_series = |address: &Address| {
         let mut out = metrics::Exposition::default();
         gateway.metrics().expose(&mut out);
         out.finish().contains(&format!("address=\"{address}\""))
     };
-    eventually("it has series", || has_series(&second)).await;
-    gossip.unwrap().leave().await;
-    eventually("they are dropped", || !has_series(&second)).await;
-    assert!(has_series(&first));
-    shutdown.stop(Duration::ZERO).await;
-    stop.cancel();
+    eventually("it has series", || has_series(&second.address)).await;
+    second.membership.leave().await;
+    eventually("they are dropped", || !has_series(&second.address)).await;
+    assert!(has_series(&first.address));
 }

@@ -1,12 +1,9 @@
 //! Brokers that misbehave, clients that leave, limits that are reached.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::broker::{CLUSTER, FakeBroker, view};
+use super::broker::{Arrived, CLUSTER, FakeBroker, view};
 use super::*;
 use beegate_model::{ErrorCode, ValueType};
 use beegate_wire::frame::{Handshake, cluster_preamble};
@@ -108,10 +105,7 @@ async fn a_refused_connection_fails_at_once_or_is_retried() {
     assert!(matches!(error, GatewayError::Connect { .. }), "{error}");
 
     // With transport retry the command waits for the broker to come up.
-    let waiting = tokio::spawn({
-        let session = session.clone();
-        async move { session.execute(keyed(1, 9)).await }
-    });
+    let waiting = call(&session, keyed(1, 9));
     tokio::time::sleep(Duration::from_millis(60)).await;
     let _broker = FakeBroker::start_at(&[1], port).await;
     let responded = tokio::time::timeout(TEST_TIMEOUT, waiting).await.unwrap().unwrap();
@@ -129,10 +123,7 @@ async fn a_stale_leader_is_retried_until_the_new_one_is_known() {
     let expected =
         format!("no remote handler for command-api-1 at {} (partition 1)", stale.address);
     assert_eq!(error.to_string(), expected);
-    let waiting = tokio::spawn({
-        let session = session.clone();
-        async move { session.execute(keyed(1, 4)).await }
-    });
+    let waiting = call(&session, keyed(1, 4));
     tokio::time::sleep(Duration::from_millis(60)).await;
     gateway.publish(view(2, &[Some(&new.address)]));
     assert!(tokio::time::timeout(TEST_TIMEOUT, waiting).await.unwrap().unwrap().is_ok());
@@ -145,10 +136,7 @@ async fn a_deposed_leader_may_respond_briefly_before_its_requests_fail() {
     let mut arrived = old.hold();
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&old.address)]));
     let session = session(&gateway);
-    let call = |n| {
-        let session = session.clone();
-        tokio::spawn(async move { session.execute(unrepeatable(1, n)).await })
-    };
+    let call = |n| call(&session, unrepeatable(1, n));
     let (quick, never) = (call(1), call(2));
     let (first, second) = (arrived.recv().await.unwrap(), arrived.recv().await.unwrap());
     let (quick_one, _owed) = if first.request.key == Key::new(PartitionId(1), 1).0 {
@@ -175,10 +163,7 @@ async fn a_command_over_a_limit_is_rejected_at_once() {
     let leaders = [Some(&broker.address), Some(&broker.address)];
     let (gateway, shutdown) = gateway(config, view(1, &leaders));
     let session = session(&gateway);
-    let call = |command| {
-        let session = session.clone();
-        tokio::spawn(async move { session.execute(command).await })
-    };
+    let call = |command| call(&session, command);
     let held = [call(keyed(1, 1)), call(keyed(1, 2))];
     let (one, two) = (arrived.recv().await.unwrap(), arrived.recv().await.unwrap());
     let limit = |error: GatewayError| match error {
@@ -195,11 +180,12 @@ async fn a_command_over_a_limit_is_rejected_at_once() {
     assert_eq!(three.partition, 2);
     let refused = execute(&session, other(2)).await.unwrap_err();
     assert_eq!(limit(refused), "limits.in_flight_per_session");
-    [one, two, three].into_iter().for_each(super::broker::Arrived::complete);
+    [one, two, three].into_iter().for_each(Arrived::complete);
     for call in held.into_iter().chain([elsewhere]) {
         assert!(call.await.unwrap().is_ok());
     }
-    assert!(call(keyed(1, 5)).is_finished() || arrived.recv().await.is_some());
+    broker.on_command(Arrived::complete);
+    execute(&session, keyed(1, 5)).await.expect("there is room again");
     shutdown.stop(Duration::from_millis(50)).await;
 }
 
@@ -212,26 +198,15 @@ async fn an_abandoned_command_releases_its_permit() {
     let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
     let long = Command { timeout: Some(Duration::from_secs(3600)), ..creation() };
-    let call = tokio::spawn({
-        let session = session.clone();
-        async move { session.execute(long).await }
-    });
+    let call = call(&session, long);
     let late = arrived.recv().await.unwrap();
     call.abort();
     assert!(call.await.unwrap_err().is_cancelled());
-    let free = Arc::new(AtomicBool::new(false));
-    let tries = async {
-        loop {
-            let short = Command { timeout: Some(Duration::from_millis(20)), ..creation() };
-            match session.execute(short).await {
-                Err(GatewayError::Overloaded { .. }) => {
-                    tokio::time::sleep(Duration::from_millis(20)).await;
-                }
-                _ => return free.store(true, Relaxed),
-            }
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, tries).await.expect("the permit is released");
+    let short = Command { timeout: Some(Duration::from_millis(20)), ..creation() };
+    let mut retry = harness::Retry::default();
+    while let Err(GatewayError::Overloaded { .. }) = execute(&session, short.clone()).await {
+        retry.pause("the permit is not released").await;
+    }
     late.complete();
     eventually("the late reply is recognised", || {
         gateway.actors().iter().any(|actor| actor.observed["late_replies"] == 1)
@@ -246,10 +221,7 @@ async fn stopping_waits_for_the_grace_period_and_then_fails_commands() {
     let mut arrived = broker.hold();
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
-    let call = |n| {
-        let session = session.clone();
-        tokio::spawn(async move { session.execute(keyed(1, n)).await })
-    };
+    let call = |n| call(&session, keyed(1, n));
     let (responded, stuck) = (call(1), call(2));
     let (first, _second) = (arrived.recv().await.unwrap(), arrived.recv().await.unwrap());
     let stopping = tokio::spawn(shutdown.stop(Duration::from_millis(300)));
@@ -279,10 +251,7 @@ async fn jobs_of_an_abandoned_activation_are_returned() {
         ..keyed(1, 1)
     };
     // Two time out, the third's client leaves. All reach the broker before they are abandoned.
-    let started = |timeout| {
-        let session = session.clone();
-        tokio::spawn(async move { session.execute(poll(timeout)).await })
-    };
+    let started = |timeout| call(&session, poll(timeout));
     let mut timed_out = async || {
         let call = started(500);
         let activation = harness::soon(arrived.recv()).await.unwrap();
@@ -310,7 +279,7 @@ async fn jobs_of_an_abandoned_activation_are_returned() {
         }
         let returned = harness::soon(arrived.recv()).await.unwrap();
         assert_eq!(returned.request.key, batch.job_keys[0]);
-        assert_eq!(ValueType::from_wire(returned.request.value_type), ValueType::Job);
+        assert_eq!(returned.value_type(), ValueType::Job);
         assert_eq!(JobRecord::from_bytes(&returned.request.value).unwrap().retries, 3);
         returned.complete();
     }

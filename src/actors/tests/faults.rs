@@ -24,13 +24,6 @@ fn brief(command: Command) -> Command {
     Command { timeout: Some(Duration::from_millis(100)), ..command }
 }
 
-type Call = tokio::task::JoinHandle<Result<Reply, GatewayError>>;
-
-fn call(session: &SessionHandle, command: Command) -> Call {
-    let session = session.clone();
-    tokio::spawn(async move { session.execute(command).await })
-}
-
 #[tokio::test]
 async fn creations_avoid_a_stalled_leader_until_it_recovers() {
     let (stalled, well) = (FakeBroker::start(&[1]).await, FakeBroker::start(&[2]).await);

@@ -2,119 +2,44 @@
 
 use std::sync::{Arc, Mutex};
 
-use tokio_util::sync::{CancellationToken, DropGuard};
-
-use super::broker::{Arrived, FakeBroker};
-use super::cluster::{announce_one, info};
+use super::broker::{Arrived, FakeBroker, StreamChange, info, on_streams, push};
 use super::panics::poll;
+use super::polls::activate_one;
 use super::*;
-use crate::gateway::MemberOptions;
 use beegate_metrics as metrics;
 use beegate_model::{ActivateJobs, CommandKind, StreamJobs};
-use beegate_net::membership::Membership;
-use beegate_net::{
-    Endpoint, EndpointOptions, Handlers, Message as Inbound, Messenger, MessengerOptions, Responder,
-};
-use beegate_wire::broker_info::{BrokerInfo, property_of};
-use beegate_wire::events::{TOPICS_PROPERTY, encode_jobs_available, topics_from_property};
-use beegate_wire::record::{JobBatchRecord, JobPush, JobRecord, Record as _};
-use beegate_wire::sbe::stream::{
-    AddStreamRequest, AddStreamResponse, PushStreamRequest, PushStreamResponse,
-};
-use beegate_wire::sbe::{ExecuteCommandRequest, Message};
+use beegate_net::Handlers;
+use beegate_wire::broker_info::property_of;
+use beegate_wire::events::encode_jobs_available;
+use beegate_wire::record::{JobPush, JobRecord};
+use beegate_wire::sbe::stream::PushStreamResponse;
+use beegate_wire::sbe::{ExecuteCommandRequest, Message as _};
 
 const GROUP: &str = "billing";
 
-fn encoded(message: &impl Message) -> Bytes {
-    let mut out = bytes::BytesMut::new();
-    message.encode(&mut out);
-    out.freeze()
-}
-
-/// The subjects and ids of the streams registered at the broker.
-type Added = Arc<Mutex<Vec<(String, uuid::Uuid)>>>;
-
-/// A broker that leads partition 1, and can announce partitions 1 and 2 of another group.
-struct Fixture {
-    gateway: Gateway,
-    shutdown: Shutdown,
-    default: FakeBroker,
-    other: FakeBroker,
-    added: Added,
-    membership: Membership,
-    /// The broker's messenger.
-    messenger: Messenger,
-    _stop: DropGuard,
-}
-
-async fn fixture() -> Fixture {
+/// The fixture, and its broker's command port for partitions 1 and 2 of another group.
+async fn fixture(register: impl FnOnce(&mut Handlers)) -> (Fixture, FakeBroker) {
     let mut config = config();
     config.idempotency.enabled = true;
     config.multi_tenancy.enabled = true;
     config.quotas.tenant.concurrency = 100;
-    config.cluster.name = broker::CLUSTER.to_owned();
     // No probe may hide a missed notification.
     config.long_polling.probe_timeout = TEST_TIMEOUT * 10;
-    let default = FakeBroker::start(&[1]).await;
-    let other = FakeBroker::of_group(GROUP, &[1, 2]).await;
-    let stop = CancellationToken::new();
-    let added = Added::default();
-    let mut membership = None;
-    let more = |handlers: &mut Handlers, own: Membership| {
-        membership = Some(own);
-        for subject in ["stream-add", "default-stream-add", "billing-stream-add"] {
-            let added = Arc::clone(&added);
-            handlers.on(subject, move |message: Inbound, responder: Responder| {
-                let request = AddStreamRequest::decode(&message.payload).unwrap();
-                added.lock().unwrap().push((subject.to_owned(), request.id));
-                responder.reply(encoded(&AddStreamResponse));
-            });
-        }
-    };
-    let contact = announce_one(&config, &default.address, stop.clone(), (0, None), more).await;
-    let options = EndpointOptions {
-        connect_timeout: TEST_TIMEOUT,
-        frame_bytes_max: config.limits.frame_size,
-    };
-    let endpoint = Endpoint::new(&config.cluster.name, contact.clone(), options);
-    let (gateway, shutdown) = Gateway::start(
-        config,
-        MemberOptions::for_embedded_broker(&contact),
-        metrics::Registry::default(),
-        Fatal::new(|cause| panic!("escalated: {cause}")),
-    )
-    .await
-    .unwrap();
-    eventually("a leader", || gateway.view().has_leader(PartitionId(1))).await;
-    Fixture {
-        gateway,
-        shutdown,
-        default,
-        other,
-        added,
-        membership: membership.unwrap(),
-        messenger: Messenger::new(endpoint, MessengerOptions::default()),
-        _stop: stop.drop_guard(),
-    }
+    (Fixture::start(config, register).await, FakeBroker::of_group(GROUP, &[1, 2]).await)
 }
 
 impl Fixture {
-    /// Gossips the broker's role in the group.
-    fn announce_role(&self, info: &BrokerInfo) {
-        self.membership.set_property(&property_of(GROUP), Some(info.to_property().unwrap()));
+    /// Gossips that the broker leads these partitions of the group.
+    fn announce_role(&self, billing: &FakeBroker, partitions: &[u16]) {
+        let info = info(0, &billing.address, partitions).to_property().unwrap();
+        self.member.membership.set_property(&property_of(GROUP), Some(info));
     }
 
     /// Announces that it leads both partitions, and returns the group's handle.
-    async fn open_group(&self) -> Gateway {
-        self.announce_role(&info(0, &self.other.address, 2));
+    async fn open_group(&self, billing: &FakeBroker) -> Gateway {
+        self.announce_role(billing, &[1, 2]);
         eventually("the group", || self.gateway.for_group(GROUP).is_some()).await;
         self.gateway.for_group(GROUP).unwrap()
-    }
-
-    fn own_address(&self) -> Address {
-        let view = self.gateway.view();
-        let own = view.members.iter().find(|member| !member.is_broker).unwrap();
-        own.address.parse().unwrap()
     }
 }
 
@@ -138,11 +63,11 @@ fn partitions(seen: &Mutex<Vec<(u16, ExecuteCommandRequest)>>) -> Vec<u16> {
 
 #[tokio::test]
 async fn commands_and_polls_reach_the_group_that_they_are_for() {
-    let fixture = fixture().await;
+    let (fixture, billing) = fixture(|_| ()).await;
     assert!(fixture.gateway.for_group(GROUP).is_none(), "it was not announced");
-    let (default, other) = (note(&fixture.default), note(&fixture.other));
+    let (default, other) = (note(&fixture.broker), note(&billing));
     let here = session(&fixture.gateway);
-    let there = here.via(&fixture.open_group().await);
+    let there = here.via(&fixture.open_group(&billing).await);
     for _ in 0..4 {
         execute(&there, creation()).await.unwrap();
     }
@@ -181,10 +106,10 @@ async fn commands_and_polls_reach_the_group_that_they_are_for() {
 
 #[tokio::test]
 async fn keys_and_quotas_of_tenants_hold_within_a_group() {
-    let fixture = fixture().await;
-    let (default, other) = (note(&fixture.default), note(&fixture.other));
+    let (fixture, billing) = fixture(|_| ()).await;
+    let (default, other) = (note(&fixture.broker), note(&billing));
     let here = session(&fixture.gateway);
-    let there = here.via(&fixture.open_group().await);
+    let there = here.via(&fixture.open_group(&billing).await);
     for session in [&here, &there, &here, &there] {
         let (reply, _) = session.execute_once(b"key", None, creation(), Some("acme")).await;
         assert!(reply.is_ok(), "{reply:?}");
@@ -200,42 +125,44 @@ async fn keys_and_quotas_of_tenants_hold_within_a_group() {
 
 #[tokio::test]
 async fn notifications_and_pushed_jobs_reach_their_group() {
-    let fixture = fixture().await;
-    let other = fixture.open_group().await;
+    // The prefix of the subject and the id of each registered stream.
+    let added = Arc::new(Mutex::new(Vec::new()));
+    let register = |handlers: &mut Handlers| {
+        for prefix in ["", "default-", "billing-"] {
+            let added = Arc::clone(&added);
+            on_streams(handlers, prefix, move |change| {
+                if let StreamChange::Added(_, stream) = change {
+                    added.lock().unwrap().push((prefix, stream.id));
+                }
+            });
+        }
+    };
+    let (fixture, billing) = fixture(register).await;
+    let other = fixture.open_group(&billing).await;
     let there = session(&fixture.gateway).via(&other);
 
     // An empty poll waits for a notification on a topic that the gateway subscribes to.
-    let seen = note(&fixture.other);
+    let seen = note(&billing);
     let mut waits = there.activate_jobs(poll());
     eventually("both queried", || seen.lock().unwrap().len() == 2).await;
     eventually("subscribed", || {
-        let members = fixture.membership.members();
-        let topics =
-            members.others.iter().find_map(|one| one.member.properties.get(TOPICS_PROPERTY));
-        let topics = topics.map(|topics| topics_from_property(topics).unwrap());
-        topics.is_some_and(|topics| topics.contains("billing-jobsAvailable") && topics.len() == 2)
+        let topics = fixture.topics();
+        topics.iter().any(|topic| topic == "billing-jobsAvailable") && topics.len() == 2
     })
     .await;
-    fixture.other.on_command(|arrived| {
-        let mut batch = JobBatchRecord::from_bytes(&arrived.request.value).unwrap();
-        batch.job_keys.push(Key::new(PartitionId(arrived.partition), 5).0);
-        batch.jobs.push(JobRecord { retries: 3, ..Default::default() });
-        arrived.respond(batch.to_bytes());
+    billing.on_command(|arrived| {
+        activate_one(arrived);
     });
-    let gateway = fixture.own_address();
+    let (gateway, messenger) = (fixture.gateway_address(), &fixture.member.messenger);
     let available = Bytes::from(encode_jobs_available("t"));
-    let report =
-        fixture.messenger.request(&gateway, "billing-jobsAvailable", available, TEST_TIMEOUT);
+    let report = messenger.request(&gateway, "billing-jobsAvailable", available, TEST_TIMEOUT);
     report.await.unwrap();
     let delivery =
         tokio::time::timeout(TEST_TIMEOUT, waits.next()).await.unwrap().unwrap().unwrap();
     assert!(!delivery.jobs.is_empty());
     delivery.delivered();
 
-    fixture.other.on_command(|arrived| {
-        let empty = arrived.request.value.clone();
-        arrived.respond(empty);
-    });
+    billing.on_command(Arrived::complete);
 
     // Streams are registered per group, but all jobs are pushed under one subject.
     let wanted = StreamJobs {
@@ -248,16 +175,15 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
         authorization: Default::default(),
     };
     let mut streams = [
-        ("stream-add", session(&fixture.gateway).stream_jobs(wanted.clone())),
-        ("billing-stream-add", there.stream_jobs(wanted)),
+        ("", session(&fixture.gateway).stream_jobs(wanted.clone())),
+        ("billing-", there.stream_jobs(wanted)),
     ];
-    eventually("both added", || fixture.added.lock().unwrap().len() == 2).await;
-    let added = fixture.added.lock().unwrap().clone();
-    for (key, (subject, stream)) in (1..).zip(&mut streams) {
-        let id = added.iter().find(|(name, _)| name == subject).unwrap().1;
-        let push = JobPush { key, record: JobRecord { retries: 3, ..Default::default() } };
-        let push = encoded(&PushStreamRequest { id, payload: push.to_bytes() });
-        let pushed = fixture.messenger.request(&gateway, "stream-push", push, TEST_TIMEOUT);
+    eventually("both added", || added.lock().unwrap().len() == 2).await;
+    let added = added.lock().unwrap().clone();
+    for (key, (prefix, stream)) in (1..).zip(&mut streams) {
+        let id = added.iter().find(|(name, _)| name == prefix).unwrap().1;
+        let job = JobPush { key, record: JobRecord { retries: 3, ..Default::default() } };
+        let pushed = push(messenger, &gateway, id, job);
         let taken = async {
             let delivery = stream.next().await.unwrap().unwrap();
             assert_eq!(delivery.jobs[0].key, Key(key));
@@ -266,8 +192,7 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
         let (reply, ()) = tokio::join!(pushed, taken);
         assert!(PushStreamResponse::decode(&reply.unwrap()).is_ok());
     }
-    let unknown =
-        fixture.messenger.request(&gateway, "sales-jobsAvailable", Bytes::new(), TEST_TIMEOUT);
+    let unknown = messenger.request(&gateway, "sales-jobsAvailable", Bytes::new(), TEST_TIMEOUT);
     assert!(unknown.await.is_err(), "there is no such group");
     drop(streams);
     assert_eq!(fixture.shutdown.stop(TEST_TIMEOUT).await, 0);
@@ -275,16 +200,16 @@ async fn notifications_and_pushed_jobs_reach_their_group() {
 
 #[tokio::test]
 async fn a_group_that_is_gone_is_unknown_until_it_is_back() {
-    let fixture = fixture().await;
-    let there = session(&fixture.gateway).via(&fixture.open_group().await);
-    let seen = note(&fixture.other);
+    let (fixture, billing) = fixture(|_| ()).await;
+    let there = session(&fixture.gateway).via(&fixture.open_group(&billing).await);
+    let seen = note(&billing);
     let mut waits = there.activate_jobs(poll());
     eventually("both queried", || seen.lock().unwrap().len() == 2).await;
-    fixture.announce_role(&info(0, &fixture.other.address, 0));
+    fixture.announce_role(&billing, &[]);
     eventually("gone", || fixture.gateway.for_group(GROUP).is_none()).await;
     let ended = tokio::time::timeout(TEST_TIMEOUT, waits.next()).await.unwrap();
     assert!(ended.is_none(), "its waiting poll ends");
-    let there = session(&fixture.gateway).via(&fixture.open_group().await);
+    let there = session(&fixture.gateway).via(&fixture.open_group(&billing).await);
     eventually("a leader", || {
         fixture.gateway.for_group(GROUP).unwrap().view().has_leader(PartitionId(2))
     })

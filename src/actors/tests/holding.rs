@@ -2,13 +2,10 @@
 
 use beegate_metrics::Exposition;
 use beegate_model::{BrokerId, ErrorCode};
-use tokio::task::JoinHandle;
 
 use super::broker::{Arrived, FakeBroker, view};
 use super::*;
 use beegate_error::Limit;
-
-type Call = JoinHandle<Result<Reply, GatewayError>>;
 
 /// A command as the REST frontend builds it.
 fn rest(kind: CommandKind, route: Route) -> Command {
@@ -25,11 +22,6 @@ fn message() -> Command {
 
 fn rest_creation() -> Command {
     rest(CommandKind::CreateProcessInstance, Route::RoundRobin)
-}
-
-pub(super) fn call(session: &SessionHandle, command: Command) -> Call {
-    let session = session.clone();
-    tokio::spawn(async move { execute(&session, command).await })
 }
 
 /// A configuration in which no command times out during a test.

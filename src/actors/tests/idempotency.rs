@@ -3,16 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-use tokio_util::sync::CancellationToken;
-
-use super::broker::{self, FakeBroker, view};
-use super::cluster::{announce, announce_one, info};
+use super::broker::{FakeBroker, Member, info, messenger, view};
+use super::fixture::{announce, join};
 use super::*;
-use crate::gateway::MemberOptions;
-use beegate_metrics as metrics;
 use beegate_model::ErrorCode;
-use beegate_net::membership::Membership;
-use beegate_net::{Endpoint, EndpointOptions, Handlers, Messenger, MessengerOptions, RequestError};
+use beegate_net::RequestError;
 use beegate_wire::broker_info::property_of;
 
 fn enabled() -> Config {
@@ -22,18 +17,12 @@ fn enabled() -> Config {
 }
 
 /// Sends a creation with a key, in its own task.
-fn create(
-    session: &SessionHandle,
-    key: &'static str,
-    command: Command,
-) -> tokio::task::JoinHandle<Result<Reply, GatewayError>> {
+fn create(session: &SessionHandle, key: &'static str, command: Command) -> Call {
     let session = session.clone();
     tokio::spawn(async move { session.execute_once(key.as_bytes(), None, command, None).await.0 })
 }
 
-async fn response_of(
-    created: tokio::task::JoinHandle<Result<Reply, GatewayError>>,
-) -> Result<Reply, GatewayError> {
+async fn response_of(created: Call) -> Result<Reply, GatewayError> {
     tokio::time::timeout(TEST_TIMEOUT, created)
         .await
         .expect("a response in time")
@@ -173,34 +162,29 @@ async fn keys_are_ignored_unless_enabled() {
 
 const SECRET: &str = "known to the fleet";
 
-async fn joined(name: &str, contact: &Address) -> (Gateway, Shutdown) {
+async fn joined(name: &str, contact: &Member) -> (Gateway, StopOnDrop) {
     joined_as(name, contact, "fleet").await
 }
 
-async fn joined_as(name: &str, contact: &Address, fleet: &str) -> (Gateway, Shutdown) {
+async fn joined_as(name: &str, contact: &Member, fleet: &str) -> (Gateway, StopOnDrop) {
     joined_with(name, contact, |config| config.fleet.cluster_id = fleet.to_owned()).await
 }
 
 async fn joined_with(
     name: &str,
-    contact: &Address,
+    contact: &Member,
     change: impl FnOnce(&mut Config),
-) -> (Gateway, Shutdown) {
+) -> (Gateway, StopOnDrop) {
     let mut config = enabled();
     config.threads.data = 1;
-    config.cluster.name = broker::CLUSTER.to_owned();
     config.cluster.member_id = name.to_owned();
     config.cluster.membership.gossip_interval = Duration::from_millis(20);
     config.fleet.cluster_id = "fleet".to_owned();
     config.fleet.secret = SECRET.to_owned();
     config.fleet.load_interval = Duration::from_millis(100);
     change(&mut config);
-    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let (options, metrics) =
-        (MemberOptions::for_embedded_broker(contact), metrics::Registry::default());
-    let (gateway, shutdown) = Gateway::start(config, options, metrics, fatal).await.unwrap();
+    let (gateway, shutdown) = join(config, contact).await;
     gateway.fleet().serve(1, None);
-    eventually("a leader", || gateway.view().has_leader(PartitionId(1))).await;
     (gateway, shutdown)
 }
 
@@ -218,6 +202,16 @@ async fn all_know(gateways: &[&Gateway]) {
         gateways.iter().all(known)
     })
     .await;
+}
+
+/// Makes the broker respond to each command with its number, and returns their count.
+fn number_responses(broker: &FakeBroker) -> Arc<AtomicUsize> {
+    let count = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&count);
+    broker.on_command(move |arrived| {
+        arrived.respond(Bytes::from(counter.fetch_add(1, Relaxed).to_string()));
+    });
+    count
 }
 
 /// This gateway's response for each key.
@@ -240,16 +234,8 @@ async fn responses_to(session: &SessionHandle, keys: usize) -> Vec<Bytes> {
 async fn gateways_of_a_fleet_create_once_together() {
     const KEYS: usize = 24;
     let broker = FakeBroker::start(&[1]).await;
-    let created = Arc::new(AtomicUsize::new(0));
-    let counter = Arc::clone(&created);
-    broker.on_command(move |arrived| {
-        let number = counter.fetch_add(1, Relaxed);
-        arrived.respond(Bytes::from(number.to_string()));
-    });
-    let stop = CancellationToken::new();
-    let mut config = config();
-    config.cluster.name = broker::CLUSTER.to_owned();
-    let contact = announce(&config, &broker.address, stop.clone()).await;
+    let created = number_responses(&broker);
+    let contact = announce(&broker.address).await;
     let (one, one_stop) = joined("one", &contact).await;
     let (two, two_stop) = joined("two", &contact).await;
     all_know(&[&one, &two]).await;
@@ -283,21 +269,14 @@ async fn gateways_of_a_fleet_create_once_together() {
     for stop in [two_stop, three_stop] {
         stop.stop(TEST_TIMEOUT).await;
     }
-    stop.cancel();
 }
 
 #[tokio::test]
 async fn an_owner_finds_the_keys_that_another_gateway_took_without_its_knowledge() {
     const KEYS: usize = 24;
     let broker = FakeBroker::start(&[1]).await;
-    let created = AtomicUsize::new(0);
-    broker.on_command(move |arrived| {
-        arrived.respond(Bytes::from(created.fetch_add(1, Relaxed).to_string()));
-    });
-    let stop = CancellationToken::new();
-    let mut config = config();
-    config.cluster.name = broker::CLUSTER.to_owned();
-    let contact = announce(&config, &broker.address, stop.clone()).await;
+    number_responses(&broker);
+    let contact = announce(&broker.address).await;
     // The owner refuses its keys at first, although its fleet does not change for a whole ttl.
     let refusing = |config: &mut Config| {
         config.idempotency.enabled = false;
@@ -315,31 +294,16 @@ async fn an_owner_finds_the_keys_that_another_gateway_took_without_its_knowledge
     for stop in [owner_stop, other_stop] {
         stop.stop(TEST_TIMEOUT).await;
     }
-    stop.cancel();
 }
 
 #[tokio::test]
 async fn gateways_of_a_fleet_share_keys_within_each_partition_group() {
     const KEYS: usize = 12;
     let brokers = [FakeBroker::start(&[1]).await, FakeBroker::of_group("billing", &[1]).await];
-    let created = brokers.each_ref().map(|broker| {
-        let created = Arc::new(AtomicUsize::new(0));
-        let counter = Arc::clone(&created);
-        broker.on_command(move |arrived| {
-            let number = counter.fetch_add(1, Relaxed);
-            arrived.respond(Bytes::from(number.to_string()));
-        });
-        created
-    });
-    let stop = CancellationToken::new();
-    let mut config = config();
-    config.cluster.name = broker::CLUSTER.to_owned();
-    let billing = info(0, &brokers[1].address, 1).to_property().unwrap();
-    let more = |_: &mut Handlers, membership: Membership| {
-        membership.set_property(&property_of("billing"), Some(billing));
-    };
-    let started = announce_one(&config, &brokers[0].address, stop.clone(), (0, None), more);
-    let contact = started.await;
+    let created = brokers.each_ref().map(number_responses);
+    let contact = announce(&brokers[0].address).await;
+    let billing = info(0, &brokers[1].address, &[1]).to_property().unwrap();
+    contact.membership.set_property(&property_of("billing"), Some(billing));
     let (one, one_stop) = joined("one", &contact).await;
     let (two, two_stop) = joined("two", &contact).await;
     all_know(&[&one, &two]).await;
@@ -357,31 +321,20 @@ async fn gateways_of_a_fleet_share_keys_within_each_partition_group() {
     for stop in [one_stop, two_stop] {
         stop.stop(TEST_TIMEOUT).await;
     }
-    stop.cancel();
 }
 
 #[tokio::test]
 async fn unauthenticated_peers_create_nothing() {
     let broker = FakeBroker::start(&[1]).await;
-    let created = Arc::new(AtomicUsize::new(0));
-    let counter = Arc::clone(&created);
-    broker.on_command(move |arrived| {
-        counter.fetch_add(1, Relaxed);
-        arrived.complete();
-    });
-    let stop = CancellationToken::new();
-    let mut config = config();
-    config.cluster.name = broker::CLUSTER.to_owned();
-    let contact = announce(&config, &broker.address, stop.clone()).await;
+    let created = number_responses(&broker);
+    let contact = announce(&broker.address).await;
     let (guarded, guarded_stop) = joined("guarded", &contact).await;
     let (alone, alone_stop) = joined_as("alone", &contact, "").await;
     let open = |config: &mut Config| config.fleet.secret.clear();
     let (open, open_stop) = joined_with("open", &contact, open).await;
     let lenient = |config: &mut Config| config.fleet.admit_unauthenticated = true;
     let (lenient, lenient_stop) = joined_with("lenient", &contact, lenient).await;
-    let options = EndpointOptions { connect_timeout: TEST_TIMEOUT, frame_bytes_max: 1 << 20 };
-    let somebody = Endpoint::new(broker::CLUSTER, Address::new("127.0.0.1", 1), options);
-    let messenger = Messenger::new(somebody, MessengerOptions::default());
+    let messenger = messenger(Address::new("127.0.0.1", 1));
     let all = [(&guarded, "guarded"), (&alone, "alone"), (&open, "open"), (&lenient, "lenient")];
     for (gateway, name) in all {
         let address = || {
@@ -401,23 +354,14 @@ async fn unauthenticated_peers_create_nothing() {
     for stop in [guarded_stop, alone_stop, open_stop, lenient_stop] {
         stop.stop(TEST_TIMEOUT).await;
     }
-    stop.cancel();
 }
 
 #[tokio::test]
 async fn a_fleet_creates_while_it_gets_a_secret() {
     const KEYS: usize = 12;
     let broker = FakeBroker::start(&[1]).await;
-    let created = Arc::new(AtomicUsize::new(0));
-    let counter = Arc::clone(&created);
-    broker.on_command(move |arrived| {
-        let number = counter.fetch_add(1, Relaxed);
-        arrived.respond(Bytes::from(number.to_string()));
-    });
-    let stop = CancellationToken::new();
-    let mut config = config();
-    config.cluster.name = broker::CLUSTER.to_owned();
-    let contact = announce(&config, &broker.address, stop.clone()).await;
+    let created = number_responses(&broker);
+    let contact = announce(&broker.address).await;
     let without = |config: &mut Config| config.fleet.secret.clear();
     let first = |config: &mut Config| config.fleet.admit_unauthenticated = true;
     let (old, old_stop) = joined_with("old", &contact, without).await;
@@ -438,5 +382,4 @@ async fn a_fleet_creates_while_it_gets_a_secret() {
     for stop in [old_stop, one_stop, two_stop] {
         stop.stop(TEST_TIMEOUT).await;
     }
-    stop.cancel();
 }

@@ -2,42 +2,19 @@
 
 use std::sync::{Arc, Mutex};
 
-use bytes::BytesMut;
-use tokio_util::sync::CancellationToken;
-
-use super::broker::{endpoint, view};
+use super::broker::{FakeBroker, StreamChange, messenger, on_streams, push, serve, view};
 use super::*;
 use crate::gateway::{EndReason, JobDeliveries};
 use crate::test_panic::Panic;
-use beegate_model::Millis;
-use beegate_model::{ActorState, StreamErrorCode, StreamJobs};
-use beegate_net::{
-    Handlers, Listener, Message as Inbound, Messenger, MessengerOptions, Responder, ServeOptions,
-};
+use beegate_model::{ActorState, Millis, StreamErrorCode, StreamJobs};
+use beegate_net::{Handlers, Messenger};
 use beegate_wire::record::{JobPush, JobRecord, JobStreamMetadata, Record as _};
+use beegate_wire::sbe::Message as _;
 use beegate_wire::sbe::stream::{
-    AddStreamRequest, AddStreamResponse, PushStreamRequest, PushStreamResponse,
-    RemoveStreamRequest, StreamError,
+    AddStreamRequest, PushStreamResponse, RemoveStreamRequest, StreamError,
 };
-use beegate_wire::sbe::{ExecuteCommandRequest, Message as _};
 
-fn encoded(message: &impl beegate_wire::sbe::Message) -> Bytes {
-    let mut out = BytesMut::new();
-    message.encode(&mut out);
-    out.freeze()
-}
-
-/// Starts a member with these handlers, and returns its address.
-pub(super) async fn serve(handlers: Handlers) -> (Address, CancellationToken) {
-    let listener = Listener::bind("127.0.0.1", harness::ports::next()).await.unwrap();
-    let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
-    let stop = CancellationToken::new();
-    let own = endpoint(address.clone());
-    tokio::spawn(listener.serve(own, Arc::new(handlers), ServeOptions::default(), stop.clone()));
-    (address, stop)
-}
-
-/// A broker that records stream registrations, and a gateway connected to it.
+/// A broker that records stream registrations, and a gateway without gossip in front of it.
 struct Fixture {
     added: Arc<Mutex<Vec<AddStreamRequest>>>,
     removed: Arc<Mutex<Vec<RemoveStreamRequest>>>,
@@ -47,8 +24,8 @@ struct Fixture {
     gateway_address: Address,
     messenger: Messenger,
     gateway: Gateway,
-    shutdown: Shutdown,
-    _stops: [tokio_util::sync::DropGuard; 2],
+    shutdown: StopOnDrop,
+    _ports: (FakeBroker, tokio_util::sync::DropGuard),
 }
 
 async fn fixture() -> Fixture {
@@ -61,44 +38,35 @@ async fn fixture() -> Fixture {
 async fn fixture_with(config: Config) -> Fixture {
     let (added, removed) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Mutex::new(Vec::new())));
     let mut handlers = Handlers::new();
-    let notes = Arc::clone(&added);
-    handlers.on("stream-add", move |message: Inbound, responder: Responder| {
-        notes.lock().unwrap().push(AddStreamRequest::decode(&message.payload).unwrap());
-        responder.reply(encoded(&AddStreamResponse));
+    let (all_added, all_removed) = (Arc::clone(&added), Arc::clone(&removed));
+    on_streams(&mut handlers, "", move |change| match change {
+        StreamChange::Added(_, stream) => all_added.lock().unwrap().push(stream),
+        StreamChange::Removed(stream) => all_removed.lock().unwrap().push(stream),
+        StreamChange::AllRemoved => all_added.lock().unwrap().clear(),
     });
-    let notes = Arc::clone(&removed);
-    handlers.on("stream-remove", move |message: Inbound, responder: Responder| {
-        notes.lock().unwrap().push(RemoveStreamRequest::decode(&message.payload).unwrap());
-        responder.reply(Bytes::new());
-    });
-    let notes = Arc::clone(&added);
-    handlers.on("stream-remove-all", move |_: Inbound, responder: Responder| {
-        notes.lock().unwrap().clear();
-        responder.reply(Bytes::new());
-    });
+    let broker = FakeBroker::listen(&[""], &[1], harness::ports::next(), handlers).await;
     let (commands, returned_keys) = tokio::sync::mpsc::unbounded_channel();
-    handlers.on("command-api-1", move |message: Inbound, _: Responder| {
-        let key = ExecuteCommandRequest::decode(&message.payload).unwrap().key;
+    broker.on_command(move |arrived| {
+        let key = arrived.request.key;
         // The streams' polls get no response.
         if key != Key::NONE.0 {
             commands.send(key).unwrap();
         }
     });
-    let (broker, stop_broker) = serve(handlers).await;
-    let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker)]));
+    let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
     let mut handlers = Handlers::new();
     shutdown.jobs().register(&mut handlers);
-    let (gateway_address, stop_gateway) = serve(handlers).await;
+    let (gateway_address, stop_gateway) = serve(harness::ports::next(), handlers).await;
     Fixture {
         added,
         removed,
         returned_keys,
         session: session(&gateway),
         gateway_address,
-        messenger: Messenger::new(endpoint(broker), MessengerOptions::default()),
+        messenger: messenger(broker.address.clone()),
         gateway,
         shutdown,
-        _stops: [stop_broker.drop_guard(), stop_gateway.drop_guard()],
+        _ports: (broker, stop_gateway),
     }
 }
 
@@ -123,15 +91,14 @@ impl Fixture {
         self.send(id, JobPush { key, record: JobRecord { retries: 3, ..Default::default() } }).await
     }
 
-    async fn send(&self, id: uuid::Uuid, push: JobPush) -> Bytes {
-        let request = PushStreamRequest { id, payload: push.to_bytes() };
-        let pushed = self.messenger.request(
-            &self.gateway_address,
-            "stream-push",
-            encoded(&request),
-            TEST_TIMEOUT,
-        );
-        pushed.await.unwrap()
+    async fn send(&self, id: uuid::Uuid, job: JobPush) -> Bytes {
+        push(&self.messenger, &self.gateway_address, id, job).await.unwrap()
+    }
+
+    /// Waits until the broker knows exactly one stream, and returns its id.
+    async fn only_stream(&self) -> uuid::Uuid {
+        eventually("added", || self.added.lock().unwrap().len() == 1).await;
+        self.added.lock().unwrap()[0].id
     }
 }
 
@@ -155,8 +122,7 @@ async fn equal_clients_share_a_stream_that_brokers_know_while_it_has_clients() {
 async fn a_push_is_accepted_if_a_client_has_space_and_returned_if_that_one_drops_it() {
     let mut fixture = fixture().await;
     let mut deliveries = fixture.open("w");
-    eventually("added", || fixture.added.lock().unwrap().len() == 1).await;
-    let id = fixture.added.lock().unwrap()[0].id;
+    let id = fixture.only_stream().await;
     let [delivered, dropped, unread, refused] = [7, 8, 9, 10].map(|n| Key::new(PartitionId(1), n));
     assert!(PushStreamResponse::decode(&fixture.push(id, delivered.0).await).is_ok());
     let delivery = deliveries.next().await.unwrap().unwrap();
@@ -180,8 +146,7 @@ async fn a_push_is_accepted_if_a_client_has_space_and_returned_if_that_one_drops
 async fn a_gateway_takes_no_pushes_while_it_is_cut_off() {
     let fixture = fixture().await;
     let mut early = fixture.open("early");
-    eventually("added", || fixture.added.lock().unwrap().len() == 1).await;
-    let id = fixture.added.lock().unwrap()[0].id;
+    let id = fixture.only_stream().await;
     fixture.gateway.set_cut_off(true);
     eventually("withdrawn", || fixture.removed.lock().unwrap().len() == 1).await;
     let _late = fixture.open("late");
@@ -205,8 +170,7 @@ async fn a_gateway_takes_no_pushes_while_it_is_cut_off() {
 async fn a_push_that_its_broker_has_given_up_on_is_not_delivered() {
     let fixture = fixture().await;
     let mut deliveries = fixture.open("w");
-    eventually("added", || fixture.added.lock().unwrap().len() == 1).await;
-    let id = fixture.added.lock().unwrap()[0].id;
+    let id = fixture.only_stream().await;
     let deadline = fixture.gateway.now().0 + 600_000 - 6_000;
     let late = JobPush { key: 7, record: JobRecord { deadline, ..Default::default() } };
     let error = StreamError::decode(&fixture.send(id, late).await).unwrap();
@@ -272,8 +236,7 @@ async fn streams_of_an_actor_that_panics_end_once_and_can_be_opened_again() {
 
 /// Opens a stream and has a job accepted for it that its client does not fetch.
 async fn stream_with_queued_job(fixture: &Fixture, stream: JobDeliveries) -> (JobDeliveries, i64) {
-    eventually("added", || fixture.added.lock().unwrap().len() == 1).await;
-    let (id, Key(key)) = (fixture.added.lock().unwrap()[0].id, Key::new(PartitionId(1), 7));
+    let (id, Key(key)) = (fixture.only_stream().await, Key::new(PartitionId(1), 7));
     assert!(PushStreamResponse::decode(&fixture.push(id, key).await).is_ok());
     (stream, key)
 }
@@ -286,10 +249,7 @@ async fn revoked_credentials_end_a_stream_and_return_its_queued_job() {
     let (mut stream, key) = stream_with_queued_job(&fixture, stream).await;
     let reason = EndReason::Unauthenticated("revoked".to_owned());
     revoke.send(reason.clone()).unwrap();
-    assert_eq!(
-        tokio::time::timeout(TEST_TIMEOUT, fixture.returned_keys.recv()).await,
-        Ok(Some(key))
-    );
+    assert_eq!(harness::soon(fixture.returned_keys.recv()).await, Some(key));
     eventually("removed", || fixture.removed.lock().unwrap().len() == 1).await;
     assert!(stream.next().await.is_none());
     assert_eq!(stream.end_reason(), Some(reason));
@@ -300,10 +260,7 @@ async fn a_session_that_panics_returns_queued_jobs_without_its_frontend() {
     let mut fixture = fixture().await;
     let (mut stream, key) = stream_with_queued_job(&fixture, fixture.open("w")).await;
     assert!(fixture.gateway.inject_session_panic(fixture.session.id()));
-    assert_eq!(
-        tokio::time::timeout(TEST_TIMEOUT, fixture.returned_keys.recv()).await,
-        Ok(Some(key))
-    );
+    assert_eq!(harness::soon(fixture.returned_keys.recv()).await, Some(key));
     eventually("removed", || fixture.removed.lock().unwrap().len() == 1).await;
     assert!(stream.next().await.is_none());
     assert!(matches!(stream.end_reason(), Some(EndReason::Unavailable(_))));
@@ -410,8 +367,7 @@ impl Crowd {
         (config.threads.data, config.limits.pushed_jobs) = (8, 2);
         let fixture = fixture_with(config).await;
         let clients = (0..16).map(|_| fixture.open("w")).collect();
-        eventually("added", || fixture.added.lock().unwrap().len() == 1).await;
-        let stream = fixture.added.lock().unwrap()[0].id;
+        let stream = fixture.only_stream().await;
         let crowd = Self { fixture, stream, clients };
         eventually("published", || crowd.status("clients") == 16).await;
         crowd
@@ -437,9 +393,7 @@ async fn clients_that_do_not_read_hold_only_their_windows() {
     // The broker was sent a success for these jobs, so the gateway has to return them.
     let mut returned = std::collections::BTreeSet::new();
     while returned.len() < 32 {
-        returned.extend(
-            tokio::time::timeout(TEST_TIMEOUT, fixture.returned_keys.recv()).await.unwrap(),
-        );
+        returned.extend(harness::soon(fixture.returned_keys.recv()).await);
     }
 }
 
@@ -459,8 +413,7 @@ async fn many_clients_learn_that_their_actor_panicked() {
 async fn an_undelivered_job_without_retries_stays_locked() {
     let mut fixture = fixture().await;
     let mut stream = fixture.open("w");
-    eventually("the stream is registered", || !fixture.added.lock().unwrap().is_empty()).await;
-    let id = fixture.added.lock().unwrap()[0].id;
+    let id = fixture.only_stream().await;
     for retries in [0, 1] {
         let key = Key::new(PartitionId(1), 10).0 + i64::from(retries);
         fixture

@@ -1,10 +1,10 @@
 //! Tests of the whole path against a scripted broker.
 
-mod broker;
 mod channels;
 mod cluster;
 mod failures;
 mod faults;
+mod fixture;
 mod groups;
 mod holding;
 mod idempotency;
@@ -19,9 +19,10 @@ mod releases;
 use std::time::Duration;
 
 use bytes::Bytes;
+use harness::broker::{self, endpoint};
 
-use self::broker::endpoint;
-use super::gateway::{Gateway, SessionHandle, SessionInfo, Shutdown};
+use self::fixture::{Fixture, StopOnDrop, gateway};
+use super::gateway::{Gateway, SessionHandle, SessionInfo};
 use super::runtime::supervise::Fatal;
 use beegate_config::Config;
 use beegate_error::GatewayError;
@@ -42,12 +43,6 @@ fn exact() -> Config {
     let mut config = config();
     config.compatibility.exact = true;
     config
-}
-
-fn gateway(config: Config, view: ClusterView) -> (Gateway, Shutdown) {
-    let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let own = endpoint(Address::new("127.0.0.1", 1));
-    Gateway::detached(config, own, view, fatal).unwrap()
 }
 
 fn session(gateway: &Gateway) -> SessionHandle {
@@ -88,4 +83,12 @@ fn creation() -> Command {
 
 async fn execute(session: &SessionHandle, command: Command) -> Result<Reply, GatewayError> {
     tokio::time::timeout(TEST_TIMEOUT, session.execute(command)).await.expect("a response in time")
+}
+
+type Call = tokio::task::JoinHandle<Result<Reply, GatewayError>>;
+
+/// Executes a command in its own task.
+fn call(session: &SessionHandle, command: Command) -> Call {
+    let session = session.clone();
+    tokio::spawn(async move { execute(&session, command).await })
 }

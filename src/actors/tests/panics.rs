@@ -8,7 +8,7 @@ use super::broker::{FakeBroker, view};
 use super::*;
 use crate::test_panic::Panic;
 use beegate_model::{ActivateJobs, ActorSnapshot, ActorState, ValueType};
-use beegate_wire::record::{JobBatchRecord, JobRecord, Record as _};
+use beegate_wire::record::{JobRecord, Record as _};
 
 /// Concurrent commands.
 const CALLERS: u64 = 32;
@@ -110,12 +110,7 @@ async fn a_session_that_panics_ends_alone() {
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
     let (failing, other) = (session(&gateway), session(&gateway));
     assert!(execute(&failing, keyed(1, 1)).await.is_ok());
-    let calls: Vec<_> = (0..CALLERS)
-        .map(|n| {
-            let failing = failing.clone();
-            tokio::spawn(async move { execute(&failing, keyed(1, n)).await })
-        })
-        .collect();
+    let calls: Vec<_> = (0..CALLERS).map(|n| call(&failing, keyed(1, n))).collect();
     assert!(gateway.inject_session_panic(failing.id()));
     let restarted = GatewayError::ActorRestarted { actor: "session", partition: None };
     for call in calls {
@@ -146,11 +141,11 @@ pub(super) fn with_endless_jobs(broker: &FakeBroker) -> Arc<Mutex<Ledger>> {
     let notes = Arc::clone(&ledger);
     broker.on_command(move |arrived| {
         let mut notes = notes.lock().unwrap();
-        if ValueType::from_wire(arrived.request.value_type) == ValueType::Job {
+        if arrived.value_type() == ValueType::Job {
             notes.returned_keys.push(arrived.request.key);
             return arrived.complete();
         }
-        let mut batch = JobBatchRecord::from_bytes(&arrived.request.value).unwrap();
+        let mut batch = arrived.activation().unwrap();
         for _ in 0..2 {
             let counter = notes.activated.len() as u64 + 1;
             let key = Key::new(PartitionId(arrived.partition), counter).0;

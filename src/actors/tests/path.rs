@@ -34,12 +34,7 @@ async fn replies_may_come_in_any_order() {
     let mut arrived = broker.hold();
     let (gateway, shutdown) = gateway(config(), view(1, &[Some(&broker.address)]));
     let session = session(&gateway);
-    let calls: Vec<_> = (0..100)
-        .map(|n| {
-            let session = session.clone();
-            tokio::spawn(async move { session.execute(keyed(1, n)).await })
-        })
-        .collect();
+    let calls: Vec<_> = (0..100).map(|n| call(&session, keyed(1, n))).collect();
     let mut held = Vec::new();
     for _ in 0..100 {
         held.push(arrived.recv().await.unwrap());
@@ -83,10 +78,7 @@ async fn as_in_8_6_a_grpc_command_waits_for_a_leader_and_a_rest_command_does_not
         error.to_string(),
         "Time out between gateway and broker: Request timed out after PT0.2S (partition 1)"
     );
-    let waiting = tokio::spawn({
-        let session = session.clone();
-        async move { session.execute(keyed(1, 5)).await }
-    });
+    let waiting = call(&session, keyed(1, 5));
     tokio::time::sleep(Duration::from_millis(50)).await;
     gateway.publish(view(2, &[Some(&broker.address)]));
     assert!(waiting.await.unwrap().is_ok());

@@ -1,10 +1,10 @@
 //! Polls on several threads.
 
-use super::broker::{Arrived, FakeBroker, endpoint, view};
+use super::broker::{Arrived, FakeBroker, messenger, serve, view};
 use super::panics::{poll, with_endless_jobs};
 use super::*;
 use beegate_model::{ActivateJobs, BrokerId};
-use beegate_net::{Handlers, Messenger, MessengerOptions};
+use beegate_net::Handlers;
 use beegate_wire::record::{JobBatchRecord, JobRecord, Record as _};
 use harness::soon;
 
@@ -69,9 +69,9 @@ async fn shedding_spares_the_connections_that_renew_a_stream() {
 }
 
 /// Responds to an activation with one job, and returns its key.
-fn activate_one(arrived: Arrived) -> Key {
+pub(super) fn activate_one(arrived: Arrived) -> Key {
     let key = Key::new(PartitionId(arrived.partition), 7);
-    let mut batch = JobBatchRecord::from_bytes(&arrived.request.value).unwrap();
+    let mut batch = arrived.activation().unwrap();
     batch.job_keys.push(key.0);
     batch.jobs.push(JobRecord { retries: 3, ..Default::default() });
     arrived.respond(batch.to_bytes());
@@ -89,13 +89,13 @@ async fn a_broker_that_takes_the_gateway_back_is_asked_for_the_jobs_that_it_did_
     let (gateway, shutdown) = gateway(config, view(1, &[Some(&broker.address)]));
     let mut handlers = Handlers::new();
     shutdown.jobs().register(&mut handlers);
-    let (address, _stop) = super::jobs::serve(handlers).await;
+    let (address, _stop) = serve(harness::ports::next(), handlers).await;
     let session = session(&gateway);
     let mut deliveries =
         session.activate_jobs(ActivateJobs { request_timeout_ms: 3_600_000, ..poll() });
     soon(was_asked.recv()).await.unwrap().respond(JobBatchRecord::default().to_bytes());
 
-    let messenger = Messenger::new(endpoint(broker.address.clone()), MessengerOptions::default());
+    let messenger = messenger(broker.address.clone());
     messenger.request(&address, "stream-recreate", Bytes::new(), TEST_TIMEOUT).await.unwrap();
     activate_one(soon(was_asked.recv()).await.unwrap());
     soon(deliveries.next()).await.unwrap().unwrap().delivered();

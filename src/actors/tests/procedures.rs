@@ -4,7 +4,7 @@ use beegate_model::{ErrorCode, Millis, RejectionType};
 use harness::soon;
 
 use super::broker::{FakeBroker, view};
-use super::holding::{call, patient, reaches};
+use super::holding::{patient, reaches};
 use super::*;
 
 /// The replies of a paused leader: as recorded from 8.6.0, and as in the source of 8.10.

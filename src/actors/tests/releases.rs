@@ -1,66 +1,24 @@
 //! Brokers of 8.10 and later, whose topics and management responses differ.
 
 use prost::Message as _;
-use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::broker::FakeBroker;
-use super::cluster::{announce_one, info};
+use super::broker::info;
 use super::*;
-use crate::gateway::MemberOptions;
-use beegate_metrics::Registry;
 use beegate_model::management::{
     ConfigurationRequest, ExportingMode, ManagementOperation, ManagementOutcome,
 };
-use beegate_net::membership::Membership;
-use beegate_net::{Handlers, Message, Messenger, MessengerOptions, Responder};
+use beegate_net::{Message, Responder};
 use beegate_routing::management::ManagementError;
 use beegate_wire::broker_info::{BrokerInfo, PROPERTY};
 use beegate_wire::configuration::{ClusterTopology, GossipState, SYNC_SUBJECT, subject};
-use beegate_wire::events::{TOPICS_PROPERTY, encode_jobs_available, topics_from_property};
-
-struct Fixture {
-    gateway: Gateway,
-    shutdown: Shutdown,
-    broker: FakeBroker,
-    membership: Membership,
-    _stop: DropGuard,
-}
+use beegate_wire::events::encode_jobs_available;
 
 impl Fixture {
-    /// A gateway in front of a broker of 8.6 with these additional handlers.
-    async fn start(register: impl FnOnce(&mut Handlers)) -> Self {
-        let mut config = config();
-        config.cluster.name = broker::CLUSTER.to_owned();
-        let broker = FakeBroker::start(&[1]).await;
-        let stop = CancellationToken::new();
-        let mut membership = None;
-        let prepare = |handlers: &mut Handlers, own: Membership| {
-            membership = Some(own);
-            register(handlers);
-        };
-        let contact =
-            announce_one(&config, &broker.address, stop.clone(), (0, None), prepare).await;
-        let member = MemberOptions::for_embedded_broker(&contact);
-        let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-        let (gateway, shutdown) =
-            Gateway::start(config, member, Registry::default(), fatal).await.unwrap();
-        eventually("a leader", || gateway.view().has_leader(PartitionId(1))).await;
-        let membership = membership.unwrap();
-        Self { gateway, shutdown, broker, membership, _stop: stop.drop_guard() }
-    }
-
     async fn upgrade(&self, version: &str) {
-        let info = BrokerInfo { version: version.to_owned(), ..info(0, &self.broker.address, 1) };
-        self.membership.set_property(PROPERTY, Some(info.to_property().unwrap()));
+        let info =
+            BrokerInfo { version: version.to_owned(), ..info(0, &self.broker.address, &[1]) };
+        self.member.membership.set_property(PROPERTY, Some(info.to_property().unwrap()));
         eventually("the new version", || self.gateway.view().brokers[0].version == version).await;
-    }
-
-    /// The topics that the broker sees the gateway subscribe to.
-    fn topics(&self) -> Vec<String> {
-        let members = self.membership.members();
-        let property =
-            members.others.iter().find_map(|other| other.member.properties.get(TOPICS_PROPERTY));
-        property.into_iter().flat_map(|topics| topics_from_property(topics).unwrap()).collect()
     }
 
     async fn query(&self) -> Result<ManagementOutcome, ManagementError> {
@@ -71,16 +29,13 @@ impl Fixture {
 
 #[tokio::test]
 async fn brokers_after_8_10_announce_jobs_on_the_default_groups_own_topic() {
-    let fixture = Fixture::start(|_| ()).await;
+    let fixture = Fixture::start(config(), |_| ()).await;
     eventually("the old topic", || fixture.topics() == ["jobsAvailable"]).await;
     fixture.upgrade("8.11.0").await;
     eventually("both topics", || fixture.topics() == ["default-jobsAvailable", "jobsAvailable"])
         .await;
-    let view = fixture.gateway.view();
-    let own = view.members.iter().find(|member| !member.is_broker).unwrap();
-    let address: Address = own.address.parse().unwrap();
-    let messenger =
-        Messenger::new(endpoint(Address::new("127.0.0.1", 1)), MessengerOptions::default());
+    let address = fixture.gateway_address();
+    let messenger = broker::messenger(Address::new("127.0.0.1", 1));
     for topic in fixture.topics() {
         let event = encode_jobs_available("t").into();
         messenger.request(&address, &topic, event, TEST_TIMEOUT).await.unwrap();
@@ -94,7 +49,7 @@ async fn the_configuration_of_8_10_is_read_from_the_coordinators_gossip() {
     for cluster_topology in [Some(topology), None] {
         let is_shared = cluster_topology.is_some();
         let state = GossipState { cluster_topology, ..GossipState::default() }.encode_to_vec();
-        let fixture = Fixture::start(|handlers| {
+        let fixture = Fixture::start(config(), |handlers| {
             // The configuration with partition groups is field 4 of the response.
             for subject in [subject::QUERY, subject::CHANGE_CANCEL] {
                 handlers.on(subject, |_: Message, responder: Responder| {
@@ -123,7 +78,7 @@ async fn the_configuration_of_8_10_is_read_from_the_coordinators_gossip() {
 
 #[tokio::test]
 async fn exporting_is_paused_by_the_coordinator_from_8_10_on() {
-    let fixture = Fixture::start(|handlers| {
+    let fixture = Fixture::start(config(), |handlers| {
         handlers.on("topology-exporting-state-change", |_: Message, responder: Responder| {
             // A plan without steps.
             responder.reply(Bytes::from_static(b"\x12\x00"));
