@@ -1,20 +1,19 @@
 //! Stub brokers that keep jobs by type and partition, respond after a delay, and count activations.
 
-use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
-use beegate_model::{RecordType, RejectionType, ValueType};
-use beegate_net::{Handlers, Message, Messenger, Responder};
+use anyhow::Result;
+use beegate_wire::Address;
 use beegate_wire::events::{JOBS_AVAILABLE, encode_jobs_available};
 use beegate_wire::record::{JobBatchRecord, JobRecord, Record as _};
-use beegate_wire::sbe::{ExecuteCommandRequest, ExecuteCommandResponse, Message as _};
-use beegate_wire::{Address, DecodeError};
+use beegate_wire::sbe::ExecuteCommandResponse;
 use bytes::Bytes;
+use harness::broker::{Arrived, CLUSTER, Jobs, Member, on_commands};
 
 use super::request::order;
-use super::stub::{Seat, encoded, job, reply, serve};
+use super::stub::{Seat, job};
 
 /// The brokers. They stop with their runtime, and do not slow down under load.
 pub struct Cluster {
@@ -22,15 +21,14 @@ pub struct Cluster {
     pub partitions: u16,
     /// How long each response takes.
     pub round_trip: Duration,
-    job: JobRecord,
-    brokers: OnceLock<Vec<Messenger>>,
+    job: Arc<JobRecord>,
+    brokers: Vec<Member>,
     state: Mutex<State>,
 }
 
 #[derive(Default)]
 struct State {
-    jobs: HashMap<(String, u16), VecDeque<i64>>,
-    types: HashMap<i64, String>,
+    jobs: Jobs,
     activations: HashMap<String, usize>,
 }
 
@@ -42,35 +40,26 @@ impl Cluster {
         round_trip: Duration,
         variables: usize,
     ) -> Result<Arc<Self>> {
-        let job = job(&order(variables))?;
-        let cluster = Arc::new(Self {
-            partitions,
-            round_trip,
-            job,
-            brokers: OnceLock::new(),
-            state: Mutex::default(),
-        });
-        let mut started = Vec::new();
-        for seat in (0..brokers).map(|node| Seat { node, brokers, partitions }) {
-            let mut handlers = Handlers::new();
-            for partition in seat.led() {
-                let cluster = Arc::clone(&cluster);
-                let handler = move |message: Message, responder: Responder| {
-                    let response = Arc::clone(&cluster).respond(partition, message.payload);
-                    tokio::spawn(async move { reply(responder, response.await) });
-                };
-                handlers.on(&format!("command-api-{partition}"), handler);
-            }
-            started.push(serve(seat, handlers).await?);
+        let (job, state) = (job(&order(variables))?.into(), Mutex::default());
+        let mut bound = Vec::new();
+        for _ in 0..brokers {
+            bound.push(Member::bind(CLUSTER).await);
         }
-        cluster.brokers.get_or_init(|| started);
+        let members = bound.iter().map(|(member, _)| member.clone()).collect();
+        let cluster = Arc::new(Self { partitions, round_trip, job, brokers: members, state });
+        for (node, (member, mut joining)) in (0..).zip(bound) {
+            let (seat, cluster) = (Seat { node, brokers, partitions }, Arc::clone(&cluster));
+            on_commands(&mut joining.handlers, "", &seat.led(), move |arrived| {
+                tokio::spawn(Arc::clone(&cluster).respond(arrived));
+            });
+            seat.take(&member, joining);
+        }
         Ok(cluster)
     }
 
     /// The brokers' addresses.
     pub fn contact_points(&self) -> Vec<String> {
-        let brokers = self.brokers.get().into_iter().flatten();
-        brokers.map(|broker| broker.endpoint().advertised().to_string()).collect()
+        self.brokers.iter().map(|broker| broker.address.to_string()).collect()
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -79,31 +68,28 @@ impl Cluster {
 
     /// Creates a job, and returns its key.
     pub fn create(&self, job_type: &str, partition: u16) -> i64 {
-        let mut state = self.state();
-        let key = (i64::from(partition) << 51) + state.types.len() as i64 + 1;
-        state.types.insert(key, job_type.to_owned());
-        state.jobs.entry((job_type.to_owned(), partition)).or_default().push_back(key);
-        key
+        self.state().jobs.create(job_type, partition, Arc::clone(&self.job))
     }
 
     /// Has the partition's leader notify the gateway with this internal port.
     pub fn announce(&self, job_type: &str, partition: u16, port: u16) -> Result<()> {
-        let brokers = self.brokers.get().context("the brokers have not started")?;
-        let leader = &brokers[usize::from(partition - 1) % brokers.len()];
+        let leader = &self.brokers[usize::from(partition - 1) % self.brokers.len()].messenger;
         let event = Bytes::from(encode_jobs_available(job_type));
         Ok(leader.send(&Address::new("127.0.0.1", port), JOBS_AVAILABLE, event)?)
     }
 
     /// Activates jobs in one round trip, and returns their keys.
     pub async fn activate(&self, job_type: &str, partition: u16, max_jobs: usize) -> Vec<i64> {
-        let keys = {
-            let mut state = self.state();
-            *state.activations.entry(job_type.to_owned()).or_default() += 1;
-            let jobs = state.jobs.entry((job_type.to_owned(), partition)).or_default();
-            jobs.drain(..max_jobs.min(jobs.len())).collect()
-        };
+        let (job_type, max_jobs_to_activate) = (job_type.to_owned(), max_jobs as i32);
+        let request = JobBatchRecord { job_type, max_jobs_to_activate, ..Default::default() };
+        self.fill(partition, request).await.job_keys
+    }
+
+    async fn fill(&self, partition: u16, request: JobBatchRecord) -> JobBatchRecord {
+        *self.state().activations.entry(request.job_type.clone()).or_default() += 1;
+        let batch = self.state().jobs.activate(partition, request);
         tokio::time::sleep(self.round_trip).await;
-        keys
+        batch
     }
 
     /// The activation commands for this type so far.
@@ -111,35 +97,14 @@ impl Cluster {
         self.state().activations.get(job_type).copied().unwrap_or(0)
     }
 
-    async fn respond(
-        self: Arc<Self>,
-        partition: u16,
-        command: Bytes,
-    ) -> Result<Bytes, DecodeError> {
-        let command = ExecuteCommandRequest::decode(&command)?;
-        let value_type = ValueType::from_wire(command.value_type);
-        let value = if value_type == ValueType::JobBatch {
-            let mut batch = JobBatchRecord::from_bytes(&command.value)?;
-            let max_jobs = batch.max_jobs_to_activate.max(0) as usize;
-            batch.job_keys = self.activate(&batch.job_type, partition, max_jobs).await;
-            batch.jobs = vec![self.job.clone(); batch.job_keys.len()];
-            batch.to_bytes()
+    async fn respond(self: Arc<Self>, command: Arrived) {
+        let mut event = ExecuteCommandResponse { key: 1, ..command.event() };
+        if let Some(request) = command.activation() {
+            event.value = self.fill(command.partition, request).await.to_bytes();
         } else {
             // The gateway returns a job.
-            let State { jobs, types, .. } = &mut *self.state();
-            let queue = (types[&command.key].clone(), partition);
-            jobs.entry(queue).or_default().push_back(command.key);
-            command.value
-        };
-        Ok(encoded(&ExecuteCommandResponse {
-            partition: command.partition,
-            key: 1,
-            record_type: RecordType::Event,
-            value_type,
-            intent: command.intent + 1,
-            rejection_type: RejectionType::NullVal,
-            value,
-            rejection_reason: String::new(),
-        }))
+            self.state().jobs.unlock(command.request.key);
+        }
+        command.send(&event);
     }
 }

@@ -1,36 +1,27 @@
-//! A stub broker without an engine.
+//! The benchmarks' stub broker. It prepares its jobs once and keeps none, so that it is fast.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 use anyhow::Result;
 use beegate_gossip::SwimConfig;
 use beegate_model::intent::process_instance_creation::CREATE_WITH_AWAITING_RESULT;
-use beegate_model::{
-    BrokerId, Key, MemberId, PartitionHealth, PartitionId, PartitionRole, RecordType,
-    RejectionType, ValueType,
-};
-use beegate_net::{
-    self as net, Candidate, Endpoint, EndpointOptions, Handlers, MembershipOptions, Messenger,
-    Responder,
-};
-use beegate_wire::broker_info::{BrokerInfo, COMMAND_API, PROPERTY};
+use beegate_model::{Key, ValueType};
+use beegate_net::{Handlers, Messenger, Responder};
+use beegate_wire::Address;
+use beegate_wire::broker_info::BrokerInfo;
 use beegate_wire::msgpack::json::{JsonDialect, document_from_json};
 use beegate_wire::record::{
     JobBatchRecord, JobPush, JobRecord, ProcessInstanceResultRecord, Record as _,
 };
-use beegate_wire::sbe::stream::{
-    AddStreamRequest, AddStreamResponse, PushStreamRequest, PushStreamResponse,
-    RemoveStreamResponse,
-};
-use beegate_wire::sbe::{ExecuteCommandRequest, ExecuteCommandResponse, Message};
-use beegate_wire::swim::Version;
-use beegate_wire::{Address, DecodeError};
-use bytes::{Bytes, BytesMut};
+use beegate_wire::sbe::ExecuteCommandResponse;
+use beegate_wire::sbe::stream::{PushStreamRequest, PushStreamResponse};
+use bytes::Bytes;
 use harness::TEST_TIMEOUT;
-use tokio::sync::{mpsc, watch};
-use tokio_util::sync::CancellationToken;
+use harness::broker::{
+    Arrived, CLUSTER, Joining, Member, StreamChange, encoded, info, on_commands, on_streams,
+};
+use tokio::sync::watch;
 
 use super::request::PUSHED_PREFIX;
 
@@ -40,7 +31,7 @@ pub const BATCH: usize = 32;
 const KEY: Key = Key((1 << 51) + 1);
 
 /// Leads all partitions, responds to each command immediately and always has jobs. It stops with
-/// its runtime.
+/// its runtime or its last clone.
 #[derive(Clone)]
 pub struct Stub {
     /// Its address for gossip and commands.
@@ -48,6 +39,7 @@ pub struct Stub {
     stall: Stall,
     messenger: Messenger,
     streams: watch::Receiver<Streams>,
+    _member: Member,
 }
 
 /// For each job type, the gateway with the newest stream and a push for that stream.
@@ -57,7 +49,7 @@ type Streams = HashMap<Bytes, (Address, Bytes)>;
 #[derive(Clone, Default)]
 struct Stall(Arc<Mutex<Option<Held>>>);
 
-type Held = Vec<(Responder, Result<Bytes, DecodeError>)>;
+type Held = Vec<(Responder, Bytes)>;
 
 impl Stall {
     fn held(&self) -> MutexGuard<'_, Option<Held>> {
@@ -72,10 +64,11 @@ impl Stub {
         let stall = Stall::default();
         let job = job(variables)?;
         let responses = Responses::new(&job, variables)?;
-        let handlers = handlers(partitions, job, responses, added, stall.clone());
-        let messenger = serve(Seat { node: 0, brokers: 1, partitions }, handlers).await?;
-        let address = messenger.endpoint().advertised().clone();
-        Ok(Self { address, stall, messenger, streams })
+        let (member, mut joining) = Member::bind(CLUSTER).await;
+        joining.handlers = handlers(partitions, job, responses, added, stall.clone());
+        Seat { node: 0, brokers: 1, partitions }.take(&member, joining);
+        let Member { address, messenger, .. } = member.clone();
+        Ok(Self { address, stall, messenger, streams, _member: member })
     }
 
     /// Makes the last partition stop responding while the broker stays alive, like a leader that
@@ -89,7 +82,7 @@ impl Stub {
         let held = self.stall.held().take().unwrap_or_default();
         let count = held.len();
         for (responder, response) in held {
-            reply(responder, response);
+            responder.reply(response);
         }
         count
     }
@@ -132,43 +125,21 @@ pub(super) struct Seat {
 
 impl Seat {
     /// The partitions that it leads.
-    pub fn led(self) -> impl Iterator<Item = u16> {
-        (self.node + 1..=self.partitions).step_by(self.brokers.into())
+    pub fn led(self) -> Vec<u16> {
+        (self.node + 1..=self.partitions).step_by(self.brokers.into()).collect()
     }
-}
 
-/// Starts a member that gossips its seat, and serves `handlers`.
-pub(super) async fn serve(seat: Seat, mut handlers: Handlers) -> Result<Messenger> {
-    let (listener, udp) = net::bind("127.0.0.1", 0).await?;
-    let address = Address::new("127.0.0.1", listener.local_addr()?.port());
-    let options =
-        EndpointOptions { connect_timeout: Duration::from_secs(5), frame_bytes_max: 32 << 20 };
-    let endpoint = Endpoint::new("zeebe-cluster", address.clone(), options);
-    let messenger = Messenger::new(endpoint.clone(), Default::default());
-    let candidate = Candidate::new();
-    candidate.register(&mut handlers);
-    tokio::spawn(listener.serve(
-        endpoint,
-        handlers.into(),
-        Default::default(),
-        CancellationToken::new(),
-    ));
-    let member = MembershipOptions {
-        id: MemberId::new(seat.node.to_string()),
-        version: Version::new(8, 6, 0),
-        properties: [(PROPERTY.to_owned(), info(&address, seat).to_property()?)].into(),
+    /// Starts a member that gossips this seat.
+    pub fn take(self, member: &Member, joining: Joining) {
+        let info = BrokerInfo {
+            partitions_count: self.partitions.into(),
+            cluster_size: self.brokers.into(),
+            ..info(self.node.into(), &member.address, &self.led())
+        };
         // A gateway under valgrind responds slowly.
-        config: SwimConfig { probe_timeout: TEST_TIMEOUT.into(), ..SwimConfig::default() },
-        contact_points: Vec::new(),
-        seed: 1,
-    };
-    let ((events, mut seen), membership) = (mpsc::channel(64), candidate.membership());
-    tokio::spawn(candidate.run(member, messenger.clone(), udp, events));
-    tokio::spawn(async move {
-        while seen.recv().await.is_some() {}
-        drop(membership);
-    });
-    Ok(messenger)
+        let config = SwimConfig { probe_timeout: TEST_TIMEOUT.into(), ..SwimConfig::default() };
+        joining.join(&info, config, None);
+    }
 }
 
 fn handlers(
@@ -179,45 +150,23 @@ fn handlers(
     stall: Stall,
 ) -> Handlers {
     let mut handlers = Handlers::new();
-    for partition in 1..partitions {
-        let responses = responses.clone();
-        handlers.on(
-            &format!("command-api-{partition}"),
-            replying(move |message| responses.event(&message.payload)),
-        );
-    }
-    let last = move |message: net::Message, responder: Responder| {
-        let response = responses.event(&message.payload);
-        match stall.held().as_mut() {
-            Some(held) => held.push((responder, response)),
-            None => reply(responder, response),
+    on_commands(&mut handlers, "", &Vec::from_iter(1..=partitions), move |arrived| {
+        let response = encoded(&responses.event(&arrived));
+        if arrived.partition == partitions
+            && let Some(held) = stall.held().as_mut()
+        {
+            return held.push((arrived.responder, response));
         }
-    };
-    handlers.on(&format!("command-api-{partitions}"), last);
+        arrived.responder.reply(response);
+    });
     let payload = JobPush { key: KEY.0, record: job }.to_bytes();
-    let add = move |message: net::Message| {
-        let AddStreamRequest { id, stream_type, .. } = AddStreamRequest::decode(&message.payload)?;
-        let push = encoded(&PushStreamRequest { id, payload: payload.clone() });
-        added.send_modify(|streams| drop(streams.insert(stream_type, (message.sender, push))));
-        Ok(encoded(&AddStreamResponse))
-    };
-    handlers.on("stream-add", replying(add));
-    handlers.on("stream-remove", replying(|_| Ok(encoded(&RemoveStreamResponse))));
-    handlers.on("stream-remove-all", replying(|_| Ok(Bytes::new())));
+    on_streams(&mut handlers, "", move |change| {
+        if let StreamChange::Added(gateway, stream) = change {
+            let push = encoded(&PushStreamRequest { id: stream.id, payload: payload.clone() });
+            added.send_modify(|streams| drop(streams.insert(stream.stream_type, (gateway, push))));
+        }
+    });
     handlers
-}
-
-pub(super) fn replying(
-    handler: impl Fn(net::Message) -> Result<Bytes, DecodeError> + Send + Sync + 'static,
-) -> impl net::Handler {
-    move |message, responder| reply(responder, handler(message))
-}
-
-pub(super) fn reply(responder: Responder, response: Result<Bytes, DecodeError>) {
-    match response {
-        Ok(payload) => responder.reply(payload),
-        Err(error) => responder.error(error.to_string()),
-    }
 }
 
 /// The records that the stub responds with, instead of echoing a command's.
@@ -244,35 +193,18 @@ impl Responses {
     }
 
     /// The event that follows a command.
-    fn event(&self, command: &Bytes) -> Result<Bytes, DecodeError> {
-        let command = ExecuteCommandRequest::decode(command)?;
-        let mut value_type = ValueType::from_wire(command.value_type);
-        let mut intent = command.intent + 1;
-        let value = match value_type {
-            ValueType::JobBatch
-                if !JobBatchRecord::from_bytes(&command.value)?
-                    .job_type
-                    .starts_with(PUSHED_PREFIX) =>
-            {
-                self.batch.clone()
-            }
-            ValueType::ProcessInstanceCreation if command.intent == CREATE_WITH_AWAITING_RESULT => {
-                value_type = ValueType::ProcessInstanceResult;
-                intent = 0;
-                self.result.clone()
-            }
-            _ => command.value,
-        };
-        Ok(encoded(&ExecuteCommandResponse {
-            partition: command.partition,
-            key: KEY.0,
-            record_type: RecordType::Event,
-            value_type,
-            intent,
-            rejection_type: RejectionType::NullVal,
-            value,
-            rejection_reason: String::new(),
-        }))
+    fn event(&self, command: &Arrived) -> ExecuteCommandResponse {
+        let mut event = ExecuteCommandResponse { key: KEY.0, ..command.event() };
+        if command.activation().is_some_and(|batch| !batch.job_type.starts_with(PUSHED_PREFIX)) {
+            event.value = self.batch.clone();
+        } else if event.value_type == ValueType::ProcessInstanceCreation
+            && command.request.intent == CREATE_WITH_AWAITING_RESULT
+        {
+            event.value_type = ValueType::ProcessInstanceResult;
+            event.intent = 0;
+            event.value = self.result.clone();
+        }
+        event
     }
 }
 
@@ -291,25 +223,4 @@ pub(super) fn job(variables: &str) -> Result<JobRecord> {
         element_instance_key: KEY.0,
         ..Default::default()
     })
-}
-
-fn info(address: &Address, seat: Seat) -> BrokerInfo {
-    let all = || seat.led().map(PartitionId);
-    BrokerInfo {
-        node_id: BrokerId(seat.node.into()),
-        partitions_count: seat.partitions.into(),
-        cluster_size: seat.brokers.into(),
-        replication_factor: 1,
-        addresses: vec![(COMMAND_API.to_owned(), address.to_string())],
-        roles: all().map(|id| (id, PartitionRole::Leader)).collect(),
-        leader_terms: all().map(|id| (id, 1)).collect(),
-        version: "8.6.0".to_owned(),
-        health: all().map(|id| (id, PartitionHealth::Healthy)).collect(),
-    }
-}
-
-pub(super) fn encoded(message: &impl Message) -> Bytes {
-    let mut out = BytesMut::new();
-    message.encode(&mut out);
-    out.freeze()
 }

@@ -59,7 +59,7 @@ impl<'a> Stage<'a> {
             let runtime = if partition == PARTITIONS { &last_broker } else { &background };
             runtime.block_on(Broker::start(partition, ports.internal))
         };
-        let brokers = (1..=PARTITIONS).map(start).collect::<Result<Vec<_>>>()?;
+        let brokers: Vec<_> = (1..=PARTITIONS).map(start).collect();
         let contacts: Vec<_> = brokers.iter().map(|broker| broker.address()).collect();
         let folder = TempDir::new()?;
         let (settings, log) = ([COMMON, settings].concat(), folder.path().join("beegate.log"));
