@@ -289,7 +289,7 @@ fn the_admin_and_monitoring_ports_report_the_gateway_version() {
         actix_rt::System::new().block_on(async {
             let mut config = crate::rest::config();
             config.compatibility.exact = exact;
-            let mut view = crate::rest_broker::view(1, "127.0.0.1:1");
+            let mut view = harness::views::one_broker(1, "127.0.0.1:1");
             view.brokers[0].version = "8.9.4".to_owned();
             let (gateway, shutdown) = crate::rest::gateway(&config, view);
             let _shutdown = crate::setup::StopOnDrop::from(shutdown);

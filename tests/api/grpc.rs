@@ -18,6 +18,7 @@ use beegate::config::Config;
 use beegate::model::ErrorCode;
 use beegate::wire::Address;
 use bytes::{Buf, BufMut, Bytes};
+use harness::broker::endpoint;
 use harness::{TEST_TIMEOUT, eventually};
 use prost::Message as _;
 use prost_reflect::{DescriptorPool, DynamicMessage, ServiceDescriptor};
@@ -30,7 +31,7 @@ use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
-use broker::{RecordedBroker, endpoint, exchanges, vectors};
+use broker::{RecordedBroker, exchanges, vectors};
 
 /// A gateway in front of a broker, and a client's channel to it.
 struct Stage {
@@ -212,7 +213,7 @@ async fn topology_reports_the_view() {
     let response = stage.client().topology(pb::TopologyRequest {}).await.unwrap().into_inner();
     assert_eq!(response.gateway_version, "8.6.0");
     assert_eq!((response.cluster_size, response.partitions_count), (1, 3));
-    assert_eq!(response.brokers[0].port, i32::from(stage.broker.address.port));
+    assert_eq!(response.brokers[0].port, i32::from(stage.broker.fake.address.port));
     assert_eq!(response.brokers[0].partitions.len(), 3);
 }
 
@@ -281,11 +282,11 @@ async fn errors_have_the_codes_of_the_table() {
         (ErrorCode::MalformedRequest, Code::InvalidArgument),
         (ErrorCode::InternalError, Code::Internal),
     ] {
-        stage.broker.state().error = Some(error);
+        stage.broker.fail_with(error);
         let status = client.complete_job(complete(1 << 51)).await.unwrap_err();
         assert_eq!(status.code(), code, "{status}");
     }
-    stage.broker.state().silent = true;
+    let _unanswered = stage.broker.fake.hold();
     let late = client.complete_job(complete(1 << 51)).await.unwrap_err();
     assert_eq!(late.code(), Code::DeadlineExceeded);
     assert!(late.message().starts_with("Time out between gateway and broker: "), "{late}");
@@ -298,7 +299,7 @@ async fn errors_have_the_codes_of_the_table() {
 async fn a_call_ends_at_the_clients_deadline() {
     // Longer than `soon` waits, so only the client's deadline can end the call.
     let stage = stage(|config| config.cluster.request_timeout = TEST_TIMEOUT * 2).await;
-    stage.broker.state().silent = true;
+    let _unanswered = stage.broker.fake.hold();
     let mut request =
         Request::new(pb::CompleteJobRequest { job_key: 1 << 51, ..Default::default() });
     request.set_timeout(Duration::from_millis(200));
@@ -368,7 +369,7 @@ async fn polls_end_as_the_protocol_specifies() {
     let rejected = poll(&stage, rejected).await.unwrap_err();
     assert_eq!(rejected.code(), Code::InvalidArgument);
     assert!(rejected.message().starts_with("Command 'ACTIVATE' rejected with code"), "{rejected}");
-    stage.broker.state().error = Some(ErrorCode::ResourceExhausted);
+    stage.broker.fail_with(ErrorCode::ResourceExhausted);
     let exhausted = poll(&stage, activation(-1)).await.unwrap_err();
     assert_eq!(exhausted.code(), Code::ResourceExhausted);
     assert!(exhausted.message().starts_with("Expected to activate jobs of type 't'"));
@@ -461,15 +462,12 @@ async fn a_second_request_message_is_refused() {
 async fn jobs_that_arrive_after_their_client_left_are_returned() {
     let stage = stage(|_| ()).await;
     stage.gateway.publish(stage.broker.view(1));
-    let key = {
-        let mut state = stage.broker.state();
-        state.held = Some(Vec::new());
-        state.add_job(1, &NO_VARIABLES)
-    };
+    let key = stage.broker.state().add_job(1, &NO_VARIABLES);
+    let mut held = stage.broker.fake.hold();
     let request = pb::ActivateJobsRequest { max_jobs_to_activate: 1, ..activation(60_000) };
     let mut client = stage.client();
     let waiting = tokio::spawn(async move { client.activate_jobs(request).await.map(|_| ()) });
-    eventually("the broker activates the job", || stage.broker.state().activations == 1).await;
+    let activation = harness::soon(held.recv()).await.unwrap();
     waiting.abort();
     eventually("the gateway closes the poll", || {
         let actors = stage.gateway.actors();
@@ -477,8 +475,8 @@ async fn jobs_that_arrive_after_their_client_left_are_returned() {
         polls.observed["questions"] == 1 && polls.observed["open"] == 0
     })
     .await;
-    let held = stage.broker.state().held.take().expect("replies are held");
-    held.into_iter().for_each(|(responder, reply)| responder.reply(reply));
+    stage.broker.replay();
+    stage.broker.state().respond(activation);
     eventually("the job is returned", || !stage.broker.state().failed.is_empty()).await;
     let state = stage.broker.state();
     let [(returned, retries, _)] = state.failed[..] else { panic!("{:?}", state.failed) };

@@ -1,20 +1,17 @@
 //! Tests of malformed messages between gateway and broker, in both directions.
 
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use beegate::actors::gateway::{Fatal, Gateway};
 use beegate::api::grpc::proto as pb;
 use beegate::api::grpc::proto::gateway_client::GatewayClient;
 use beegate::model::{CommandKind, ErrorCode, RecordType, RejectionType, ValueType};
-use beegate::net::{
-    Handlers, Listener, Message as Inbound, Messenger, MessengerOptions, RequestError, Responder,
-    ServeOptions,
-};
+use beegate::net::{Messenger, RequestError};
 use beegate::wire::Address;
 use beegate::wire::record::AuthInfo;
 use beegate::wire::sbe::{ErrorResponse, ExecuteCommandRequest, ExecuteCommandResponse, Message};
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
+use harness::broker::{FakeBroker, encoded, endpoint, messenger};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
@@ -22,13 +19,6 @@ use tonic::Code;
 use tonic::transport::Channel;
 
 use crate::fixture::{Fixture, creation, refused};
-use crate::grpc::broker::{RecordedBroker, endpoint};
-
-fn encoded(message: &impl Message) -> Bytes {
-    let mut out = BytesMut::new();
-    message.encode(&mut out);
-    out.freeze()
-}
 
 /// The response to a creation, with this record value.
 fn created(value: &'static [u8]) -> ExecuteCommandResponse {
@@ -78,33 +68,16 @@ fn bad_replies() -> Vec<Bytes> {
     replies
 }
 
-/// A broker for partitions 1 to 3 that responds to every request with preset bytes.
-async fn scripted_broker(stop: CancellationToken) -> (Address, Arc<Mutex<Bytes>>) {
-    let listener = Listener::bind("127.0.0.1", harness::ports::next()).await.expect("listens");
-    let address = Address::new("127.0.0.1", listener.local_addr().expect("bound").port());
-    let response = Arc::new(Mutex::new(Bytes::new()));
-    let mut handlers = Handlers::new();
-    for partition in 1..=3 {
-        let response = Arc::clone(&response);
-        let subject = format!("command-api-{partition}");
-        handlers.on(&subject, move |_: Inbound, responder: Responder| {
-            responder.reply(response.lock().expect("not poisoned").clone());
-        });
-    }
-    let own = endpoint(address.clone());
-    tokio::spawn(listener.serve(own, Arc::new(handlers), ServeOptions::default(), stop));
-    (address, response)
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_malformed_reply_is_an_internal_error_and_keeps_the_connection_open() {
     let stop = CancellationToken::new();
-    let (address, response) = scripted_broker(stop.clone()).await;
+    let broker = FakeBroker::start(&[1, 2, 3]).await;
+    let reply_with =
+        |bytes: Bytes| broker.on_command(move |arrived| arrived.responder.reply(bytes.clone()));
     let mut config = crate::rest::config();
     (config.grpc.host, config.grpc.port) = ("127.0.0.1".to_owned(), 0);
     let fatal = Fatal::new(|cause| panic!("escalated: {cause}"));
-    let mut view = RecordedBroker::start().await.view(3);
-    view.brokers[0].command_address = address.to_string();
+    let view = harness::views::one_broker(3, &broker.address.to_string());
     let own = endpoint(Address::new("127.0.0.1", 1));
     let (gateway, shutdown) =
         Gateway::detached(config.clone(), own, view, fatal).expect("a gateway");
@@ -112,7 +85,7 @@ async fn a_malformed_reply_is_an_internal_error_and_keeps_the_connection_open() 
     let channel = Channel::from_shared(format!("http://{}", server.address())).expect("address");
     let mut client = GatewayClient::new(channel.connect().await.expect("connects"));
     for reply in bad_replies() {
-        *response.lock().expect("not poisoned") = reply.clone();
+        reply_with(reply.clone());
         let excerpt = reply.slice(..reply.len().min(40));
         let (code, message) = refused(client.create_process_instance(creation("p", "{}")).await);
         assert_eq!(code, Code::Internal, "{excerpt:?}: {message}");
@@ -123,7 +96,7 @@ async fn a_malformed_reply_is_an_internal_error_and_keeps_the_connection_open() 
         let jobs = crate::fixture::take(&mut client, "t", 1).await;
         assert_eq!(jobs, [], "{excerpt:?}");
     }
-    *response.lock().expect("not poisoned") = encoded(&created(&[0x80]));
+    reply_with(encoded(&created(&[0x80])));
     client.create_process_instance(creation("p", "{}")).await.expect("readable again");
     for actor in gateway.actors() {
         assert_eq!((actor.restarts.panic, actor.restarts.error), (0, 0), "{}", actor.name);
@@ -148,8 +121,7 @@ async fn send_command(
 async fn the_broker_rejects_malformed_requests() {
     let fixture = Fixture::start(|_| ()).await;
     let to = fixture.broker.as_ref().expect("runs").command_address().clone();
-    let messenger =
-        Messenger::new(endpoint(Address::new("127.0.0.1", 1)), MessengerOptions::default());
+    let messenger = messenger(Address::new("127.0.0.1", 1));
     let kinds = [
         CommandKind::CreateProcessInstance,
         CommandKind::CompleteJob,

@@ -5,22 +5,19 @@ use std::time::Duration;
 
 use beegate::actors::gateway::Gateway;
 use beegate::config::{Config, Keys};
-use beegate::model::{BrokerId, RecordType, RejectionType, ValueType};
-use beegate::net::{Handlers, Listener, Message as Inbound, Responder, ServeOptions};
-use beegate::wire::Address;
+use beegate::model::{BrokerId, ValueType};
+use beegate::net::Handlers;
 use beegate::wire::msgpack::{Kind, Reader};
 use beegate::wire::record::{
     Binary, EvaluatedDecision, EvaluatedOutput, JobRecord, MatchedRule, SecretReference,
     property_bytes, with_properties,
 };
-use beegate::wire::sbe::stream::{AddStreamRequest, AddStreamResponse, RemoveStreamResponse};
-use beegate::wire::sbe::{ExecuteCommandRequest, ExecuteCommandResponse, Message as _};
-use bytes::{Bytes, BytesMut};
+use beegate::wire::sbe::ExecuteCommandResponse;
+use bytes::Bytes;
+use harness::broker::{Arrived, FakeBroker, StreamChange, on_streams};
 use harness::mock::{self, Response};
 use serde_json::{Value, json};
-use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::grpc::broker::endpoint;
 use crate::setup::{Frontends, StopOnDrop};
 
 /// What reached the cluster.
@@ -41,14 +38,14 @@ pub struct Cluster {
     pub gateway: Gateway,
     pub frontends: Frontends,
     pub received: Arc<Mutex<Received>>,
-    _stop: (StopOnDrop, DropGuard),
+    _stop: (StopOnDrop, FakeBroker),
 }
 
 impl Cluster {
     /// Starts a broker of this version that leads three partitions, and a gateway with tenants.
     pub async fn start(version: &str, change: impl FnOnce(&mut Config)) -> Self {
-        let (received, stop) = (Arc::default(), CancellationToken::new());
-        let broker = start_broker(&received, &stop).await;
+        let received = Arc::default();
+        let broker = start_broker(&received).await;
         let mut config = crate::setup::config();
         config.rest.reads_from = vec![start_rest_api(Arc::clone(&received))];
         config.rest.keys = Keys::String;
@@ -57,14 +54,14 @@ impl Cluster {
         config.cluster.request_timeout = Duration::from_secs(3600);
         config.long_polling.timeout = Duration::from_secs(3600);
         change(&mut config);
-        let mut view = crate::rest_broker::view(3, &broker.to_string());
+        let mut view = harness::views::one_broker(3, &broker.address.to_string());
         version.clone_into(&mut view.brokers[0].version);
-        view.brokers[0].internal_address = broker.to_string();
+        view.brokers[0].internal_address = broker.address.to_string();
         let (gateway, shutdown) = crate::rest::gateway(&config, view);
         gateway.request_log().open_logs(&config).expect("the logs open");
         gateway.announce_broker(BrokerId(0));
         let frontends = Frontends::open(&config, &gateway);
-        Self { gateway, frontends, received, _stop: (shutdown.into(), stop.drop_guard()) }
+        Self { gateway, frontends, received, _stop: (shutdown.into(), broker) }
     }
 
     /// The commands since the last call.
@@ -73,53 +70,44 @@ impl Cluster {
     }
 }
 
-async fn start_broker(received: &Arc<Mutex<Received>>, stop: &CancellationToken) -> Address {
-    let listener = Listener::bind("127.0.0.1", harness::ports::next()).await.unwrap();
-    let address = Address::new("127.0.0.1", listener.local_addr().unwrap().port());
-    let mut handlers = Handlers::new();
-    for (partition, prefix) in (1..=3).flat_map(|id| [(id, ""), (id, "default-")]) {
+async fn start_broker(received: &Arc<Mutex<Received>>) -> FakeBroker {
+    let (prefixes, mut handlers) = (["", "default-"], Handlers::new());
+    for prefix in prefixes {
         let received = Arc::clone(received);
-        let handle = move |message: Inbound, responder: Responder| {
-            let request = ExecuteCommandRequest::decode(&message.payload).unwrap();
-            let mut command = decode(&mut Reader::new(&request.value));
-            command["@partition"] = json!(partition);
-            command["@key"] = json!(request.key);
-            command["@intent"] = json!(request.intent);
-            command["@operationReference"] = json!(request.operation_reference);
-            let mut received = received.lock().unwrap();
-            received.commands.push(command);
-            if let Some(reply) = reply(partition, &request, received.idle) {
-                responder.reply(reply);
+        on_streams(&mut handlers, prefix, move |change| received.lock().unwrap().stream(change));
+    }
+    let broker = FakeBroker::listen(&prefixes, &[1, 2, 3], harness::ports::next(), handlers).await;
+    let received = Arc::clone(received);
+    broker.on_command(move |arrived| received.lock().unwrap().command(arrived));
+    broker
+}
+
+impl Received {
+    fn command(&mut self, arrived: Arrived) {
+        let request = &arrived.request;
+        let mut command = decode(&mut Reader::new(&request.value));
+        command["@partition"] = json!(arrived.partition);
+        command["@key"] = json!(request.key);
+        command["@intent"] = json!(request.intent);
+        command["@operationReference"] = json!(request.operation_reference);
+        self.commands.push(command);
+        if let Some(response) = reply(&arrived, self.idle) {
+            arrived.send(&response);
+        }
+    }
+
+    fn stream(&mut self, change: StreamChange) {
+        match change {
+            StreamChange::Added(_, request) => {
+                let mut stream = decode(&mut Reader::new(&request.metadata));
+                stream["type"] = json!(String::from_utf8_lossy(&request.stream_type));
+                self.commands.push(stream);
+                self.has_stream = true;
             }
-        };
-        handlers.on(&format!("{prefix}command-api-{partition}"), handle);
+            StreamChange::Removed(_) => self.has_stream = false,
+            StreamChange::AllRemoved => {}
+        }
     }
-    for subject in ["stream-add", "default-stream-add"] {
-        let received = Arc::clone(received);
-        handlers.on(subject, move |message: Inbound, responder: Responder| {
-            let request = AddStreamRequest::decode(&message.payload).unwrap();
-            let mut stream = decode(&mut Reader::new(&request.metadata));
-            stream["type"] = json!(String::from_utf8_lossy(&request.stream_type));
-            let mut received = received.lock().unwrap();
-            received.commands.push(stream);
-            received.has_stream = true;
-            let mut reply = BytesMut::new();
-            AddStreamResponse.encode(&mut reply);
-            responder.reply(reply.freeze());
-        });
-    }
-    for subject in ["stream-remove", "default-stream-remove"] {
-        let received = Arc::clone(received);
-        handlers.on(subject, move |_: Inbound, responder: Responder| {
-            received.lock().unwrap().has_stream = false;
-            let mut reply = BytesMut::new();
-            RemoveStreamResponse.encode(&mut reply);
-            responder.reply(reply.freeze());
-        });
-    }
-    let (own, handlers) = (endpoint(address.clone()), Arc::new(handlers));
-    tokio::spawn(listener.serve(own, handlers, ServeOptions::default(), stop.clone()));
-    address
 }
 
 /// MsgPack as JSON. Binary data is an embedded MsgPack map, or else shown as a string.
@@ -141,10 +129,10 @@ fn decode(reader: &mut Reader<'_>) -> Value {
 }
 
 /// The command's own record, with the lists filled that a response is made of.
-fn reply(partition: u16, request: &ExecuteCommandRequest, idle: bool) -> Option<Bytes> {
-    let key = i64::from(partition) << 51 | 1;
+fn reply(arrived: &Arrived, idle: bool) -> Option<ExecuteCommandResponse> {
+    let (request, key) = (&arrived.request, i64::from(arrived.partition) << 51 | 1);
     let string = |value: &str| property_bytes(&value.to_owned());
-    let mut value_type = ValueType::from_wire(request.value_type);
+    let mut value_type = arrived.value_type();
     let added = match value_type {
         ValueType::ProcessInstanceCreation if request.intent == 2 => {
             value_type = ValueType::ProcessInstanceResult;
@@ -179,19 +167,8 @@ fn reply(partition: u16, request: &ExecuteCommandRequest, idle: bool) -> Option<
         ],
         _ => Vec::new(),
     };
-    let mut out = BytesMut::new();
-    let response = ExecuteCommandResponse {
-        partition,
-        key,
-        record_type: RecordType::Event,
-        value_type,
-        intent: request.intent + 1,
-        rejection_type: RejectionType::NullVal,
-        value: with_properties(&request.value, &added).unwrap(),
-        rejection_reason: String::new(),
-    };
-    response.encode(&mut out);
-    Some(out.freeze())
+    let value = with_properties(&request.value, &added).unwrap();
+    Some(ExecuteCommandResponse { key, value_type, value, ..arrived.event() })
 }
 
 /// Responds to everything with an empty 200. Returns its URL.

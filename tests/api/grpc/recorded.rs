@@ -2,6 +2,7 @@
 //! tenant and version rules of every rpc.
 
 use beegate::model::ClusterView;
+use beegate::wire::record::JobRecord;
 use prost_reflect::MethodDescriptor;
 use serde_json::json;
 
@@ -321,13 +322,12 @@ async fn jobs_have_their_kind_unless_exact() {
     for exact in [false, true] {
         let stage = stage(|config| config.compatibility.exact = exact).await;
         stage.broker.state().add_job(1, &NO_VARIABLES);
-        {
-            let mut state = stage.broker.state();
-            state.add_job(1, &NO_VARIABLES);
-            let (_, listener) = state.jobs.get_mut(&1).unwrap().back_mut().unwrap();
-            listener.job_kind = "EXECUTION_LISTENER".into();
-            listener.job_listener_event_type = "START".into();
-        }
+        let listener = JobRecord {
+            job_kind: "EXECUTION_LISTENER".into(),
+            job_listener_event_type: "START".into(),
+            ..Default::default()
+        };
+        stage.broker.state().jobs.create("t", 1, listener.into());
         let messages = poll(&stage, activation(-1)).await.unwrap();
         let kinds: Vec<_> =
             messages[0].jobs.iter().map(|job| (job.kind, job.listener_event_type)).collect();
