@@ -19,10 +19,7 @@ use beegate::actors::gateway::{Fatal, Gateway, SessionHandle, SessionInfo};
 use beegate::api::grpc::{self, proto as pb};
 use beegate::broker;
 use beegate::config::Config;
-use beegate::model::{
-    BrokerId, BrokerView, ClusterView, Command, CommandKind, Frontend, Key, Millis, PartitionId,
-    PartitionView, Route, ValueType,
-};
+use beegate::model::{Command, CommandKind, Frontend, Key, PartitionId, Route, ValueType};
 use beegate::net::{
     Connection, Endpoint, EndpointOptions, Handlers, Listener, Message as Inbound, Responder,
     ServeOptions, Stream,
@@ -34,6 +31,7 @@ use bytes::Bytes;
 use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, Criterion, Throughput, criterion_group, criterion_main};
 use futures::future::join_all;
+use harness::broker::view;
 use pb::gateway_client::GatewayClient;
 use tokio::runtime::Runtime;
 use tokio::sync::Mutex;
@@ -71,32 +69,6 @@ async fn scripted() -> Address {
     );
     tokio::spawn(serving);
     address
-}
-
-fn view(broker: &Address) -> ClusterView {
-    let partition = PartitionView {
-        id: PartitionId(1),
-        leader: Some(BrokerId(0)),
-        term: 1,
-        followers: Vec::new(),
-        inactive: Vec::new(),
-        leader_source: "bench",
-        leader_seen: Millis(0),
-    };
-    let broker = BrokerView {
-        id: BrokerId(0),
-        command_address: broker.to_string(),
-        internal_address: broker.to_string(),
-        version: "8.6.0".to_owned(),
-        replicas: Vec::new(),
-    };
-    ClusterView {
-        cluster_size: 1,
-        partitions_count: 1,
-        partitions: vec![partition],
-        brokers: vec![broker],
-        ..ClusterView::default()
-    }
 }
 
 fn command() -> Command {
@@ -192,7 +164,7 @@ impl Bare {
 fn gateway(address: &Address, local: &Endpoint) -> (Gateway, SessionHandle) {
     let fatal = Fatal::new(|reason| eprintln!("{reason}"));
     let (gateway, _shutdown) =
-        Gateway::detached(Config::defaults(), local.clone(), view(address), fatal)
+        Gateway::detached(Config::defaults(), local.clone(), view(1, &[Some(address)]), fatal)
             .expect("threads");
     let info = SessionInfo { frontend: Frontend::Grpc, peer: None, principal: None };
     let session = gateway.open_session(info).expect("capacity for a session");

@@ -40,13 +40,13 @@ impl Candidates {
 mod tests {
     use proptest::prelude::*;
 
-    use super::super::partition::test_view;
     use super::*;
+    use harness::views::led_by;
 
     #[test]
     fn leaders_are_looked_up_when_reached() {
-        let before = test_view(&[(1, Some(0)), (2, Some(0)), (3, None)]);
-        let after = test_view(&[(1, None), (2, None), (3, Some(1))]);
+        let before = led_by(&[Some(0), Some(0), None]);
+        let after = led_by(&[None, None, Some(1)]);
         let mut candidates = Candidates::after(1, &before);
         assert_eq!(candidates.next(&after, |_| true), Some(PartitionId(3)));
         assert_eq!(candidates.next(&after, |_| true), None);
@@ -57,7 +57,7 @@ mod tests {
 
     #[test]
     fn inactive_partitions_are_not_tried() {
-        let mut view = test_view(&[(1, Some(0)), (2, Some(0)), (3, Some(0)), (4, Some(0))]);
+        let mut view = led_by(&[Some(0), Some(0), Some(0), Some(0)]);
         view.active_partitions = Some([1, 2, 4].map(PartitionId).into());
         let mut candidates = Candidates::after(1, &view);
         let tried = std::iter::from_fn(|| candidates.next(&view, |_| true)).map(|p| p.0);
@@ -70,12 +70,8 @@ mod tests {
             leaders in proptest::collection::vec(any::<bool>(), 1..20),
             start in 0usize..20,
         ) {
-            let rows: Vec<(u16, Option<i32>)> = leaders
-                .iter()
-                .enumerate()
-                .map(|(i, has_leader)| (i as u16 + 1, has_leader.then_some(0)))
-                .collect();
-            let view = test_view(&rows);
+            let ids: Vec<_> = leaders.iter().map(|has_leader| has_leader.then_some(0)).collect();
+            let view = led_by(&ids);
             let start = (start % leaders.len()) as u16 + 1;
             let mut candidates = Candidates::after(u64::from(start - 1), &view);
             let tried: Vec<u16> =

@@ -129,31 +129,10 @@ fn check_active(partition: &PartitionView) -> Result<(), GatewayError> {
     Ok(())
 }
 
-/// A view with these partitions and their leaders.
-#[cfg(test)]
-pub(super) fn test_view(partitions: &[(u16, Option<i32>)]) -> ClusterView {
-    use beegate_model::{BrokerId, Millis};
-
-    let view = |&(id, leader): &(u16, Option<i32>)| PartitionView {
-        id: PartitionId(id),
-        leader: leader.map(BrokerId),
-        term: 1,
-        followers: Vec::new(),
-        inactive: Vec::new(),
-        leader_source: "test",
-        leader_seen: Millis(0),
-    };
-    ClusterView {
-        cluster_size: 1,
-        partitions_count: partitions.len() as i32,
-        partitions: partitions.iter().map(view).collect(),
-        ..ClusterView::default()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use harness::views::led_by;
 
     use super::*;
     use beegate_model::{BrokerId, CommandKind, Key};
@@ -179,7 +158,7 @@ mod tests {
     fn keys_lead_to_their_partition_as_recorded() {
         let recorded = include_str!("../../tests/vectors/command/routing/key-layout.json");
         let rows: Vec<serde_json::Value> = serde_json::from_str(recorded).unwrap();
-        let view = test_view(&[(1, Some(0)), (2, Some(0)), (3, None)]);
+        let view = led_by(&[Some(0), Some(0), None]);
         for row in rows {
             let key = Key(row["key"].as_i64().unwrap());
             let number = row["partitionId"].as_i64().unwrap();
@@ -206,14 +185,14 @@ mod tests {
 
     #[test]
     fn creation_without_any_leader_makes_no_attempt() {
-        let view = test_view(&[(1, None), (2, None)]);
+        let view = led_by(&[None, None]);
         let failed = GatewayError::AllPartitionsFailed { attempts: Vec::new() };
         assert_eq!(choose(&view, Route::Creation), Err(failed));
     }
 
     #[test]
     fn inactive_replicas_and_no_leader_make_a_partition_inactive() {
-        let mut view = test_view(&[(1, None), (2, Some(0))]);
+        let mut view = led_by(&[None, Some(0)]);
         view.partitions[0].inactive.push(BrokerId(1));
         view.partitions[1].inactive.push(BrokerId(1));
         let inactive = Err(GatewayError::PartitionInactive(1));
@@ -226,7 +205,7 @@ mod tests {
 
     #[test]
     fn the_configuration_may_name_the_partition_count_of_the_hash() {
-        let mut view = test_view(&[(1, Some(0)), (2, Some(0)), (3, Some(0))]);
+        let mut view = led_by(&[Some(0), Some(0), Some(0)]);
         assert_eq!(choose(&view, Route::CorrelationKey(Bytes::from_static(b"b"))), Ok(3));
         view.correlation_partitions = Some(2);
         assert_eq!(choose(&view, Route::CorrelationKey(Bytes::from_static(b"b"))), Ok(1));
@@ -234,7 +213,7 @@ mod tests {
 
     #[test]
     fn only_round_robin_commands_avoid_an_unresponsive_partition() {
-        let view = test_view(&[(1, Some(0)), (2, Some(0))]);
+        let view = led_by(&[Some(0), Some(0)]);
         let router = Router::default();
         let pick = |route| {
             router.choose(&command(route), &view, |p| p.0 != 1).map(|choice| choice.partition.0)
@@ -248,7 +227,7 @@ mod tests {
 
     #[test]
     fn creations_have_their_own_counter() {
-        let view = test_view(&[(1, Some(0)), (2, Some(0)), (3, Some(0))]);
+        let view = led_by(&[Some(0), Some(0), Some(0)]);
         let router = Router::default();
         let pick = |route| {
             router.choose(&command(route), &view, |_| true).map(|choice| choice.partition.0)

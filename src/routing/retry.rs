@@ -119,11 +119,11 @@ pub fn error_of_repetition(lost: GatewayError, last: GatewayError) -> GatewayErr
 mod tests {
     use bytes::Bytes;
 
-    use super::super::partition::test_view;
     use super::Next::{Fail, Hold, NextPartition};
     use super::RetryPolicy::{Jvm, Uniform};
     use super::*;
     use beegate_model::{Key, PartitionId};
+    use harness::views::led_by;
 
     fn command(kind: CommandKind, route: Route, transport_retry: bool) -> Command {
         Command {
@@ -252,7 +252,7 @@ mod tests {
 
     #[test]
     fn a_gateway_that_never_saw_a_partition_retries_like_the_jvm_gateway() {
-        let leaderless = test_view(&[(1, None)]);
+        let leaderless = led_by(&[None]);
         assert_eq!(RetryPolicy::new(false, &leaderless), Uniform);
         assert_eq!(RetryPolicy::new(true, &leaderless), Jvm);
         assert_eq!(RetryPolicy::new(false, &ClusterView::default()), Jvm);

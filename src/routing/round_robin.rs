@@ -51,8 +51,8 @@ impl RoundRobin {
 
 #[cfg(test)]
 mod tests {
-    use super::super::partition::test_view;
     use super::*;
+    use harness::views::led_by;
 
     fn picks(ring: &RoundRobin, view: &ClusterView, count: usize) -> Vec<Option<u16>> {
         (0..count).map(|_| ring.pick(view, |_| true).map(|(p, _)| p.0)).collect()
@@ -60,14 +60,14 @@ mod tests {
 
     #[test]
     fn starts_at_partition_one_and_goes_round() {
-        let view = test_view(&[(1, Some(0)), (2, Some(0)), (3, Some(0))]);
+        let view = led_by(&[Some(0), Some(0), Some(0)]);
         let picked = picks(&RoundRobin::default(), &view, 4);
         assert_eq!(picked, [Some(1), Some(2), Some(3), Some(1)]);
     }
 
     #[test]
     fn starts_at_the_given_position() {
-        let view = test_view(&[(1, Some(0)), (2, Some(0)), (3, Some(0))]);
+        let view = led_by(&[Some(0), Some(0), Some(0)]);
         let ring = RoundRobin::starting_at(u64::MAX - 3);
         // 2^64 - 4 is a multiple of three.
         let picked = picks(&ring, &view, 4);
@@ -77,16 +77,16 @@ mod tests {
 
     #[test]
     fn skips_partitions_without_a_leader() {
-        let view = test_view(&[(1, None), (2, Some(0)), (3, None)]);
+        let view = led_by(&[None, Some(0), None]);
         assert_eq!(picks(&RoundRobin::default(), &view, 3), [Some(2); 3]);
-        let leaderless = test_view(&[(1, None), (2, None)]);
+        let leaderless = led_by(&[None, None]);
         assert_eq!(RoundRobin::default().pick(&leaderless, |_| true), None);
         assert_eq!(RoundRobin::default().pick(&ClusterView::default(), |_| true), None);
     }
 
     #[test]
     fn skips_partitions_that_admit_nothing_unless_none_does() {
-        let view = test_view(&[(1, Some(0)), (2, Some(0)), (3, Some(0))]);
+        let view = led_by(&[Some(0), Some(0), Some(0)]);
         let ring = RoundRobin::default();
         let picked: Vec<_> =
             (0..4).filter_map(|_| ring.pick(&view, |p| p.0 != 1)).map(|(p, _)| p.0).collect();
@@ -97,7 +97,7 @@ mod tests {
 
     #[test]
     fn takes_only_active_partitions_when_the_configuration_names_them() {
-        let mut view = test_view(&[(1, Some(0)), (2, Some(0)), (3, Some(0)), (4, Some(0))]);
+        let mut view = led_by(&[Some(0), Some(0), Some(0), Some(0)]);
         view.active_partitions = Some(vec![PartitionId(2), PartitionId(4)]);
         let picked = picks(&RoundRobin::default(), &view, 3);
         assert_eq!(picked, [Some(2), Some(4), Some(2)]);

@@ -66,19 +66,14 @@ fn older(command: &Command) -> Option<CommandKind> {
 mod tests {
     use bytes::Bytes;
 
-    use super::super::partition::test_view;
     use super::*;
-    use beegate_model::{Authorization, BrokerId, BrokerView, Key, PartitionView, Route};
+    use beegate_model::{Authorization, Key, Route};
+    use harness::views::led_by;
 
     fn view(version: &str) -> ClusterView {
-        let broker = BrokerView {
-            id: BrokerId(0),
-            command_address: "broker:26501".to_owned(),
-            internal_address: "broker:26502".to_owned(),
-            version: version.to_owned(),
-            replicas: Vec::new(),
-        };
-        ClusterView { brokers: vec![broker], ..test_view(&[(1, Some(0))]) }
+        let mut view = led_by(&[Some(0)]);
+        view.brokers[0].version = version.to_owned();
+        view
     }
 
     fn command(kind: CommandKind, value: Bytes) -> Command {
@@ -136,16 +131,10 @@ mod tests {
     #[test]
     fn newer_commands_need_support_from_all_leaders() {
         let mut command = command(CommandKind::CreateGroup, Bytes::from_static(b"\x80"));
-        let mut mixed = view("8.9.1");
         assert_eq!(adapt(&mut command, PartitionId(1), &view("8.9.1")), Ok(()));
-        mixed.partitions.push(PartitionView {
-            id: PartitionId(2),
-            leader: Some(BrokerId(1)),
-            ..mixed.partitions[0].clone()
-        });
-        let older =
-            BrokerView { id: BrokerId(1), version: "8.7.3".into(), ..mixed.brokers[0].clone() };
-        mixed.brokers.push(older);
+        let mut mixed = led_by(&[Some(0), Some(1)]);
+        mixed.brokers[0].version = "8.9.1".to_owned();
+        mixed.brokers[1].version = "8.7.3".to_owned();
         assert_eq!(
             adapt(&mut command, PartitionId(1), &mixed).unwrap_err().to_string(),
             "Expected to send command 'CREATE' of GROUP to partition 2, but its leader has version \

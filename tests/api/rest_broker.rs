@@ -6,10 +6,7 @@ use std::time::{Duration, Instant};
 use beegate::api::http;
 use beegate::broker;
 use beegate::config::Config;
-use beegate::model::{
-    BrokerId, BrokerView, ClusterView, Millis, PartitionHealth, PartitionId, PartitionRole,
-    PartitionView, ReplicaView,
-};
+use beegate::model::ClusterView;
 use harness::TEST_TIMEOUT;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
@@ -17,39 +14,7 @@ use tokio::net::{TcpListener, TcpStream};
 use crate::http::{Request, Response};
 use crate::rest::{config, gateway};
 
-/// A cluster of one broker that leads all partitions.
-pub fn view(partitions: u16, command_address: &str) -> ClusterView {
-    let ids = (1..=partitions).map(PartitionId);
-    let replica = |partition| ReplicaView {
-        partition,
-        role: PartitionRole::Leader,
-        health: PartitionHealth::Healthy,
-    };
-    let partition = |id| PartitionView {
-        id,
-        leader: Some(BrokerId(0)),
-        term: 1,
-        followers: Vec::new(),
-        inactive: Vec::new(),
-        leader_source: "test",
-        leader_seen: Millis(1),
-    };
-    ClusterView {
-        version: 1,
-        cluster_size: 1,
-        partitions_count: i32::from(partitions),
-        replication_factor: 1,
-        partitions: ids.clone().map(partition).collect(),
-        brokers: vec![BrokerView {
-            id: BrokerId(0),
-            command_address: command_address.to_owned(),
-            internal_address: "127.0.0.1:1".to_owned(),
-            version: "8.6.0".to_owned(),
-            replicas: ids.map(replica).collect(),
-        }],
-        ..ClusterView::default()
-    }
-}
+pub use harness::views::one_broker as view;
 
 fn serve<F: Future<Output = ()>>(
     config: &Config,

@@ -5,9 +5,7 @@
 use std::collections::BTreeSet;
 
 use beegate::fleet::{self, Announcement, Fleet, FleetMember, Load, PROPERTY, Pace, Peer};
-use beegate::model::{
-    BrokerId, BrokerView, ClusterView, MemberId, Millis, PartitionId, PartitionView,
-};
+use beegate::model::{BrokerView, ClusterView, MemberId, Millis};
 use rand::RngExt as _;
 
 use crate::gossip::world::{Network, World};
@@ -48,28 +46,8 @@ struct Simulation {
 }
 
 fn cluster() -> ClusterView {
-    let partition = |id: u16| PartitionView {
-        id: PartitionId(id),
-        leader: Some(BrokerId(i32::from(id) % BROKERS as i32)),
-        term: 1,
-        followers: Vec::new(),
-        inactive: Vec::new(),
-        leader_source: "simulation",
-        leader_seen: Millis(0),
-    };
-    let broker = |id: usize| BrokerView {
-        id: BrokerId(id as i32),
-        command_address: format!("broker-{id}:26501"),
-        internal_address: String::new(),
-        version: "8.6.0".to_owned(),
-        replicas: Vec::new(),
-    };
-    ClusterView {
-        partitions_count: i32::from(PARTITIONS),
-        partitions: (1..=PARTITIONS).map(partition).collect(),
-        brokers: (0..BROKERS).map(broker).collect(),
-        ..ClusterView::default()
-    }
+    let leader = |partition| Some(i32::from(partition) % BROKERS as i32);
+    harness::views::led_by(&Vec::from_iter((1..=PARTITIONS).map(leader)))
 }
 
 /// Brokers 0 and 1 are in racks "0" and "1". Gateways are assigned to these racks by number.

@@ -89,7 +89,6 @@ fn split(address: &str) -> (String, i32) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use beegate_model::{BrokerId, Millis, PartitionView};
 
     #[test]
     fn the_topology_before_any_broker_is_known() {
@@ -101,30 +100,13 @@ mod tests {
 
     #[test]
     fn partitions_come_in_cluster_order_with_the_numbers_of_the_rpc() {
-        let partition = |id: u16| PartitionView {
-            id: PartitionId(id),
-            leader: Some(BrokerId(0)),
-            term: 1,
-            followers: vec![],
-            inactive: vec![],
-            leader_source: "gossip",
-            leader_seen: Millis(0),
-        };
         let replica = |id, role, health| ReplicaView { partition: PartitionId(id), role, health };
-        let view = ClusterView {
-            partitions: vec![partition(2), partition(1)],
-            brokers: vec![BrokerView {
-                id: BrokerId(0),
-                command_address: "::1:26501".into(),
-                internal_address: "::1:26502".into(),
-                version: "8.6.0".into(),
-                replicas: vec![
-                    replica(1, PartitionRole::Follower, PartitionHealth::Dead),
-                    replica(2, PartitionRole::Leader, PartitionHealth::Healthy),
-                ],
-            }],
-            ..Default::default()
-        };
+        let mut view = harness::views::one_broker(2, "::1:26501");
+        view.partitions.reverse();
+        view.brokers[0].replicas = vec![
+            replica(1, PartitionRole::Follower, PartitionHealth::Dead),
+            replica(2, PartitionRole::Leader, PartitionHealth::Healthy),
+        ];
         let broker = &topology(&view, Compatibility { exact: false }).brokers[0];
         assert_eq!((broker.host.as_str(), broker.port), ("::1", 26501));
         let seen: Vec<_> =

@@ -1,12 +1,13 @@
 //! Tests of the mapping's invariants and of its stability when the fleet changes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use harness::views::led_by;
 use proptest::prelude::*;
 
 use super::super::announcement::Announcement;
 use super::*;
-use beegate_model::{MemberId, Millis, PartitionView};
+use beegate_model::{MemberId, Millis};
 
 #[derive(Clone, Debug)]
 struct Gateway {
@@ -42,33 +43,6 @@ fn fleet(racks: &[&str]) -> BTreeMap<String, Gateway> {
     racks.iter().enumerate().map(gateway).collect()
 }
 
-/// A cluster whose partition n is led by broker leaders[n - 1].
-fn cluster(leaders: &[Option<i32>]) -> ClusterView {
-    let partition = |(at, leader): (usize, &Option<i32>)| PartitionView {
-        id: PartitionId(at as u16 + 1),
-        leader: leader.map(BrokerId),
-        term: 1,
-        followers: Vec::new(),
-        inactive: Vec::new(),
-        leader_source: "gossip",
-        leader_seen: Millis(0),
-    };
-    let ids: BTreeSet<i32> = leaders.iter().flatten().copied().collect();
-    let broker = |id: &i32| BrokerView {
-        id: BrokerId(*id),
-        command_address: format!("broker-{id}:26501"),
-        internal_address: String::new(),
-        version: "8.6.0".to_owned(),
-        replicas: Vec::new(),
-    };
-    ClusterView {
-        partitions_count: leaders.len() as i32,
-        partitions: leaders.iter().enumerate().map(partition).collect(),
-        brokers: ids.iter().map(broker).collect(),
-        ..ClusterView::default()
-    }
-}
-
 /// Broker n runs in the rack racks[n].
 fn mapped(
     gateways: &BTreeMap<String, Gateway>,
@@ -80,7 +54,7 @@ fn mapped(
     let of = |broker: &BrokerView| {
         racks.get(broker.id.0 as usize).copied().filter(|rack| !rack.is_empty())
     };
-    partitions(&view(gateways), &cluster(leaders), &of, client, rack)
+    partitions(&view(gateways), &led_by(leaders), &of, client, rack)
 }
 
 fn counts(mapping: &[PartitionMapping]) -> BTreeMap<&str, usize> {
@@ -152,7 +126,7 @@ proptest! {
     ) {
         let once = mapped(&gateways, &leaders, &racks, &client, None);
         let of = |broker: &BrokerView| Some(racks[broker.id.0 as usize]).filter(|r| !r.is_empty());
-        let mut shuffled = cluster(&leaders);
+        let mut shuffled = led_by(&leaders);
         shuffled.partitions.reverse();
         shuffled.brokers.reverse();
         prop_assert_eq!(once, partitions(&view(&gateways), &shuffled, &of, &client, None));
@@ -258,7 +232,7 @@ fn brokers_have_one_gateway_each() {
     let gateways = fleet(&["a", "b", "b"]);
     let racks = ["a", "b", "b"];
     let of = |broker: &BrokerView| racks.get(broker.id.0 as usize).copied();
-    let cluster = cluster(&[Some(0), Some(1), Some(2), Some(1)]);
+    let cluster = led_by(&[Some(0), Some(1), Some(2), Some(1)]);
     let mapping = brokers(&view(&gateways), &cluster, &of, "client");
     let ids: Vec<i32> = mapping.iter().map(|(id, _)| id.0).collect();
     assert_eq!(ids, [0, 1, 2]);

@@ -3,8 +3,8 @@
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 
-use super::super::partition::test_view;
 use super::*;
+use harness::views::led_by;
 
 const ONE: Awaited = Awaited::Partition(PartitionId(1));
 const TWO: Awaited = Awaited::Partition(PartitionId(2));
@@ -115,7 +115,7 @@ fn a_pause_ends_once_although_its_leader_is_announced_too_early() {
 
 #[test]
 fn any_partition_means_any_active_one() {
-    let mut view = test_view(&[(1, None), (2, Some(0))]);
+    let mut view = led_by(&[None, Some(0)]);
     assert!(Awaited::Any.has_leader(&view) && TWO.has_leader(&view) && !ONE.has_leader(&view));
     view.active_partitions = Some(vec![PartitionId(1)]);
     assert!(!Awaited::Any.has_leader(&view));

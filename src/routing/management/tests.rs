@@ -5,8 +5,9 @@ use beegate_model::management::{
     BackupState, ClusterConfiguration, ExportingMode, PartitionBackup,
 };
 use beegate_model::{
-    BackupStatusCode, BrokerView, Key, MemberState, MemberView, Millis, PartitionId, PartitionView,
+    BackupStatusCode, Key, MemberState, MemberView, Millis, PartitionId, PartitionView,
 };
+use harness::views;
 
 fn ids(ids: &[&str]) -> Vec<MemberId> {
     ids.iter().map(|id| MemberId::new(*id)).collect()
@@ -14,34 +15,18 @@ fn ids(ids: &[&str]) -> Vec<MemberId> {
 
 fn partition(id: u16, leader: Option<i32>, followers: &[i32], inactive: &[i32]) -> PartitionView {
     let brokers = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect();
-    PartitionView {
-        id: PartitionId(id),
-        leader: leader.map(BrokerId),
-        term: 1,
-        followers: brokers(followers),
-        inactive: brokers(inactive),
-        leader_source: "test",
-        leader_seen: Millis(1),
-    }
+    let (followers, inactive) = (brokers(followers), brokers(inactive));
+    PartitionView { followers, inactive, ..views::partition(id, leader) }
 }
 
 /// Two partitions on three brokers, listed out of order.
 fn view() -> ClusterView {
-    let broker = |id| BrokerView {
-        id: BrokerId(id),
-        command_address: format!("command-{id}:26501"),
-        internal_address: format!("internal-{id}:26502"),
-        version: "8.6.0".to_owned(),
-        replicas: Vec::new(),
-    };
     ClusterView {
-        cluster_size: 3,
         partitions_count: 2,
         replication_factor: 3,
         configured_members: ids(&["0", "1", "2"]),
         partitions: vec![partition(2, Some(1), &[0], &[2]), partition(1, Some(0), &[1, 2], &[])],
-        brokers: (0..3).map(broker).collect(),
-        ..ClusterView::default()
+        ..views::led_by(&[Some(0), Some(1), Some(2)])
     }
 }
 
@@ -133,7 +118,7 @@ fn a_coordinator_is_found_as_a_member_and_partitions_at_command_addresses() {
     let mut view = view();
     let coordinator = Target::Coordinator(MemberId::new("2"));
     let address = |target: &Target, view: &ClusterView| locate(target, view).map(|to| to.address);
-    assert_eq!(address(&coordinator, &view).as_deref(), Ok("internal-2:26502"));
+    assert_eq!(address(&coordinator, &view).as_deref(), Ok("broker-2:26502"));
     view.members.push(MemberView {
         id: MemberId::new("2"),
         address: "moved:1".to_owned(),
@@ -148,7 +133,7 @@ fn a_coordinator_is_found_as_a_member_and_partitions_at_command_addresses() {
     let unknown = Err(ManagementError::UnknownMember(MemberId::new("7")));
     assert_eq!(locate(&missing, &view), unknown);
 
-    assert_eq!(address(&leader(2), &view).as_deref(), Ok("command-1:26501"));
+    assert_eq!(address(&leader(2), &view).as_deref(), Ok("broker-1:26501"));
     assert_eq!(locate(&replica(2, 0), &view).map(|to| to.broker), Ok(Some(BrokerId(0))));
     view.partitions[0].leader = None;
     assert_eq!(locate(&leader(2), &view), Err(ManagementError::NoLeader(PartitionId(2))));
